@@ -5,13 +5,20 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-const freePort = () =>
-  new Promise(found => {
-    const probe = createServer().listen(0, "127.0.0.1", () => {
-      const { port } = probe.address();
-      probe.close(() => found(port));
-    });
-  });
+/// Below the ports that the machine gives to connections: none takes it while its node
+/// is down.
+let lastPort = 10_000 + (process.pid % 9_000);
+async function freePort() {
+  for (let left = 1000; left; --left) {
+    const port = ++lastPort,
+      free = await new Promise(tell => {
+        const probe = createServer().on("error", () => tell(false));
+        probe.listen(port, "127.0.0.1", () => probe.close(() => tell(true)));
+      });
+    if (free) return port;
+  }
+  throw new Error("no port is free");
+}
 
 /// What a node is told of its machine, by the file that tests/support/machine.hpp
 /// describes: each is a number of 8 bytes.
@@ -93,14 +100,27 @@ export async function broker(program, settings = {}, port = undefined, ready = h
   };
 }
 
-/// Three nodes that make a new cluster.
+/// Waits until the node leads raft group 0.
+export async function leads(node) {
+  for (let left = 600; left; --left) {
+    const health = await node.get("health").catch(() => null);
+    if (health?.raft.role === "leader") return;
+    await new Promise(go => setTimeout(go, 100));
+  }
+  throw new Error(`${node.url} does not lead`);
+}
+
+/// Three nodes that make a new cluster, once the first leads: it is the preferred
+/// one, and would take over in the midst of a test.
 export async function cluster(program) {
   const nodes = [];
   for (const id of [1, 2, 3]) nodes.push({ id, http: await freePort(), raft: await freePort() });
   const peers = nodes.map(n => `${n.id}=127.0.0.1:${n.raft}/127.0.0.1:${n.http}`).join(",");
-  return Promise.all(
+  const all = await Promise.all(
     nodes.map(n => broker(program, { QUEEN_RAFT_NODE_ID: String(n.id), QUEEN_RAFT_PEERS: peers }, n.http)),
   );
+  await leads(all[0]);
+  return all;
 }
 
 /// A node that waits to be added to a cluster, with its addresses.

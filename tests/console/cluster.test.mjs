@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { launch, open } from "./browser.mjs";
-import { cluster } from "./broker.mjs";
+import { cluster, leads } from "./broker.mjs";
 
 let browser, nodes, page, wrong, close;
 before(async () => {
@@ -67,7 +67,7 @@ async function leader() {
 
 test("who upgrades reads beside each node whether it may be stopped, and a lost one changes that", async () => {
   const ended = load("load"),
-    follower = (await leader()) === 3 ? nodes[1] : nodes[2];
+    follower = nodes[2];
   await go("#/cluster");
   await row("yes: 2 of 3 remain").nth(2).waitFor(soon);
   await follower.crash();
@@ -100,17 +100,14 @@ test("what somebody does while a leader is lost is done once", async () => {
       operations: [{ op: "schedule", queue: "reminders", timerKey: "late", delaySeconds: 3600, payload: 7 }],
     }),
   );
-  // This node is to follow, so that its page outlives the leader.
-  if ((await leader()) === 1) {
-    await nodes[0].post("api/v1/admin/groups/0/transfer", { to: 2 });
-    while ((await leader()) === 1) await pause(100);
-  }
-  const lost = nodes[(await leader()) - 1];
   await go("#/timers");
   await page.getByText("late", { exact: true }).click();
   await page.getByRole("button", { name: "Fire it now …" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByText("goes to reminders / Default at once").waitFor();
+  // This node is to follow, so that its page outlives the leader.
+  const lost = nodes[1];
+  await insist(() => nodes[0].post("api/v1/admin/groups/0/transfer", { to: 2 }));
   await lost.crash();
   await dialog.getByRole("button", { name: "Fire it now", exact: true }).click();
   await dialog.getByText("Its message is in the queue.").waitFor(soon);
@@ -135,25 +132,27 @@ test("without a majority every page says so, and goes on by itself when there is
 });
 
 test("whoever takes a node from service hands its leadership over first", async () => {
-  const from = await leader(),
-    { page, wrong, close } = await open(browser, `${nodes[from - 1].url}#/cluster`);
-  await page.getByRole("row").filter({ hasText: "leader" }).first().click();
+  await leads(nodes[0]);
+  const term = async () => (await nodes[0].get("api/v1/raft/members")).term,
+    before = await term(),
+    { page, wrong, close } = await open(browser, `${nodes[0].url}#/cluster`);
+  // The table of raft groups has the word too, and may be drawn first.
+  await page.getByRole("grid", { name: "Nodes" }).getByRole("row").filter({ hasText: "leader" }).click();
   await page.getByRole("button", { name: "Hand over leadership …" }).click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByText("1 raft group get").waitFor();
+  await dialog.getByText("Another node will lead 1 raft group.").waitFor();
   await dialog.getByRole("button", { name: "Hand over", exact: true }).click();
   await dialog.getByText("The leadership moves.").waitFor(soon);
-  for (let left = 300; (await leader()) === from; --left) {
-    assert.ok(left, "the leader is the same");
-    await pause(100);
-  }
+  // It comes back after some seconds, two terms later.
+  await insist(async () => assert.ok((await leader()) === 2 || (await term()) >= before + 2));
   await close();
   assert.deepEqual(wrong, []);
 });
 
 test("actors are shown with their state, and taken out of memory", async () => {
+  await leads(nodes[0]);
   await load("load")(); // they live where somebody needs them
-  const { page, wrong, close } = await open(browser, `${nodes[(await leader()) - 1].url}#/actors?queue=load`);
+  const { page, wrong, close } = await open(browser, `${nodes[0].url}#/actors?queue=load`);
   await page.getByRole("row").filter({ hasText: "load/customer-0" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.locator(".payload", { hasText: /"\w+": \d+/ }).waitFor();

@@ -400,7 +400,7 @@ export const handOver = (from: Node, all: Members, groups: number[]): Deed => {
           : {
               title: `Hand over from ${withHost(from)}`,
               lines: [
-                `${counted(groups.length, "raft group")} get another leader. Writes wait under 200 ms; no answer is lost.`,
+                `Another node will lead ${counted(groups.length, "raft group")}. Writes wait under 200 ms; no answer is lost.`,
               ],
               button: "Hand over",
               call: {
