@@ -70,10 +70,29 @@ std::optional<std::string> from_base64(std::string_view text) {
   return out;
 }
 
+using zstd_context = std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)>;
+
+/// A short frame that declares its size needs no window, and so no context of
+/// its own. Nullopt: it is something else.
+static std::optional<std::string> from_short_frame(std::string_view packed,
+                                                   size_t bytes_max) {
+  constexpr size_t short_max = 1 << 20;
+  const auto size = ZSTD_getFrameContentSize(packed.data(), packed.size());
+  if (size > std::min(short_max, bytes_max))
+    return std::nullopt;
+  thread_local const zstd_context context{ZSTD_createDCtx(), ZSTD_freeDCtx};
+  std::string out(size, '\0');
+  if (ZSTD_decompressDCtx(context.get(), out.data(), out.size(), packed.data(),
+                          packed.size()) != size)
+    return std::nullopt;
+  return out;
+}
+
 std::variant<std::string, unpack_error> from_zstd(std::string_view packed,
                                                   size_t bytes_max) {
-  std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context{
-    ZSTD_createDCtx(), ZSTD_freeDCtx};
+  if (auto whole = from_short_frame(packed, bytes_max))
+    return std::move(*whole);
+  const zstd_context context{ZSTD_createDCtx(), ZSTD_freeDCtx};
   // The window is memory as well. Encoders declare up to 2 GiB (`--long`) even
   // for short texts, and only what is written to it is ever taken.
   ZSTD_DCtx_setParameter(context.get(), ZSTD_d_windowLogMax, 31);

@@ -35,6 +35,7 @@ void request_parser::on_request_impl(http::verb, text method, text target,
                                      int version, code&) {
   request_.method.assign(method.data(), method.size());
   request_.target.assign(target.data(), target.size());
+  request_.headers.reserve(8);
   request_.http_1_0 = version < 11;
 }
 

@@ -116,8 +116,9 @@ domain::ack_item read_ack(json_value item, const place& where,
   if (partition.empty())
     in.fail("partitionId", "must not be empty");
   out.partition = read_partition(partition);
-  out.group = in.optional_text("consumerGroup").value_or(std::string{});
-  if (out.group.empty())
+  if (auto own = in.optional_id("consumerGroup"))
+    out.group = std::move(*own);
+  else
     out.group = group;
   in.bound_name("consumerGroup", out.group, bounds.name_bytes_max);
   out.lease_id = in.optional_id("leaseId");
@@ -183,8 +184,8 @@ parse_ack_batch(const http_call& call, const limits& bounds, id_source& ids) {
   return out;
 }
 
-rendered render_ack(const domain::transaction& asked,
-                    const domain::transaction_reply& reply) {
+[[gnu::flatten]] rendered render_ack(const domain::transaction& asked,
+                                     const domain::transaction_reply& reply) {
   if (reply.reason == domain::refusal::internal)
     return refused_call(reply);
   // A call that was refused as a whole (an entry too large) acked nothing.

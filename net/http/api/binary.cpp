@@ -20,6 +20,8 @@ constexpr uint8_t frame_headers = 8;
 constexpr uint64_t unpacked_bytes_max = 256 << 20;
 // A queue, a partition and a number of messages, all of them empty.
 constexpr size_t group_bytes_min = 8;
+// A count that is only claimed gets room for so many.
+constexpr uint32_t items_expected_max = 1024;
 constexpr uint8_t uuid_version = 7;
 
 error unreadable(std::string what) {
@@ -147,12 +149,13 @@ private:
                      bool frames = false) {
     if (count > in.left() / sizeof(uint32_t))
       return unreadable("ends early");
+    if (out_.pushes.empty())
+      out_.pushes.reserve(std::min(count, items_expected_max));
     for (uint32_t i = 0; i < count; ++i) {
-      auto item = begun;
+      auto& item = out_.pushes.emplace_back(begun);
       auto read = frames ? frame(in, of, item) : plain_item(in, of, item);
       if (!read)
         return read;
-      out_.pushes.push_back(std::move(item));
     }
     return {};
   }
@@ -233,6 +236,8 @@ private:
 
 class byte_writer {
 public:
+  explicit byte_writer(size_t expected) { out_.reserve(expected); }
+
   template <class Number>
   byte_writer& number(Number value) {
     for (size_t i = 0; i < sizeof value; ++i)
@@ -258,11 +263,20 @@ std::string_view bytes_of(const domain::uuid& id) {
   return {reinterpret_cast<const char*>(id.bytes.data()), id.bytes.size()};
 }
 
-void write_frame(byte_writer& out, const domain::message_view& message) {
+size_t frame_body_bytes(const domain::message_view& message) {
   constexpr size_t around = 1 + 16 + 2;
-  out
-    .number(static_cast<uint32_t>(around + message.transaction_id.size() +
-                                  message.payload.size()))
+  return around + message.transaction_id.size() + message.payload.size();
+}
+
+size_t frames_bytes(std::span<const domain::message_view> messages) {
+  size_t bytes = 0;
+  for (auto& message : messages)
+    bytes += sizeof(uint32_t) + frame_body_bytes(message);
+  return bytes;
+}
+
+void write_frame(byte_writer& out, const domain::message_view& message) {
+  out.number(static_cast<uint32_t>(frame_body_bytes(message)))
     .number(uint8_t{0})
     .raw(bytes_of(message.message_id))
     .text<uint16_t>(message.transaction_id)
@@ -297,14 +311,13 @@ void write_claim(byte_writer& out, const domain::popped_partition& from) {
   auto runs = runs_of(from.messages);
   out.number(static_cast<uint32_t>(runs.size()));
   for (auto& run : runs) {
-    byte_writer frames;
-    for (auto& message : run)
-      write_frame(frames, message);
     out.number(uint64_t{run.front().offset})
       .number(static_cast<uint64_t>(run.front().created_at))
       .number(static_cast<uint32_t>(run.size()))
       .number(uint8_t{0}) // not packed
-      .text<uint32_t>(frames.take());
+      .number(static_cast<uint32_t>(frames_bytes(run)));
+    for (auto& message : run)
+      write_frame(out, message);
   }
 }
 
@@ -339,7 +352,10 @@ std::optional<std::string> pop_frames(const domain::pop_reply& reply,
           std::all_of(from.messages.begin(), from.messages.end(), fits);
   if (!can)
     return std::nullopt;
-  byte_writer out;
+  size_t expected = 2 * about.size();
+  for (auto& from : all)
+    expected += 128 + frames_bytes(from.messages);
+  byte_writer out{expected};
   out.raw("QPF1")
     .number(uint8_t{1})
     .text<uint32_t>(about)

@@ -25,12 +25,10 @@ void fields::fail(std::string_view name, std::string_view message) {
   fail(path(name) + " " + std::string{message});
 }
 
-std::optional<json_value> fields::any(std::string_view name) const {
-  return object_.find(name);
-}
-
 std::string fields::required_text(std::string_view name) {
   auto value = object_.find(name);
+  if (auto plain = value ? value->plain_text() : std::nullopt)
+    return std::string{*plain};
   if (value && !value->is(json_kind::null))
     return text_of(name, *value).value_or(std::string{});
   fail(name, value ? "must be a string, not null" : "is required");
@@ -39,12 +37,16 @@ std::string fields::required_text(std::string_view name) {
 
 std::optional<std::string> fields::optional_text(std::string_view name) {
   auto value = object_.present(name);
+  if (auto plain = value ? value->plain_text() : std::nullopt)
+    return std::make_optional<std::string>(*plain);
   return value ? text_of(name, *value) : std::nullopt;
 }
 
 std::optional<std::string> fields::optional_id(std::string_view name) {
   auto id = optional_text(name);
-  return id && id->empty() ? std::nullopt : id;
+  if (id && id->empty())
+    id.reset();
+  return id;
 }
 
 std::optional<std::string> fields::text_of(std::string_view name,

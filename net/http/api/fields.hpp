@@ -48,7 +48,9 @@ public:
   int64_t required_integer(std::string_view name, int64_t min, int64_t max);
   std::optional<bool> optional_boolean(std::string_view name);
   /// Present, null included.
-  std::optional<json_value> any(std::string_view name) const;
+  std::optional<json_value> any(std::string_view name) const {
+    return object_.find(name);
+  }
 
   std::optional<domain::time_us> optional_time(std::string_view name);
 

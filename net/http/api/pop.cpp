@@ -99,30 +99,34 @@ void read_delivery(const http_call& call, query_reader& in, domain::pop& out) {
     in.fail("conflation cannot be combined with autoAck");
 }
 
-void write_message(json_writer& out, const domain::popped_partition& from,
-                   const domain::message_view& message,
-                   const domain::pop_reply& reply) {
-  bool again = message.offset < from.seen_below;
-  out.begin_object()
-    .id("id", message.message_id)
-    .text("transactionId", message.transaction_id)
-    .key("traceId");
-  if (message.trace_id)
-    out.id(*message.trace_id);
-  else
-    out.null();
-  out.raw("data", message.payload);
-  write_headers(out, message.headers);
-  out.text_or_null("producerSub", message.producer_sub)
-    .time("createdAt", message.created_at)
-    .digits("partitionId", from.id)
-    .text("partition", from.partition)
-    .text("queue", from.queue)
-    .number("offset", message.offset)
-    .id_or_null("leaseId", reply.lease_id)
-    .text("consumerGroup", reply.group)
-    .number("deliveryAttempt", again ? from.attempt : 1)
-    .end_object();
+[[gnu::flatten]] void write_messages(json_writer& out,
+                                     const domain::popped_partition& from,
+                                     std::string_view lease) {
+  const auto place = json_writer{}
+                       .digits("partitionId", from.id)
+                       .text("partition", from.partition)
+                       .text("queue", from.queue)
+                       .take();
+  for (const auto& message : from.messages) {
+    bool again = message.offset < from.seen_below;
+    out.begin_object()
+      .id("id", message.message_id)
+      .text("transactionId", message.transaction_id)
+      .key("traceId");
+    if (message.trace_id)
+      out.id(*message.trace_id);
+    else
+      out.null();
+    out.raw("data", message.payload);
+    write_headers(out, message.headers);
+    out.text_or_null("producerSub", message.producer_sub)
+      .time("createdAt", message.created_at)
+      .members(place)
+      .number("offset", message.offset)
+      .members(lease)
+      .number("deliveryAttempt", again ? from.attempt : 1)
+      .end_object();
+  }
 }
 
 /// What the client calls itself.
@@ -315,9 +319,12 @@ rendered render_pop(const domain::pop& asked, const domain::pop_reply& reply,
   write_claim(out, asked, reply);
   kind.write(out);
   out.key("messages").begin_array();
+  const auto lease = json_writer{}
+                       .id_or_null("leaseId", reply.lease_id)
+                       .text("consumerGroup", reply.group)
+                       .take();
   for (const auto& from : reply.partitions)
-    for (const auto& message : from.messages)
-      write_message(out, from, message, reply);
+    write_messages(out, from, lease);
   out.end_array().end_object();
   return {200, out.take(), {}};
 }

@@ -32,8 +32,8 @@ domain::push_item read_push_item(json_value item, const place& where,
     out.partition = std::move(*partition);
   in.bound_name("partition", out.partition, bounds.name_bytes_max);
   out.message_id = ids.next();
-  out.transaction_id =
-    in.optional_text("transactionId").value_or(std::string{});
+  if (auto id = in.optional_text("transactionId"))
+    out.transaction_id = std::move(*id);
   in.bound_text("transactionId", out.transaction_id, transaction_id_bytes_max);
   if (auto trace = in.any("traceId"))
     if (auto text = trace->text())
@@ -44,10 +44,12 @@ domain::push_item read_push_item(json_value item, const place& where,
     out.payload = braces;
   else
     in.fail("payload", "is required");
-  auto headers = read_headers(in.any("headers"), bounds);
-  if (!headers.problem.empty())
-    in.fail("headers", headers.problem);
-  out.headers = std::move(headers.headers);
+  if (auto given = in.any("headers")) {
+    auto headers = read_headers(given, bounds);
+    if (!headers.problem.empty())
+      in.fail("headers", headers.problem);
+    out.headers = std::move(headers.headers);
+  }
   out.producer_sub = call.producer_sub;
   if (in.failed())
     why = in.why();
@@ -131,13 +133,13 @@ void write_transaction_id(json_writer& out, std::string_view name,
     out.text(name, of.transaction_id);
 }
 
-rendered render_push(const domain::transaction& asked,
-                     const domain::transaction_reply& reply) {
+[[gnu::flatten]] rendered render_push(const domain::transaction& asked,
+                                      const domain::transaction_reply& reply) {
   if (reply.reason == domain::refusal::internal)
     return refused_call(reply);
   bool refused = reply.reason != domain::refusal::none ||
                  reply.pushes.size() != asked.pushes.size();
-  json_writer out{asked.pushes.size() * 220 + 16};
+  json_writer out{asked.pushes.size() * 280 + 16};
   out.begin_array();
   for (size_t i = 0; i < asked.pushes.size(); ++i) {
     const auto& item = asked.pushes[i];

@@ -38,6 +38,11 @@ void end_refusal(json_writer& out) {
   out.key("results").begin_array().end_array().end_object();
 }
 
+bool says(json_value value, std::string_view word) {
+  auto plain = value.plain_text();
+  return plain ? *plain == word : value.text() == word;
+}
+
 /// Reads the parts one after the other; the first problem is the answer.
 class transaction_reader {
 public:
@@ -72,6 +77,8 @@ public:
         !read_operations(operations.elements) || !read_kv(kv.elements) ||
         !read_timers(timers.elements))
       return std::move(*answer_);
+    if (out_.pushes.empty())
+      out_.pushes.swap(packed_);
     std::move(packed_.begin(), packed_.end(), std::back_inserter(out_.pushes));
     return std::move(out_);
   }
@@ -111,8 +118,7 @@ private:
   bool check_types(const std::vector<json_value>& operations) {
     for (const auto& operation : operations) {
       auto type = operation.find("type");
-      auto word = type ? type->text() : std::nullopt;
-      if (!word || (*word != "push" && *word != "ack"))
+      if (!type || !(says(*type, "ack") || says(*type, "push")))
         return refuse("bad_request",
                       "transaction supports only push and ack operations");
     }
@@ -144,7 +150,7 @@ private:
     for (size_t i = 0; i < operations.size(); ++i) {
       const auto& operation = operations[i];
       place where{"operations", i};
-      if (operation.find("type")->text() == "ack") {
+      if (says(*operation.find("type"), "ack")) {
         out_.acks.push_back(
           read_ack(operation, where, queue_mode, bounds_, why));
         if (!why.message.empty())
@@ -230,18 +236,19 @@ size_t expected_bytes(const domain::transaction& asked,
   return bytes;
 }
 
-void write_ack(json_writer& out, const domain::ack_item& asked,
-               const domain::ack_result& result) {
-  out.text("type", "ack")
+[[gnu::flatten]] void write_ack(json_writer& out, const domain::ack_item& asked,
+                                const domain::ack_result& result) {
+  out.members(R"("type":"ack")")
     .boolean("success", result.success)
     .text("transactionId", asked.transaction_id)
     .text_or_null("error", result.error)
     .boolean("dlq", result.dlq);
 }
 
-void write_push(json_writer& out, const domain::push_item& asked,
-                const domain::push_result& result) {
-  out.text("type", "push").boolean("success", true);
+[[gnu::flatten]] void write_push(json_writer& out,
+                                 const domain::push_item& asked,
+                                 const domain::push_result& result) {
+  out.members(R"("type":"push","success":true)");
   if (result.duplicate)
     out.boolean("duplicate", true);
   write_transaction_id(out, "transactionId", asked);

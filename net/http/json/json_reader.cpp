@@ -1,12 +1,17 @@
 #include "net/http/json/json_reader.hpp"
 
+#include "net/http/json/json_plain.hpp"
 #include "net/http/json/json_text.hpp"
+
+#include <boost/container/small_vector.hpp>
+#include <boost/container/static_vector.hpp>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
 #include <cstring>
+#include <utility>
 
 namespace queen::net {
 
@@ -15,9 +20,11 @@ namespace {
 // Nobody sends deeper structures on purpose, and what the broker stores must
 // be readable by parsers that recurse.
 constexpr size_t depth_max = 512;
-// A node costs 24 bytes: a body of 64 MB made of `1,1,1` cannot take a
+// A node costs 28 bytes: a body of 64 MB made of `1,1,1` cannot take a
 // gigabyte.
 constexpr size_t nodes_max = 4'000'000;
+// In place of the bits of an object whose names are escaped, or may repeat.
+constexpr uint32_t any_name = UINT32_MAX;
 
 // Of all commands, with a space before and after each.
 constexpr std::string_view structures =
@@ -88,7 +95,7 @@ public:
       at_ += byte_order_mark.size();
   }
 
-  bool run() {
+  [[gnu::flatten]] bool run() {
     do {
       space();
       if (!value() || !after_value())
@@ -124,10 +131,14 @@ private:
 
   uint32_t position() const { return static_cast<uint32_t>(at_ - begin_); }
 
+  std::string_view raw_key() const {
+    return {begin_ + key_begin_, key_end_ - key_begin_};
+  }
+
   uint32_t record(json_kind kind) {
     if (!document_ || (!frames_.empty() && !frames_.back().open))
       return no_node;
-    json_document::node node;
+    auto& node = document_->nodes_.emplace_back();
     node.kind = kind;
     node.begin = position();
     if (!frames_.empty() && frames_.back().object) {
@@ -135,8 +146,10 @@ private:
       node.key_end = key_end_;
       node.key_escaped = key_escaped_;
       ++document_->members_;
+      auto& names = document_->nodes_[frames_.back().node].names;
+      const auto bit = json_document::bit_of(raw_key());
+      names = key_escaped_ || (names & bit) ? any_name : names | bit;
     }
-    document_->nodes_.push_back(node);
     return static_cast<uint32_t>(document_->nodes_.size() - 1);
   }
 
@@ -203,10 +216,9 @@ private:
     const frame& parent = frames_.back();
     if (!parent.open || !parent.object)
       return parent.open;
-    std::string_view raw{begin_ + key_begin_, key_end_ - key_begin_};
     if (!key_escaped_)
-      return is_structure(raw);
-    auto name = unescape(raw);
+      return is_structure(raw_key());
+    auto name = unescape(raw_key());
     return name && is_structure(*name);
   }
 
@@ -350,7 +362,7 @@ private:
   const char* end_;
   const char* at_;
   json_document* document_; // null: only the check
-  std::vector<frame> frames_;
+  boost::container::static_vector<frame, depth_max> frames_;
   uint32_t key_begin_ = 0, key_end_ = 0;
   bool key_escaped_ = false;
   bool entered_ = false;
@@ -363,7 +375,8 @@ json_document::parse(std::shared_ptr<const std::string> body) {
   document.body_ = std::move(body);
   if (document.body_->size() >= UINT32_MAX)
     return json_error{0, "body too large"};
-  document.nodes_.reserve(std::min<size_t>(64, document.body_->size()));
+  document.nodes_.reserve(
+    std::min<size_t>(1024, document.body_->size() / 24 + 8));
   json_scanner scanner{*document.body_, &document};
   if (!scanner.run())
     return scanner.error();
@@ -379,14 +392,12 @@ std::string_view json_value::raw() const {
   return {document_->body_->data() + n.begin, n.end - n.begin};
 }
 
-std::optional<json_value> json_value::find(std::string_view name) const {
-  std::optional<json_value> found;
-  if (!is(json_kind::object))
-    return found;
+uint32_t json_value::member(std::string_view name) const {
   const char* text = document_->body_->data();
   const auto* nodes = document_->nodes_.data();
-  uint32_t end = node().next;
-  for (uint32_t i = index_ + 1; i < end; i = nodes[i].next) {
+  const auto& object = node();
+  uint32_t found = 0;
+  for (uint32_t i = index_ + 1; i < object.next; i = nodes[i].next) {
     const auto& n = nodes[i];
     bool same = n.key_escaped ? json_value{document_, i}.key() == name
                               : n.key_end - n.key_begin == name.size() &&
@@ -394,20 +405,13 @@ std::optional<json_value> json_value::find(std::string_view name) const {
                                   std::memcmp(text + n.key_begin, name.data(),
                                               name.size()) == 0;
     if (same)
-      found = json_value{document_, i};
+      found = i;
+    if (same && object.names != any_name)
+      break;
   }
-  if (found && !found->node().read) {
-    found->node().read = true;
+  if (found != 0 && !std::exchange(nodes[found].read, true))
     ++document_->members_read_;
-  }
   return found;
-}
-
-std::optional<json_value> json_value::present(std::string_view name) const {
-  auto value = find(name);
-  if (value && value->is(json_kind::null))
-    return std::nullopt;
-  return value;
 }
 
 std::vector<std::string> json_document::unread(size_t most) const {
@@ -540,8 +544,10 @@ domain::slice compact(const domain::slice& json) {
 }
 
 bool is_json(std::string_view text) {
-  std::string terminated{text};
-  return json_scanner{terminated, nullptr}.run();
+  boost::container::small_vector<char, 2048> terminated(
+    text.size() + 1, boost::container::default_init);
+  *std::copy(text.begin(), text.end(), terminated.data()) = '\0';
+  return json_scanner{{terminated.data(), text.size()}, nullptr}.run();
 }
 
 } // namespace queen::net

@@ -53,11 +53,17 @@ private:
     uint32_t key_begin = 0, key_end = 0; // between the quotes; objects only
     uint32_t begin = 0, end = 0;         // the raw text
     uint32_t next = 0;                   // the node after this subtree
+    uint32_t names = 0; // objects only: a bit for each name, by its hash
     json_kind kind = json_kind::null;
     bool key_escaped = false;
     bool escaped = false;
     mutable bool read = false;
   };
+  /// Most names that a route looks for are not there, which this tells at once.
+  static uint32_t bit_of(std::string_view name) {
+    const size_t first = name.empty() ? 0 : static_cast<uint8_t>(name.front());
+    return uint32_t{1} << ((name.size() * 3 + first) % 32);
+  }
   void add_unread(const json_value& in, const std::string& where, size_t most,
                   std::vector<std::string>& out) const;
 
@@ -78,15 +84,29 @@ public:
   domain::slice raw_slice() const { return {document_->body_, raw()}; }
 
   /// The last member of that name, as JSON.parse would have it.
-  std::optional<json_value> find(std::string_view name) const;
+  std::optional<json_value> find(std::string_view name) const {
+    auto at = node().names & json_document::bit_of(name) ? member(name) : 0;
+    return at != 0 ? std::optional{json_value{document_, at}} : std::nullopt;
+  }
   /// The same; null counts as absent.
-  std::optional<json_value> present(std::string_view name) const;
+  std::optional<json_value> present(std::string_view name) const {
+    auto value = find(name);
+    return value && !value->is(json_kind::null) ? value : std::nullopt;
+  }
 
   /// The member's name; nullopt when it is no Unicode (a lone surrogate).
   std::optional<std::string> key() const;
 
   /// nullopt: no string, or no Unicode (a lone surrogate).
   std::optional<std::string> text() const;
+  /// A string without escapes, where it stands in the body; else nullopt.
+  std::optional<std::string_view> plain_text() const {
+    const auto& n = node();
+    if (n.kind != json_kind::string || n.escaped)
+      return std::nullopt;
+    return std::string_view{document_->body_->data() + n.begin + 1,
+                            n.end - n.begin - 2};
+  }
   /// Lone surrogates become U+FFFD: for text that only people read.
   std::string text_lenient() const;
 
@@ -113,6 +133,8 @@ private:
   friend class json_document;
   json_value(const json_document* document, uint32_t index)
     : document_(document), index_(index) {}
+  /// Its node; 0: there is none.
+  uint32_t member(std::string_view name) const;
   const json_document::node& node() const { return document_->nodes_[index_]; }
 
   const json_document* document_;

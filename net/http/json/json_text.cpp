@@ -1,33 +1,12 @@
 #include "net/http/json/json_text.hpp"
 
-#include <bit>
+#include "net/http/json/json_plain.hpp"
+
 #include <cstdint>
-#include <cstring>
 
 namespace queen::net {
 
 namespace {
-
-bool is_plain(unsigned char c) {
-  return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
-}
-
-// Sixteen bytes at a time: with every vector instruction set, and without one.
-using block = signed char __attribute__((vector_size(16)));
-
-/// The position of the first byte in the block that is not plain; 16: none.
-size_t first_odd(const char* at) {
-  block bytes;
-  std::memcpy(&bytes, at, sizeof bytes);
-  // Bytes from 0x80 on are negative, so they are below a space, too.
-  auto odd = (bytes < ' ') | (bytes == '"') | (bytes == '\\');
-  uint64_t halves[2];
-  std::memcpy(halves, &odd, sizeof halves);
-  if (halves[0])
-    return static_cast<size_t>(std::countr_zero(halves[0])) / 8;
-  return halves[1] ? 8 + static_cast<size_t>(std::countr_zero(halves[1])) / 8
-                   : sizeof bytes;
-}
 
 void append_utf8(std::string& out, uint32_t c) {
   if (c < 0x80) {
@@ -108,19 +87,6 @@ bool decode(std::string_view raw, std::string& out) {
 }
 
 } // namespace
-
-size_t plain_prefix(const char* at, const char* end) {
-  const char* start = at;
-  while (end - at >= 16) {
-    size_t plain = first_odd(at);
-    at += plain;
-    if (plain < 16)
-      return static_cast<size_t>(at - start);
-  }
-  while (at < end && is_plain(static_cast<unsigned char>(*at)))
-    ++at;
-  return static_cast<size_t>(at - start);
-}
 
 size_t utf8_length(const char* at, const char* end) {
   auto byte = [&](int i) {

@@ -1,5 +1,4 @@
-// The characters of JSON strings: UTF-8, escapes, and the fast skip over what
-// needs no look.
+// The characters of JSON strings: UTF-8 and escapes.
 
 #pragma once
 
@@ -8,9 +7,6 @@
 #include <string_view>
 
 namespace queen::net {
-
-/// How many bytes from `at` are plain: printable ASCII, no quote, no backslash.
-size_t plain_prefix(const char* at, const char* end);
 
 /// The length of the UTF-8 sequence at `at`, 0 when it is none.
 size_t utf8_length(const char* at, const char* end);

@@ -1,5 +1,6 @@
 #include "net/http/json/json_writer.hpp"
 
+#include "net/http/json/json_plain.hpp"
 #include "net/http/json/json_text.hpp"
 
 #include <charconv>
@@ -15,7 +16,22 @@ char* put(char* at, std::string_view text) {
   return at + text.size();
 }
 
+bool all_plain(std::string_view text) {
+  auto plain = [](const char* from, size_t size) {
+    return plain_prefix(from, from + size) == size;
+  };
+  // The last sixteen as a block, too: ids would end byte by byte.
+  const auto size = text.size();
+  return size < 16 ? plain(text.data(), size)
+                   : plain(text.data(), size - size % 16) &&
+                       plain(text.data() + size - 16, 16);
+}
+
 } // namespace
+
+void json_writer::grow(size_t bytes) {
+  out_.resize(2 * (used_ + bytes));
+}
 
 json_writer& json_writer::name(std::string_view name) {
   text(name);
@@ -26,8 +42,7 @@ json_writer& json_writer::name(std::string_view name) {
 }
 
 json_writer& json_writer::text(std::string_view value) {
-  const char* begin = value.data();
-  if (plain_prefix(begin, begin + value.size()) < value.size()) {
+  if (!all_plain(value)) {
     std::string quoted;
     append_quoted(quoted, value);
     return raw(quoted);
@@ -37,12 +52,6 @@ json_writer& json_writer::text(std::string_view value) {
   at = put(at, value);
   *at++ = '"';
   return wrote(at);
-}
-
-json_writer& json_writer::raw(std::string_view json) {
-  if (json.empty())
-    json = "null";
-  return wrote(put(before_value(json.size()), json));
 }
 
 json_writer& json_writer::number(uint64_t value) {

@@ -1,6 +1,7 @@
 // Writes JSON into one string: commas, escapes, raw values. Payloads go through
 // `raw` and are copied as they are. An answer has hundreds of small pieces, so
-// each asks once for room and is then written in place.
+// each asks once for room and is then written in place. Functions that run for
+// each message are `gnu::flatten`, which makes constants of the names.
 
 #pragma once
 
@@ -40,8 +41,18 @@ public:
 
   json_writer& text(std::string_view value);
   /// JSON text; an empty one is null.
-  json_writer& raw(std::string_view json);
-  json_writer& boolean(bool value) { return raw(value ? "true" : "false"); }
+  json_writer& raw(std::string_view json) {
+    return members(json.empty() ? "null" : json);
+  }
+  /// JSON text of members that many objects have in common.
+  json_writer& members(std::string_view json) {
+    char* at = before_value(json.size());
+    std::memcpy(at, json.data(), json.size());
+    return wrote(at + json.size());
+  }
+  json_writer& boolean(bool value) {
+    return value ? raw("true") : raw("false");
+  }
   json_writer& null() { return raw("null"); }
   json_writer& number(uint64_t value);
   json_writer& id(const domain::uuid& value);
@@ -104,9 +115,10 @@ private:
   /// Where so many bytes can be written.
   char* room(size_t bytes) {
     if (out_.size() - used_ < bytes)
-      out_.resize(2 * (used_ + bytes));
+      grow(bytes);
     return out_.data() + used_;
   }
+  [[gnu::cold]] void grow(size_t bytes);
   json_writer& wrote(const char* end) {
     used_ = static_cast<size_t>(end - out_.data());
     return *this;
