@@ -2,8 +2,9 @@
 
 #include "config/ensure.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <algorithm>
-#include <unordered_map>
 
 namespace queen::actors {
 
@@ -19,6 +20,12 @@ constexpr size_t batch_bytes_max = 32 << 20;
 constexpr size_t begun_max = 4;
 // Looking back, a row costs as much as so many ids.
 constexpr uint32_t ids_a_row = 16;
+
+/// With what finds its messages: for a short one that is as much again.
+size_t memory_of(const append_block& block) {
+  constexpr size_t a_block = 256, a_message = 48;
+  return block.bytes() + a_block + block.count() * a_message;
+}
 
 } // namespace
 
@@ -135,7 +142,9 @@ partition_state::judge(const transaction& call,
   out.pushes.reserve(items.size());
   append added{me_.queue, me_.partition, {}};
   added.messages.reserve(items.size());
-  std::unordered_map<std::string_view, size_t> in_call; // to its outcome
+  boost::unordered_flat_map<std::string_view, size_t,
+                            std::hash<std::string_view>>
+    in_call; // to its outcome
   for (auto item : items) {
     auto& push = call.pushes[item];
     push_outcome outcome;
@@ -172,14 +181,13 @@ partition_state::judge(const transaction& call,
     }
     outcome.ordinal = static_cast<uint32_t>(added.messages.size());
     out.pushes.push_back(outcome);
-    stored_message message;
+    auto& message = added.messages.emplace_back();
     message.message_id = push.message_id;
     message.transaction_id = push.transaction_id;
     message.trace_id = push.trace_id;
     message.producer_sub = push.producer_sub;
     message.payload = push.payload;
     message.headers = push.headers;
-    added.messages.push_back(std::move(message));
   }
   if (added.messages.empty())
     return out;
@@ -193,15 +201,26 @@ void partition_state::grow_tail(const block_ptr& block) {
   if (!tail_.empty() && tail_.back()->end() != block->first())
     shrink_tail(0, 0);
   tail_.push_back(block);
-  tail_bytes_ += block->bytes();
-  auto all = tails_->bytes += block->bytes();
-  shrink_tail(1, all > tails_->bytes_max ? tails_->each_max_crowded
-                                         : tails_->each_max);
+  tail_bytes_ += memory_of(*block);
+  auto all = tails_->bytes += memory_of(*block);
+  shrink_tail(1, all > tails_->bytes_max || !read_from_
+                   ? std::min(tails_->each_max, tails_->each_max_crowded)
+                   : tails_->each_max);
 }
 
-void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max) {
-  while (tail_.size() > blocks_min && tail_bytes_ > bytes_max) {
-    auto bytes = tail_.front()->bytes();
+// While reads only go forward, what is behind them is of no more use.
+void partition_state::note_read(offset_t from) {
+  rereads_ = rereads_ || from < read_from_.value_or(0);
+  read_from_ = from;
+  if (!rereads_)
+    shrink_tail(1, tails_->each_max_crowded, from);
+}
+
+void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max,
+                                  offset_t before) {
+  while (tail_.size() > blocks_min && tail_bytes_ > bytes_max &&
+         tail_.front()->end() <= before) {
+    auto bytes = memory_of(*tail_.front());
     tail_.pop_front();
     tail_bytes_ -= bytes;
     tails_->bytes -= bytes;
@@ -318,6 +337,7 @@ batch_read partition_state::read(const batch_wanted& what) {
   batch_read out;
   out.log_start = row().log_start;
   auto from = std::max(what.from, row().log_start);
+  note_read(from);
   bool at_once =
     what.options.window_buffer == 0 && what.options.delayed_processing == 0;
   if (planned_ && what.planned && at_once && from == planned_->first()) {

@@ -26,7 +26,8 @@ struct partition_subject {
 /// What the newest messages of all loaded partitions take in memory, together.
 struct tail_budget {
   size_t bytes_max = 128 << 20;
-  // Of one partition; the second when all together have too much.
+  // Of one partition; the second when all together have too much, and of
+  // messages that nobody is expected to read.
   size_t each_max = 1 << 20, each_max_crowded = 16 << 10;
   std::atomic<size_t> bytes{0};
   /// And the ids of their dedup windows.
@@ -100,7 +101,9 @@ private:
                                domain::time_us since) const;
   domain::block_ptr holding(domain::offset_t offset) const;
   void grow_tail(const domain::block_ptr& block);
-  void shrink_tail(size_t blocks_min, size_t bytes_max);
+  void shrink_tail(size_t blocks_min, size_t bytes_max,
+                   domain::offset_t before = UINT64_MAX);
+  void note_read(domain::offset_t from);
   void read_stored(domain::offset_t from, const block_reader::visitor& take);
   domain::offset_t deliverable_end(const batch_wanted& what,
                                    domain::offset_t from,
@@ -115,6 +118,8 @@ private:
   // The newest blocks without a gap, up to row_.next.
   std::deque<domain::block_ptr> tail_;
   size_t tail_bytes_ = 0;
+  std::optional<domain::offset_t> read_from_; // last time
+  bool rereads_ = false;      // a read went back: there are several groups
   domain::block_ptr planned_; // begins at row_.next
   // Stored blocks that were read and not to their end: a block may hold many
   // batches, and each group is somewhere else.

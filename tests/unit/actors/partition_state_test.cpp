@@ -312,7 +312,8 @@ TEST_CASE("read: what a group has had before waits for no window") {
 TEST_CASE("what all partitions keep in memory is bounded, and given back") {
   partition p;
   p.tails->bytes_max = 2000;
-  p.tails->each_max_crowded = 500;
+  p.tails->each_max_crowded = 1000;
+  p.read(0, 1);
   for (int i = 0; i < 100; ++i)
     p.push({""});
   CHECK(p.tails->bytes > 400);
@@ -320,6 +321,27 @@ TEST_CASE("what all partitions keep in memory is bounded, and given back") {
   CHECK(p.read(0, 200).blocks.size() > 50); // the rest is in the store
   p.state.reset();
   CHECK(p.tails->bytes == 0);
+}
+
+TEST_CASE("a partition keeps in memory what its readers have yet to read") {
+  partition p;
+  p.tails->each_max_crowded = 1000;
+  auto push_fifty = [&] {
+    for (int i = 0; i < 50; ++i)
+      p.push({""});
+  };
+  push_fifty();
+  CHECK(p.tails->bytes <= 1000); // nobody reads
+  CHECK(p.read(0, 50).blocks.size() == 50);
+  push_fifty();
+  CHECK(p.tails->bytes > 10000);
+  p.read(100, 1);
+  CHECK(p.tails->bytes <= 1000);
+  // Another group is behind, so the first one's reads free nothing any more.
+  CHECK(p.read(60, 40).blocks.size() == 40);
+  push_fifty();
+  p.read(150, 1);
+  CHECK(p.tails->bytes > 10000);
 }
 
 TEST_CASE("read: what is on its way is there for who may lease it behind it") {
