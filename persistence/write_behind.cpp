@@ -10,7 +10,7 @@ namespace {
 
 using operation = write_batch::operation;
 
-// What a row costs beside its bytes: a node of the map and two strings.
+// What a row costs beside its bytes: its place in the index and two strings.
 constexpr size_t row_bytes = 128;
 // Of the bytes that are enough, before a writer has to wait for the store
 // below.
@@ -32,6 +32,10 @@ public:
 private:
   error why_;
 };
+
+bool erases(const operation& what) {
+  return what.what == operation::kind::erase;
+}
 
 void add(write_batch& to, const operation& what) {
   switch (what.what) {
@@ -72,13 +76,8 @@ result<void> write_behind::write(write_batch& batch) {
     const std::lock_guard lock{guard_};
     waiting_bytes_ += ours.bytes() + all.size() * row_bytes;
     too_much = waiting_bytes_ / most > enough_bytes_;
-    for (auto& each : all) {
-      auto at = waiting_.lower_bound(each.key);
-      if (at == waiting_.end() || at->first != each.key)
-        at = waiting_.emplace_hint(at, std::move(each.key), row{});
-      at->second = {each.what == operation::kind::erase, std::move(each.value),
-                    std::move(each.shared)};
-    }
+    for (auto& each : all)
+      waiting_.write(std::move(each));
   }
   ours.clear();
   return too_much ? send_down() : result<void>{};
@@ -118,43 +117,43 @@ result<void> write_behind::send_down_alone() const {
     return {};
   if (!batch_)
     batch_ = below_->new_batch();
-  for (const auto& [key, row] : leaving_)
-    if (row.erased)
-      batch_->erase(key);
-    else
-      batch_->put(key, row.bytes());
+  const auto all = leaving_.in_order();
+  for (const auto* each : all)
+    add(*batch_, *each);
   const bool usual = batch_->bytes() <= 2 * enough_bytes_;
   auto written = below_->write(*batch_);
   if (!usual || !written)
     batch_.reset();
   if (written)
-    remember(leaving_);
-  rows gone; // after the lock
+    remember(all);
+  recent_rows gone; // after the lock
   const std::lock_guard lock{guard_};
   if (!written)
-    waiting_.merge(leaving_); // which leaves the newer ones as they are
+    for (const auto* each : all)
+      if (!waiting_.find(each->key)) // else that is newer
+        waiting_.write(row{*each});
   gone.swap(leaving_);
   return written;
 }
 
 // A few at a time: readers, who find these rows in `leaving_` meanwhile, do not
 // wait for all of them.
-void write_behind::remember(const rows& written) const {
+void write_behind::remember(const std::vector<const row*>& written) const {
   constexpr int at_once = 64;
   for (auto i = written.begin(); i != written.end();) {
     const std::lock_guard lock{guard_};
     for (int n = 0; n < at_once && i != written.end(); ++n, ++i)
-      if (i->second.erased)
-        cache_.erase(i->first);
+      if (erases(**i))
+        cache_.erase((*i)->key);
       else
-        cache_.put(i->first, i->second.bytes());
+        cache_.put((*i)->key, (*i)->bytes());
   }
 }
 
 const write_behind::row* write_behind::newest(std::string_view key) const {
   for (const auto* rows : {&waiting_, &leaving_})
-    if (const auto found = rows->find(key); found != rows->end())
-      return &found->second;
+    if (const auto* found = rows->find(key))
+      return found;
   return nullptr;
 }
 
@@ -164,8 +163,8 @@ write_behind::get(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key))
-      return row->erased ? std::nullopt
-                         : std::optional{std::string{row->bytes()}};
+      return erases(*row) ? std::nullopt
+                          : std::optional{std::string{row->bytes()}};
     if (const auto found = cache_.find(key))
       return std::optional{std::string{*found}};
     sendings = sendings_;
@@ -185,10 +184,10 @@ write_behind::read(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key)) {
-      if (row->erased)
+      if (erases(*row))
         return std::optional<shared_row>{};
       return std::optional{row->shared.owner ? row->shared
-                                             : shared_row{row->own}};
+                                             : shared_row{row->value}};
     }
   }
   return below_->read(key);
@@ -196,14 +195,10 @@ write_behind::read(std::string_view key) const {
 
 std::unique_ptr<cursor> write_behind::scan(std::string_view lower,
                                            std::string_view upper) const {
-  const auto meets = [&](const rows& newest) {
-    const auto first = newest.lower_bound(lower);
-    return first != newest.end() && (upper.empty() || first->first < upper);
-  };
   bool hidden = false;
   {
     const std::lock_guard lock{guard_};
-    hidden = meets(waiting_) || meets(leaving_);
+    hidden = waiting_.meets(lower, upper) || leaving_.meets(lower, upper);
   }
   if (hidden)
     if (auto sent = send_down(); !sent)

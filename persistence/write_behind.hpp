@@ -13,10 +13,10 @@
 #pragma once
 
 #include "persistence/range_sizes.hpp"
+#include "persistence/recent_rows.hpp"
 #include "persistence/row_cache.hpp"
 #include "persistence/store.hpp"
 
-#include <map>
 #include <mutex>
 
 namespace queen::persistence {
@@ -50,20 +50,13 @@ public:
   sizes size() const override;
 
 private:
-  struct row { // as it was written last
-    bool erased = false;
-    std::string own;
-    shared_row shared; // instead, where it has an owner
-
-    std::string_view bytes() const { return shared.owner ? shared.bytes : own; }
-  };
-  using rows = std::map<std::string, row, std::less<>>;
+  using row = recent_rows::row;
 
   result<void> send_down() const;
   /// The same, for who has `sending_` already.
   result<void> send_down_alone() const;
   result<void> write_below(const std::vector<write_batch::operation>& all);
-  void remember(const rows& written) const;
+  void remember(const std::vector<const row*>& written) const;
   /// Null: not among the newest. With `guard_` held.
   const row* newest(std::string_view key) const;
 
@@ -73,13 +66,13 @@ private:
   // their way.
   mutable std::mutex sending_;
   mutable std::mutex guard_; // of what follows
-  mutable rows waiting_;
+  mutable recent_rows waiting_;
   mutable size_t waiting_bytes_ = 0;
   // For whoever has `sending_`: its memory is used again.
   mutable std::unique_ptr<write_batch> batch_;
   // Still shown here until the store below shows them. Only who has `sending_`
   // changes it.
-  mutable rows leaving_;
+  mutable recent_rows leaving_;
   mutable row_cache cache_;
   // How often rows began to go below: what a reader found there before may be
   // old by the time it could be remembered.

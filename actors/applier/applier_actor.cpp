@@ -2,6 +2,7 @@
 
 #include "actors/group/look.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <caf/send.hpp>
 
 #include <algorithm>
@@ -49,7 +50,7 @@ public:
   }
 
 private:
-  std::map<caf::actor_id, size_t> at_;
+  boost::unordered_flat_map<caf::actor_id, size_t> at_;
   std::vector<std::pair<Handle, applied>> mail_;
 };
 
@@ -119,10 +120,18 @@ void tell(applier_actor::pointer self, running& run,
   // Before it is asked who consumes: whoever registers later finds these
   // entries in the store, and asks participants that have heard of them.
   participants.send(self, run.wiring.calls);
+  std::map<domain::queue_id, std::vector<applied_listener>> readers;
+  auto readers_of = [&](domain::queue_id queue) -> auto& {
+    auto [known, fresh] = readers.try_emplace(queue);
+    if (fresh)
+      known->second = run.consumers->of(queue);
+    return known->second;
+  };
+  std::vector<domain::queue_id> queues;
   for (auto& d : done) {
     if (d.entry) {
       // Each group of a touched queue hears of the entry once.
-      std::vector<domain::queue_id> queues = d.entry->erased_queues;
+      queues = d.entry->erased_queues;
       for (auto& a : d.entry->appends)
         queues.push_back(a.queue);
       for (auto& c : d.entry->cursors)
@@ -134,7 +143,7 @@ void tell(applier_actor::pointer self, running& run,
       std::sort(queues.begin(), queues.end());
       queues.erase(std::unique(queues.begin(), queues.end()), queues.end());
       for (auto queue : queues)
-        for (auto& who : run.consumers->of(queue))
+        for (auto& who : readers_of(queue))
           groups.add(who, {not_my_call, d.entry});
       if (!d.entry->queues.empty() || !d.entry->erased_queues.empty() ||
           !d.entry->trims.empty() || !d.entry->changed_groups.empty())
