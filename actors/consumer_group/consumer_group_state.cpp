@@ -23,8 +23,8 @@ constexpr time_us busy_retry_us = 1000;
 
 void consumer_group_state::set(partition_id id, hint& h, status is,
                                time_us at) {
-  ready_.erase({h.at, id});
-  later_.erase({h.at, id});
+  if (h.is != status::claiming)
+    (h.is == status::ready ? ready_ : later_).erase({h.at, id});
   h.is = is;
   h.at = at;
   if (is == status::ready) {

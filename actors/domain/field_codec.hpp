@@ -26,6 +26,8 @@
 #include "actors/domain/rows.hpp"
 #include "config/ensure.hpp"
 
+#include <boost/endian/conversion.hpp>
+
 #include <bit>
 #include <type_traits>
 
@@ -41,7 +43,6 @@ struct byte_count {
 
   void reserve(size_t) {}
   void push_back(char) { ++total; }
-  void append(const char*, size_t size) { total += size; }
   void append(std::string_view text) { total += text.size(); }
 };
 
@@ -60,10 +61,8 @@ public:
 
   template <class Number>
   void fixed(Number value) {
-    char raw[sizeof(Number)];
-    for (size_t i = 0; i < sizeof(Number); ++i)
-      raw[i] = static_cast<char>(value >> (8 * i));
-    bytes_.append(raw, sizeof raw);
+    boost::endian::native_to_little_inplace(value);
+    raw({reinterpret_cast<const char*>(&value), sizeof value});
   }
 
   void number(uint64_t value) {
@@ -211,10 +210,9 @@ public:
   template <class Number>
   Number fixed() {
     Number value = 0;
-    auto bytes = raw(sizeof(Number));
-    for (size_t i = 0; i < bytes.size(); ++i)
-      value |= static_cast<Number>(static_cast<uint8_t>(bytes[i])) << (8 * i);
-    return value;
+    if (auto bytes = raw(sizeof value); !bytes.empty())
+      std::memcpy(&value, bytes.data(), sizeof value);
+    return boost::endian::little_to_native(value);
   }
 
   uint64_t number() {
@@ -252,9 +250,8 @@ public:
 
   uuid id() {
     uuid value;
-    auto bytes = raw(16);
-    for (size_t i = 0; i < bytes.size(); ++i)
-      value.bytes[i] = static_cast<uint8_t>(bytes[i]);
+    if (auto bytes = raw(16); !bytes.empty())
+      std::memcpy(value.bytes.data(), bytes.data(), 16);
     return value;
   }
 

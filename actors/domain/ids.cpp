@@ -1,5 +1,7 @@
 #include "actors/domain/ids.hpp"
 
+#include <boost/endian/conversion.hpp>
+
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -125,6 +127,7 @@ uuid_text text_of(const uuid& id) {
     (std::memcpy(&text[byte_at[I]], hex_pairs[id.bytes[I]].data(), 2), ...);
   }
   (std::make_index_sequence<16>{});
+#pragma GCC unroll 4
   for (auto dash : dash_at)
     text[dash] = '-';
   return text;
@@ -142,7 +145,8 @@ std::optional<uuid> parse_uuid(std::string_view text) {
     return int{hex_values[static_cast<uint8_t>(text[at])]};
   };
   int all = 0; // negative once a digit is none
-  for (size_t i = 0; i < id.bytes.size(); ++i) {
+#pragma GCC unroll 16
+  for (size_t i = 0; i < sizeof id.bytes; ++i) {
     int high = value_at(byte_at[i]), low = value_at(byte_at[i] + 1u);
     all |= high | low;
     id.bytes[i] = static_cast<uint8_t>(high << 4 | (low & 15));
@@ -154,14 +158,12 @@ std::optional<uuid> parse_uuid(std::string_view text) {
 
 uuid make_uuid_v7(int64_t unix_ms, uint64_t random_high, uint64_t random_low) {
   uuid id;
-  for (size_t i = 0; i < 6; ++i)
-    id.bytes[i] = static_cast<uint8_t>(unix_ms >> (40 - 8 * i));
+  boost::endian::store_big_s48(id.bytes.data(), unix_ms);
   // 12 random bits share two bytes with the version, 62 share eight with the
   // variant (RFC 9562, section 5.7).
   id.bytes[6] = static_cast<uint8_t>(0x70 | (random_high >> 8 & 0x0f));
   id.bytes[7] = static_cast<uint8_t>(random_high);
-  for (size_t i = 0; i < 8; ++i)
-    id.bytes[8 + i] = static_cast<uint8_t>(random_low >> (56 - 8 * i));
+  boost::endian::store_big_u64(&id.bytes[8], random_low);
   id.bytes[8] = static_cast<uint8_t>(0x80 | (id.bytes[8] & 0x3f));
   return id;
 }

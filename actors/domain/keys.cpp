@@ -7,6 +7,8 @@
 #include "actors/domain/rows.hpp"
 #include "actors/domain/tenant_keys.hpp"
 
+#include <boost/endian/conversion.hpp>
+
 namespace queen::domain::key {
 
 namespace {
@@ -24,10 +26,8 @@ public:
   }
 
   builder& number(uint64_t value) {
-    char raw[8];
-    for (size_t i = 0; i < 8; ++i)
-      raw[i] = static_cast<char>(value >> (56 - 8 * i));
-    bytes_.append(raw, 8);
+    boost::endian::native_to_big_inplace(value);
+    bytes_.append(reinterpret_cast<const char*>(&value), sizeof value);
     return *this;
   }
 

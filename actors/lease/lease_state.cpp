@@ -161,10 +161,9 @@ ack_result lease_state::judge(const transaction& call, const ack_item& ack,
     return out;
   // The repeat of the ack that released its lease, whatever the store has
   // forgotten since.
-  auto named = !whole && completes && ack.lease_id ? parse_uuid(*ack.lease_id)
-                                                   : std::nullopt;
-  if (named && !named->nil() && *named == row_->released_lease &&
-      id_hash(ack.transaction_id) == row_->released_hash) {
+  if (!whole && completes && ack.lease_id && !row_->released_lease.nil() &&
+      id_hash(ack.transaction_id) == row_->released_hash &&
+      parse_uuid(*ack.lease_id) == row_->released_lease) {
     out = {};
     out.success = out.noop = true;
     return out;
