@@ -30,6 +30,8 @@ constexpr double undisturbed = 0.9;
 // A thread runs so many actors before it hands on what they have woken in other
 // lanes, and looks for what has come.
 constexpr size_t runs_max = 64;
+// To read a thread's time is a system call.
+constexpr size_t exchanges_an_account = 4;
 
 bool blocks(const caf::resumable& job) {
   return job.subtype() == caf::resumable::io_actor;
@@ -70,9 +72,10 @@ caf::resumable* take(std::deque<caf::resumable*>& from) {
 
 class worker_pool::worker : public host {
 public:
-  using host::host;
+  worker(worker_pool& pool, sleeper& sleeps) : host(pool), sleeps_(sleeps) {}
 
   void run() {
+    begun_ns_ = used_ns();
     while (auto job = next())
       resume(job);
   }
@@ -87,9 +90,10 @@ private:
     runs_ = 0;
     // Who spawns an actor here turns the log's bookkeeping on again.
     caf::logger::set_current_actor_system(nullptr);
-    return pool_.exchange(*this);
+    return pool_.exchange(*this, sleeps_);
   }
 
+  sleeper& sleeps_;
   size_t runs_ = 0; // since the last exchange
 };
 
@@ -144,12 +148,15 @@ size_t worker_pool::lane_of(const caf::resumable& job) const {
   return reinterpret_cast<size_t>(&job) / spacing % lane_count_;
 }
 
+void worker_pool::put(caf::resumable* job) {
+  auto& to = lanes_[shared_ ? lane_of(*job) : 0];
+  to.ready.push_back(job);
+  to.any.store(true, std::memory_order_relaxed);
+}
+
 void worker_pool::put(jobs& from) {
-  for (auto job : from) {
-    auto& to = lanes_[shared_ ? lane_of(*job) : 0];
-    to.ready.push_back(job);
-    to.any.store(true, std::memory_order_relaxed);
-  }
+  for (auto job : from)
+    put(job);
   from.clear();
 }
 
@@ -188,7 +195,6 @@ void worker_pool::begin_to_count() {
 
 void worker_pool::take_back(host& by) {
   account(by);
-  by.begun_ns_.reset();
   put(by.mine_);
   put(by.others_);
   blocking_.insert(blocking_.end(), by.blocking_.begin(), by.blocking_.end());
@@ -226,33 +232,28 @@ size_t worker_pool::threads_wanted() const {
 
 template <class Change>
 void worker_pool::change(Change what) {
-  sleeper* next = nullptr;
-  {
-    std::lock_guard lock{mutex_};
-    what();
-    next = call_one();
-  }
-  if (next)
-    next->wake.notify_one();
+  std::unique_lock lock{mutex_};
+  what();
+  wake_one(lock);
 }
 
-worker_pool::sleeper* worker_pool::call_one() {
+void worker_pool::wake_one(std::unique_lock<std::mutex>& lock) {
   if (idle_.empty() || threads_wanted() <= called_)
-    return nullptr;
+    return lock.unlock();
   ++called_;
   auto next = idle_.back();
   idle_.pop_back();
   next->called = true;
-  return next;
+  lock.unlock(); // or it would wake up only to wait for that
+  next->wake.notify_one();
 }
 
 void worker_pool::enqueue(caf::resumable* job) {
   change([&] {
-    jobs one{job};
     if (blocks(*job))
       blocking_.push_back(job);
     else
-      put(one);
+      put(job);
   });
 }
 
@@ -261,7 +262,6 @@ bool worker_pool::begin(host& by) {
   if (taken_ != 0)
     return false;
   take_all(by);
-  by.begun_ns_ = used_ns();
   return true;
 }
 
@@ -304,17 +304,17 @@ void worker_pool::take_lane(host& by, size_t which) {
   from.any.store(false, std::memory_order_relaxed);
 }
 
-caf::resumable* worker_pool::exchange(host& by) {
+caf::resumable* worker_pool::exchange(host& by, sleeper& sleeps) {
   std::unique_lock lock{mutex_};
   if (by.has_ == every && !shared_) {
-    account(by);
     take_ready(by);
     if (!by.mine_.empty()) {
+      if (++by.exchanges_ % exchanges_an_account == 0)
+        account(by);
       blocking_.insert(blocking_.end(), by.blocking_.begin(),
                        by.blocking_.end());
       by.blocking_.clear();
-      if (auto other = call_one())
-        other->wake.notify_one();
+      wake_one(lock);
       return take(by.mine_);
     }
   }
@@ -338,17 +338,15 @@ caf::resumable* worker_pool::exchange(host& by) {
       return nullptr;
     } else {
       had = none;
-      idle_.push_back(&by.sleeps_);
-      by.sleeps_.wake.wait(lock, [&] { return by.sleeps_.called || over_; });
-      if (std::exchange(by.sleeps_.called, false))
+      idle_.push_back(&sleeps);
+      sleeps.wake.wait(lock, [&] { return sleeps.called || over_; });
+      if (std::exchange(sleeps.called, false))
         --called_;
       else
-        std::erase(idle_, &by.sleeps_);
+        std::erase(idle_, &sleeps);
     }
   }
-  by.begun_ns_ = used_ns();
-  if (auto other = call_one())
-    other->wake.notify_one();
+  wake_one(lock);
   return job;
 }
 
@@ -384,9 +382,9 @@ void worker_pool::start() {
   lanes_ = std::make_unique<lane[]>(lane_count_);
   // One more than run at once, for who blocks.
   for (size_t n = 0; n <= num_workers(); ++n)
-    threads_.emplace_back([this] {
+    threads_.emplace_back([this, &sleeps = sleepers_.emplace_back()] {
       caf::detail::set_thread_name("actors");
-      worker{*this}.run();
+      worker{*this, sleeps}.run();
     });
   threads_.emplace_back([this] {
     caf::detail::set_thread_name("actors.clock");

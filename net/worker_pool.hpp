@@ -78,9 +78,9 @@ private:
     void resume(caf::resumable* job);
 
     worker_pool& pool_;
-    std::optional<int64_t> begun_ns_; // its thread's time
-    size_t has_ = none;               // this lane; every: all of them
-    sleeper sleeps_;
+    std::optional<int64_t> begun_ns_; // its thread's time; a guest has none
+    size_t exchanges_ = 0;
+    size_t has_ = none;             // this lane; every: all of them
     jobs mine_, others_, blocking_; // woken: in its lane, elsewhere, to block
   };
 
@@ -103,20 +103,21 @@ private:
   void stop() override;
   // With the lock.
   size_t lane_of(const caf::resumable& job) const;
+  void put(caf::resumable* job);
   void put(jobs& from);
   /// What `by` has woken goes where it belongs, and its lane back.
   void take_back(host& by);
   size_t free_lane(size_t after) const;
   /// Beside those that run.
   size_t threads_wanted() const;
-  /// An idle thread, if there is something for one: to be notified.
-  sleeper* call_one();
+  /// An idle thread, if there is something for one. Unlocks.
+  void wake_one(std::unique_lock<std::mutex>& lock);
 
   /// Changes what waits; wakes a thread when there is something for one.
   template <class Change>
   void change(Change what);
   /// Waits while there is no job; at the end there is none for ever.
-  caf::resumable* exchange(host& by);
+  caf::resumable* exchange(host& by, sleeper& sleeps);
   /// All lanes for `by`, if nobody has any.
   bool begin(host& by);
   // With the lock.
@@ -140,6 +141,7 @@ private:
   int64_t worked_ns_ = 0;
   std::chrono::steady_clock::time_point since_;
   std::shared_ptr<actors::lane_tables> tables_; // may be null
+  std::deque<sleeper> sleepers_; // one for each thread, which they outlive
   // Threads. Who came last is woken first: its caches are warm.
   std::vector<sleeper*> idle_;
   size_t called_ = 0;             // threads that are on their way
