@@ -16,6 +16,7 @@
 
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/container/static_vector.hpp>
 #include <caf/send.hpp>
 
 #include <algorithm>
@@ -337,7 +338,9 @@ void gateway::close() {
 }
 
 void gateway::answer_arrived() {
-  std::vector<std::pair<uint64_t, domain::reply>> some;
+  boost::container::static_vector<std::pair<uint64_t, domain::reply>,
+                                  answered_at_once>
+    some;
   {
     std::lock_guard lock{mutex_};
     while (!arrived_.empty() && some.size() < answered_at_once) {
@@ -347,8 +350,11 @@ void gateway::answer_arrived() {
     if (!arrived_.empty())
       asio::post(io_, [self = shared_from_this()] { self->answer_arrived(); });
   }
-  for (auto& [request, reply] : some)
-    finish(request, reply);
+  // Consumers first: their work begins with the answer, the others' ends.
+  for (bool pops : {true, false})
+    for (auto& [request, reply] : some)
+      if (std::holds_alternative<domain::pop_reply>(reply) == pops)
+        finish(request, reply);
 }
 
 void gateway::finish(uint64_t request, const domain::reply& answer) {
