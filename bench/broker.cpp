@@ -10,6 +10,7 @@
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <list>
 #include <sstream>
 #include <thread>
@@ -39,14 +40,38 @@ uint64_t flushes_of(const std::string& path) {
   return in ? value : 0;
 }
 
+// Some servers are several processes.
+std::vector<pid_t> children_of(pid_t pid) {
+  auto id = std::to_string(pid);
+  std::ifstream in{"/proc/" + id + "/task/" + id + "/children"};
+  return {std::istream_iterator<pid_t>{in}, {}};
+}
+
 double cpu_seconds_of(pid_t pid) {
   clockid_t clock{};
   timespec used{};
   if (::clock_getcpuclockid(pid, &clock) != 0 ||
       ::clock_gettime(clock, &used) != 0)
     return 0;
-  return static_cast<double>(used.tv_sec) +
-         static_cast<double>(used.tv_nsec) / 1e9;
+  auto seconds =
+    static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
+  for (auto child : children_of(pid))
+    seconds += cpu_seconds_of(child);
+  return seconds;
+}
+
+/// In bytes. What several processes share counts once.
+uint64_t memory_of(pid_t pid, bool is_child = false) {
+  const auto children = children_of(pid);
+  const auto name = is_child || !children.empty() ? "Pss:" : "Rss:";
+  std::ifstream in{"/proc/" + std::to_string(pid) + "/smaps_rollup"};
+  uint64_t bytes = 0;
+  for (std::string word; in >> word;)
+    if (word == name && in >> bytes)
+      bytes <<= 10;
+  for (auto child : children)
+    bytes += memory_of(child, true);
+  return bytes;
 }
 
 // Bound and not listening: a node may listen there, and no connection of the
@@ -225,11 +250,7 @@ broker::figures broker::read() const {
     out.cpu_seconds += used;
     out.nodes.push_back(used);
     auto base = "/proc/" + std::to_string(n.pid);
-    std::ifstream statm{base + "/statm"};
-    uint64_t pages = 0, resident = 0;
-    statm >> pages >> resident;
-    out.resident_bytes +=
-      resident * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    out.resident_bytes += memory_of(n.pid);
     std::ifstream io{base + "/io"};
     std::string word;
     uint64_t value = 0;

@@ -5,6 +5,8 @@
 #include <boost/asio/write.hpp>
 
 #include <charconv>
+#include <cstring>
+#include <utility>
 
 namespace queen::bench {
 
@@ -45,7 +47,8 @@ awaitable<answer> connection::remove(std::string_view path) {
 }
 
 awaitable<answer> connection::exchange() {
-  co_await send();
+  filled_ = 0;
+  co_await write(out_);
   for (;;) {
     co_await receive();
     if (auto done = parse(); done.status != 0)
@@ -53,25 +56,25 @@ awaitable<answer> connection::exchange() {
   }
 }
 
-awaitable<std::string_view>
-connection::talk(std::string_view request,
-                 bool (*whole)(std::string_view, size_t), size_t replies) {
-  out_.assign(request);
-  co_await send();
+awaitable<std::string_view> connection::read(framing size_of) {
   for (;;) {
+    std::string_view left{in_.data() + taken_, filled_ - taken_};
+    if (auto size = size_of(left); size <= left.size()) {
+      taken_ += size;
+      co_return left.substr(0, size);
+    }
+    std::memmove(in_.data(), left.data(), left.size());
+    filled_ -= std::exchange(taken_, 0);
     co_await receive();
-    if (std::string_view all{in_.data(), filled_}; whole(all, replies))
-      co_return all;
   }
 }
 
-awaitable<void> connection::send() {
-  filled_ = 0;
+awaitable<void> connection::write(std::string_view bytes) {
   // Nearly always the kernel takes it whole: no turn of the loop for that.
   boost::system::error_code full;
-  auto sent = socket_.write_some(asio::buffer(out_), full);
-  if (sent < out_.size())
-    co_await asio::async_write(socket_, asio::buffer(out_) + sent,
+  auto sent = socket_.write_some(asio::buffer(bytes), full);
+  if (sent < bytes.size())
+    co_await asio::async_write(socket_, asio::buffer(bytes) + sent,
                                asio::use_awaitable);
 }
 

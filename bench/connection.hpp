@@ -7,6 +7,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -37,15 +38,16 @@ public:
   awaitable<answer> post(std::string_view path, std::string_view body);
   awaitable<answer> get(std::string_view path);
   awaitable<answer> remove(std::string_view path); // DELETE
-  /// Another protocol: sends this and reads until `whole` says that all of the
-  /// answer is there.
-  awaitable<std::string_view> talk(std::string_view request,
-                                   bool (*whole)(std::string_view, size_t),
-                                   size_t replies);
+
+  // For other protocols.
+  /// The size of the message that the bytes begin with; npos: not known yet.
+  using framing = std::function<size_t(std::string_view)>;
+  awaitable<void> write(std::string_view bytes);
+  /// The next message, valid until the one after it is read.
+  awaitable<std::string_view> read(framing size_of);
 
 private:
   awaitable<answer> exchange();
-  awaitable<void> send();
   awaitable<void> receive();
   /// Status 0: more has to be read.
   answer parse() const;
@@ -53,7 +55,7 @@ private:
   asio::ip::tcp::socket socket_;
   std::string out_;
   std::string in_;
-  size_t filled_ = 0;
+  size_t filled_ = 0, taken_ = 0; // of `in_`
 };
 
 } // namespace queen::bench

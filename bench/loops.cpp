@@ -23,12 +23,28 @@ awaitable<void> sleep_until(clock::time_point when) {
   co_await timer.async_wait(asio::use_awaitable);
 }
 
-void closed_loop(const settings& s, const rig& watch, outcome& out,
-                 const step& what) {
-  asio::io_context io{1};
+/// `first` has run on each of them until it answered 0.
+static std::deque<connection> connect(asio::io_context& io, const settings& s,
+                                      int count, const step& first = {}) {
+  auto work = [&](connection& c) -> awaitable<void> {
+    while (co_await first(c) != 0) {
+    }
+  };
   std::deque<connection> all;
-  for (int i = 0; i < s.workers; ++i)
+  for (int i = 0; i < count; ++i) {
     all.emplace_back(io, s.nodes.front());
+    if (first)
+      spawn(io, work(all.back()));
+  }
+  io.run();
+  io.restart();
+  return all;
+}
+
+void closed_loop(const settings& s, const rig& watch, outcome& out,
+                 const step& what, const step& open) {
+  asio::io_context io{1};
+  auto all = connect(io, s, s.workers, open);
   watch.begin();
   auto start = clock::now();
   auto until = start + std::chrono::duration<double>(s.seconds);
@@ -46,9 +62,7 @@ void closed_loop(const settings& s, const rig& watch, outcome& out,
 void open_loop(const settings& s, const rig& watch, outcome& out,
                const step& what) {
   asio::io_context io{1};
-  std::deque<connection> all;
-  for (int i = 0; i < s.workers; ++i)
-    all.emplace_back(io, s.nodes.front());
+  auto all = connect(io, s, s.workers);
   watch.begin();
   auto start = clock::now();
   auto total = static_cast<uint64_t>(s.rate * s.seconds);
@@ -72,18 +86,45 @@ void open_loop(const settings& s, const rig& watch, outcome& out,
   watch.end();
 }
 
+outcome ping_loop(const settings& s, const rig& watch, const call& push,
+                  const call& wait, const step& open) {
+  // Longer than a consumer needs to be parked.
+  constexpr auto settled = std::chrono::milliseconds(2);
+  outcome out;
+  asio::io_context io{1};
+  auto both = connect(io, s, 2, open);
+  watch.begin();
+  auto start = clock::now();
+  auto until = start + std::chrono::duration<double>(s.seconds);
+  uint64_t pushed = 0;
+  clock::time_point sent;
+  auto consume = [&]() -> awaitable<void> {
+    do {
+      co_await wait(both.front());
+      out.count(1, sent);
+    } while (sent < until);
+  };
+  auto produce = [&]() -> awaitable<void> {
+    do {
+      co_await sleep_until(clock::now() + settled);
+      if (out.operations < pushed)
+        continue;
+      ++pushed;
+      sent = clock::now();
+      co_await push(both.back());
+    } while (sent < until);
+  };
+  spawn(io, consume());
+  spawn(io, produce());
+  io.run();
+  out.seconds = seconds_since(start);
+  watch.end();
+  return out;
+}
+
 void until_done(const settings& s, int connections, const step& what) {
   asio::io_context io{1};
-  std::deque<connection> all;
-  for (int i = 0; i < connections; ++i)
-    all.emplace_back(io, s.nodes.front());
-  auto work = [&](connection& c) -> awaitable<void> {
-    while (co_await what(c) != 0) {
-    }
-  };
-  for (auto& c : all)
-    spawn(io, work(c));
-  io.run();
+  connect(io, s, connections, what);
 }
 
 } // namespace queen::bench

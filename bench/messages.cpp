@@ -30,8 +30,7 @@ outcome run_push(const settings& s, const rig& watch) {
 outcome run_pop_ack(const settings& s, const rig& watch) {
   outcome out;
   auto queue = fresh_name("pop-ack");
-  // More than the target of 400,000 a second needs.
-  preload(s, queue, static_cast<uint64_t>(500000 * s.seconds));
+  preload(s, queue, static_cast<uint64_t>(acks_per_s_max * s.seconds));
   auto path =
     "/api/v1/pop/queue/" + queue + "?batch=" + std::to_string(s.batch);
   std::string acks;
@@ -51,46 +50,20 @@ outcome run_pop_ack(const settings& s, const rig& watch) {
   return out;
 }
 
-// One consumer is parked, one producer pushes: the time from the push's first
-// byte to the message in the consumer's hands.
 outcome run_longpoll(const settings& s, const rig& watch) {
-  // Longer than a consumer needs to be parked.
-  constexpr auto settled = std::chrono::milliseconds(2);
-  outcome out;
   auto queue = fresh_name("longpoll");
-  asio::io_context io{1};
-  connection producer{io, s.nodes.front()}, consumer{io, s.nodes.front()};
   auto path = "/api/v1/pop/queue/" + queue +
               "?wait=true&timeout=60000&autoAck=true&batch=1";
   std::string body;
   write_push(body, queue, "p", payload_of(s.payload_bytes), 1);
-  watch.begin();
-  auto start = clock::now();
-  auto until = start + std::chrono::duration<double>(s.seconds);
-  uint64_t pushed = 0;
-  clock::time_point sent;
-  auto consume = [&]() -> awaitable<void> {
-    do {
-      expect(co_await consumer.get(path), 200, "\"messages\":[{");
-      out.count(1, sent);
-    } while (sent < until);
-  };
-  auto produce = [&]() -> awaitable<void> {
-    do {
-      co_await sleep_until(clock::now() + settled);
-      if (out.operations < pushed)
-        continue;
-      ++pushed;
-      sent = clock::now();
-      expect(co_await producer.post("/api/v1/push", body), 201, "\"queued\"");
-    } while (sent < until);
-  };
-  spawn(io, consume());
-  spawn(io, produce());
-  io.run();
-  out.seconds = seconds_since(start);
-  watch.end();
-  return out;
+  return ping_loop(
+    s, watch,
+    [&](connection& c) -> awaitable<void> {
+      expect(co_await c.post("/api/v1/push", body), 201, "\"queued\"");
+    },
+    [&](connection& c) -> awaitable<void> {
+      expect(co_await c.get(path), 200, "\"messages\":[{");
+    });
 }
 
 // Counters of as many entities as there are partitions.

@@ -3,6 +3,7 @@
 // results.
 
 #include "bench/broker.hpp"
+#include "bench/others/others.hpp"
 #include "bench/report.hpp"
 #include "bench/scenario.hpp"
 
@@ -73,10 +74,10 @@ const entry scenarios[] = {
    "delete a queue of --partitions, until nothing is left to do",
    {.partitions = 10000}},
   {"idle", run_idle, "nothing; an operation is a second"},
-  {"redis-txn", run_redis_txn, "txn on Redis Streams, with --url and --pid"},
-  {"redis-push", run_redis_push, "push, there"},
-  {"redis-pop-ack", run_redis_pop_ack, "pop-ack, there", {.batch = 100}},
-  {"redis-longpoll", run_redis_longpoll, "longpoll, there"},
+  {"other-txn", run_other_txn, "txn on --system, with --url and --pid"},
+  {"other-push", run_other_push, "push, there"},
+  {"other-pop-ack", run_other_pop_ack, "pop-ack, there", {.batch = 100}},
+  {"other-longpoll", run_other_longpoll, "longpoll, there"},
 };
 
 struct options {
@@ -101,6 +102,7 @@ int usage() {
     "                 'exec perf record -g -p $PID -o FILE'\n"
     "  --workers, --batch, --partitions, --bytes, --seconds, --rate, --count\n"
     "  --frames 1     txn, push: binary bodies in place of JSON\n"
+    "  --system NAME  redis, postgres, nats or rabbitmq\n"
     "\n");
   for (auto& s : scenarios)
     fmt::print("  {:<16} {}\n", s.name, s.what);
@@ -150,6 +152,8 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
     s.rate = std::atof(value);
   else if (name == "--count")
     s.count = std::strtoull(value, nullptr, 10);
+  else if (name == "--system")
+    s.system = value;
   else if (name == "--frames")
     s.frames = std::atoi(value) != 0;
   else
@@ -246,17 +250,20 @@ figures measure(const entry& what, settings s, const options& o) {
   broker::figures before, after;
   lanes lanes_before, lanes_after;
   double own_before = 0, own_after = 0;
+  auto read_lanes = [&] {
+    return what.name.starts_with("other-") ? lanes{} : node->lanes();
+  };
   rig watch;
   watch.begin = [&] {
     if (!o.during.empty())
       beside.emplace(o.during, node->pid());
-    lanes_before = node->lanes();
+    lanes_before = read_lanes();
     before = node->read();
     own_before = own_cpu_seconds();
   };
   watch.end = [&] {
     after = node->read();
-    lanes_after = node->lanes();
+    lanes_after = read_lanes();
     own_after = own_cpu_seconds();
     beside.reset();
   };

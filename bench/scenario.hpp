@@ -23,9 +23,10 @@ struct settings {
   uint64_t partitions = 200;
   int payload_bytes = 256;
   double seconds = 10;
-  double rate = 900;        // open loops: steps or events a second
-  uint64_t count = 1000000; // timers: how many are pending
-  bool frames = false;      // txn, push: binary bodies in place of JSON
+  double rate = 900;            // open loops: steps or events a second
+  uint64_t count = 1000000;     // timers: how many are pending
+  bool frames = false;          // txn, push: binary bodies in place of JSON
+  std::string system = "redis"; // of the scenarios in others/
 };
 
 struct outcome {
@@ -69,11 +70,8 @@ outcome run_dead_letters(const settings&, const rig&);
 outcome run_delete(const settings&, const rig&);
 outcome run_idle(const settings&, const rig&);
 
-// The same work on Redis Streams, for comparison: redis.cpp.
-outcome run_redis_txn(const settings&, const rig&);
-outcome run_redis_push(const settings&, const rig&);
-outcome run_redis_pop_ack(const settings&, const rig&);
-outcome run_redis_longpoll(const settings&, const rig&);
+// A backlog lasts for these rates.
+inline constexpr double steps_per_s_max = 20000, acks_per_s_max = 750000;
 
 // -- loops --------------------------------------------------------------------
 
@@ -82,8 +80,14 @@ outcome run_redis_longpoll(const settings&, const rig&);
 using step = std::function<awaitable<uint64_t>(connection&)>;
 
 /// Every worker runs `what` again and again until the time is over.
+/// `open` runs once on each connection, before anything is measured.
 void closed_loop(const settings& s, const rig& watch, outcome& out,
-                 const step& what);
+                 const step& what, const step& open = {});
+/// One consumer waits, one producer pushes: the time from the push's first byte
+/// to the message in the consumer's hands.
+using call = std::function<awaitable<void>(connection&)>;
+outcome ping_loop(const settings& s, const rig& watch, const call& push,
+                  const call& wait, const step& open = {});
 /// Starts `rate` steps a second whatever the broker does and counts each from
 /// when it should have started: coordinated omission is corrected.
 void open_loop(const settings& s, const rig& watch, outcome& out,

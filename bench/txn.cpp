@@ -88,8 +88,7 @@ private:
 outcome run_txn(const settings& s, const rig& watch) {
   outcome out;
   stepper steps{s};
-  // Enough for 20,000 steps a second, so the queue never runs dry.
-  steps.fill(20000 * s.seconds);
+  steps.fill(steps_per_s_max * s.seconds);
   closed_loop(s, watch, out, std::ref(steps));
   steps.report(out);
   return out;

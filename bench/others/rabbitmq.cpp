@@ -1,0 +1,153 @@
+// RabbitMQ by AMQP 0-9-1: durable classic queues, persistent messages, a
+// channel in transaction mode, and a prefetch of one batch. A waiting consumer
+// gets its message before that is on disk.
+
+#include "bench/others/others.hpp"
+
+#include <fmt/format.h>
+
+#include <stdexcept>
+
+namespace queen::bench {
+
+namespace {
+
+using namespace std::string_literals;
+
+// A frame: type (1), channel (2), size (4), payload, 0xCE.
+constexpr size_t head_bytes = 7;
+enum frame_type : char { method_frame = 1, header_frame, body_frame };
+
+// Class and method. The answer to each has the next number.
+enum method : uint32_t {
+  connection_start = 10 << 16 | 10,
+  connection_tune = 10 << 16 | 30,
+  connection_open = 10 << 16 | 40,
+  connection_close = 10 << 16 | 50,
+  channel_open = 20 << 16 | 10,
+  channel_close = 20 << 16 | 40,
+  queue_declare = 50 << 16 | 10,
+  basic_qos = 60 << 16 | 10,
+  basic_consume = 60 << 16 | 20,
+  basic_publish = 60 << 16 | 40,
+  basic_ack = 60 << 16 | 80,
+  tx_select = 90 << 16 | 10,
+  tx_commit = 90 << 16 | 20,
+};
+
+size_t frame_bytes(std::string_view read) {
+  return read.size() < head_bytes
+           ? read.npos
+           : head_bytes + from_big_endian(read.substr(3, 4)) + 1;
+}
+
+std::string text(const std::string& value, size_t length_bytes = 1) {
+  return big_endian(value.size(), length_bytes) + value;
+}
+
+class rabbitmq final : public other_client {
+public:
+  using other_client::other_client;
+
+  awaitable<void> open(bool creates) override {
+    constexpr uint32_t frame_bytes_max = 128 << 10;
+    out_ = "AMQP\0\0\x09\x01"s;
+    co_await exchange(connection_start);
+    call(connection_start + 1, no_table_ + text("PLAIN") +
+                                 text("\0guest\0guest"s, 4) + text("en_US"));
+    co_await exchange(connection_tune);
+    call(connection_tune + 1, // one channel, no heartbeats
+         big_endian(1, 2) + big_endian(frame_bytes_max, 4) + big_endian(0, 2));
+    call(connection_open, text("/") + reserved_);
+    co_await exchange(connection_open + 1);
+    channel_ = 1;
+    call(channel_open, text(""));
+    constexpr char durable = 2;
+    if (creates) {
+      call(queue_declare, reserved_ + text(queues_.in) + durable + no_table_);
+      call(queue_declare, reserved_ + text(queues_.out) + durable + no_table_);
+    }
+    call(tx_select);
+    co_await exchange(tx_select + 1);
+  }
+
+  awaitable<void> push(uint64_t count) override {
+    return publish(queues_.in, count);
+  }
+  awaitable<void> pop(uint64_t count) override { return take(count, 0); }
+  awaitable<void> commit(uint64_t pushes) override {
+    constexpr char and_all_before = 1;
+    call(basic_ack, big_endian(taken_, 8) + and_all_before);
+    return publish(queues_.out, pushes);
+  }
+  awaitable<void> wait() override {
+    constexpr char no_ack = 2;
+    return take(1, no_ack);
+  }
+
+private:
+  void frame(frame_type type, const std::string& payload) {
+    out_ += char{type} + big_endian(channel_, 2) + text(payload, 4) + '\xCE';
+  }
+  void call(uint32_t which, const std::string& arguments = {}) {
+    frame(method_frame, big_endian(which, 4) + arguments);
+  }
+
+  awaitable<void> publish(const std::string& queue, uint64_t count) {
+    const auto to = reserved_ + text("") + text(queue) + '\0';
+    // The class, the body's size, and one property: it is persistent.
+    const auto header = big_endian(basic_publish >> 16, 2) + reserved_ +
+                        big_endian(queues_.payload.size(), 8) + "\x10\0\x02"s;
+    for (; count > 0; --count) {
+      call(basic_publish, to);
+      frame(header_frame, header);
+      frame(body_frame, queues_.payload);
+    }
+    call(tx_commit);
+    return exchange(tx_commit + 1);
+  }
+
+  awaitable<void> take(uint64_t count, char flags) {
+    if (taken_ == 0) {
+      call(basic_qos, big_endian(0, 4) + big_endian(count, 2) + '\0');
+      call(basic_consume,
+           reserved_ + text(queues_.in) + text("") + flags + no_table_);
+      co_await exchange(basic_consume + 1);
+    }
+    taken_ += count;
+    while (delivered_ < taken_)
+      co_await next_frame();
+  }
+
+  awaitable<void> exchange(uint32_t answer) {
+    co_await wire_.write(out_);
+    out_.clear();
+    for (uint64_t got = 0; got != answer;)
+      got = co_await next_frame();
+  }
+
+  /// Its method; 0: it is part of a message.
+  awaitable<uint64_t> next_frame() {
+    auto got = co_await wire_.read(frame_bytes);
+    delivered_ += got.front() == body_frame;
+    if (got.front() != method_frame)
+      co_return 0;
+    auto which = from_big_endian(got.substr(head_bytes, 4));
+    if (which == connection_close || which == channel_close)
+      throw std::runtime_error(fmt::format("{:?}", got));
+    co_return which;
+  }
+
+  const std::string reserved_ = big_endian(0, 2), no_table_ = big_endian(0, 4);
+  std::string out_;
+  uint16_t channel_ = 0;
+  uint64_t delivered_ = 0, taken_ = 0; // delivery tags count from 1
+};
+
+} // namespace
+
+other_client_ptr rabbitmq_client(connection& wire, const queue_pair& queues) {
+  return std::make_unique<rabbitmq>(wire, queues);
+}
+
+} // namespace queen::bench
