@@ -69,17 +69,21 @@ index_t core::compares_first(const append_request& m) {
   if (m.before_index < comparing_ &&
       comparing_ <= m.before_index + m.entries.size())
     comparing_ = 0; // it is among these, and the same
-  if (comparing_ <= m.done_with || comparing_ > log_.last())
-    comparing_ = 0; // nobody can send it any more
+  if (comparing_ != 0 && comparing_ <= m.done_with)
+    comparing_ = compared_ = 0; // nobody can send it any more: a later one
+  if (comparing_ > log_.last())
+    comparing_ = 0;
   if (compared_ == m.term && comparing_ != 0 && m.before_index >= comparing_)
     return comparing_; // this was on its way when it was asked for
   if (compared_ == m.term || m.before_index > log_.last())
     return 0;
-  compared_ = m.term;
   stranger_ = {};
-  auto at = std::min(log_.last(), m.before_index);
+  auto at = m.before_index;
   // The leader has in memory what comes after `done_with`.
   comparing_ = log_.has(at) && at > m.done_with ? at : 0;
+  // A heartbeat from before what both have says nothing of what follows it.
+  if (comparing_ != 0 || !m.entries.empty() || at == log_.last())
+    compared_ = m.term;
   return comparing_;
 }
 

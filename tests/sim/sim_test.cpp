@@ -98,6 +98,8 @@ TEST_CASE("what seeds have shown once") {
       from.faults = s.faults;
     try_it(draw_plan(s.seed, from));
   }
+  // A node with another cluster's log was started until it compared nothing.
+  try_it(draw_plan(990513, everything()));
 }
 
 TEST_CASE("a backup has all that was answered before it, and nothing by "

@@ -78,6 +78,22 @@ TEST_CASE("what a new leader and this node have is compared before anything is "
   }
 }
 
+TEST_CASE("a heartbeat from where the leader's log begins is no comparison") {
+  auto r = with(log_of({1, 1, 2}));
+  if (GENERATE(false, true))
+    r.step({1, 2, heartbeat(3, 1, 1)}); // asks for an entry that is cut next
+  for (auto m : {heartbeat(3, 1, 1), heartbeat(3, 3, 2, {command(3, 4)})}) {
+    m.done_with = 1;
+    r.step({1, 2, m});
+  }
+  CHECK(r.last_index() == 3);
+  auto out = r.take_output();
+  REQUIRE_FALSE(out.messages.empty());
+  auto& asks = std::get<append_answer>(out.messages.back().what);
+  CHECK_FALSE(asks.accepted);
+  CHECK(asks.index == 3);
+}
+
 TEST_CASE("a leader has whatever is committed here") {
   auto r = with(log_of({1, 1, 2}));
   auto late = heartbeat(3, 1, 1, {command(3, 2, "other")});
