@@ -347,7 +347,11 @@ void lease_state::settle(const transaction& call,
     auto last =
       std::max_element(effective.begin(), effective.end(),
                        [](auto& a, auto& b) { return a.offset < b.offset; });
-    release_lease(next, id_hash(call.acks[last->item].transaction_id));
+    // To complete a message that this ack brings back is no repeat of it.
+    bool returns =
+      last->status != ack_status::completed && last->offset >= next.cursor;
+    release_lease(next,
+                  returns ? 0 : id_hash(call.acks[last->item].transaction_id));
   }
   for (auto& ack : effective) {
     out.acks[ack.result].dlq = what.filed.contains(ack.offset);

@@ -206,6 +206,16 @@ TEST_CASE("lease: the ack that released its lease is known for ever") {
   CHECK(unknown.error.find("unresolvable") != std::string::npos);
 }
 
+TEST_CASE("lease: a message that was brought back is not completed late") {
+  group g;
+  g.claim(first_lease, 1);
+  g.plain("m0", GENERATE(failed, retry), first_lease);
+  auto late = g.plain("m0", completed, first_lease);
+  CHECK_FALSE(late.success);
+  CHECK(late.error == "invalid or expired lease");
+  CHECK(g.cursor() == 0);
+}
+
 TEST_CASE("lease: an id that is not found leaves the lease alone") {
   group g;
   g.claim(first_lease, 2);
