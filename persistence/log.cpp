@@ -139,7 +139,7 @@ result<void> log::write_batch(std::span<const log_append> records) {
     return done;
   position_ = start + size;
   if (buffer_.capacity() > buffer_kept)
-    buffer_ = {};
+    std::string{}.swap(buffer_);
   return {};
 }
 

@@ -28,6 +28,11 @@ constexpr size_t pressed_rate = 64;
 constexpr size_t unread_bytes_max = 1 << 20;
 constexpr size_t kept_capacity = 4096;
 
+/// A string that is assigned an empty one keeps its memory.
+void release(std::string& buffer) {
+  std::string{}.swap(buffer);
+}
+
 /// Also as a socket for both versions has it: ::ffff:127.0.0.1.
 bool is_loopback(const asio::ip::address& where) {
   if (where.is_v6() && where.to_v6().is_v4_mapped())
@@ -287,7 +292,7 @@ void connection::refuse(const error& why) {
       ? server_.refuse_(why, parser_->so_far().method, parser_->so_far().path())
       : render_error(why);
   parser_.reset();
-  pending_ = {};
+  release(pending_);
   last_request_ = true;
   enter(phase::refused);
   slots_.push_back({std::move(answer), {}, {false, true, false}});
@@ -403,7 +408,7 @@ void connection::written() {
   writing_.clear();
   sent_ = 0;
   if (writing_.capacity() > kept_capacity)
-    writing_ = {};
+    release(writing_);
   if (!ready_.empty())
     return start_write();
   if (close_after_)
@@ -421,7 +426,7 @@ void connection::linger() {
   if (tls_)
     tls_->end();
   socket_.shutdown(tcp::socket::shutdown_send, ec);
-  pending_ = {};
+  release(pending_);
   enter(phase::lingering);
   in_.begin(since_);
   wait_readable();

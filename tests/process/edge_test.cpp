@@ -70,6 +70,27 @@ TEST_CASE("nearly ten thousand idle connections, which is what a node takes") {
   serves(node, "q");
 }
 
+TEST_CASE("a connection keeps no memory of a large answer") {
+  constexpr uint64_t answer_bytes = 8 << 20, clients = 40;
+  broker node;
+  auto push = R"({"items":[{"queue":"q","payload":")" +
+              std::string(answer_bytes, 'x') + R"("}]})";
+  REQUIRE(node.connect().post("/api/v1/push", push).status == 201);
+  auto before = node.resident_bytes();
+  std::vector<client> idle;
+  for (uint64_t i = 0; i < clients; ++i) {
+    auto got =
+      idle.emplace_back(node.connect())
+        .get("/api/v1/pop/queue/q?subscriptionMode=all&consumerGroup=g" +
+             std::to_string(i));
+    REQUIRE(got.body.size() > answer_bytes);
+  }
+  CHECK(eventually([&] {
+    return node.resident_bytes() <
+           before + clients * answer_bytes / 3 * sanitizer_memory;
+  }));
+}
+
 TEST_CASE("a client that sends a byte now and then holds up nobody") {
   broker node;
   std::string request = "POST /api/v1/push HTTP/1.1\r\nHost: x\r\n"
