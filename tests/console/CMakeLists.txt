@@ -21,5 +21,6 @@ add_custom_target(console_tests ALL DEPENDS ${packages})
 add_dependencies(console_tests worse_machine)
 
 add_test(NAME console COMMAND ${here}/run ${there} ${console} $<TARGET_FILE:queend>)
-set_tests_properties(console PROPERTIES LABELS process TIMEOUT 1800
+# Alone: a browser, four nodes and their load take two cores.
+set_tests_properties(console PROPERTIES LABELS process RUN_SERIAL ON TIMEOUT 1800
   ENVIRONMENT "QUEEN_TEST_CHROMIUM=${QUEEN_CHROMIUM};QUEEN_NODE=${QUEEN_NODE};WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>")
