@@ -2,6 +2,7 @@
 
 #include "net/http/connection.hpp"
 
+#include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 
 namespace queen::net {
@@ -101,7 +102,7 @@ void http_server::accept() {
   accepting_ = true;
   auto to = this;
   for (auto other : others_)
-    if (other->counters_.connections_open < to->counters_.connections_open)
+    if (other->load() < to->load())
       to = other;
   acceptor_.async_accept(to->io_, [this, to](auto ec, tcp::socket socket) {
     if (ec == asio::error::operation_aborted)
@@ -113,12 +114,11 @@ void http_server::accept() {
     ++counters_.connections_accepted;
     if (open_connections() >= options_.connections_max)
       return turn_away(std::move(socket));
-    if (to == this)
-      take(std::move(socket));
-    else
-      asio::post(to->io_, [to, socket = std::move(socket)]() mutable {
-        to->take(std::move(socket));
-      });
+    ++to->arriving_;
+    asio::dispatch(to->io_, [to, socket = std::move(socket)]() mutable {
+      to->take(std::move(socket));
+      --to->arriving_;
+    });
     accept();
   });
 }
@@ -126,7 +126,7 @@ void http_server::accept() {
 size_t http_server::open_connections() const {
   size_t sum = connections_.size();
   for (auto other : others_)
-    sum += other->counters_.connections_open;
+    sum += other->load();
   return sum;
 }
 

@@ -132,6 +132,8 @@ private:
 
   void accept();
   void take(asio::ip::tcp::socket socket);
+  /// Its connections, also those that its thread has not seen yet.
+  size_t load() const { return arriving_ + counters_.connections_open; }
   /// Connections of this one and of the others.
   size_t open_connections() const;
   void turn_away(asio::ip::tcp::socket socket);
@@ -156,6 +158,7 @@ private:
   // All connections read here: an idle one holds no buffer.
   std::vector<char> scratch_;
   server_counters counters_;
+  std::atomic<size_t> arriving_{0};
   std::chrono::steady_clock::time_point drained_at_latest_{};
   bool accepting_ = false;
   bool draining_ = false;

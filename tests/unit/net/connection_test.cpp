@@ -201,3 +201,22 @@ TEST_CASE("a drain does not wait for clients that stand still") {
   asio::post(at.io, [&] { at.server->drain([&] { done.set_value(); }); });
   CHECK(done.get_future().wait_for(patience) == std::future_status::ready);
 }
+
+TEST_CASE("connections that come at once are spread evenly over the threads") {
+  asio::io_context there{1}, here{1};
+  server_options options;
+  options.address = "127.0.0.1";
+  http_server other{there, options, {}}, first{here, options, {}};
+  first.share_with({&other});
+  auto port = *first.listen();
+  std::list<bare_client> clients;
+  for (int i = 0; i < 10; ++i)
+    clients.emplace_back(port);
+  // The other thread is busy meanwhile.
+  for (int left = 100; left && first.counters().connections_accepted < 10;
+       --left)
+    here.run_one_for(patience);
+  there.poll();
+  CHECK(first.counters().connections_open == 5);
+  CHECK(other.counters().connections_open == 5);
+}
