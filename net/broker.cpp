@@ -116,7 +116,11 @@ int run_broker(const config::settings& settings, const std::string& manager) {
   const actors::lane_plan lanes{lanes_for(cores)};
   config.set("scheduler.max-threads", lanes.count());
   caf::actor_system system{config};
-  static_cast<worker_pool&>(system.scheduler()).tell(lanes.tables());
+  auto& workers = static_cast<worker_pool&>(system.scheduler());
+  workers.tell(lanes.tables());
+  // To try a larger machine's threads: this one would never be idle enough.
+  if (cores > cores_here())
+    workers.share_always();
   actors::node_parts parts;
   parts.env = &env;
   parts.disk = &disk;
@@ -191,7 +195,6 @@ int run_broker(const config::settings& settings, const std::string& manager) {
     gate = gate_parts{std::move(*keys), gate_settings_of(settings)};
   }
   {
-    auto& workers = static_cast<worker_pool&>(system.scheduler());
     std::optional<clock_mover> clock;
     if (by_hand)
       clock.emplace(workers, **node, env);

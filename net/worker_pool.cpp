@@ -209,7 +209,7 @@ void worker_pool::take_back(host& by) {
   by.has_ = none;
   if (taken_ == 0 && free_lane(0) == none) {
     worked_ns_ = 0;
-    shared_ = false;
+    shared_ = shares_always_;
   }
 }
 
@@ -362,6 +362,12 @@ std::vector<double> worker_pool::busy() const {
 void worker_pool::tell(std::shared_ptr<actors::lane_tables> lanes) {
   std::lock_guard lock{mutex_};
   tables_ = std::move(lanes);
+}
+
+// From the next moment on in which nothing waits in the first lane for another.
+void worker_pool::share_always() {
+  std::lock_guard lock{mutex_};
+  shares_always_ = true;
 }
 
 void worker_pool::await_quiet() {

@@ -40,6 +40,9 @@ public:
 
   /// Told when one thread has all lanes, from now on.
   void tell(std::shared_ptr<actors::lane_tables> lanes);
+  /// Threads share the lanes however little there is to do, as those of a large
+  /// machine do under load.
+  void share_always();
 
   /// From any thread.
   void enqueue(caf::resumable* job) override;
@@ -137,7 +140,7 @@ private:
   // Several threads share the lanes, until none has anything to do. Else one
   // has all of them, what waits is in the first, and so long the thread has
   // worked since then without a pause.
-  bool shared_ = false;
+  bool shared_ = false, shares_always_ = false;
   int64_t worked_ns_ = 0;
   std::chrono::steady_clock::time_point since_;
   std::shared_ptr<actors::lane_tables> tables_; // may be null
