@@ -203,9 +203,10 @@ void partition_state::grow_tail(const block_ptr& block) {
   tail_.push_back(block);
   tail_bytes_ += memory_of(*block);
   auto all = tails_->bytes += memory_of(*block);
-  shrink_tail(1, all > tails_->bytes_max || !read_from_
-                   ? std::min(tails_->each_max, tails_->each_max_crowded)
-                   : tails_->each_max);
+  shrink_tail(1, all > tails_->bytes_max ? tails_->each_max_crowded
+                                         : tails_->each_max);
+  if (!read_from_)
+    shrink_tail(1, tails_->each_max_unread);
 }
 
 // While reads only go forward, what is behind them is of no more use.
@@ -213,7 +214,7 @@ void partition_state::note_read(offset_t from) {
   rereads_ = rereads_ || from < read_from_.value_or(0);
   read_from_ = from;
   if (!rereads_)
-    shrink_tail(1, tails_->each_max_crowded, from);
+    shrink_tail(1, tails_->each_max_unread, from);
 }
 
 void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max,

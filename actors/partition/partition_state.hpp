@@ -26,9 +26,10 @@ struct partition_subject {
 /// What the newest messages of all loaded partitions take in memory, together.
 struct tail_budget {
   size_t bytes_max = 128 << 20;
-  // Of one partition; the second when all together have too much, and of
-  // messages that nobody is expected to read.
+  // Of one partition; the second when all together have too much.
   size_t each_max = 1 << 20, each_max_crowded = 16 << 10;
+  // Of messages that nobody is expected to read: a push may be repeated.
+  size_t each_max_unread = 4 << 10;
   std::atomic<size_t> bytes{0};
   /// And the ids of their dedup windows.
   id_budget ids;

@@ -325,7 +325,7 @@ TEST_CASE("what all partitions keep in memory is bounded, and given back") {
 
 TEST_CASE("a partition keeps in memory what its readers have yet to read") {
   partition p;
-  p.tails->each_max_crowded = 1000;
+  p.tails->each_max_unread = 1000;
   auto push_fifty = [&] {
     for (int i = 0; i < 50; ++i)
       p.push({""});
