@@ -24,13 +24,13 @@ namespace queen::sim {
 namespace {
 
 template <class Handle>
-std::pair<const std::type_index, actor_kind> is(actor_kind kind) {
-  return {typeid(typename Handle::base), kind};
+std::pair<const std::type_info*, actor_kind> is(actor_kind kind) {
+  return {&typeid(typename Handle::base), kind};
 }
 
 template <class Handle>
-std::pair<const std::type_index, actor_kind> on_lane(actor_kind kind) {
-  return {typeid(actors::lane_actor<Handle>), kind};
+std::pair<const std::type_info*, actor_kind> on_lane(actor_kind kind) {
+  return {&typeid(actors::lane_actor<Handle>), kind};
 }
 
 std::string plain_name(const std::type_info& type) {
@@ -61,7 +61,8 @@ const char* name_of(actor_kind kind) {
 actor_kind kind_of(const caf::resumable& ready) {
   using namespace queen::actors;
   using enum actor_kind;
-  static const std::unordered_map<std::type_index, actor_kind> kinds{
+  // By address: to hash these long names would be a tenth of a run.
+  static const std::unordered_map<const std::type_info*, actor_kind> kinds{
     on_lane<tenant_group_actor>(tenant_group),
     on_lane<transaction_actor>(transaction),
     on_lane<partition_actor>(partition),
@@ -70,7 +71,7 @@ actor_kind kind_of(const caf::resumable& ready) {
     is<kv_actor>(kv),
     is<timer_wheel_actor>(timer_wheel),
     on_lane<raft_actor>(raft),
-    {typeid(io_actor<log_writer_actor>), log_writer},
+    {&typeid(io_actor<log_writer_actor>), log_writer},
     on_lane<applier_actor>(applier),
     is<query_actor>(query),
     is<peer_link_actor>(peer_link),
@@ -78,7 +79,7 @@ actor_kind kind_of(const caf::resumable& ready) {
   if (ready.subtype() != caf::resumable::scheduled_actor &&
       ready.subtype() != caf::resumable::io_actor)
     return other;
-  auto known = kinds.find(typeid(ready));
+  auto known = kinds.find(&typeid(ready));
   return known == kinds.end() ? other : known->second;
 }
 
