@@ -1,10 +1,10 @@
 #include "tests/sim/machine.hpp"
 
 #include "actors/group/look.hpp"
+#include "config/ensure.hpp"
 #include "persistence/write_behind.hpp"
 #include "tests/sim/checkers/history.hpp"
 #include "tests/sim/damage.hpp"
-#include "tests/sim/names.hpp"
 #include "tests/sim/watched_store.hpp"
 
 #include <caf/send.hpp>
@@ -203,11 +203,11 @@ void machine::must_refuse(const actors::node_settings& settings,
                           const actors::node_parts& parts,
                           const std::string& why) {
   auto second = actors::node::boot(*system_, settings, parts);
-  if (second)
-    around_.object(options_.id, "it boots, where it should say: " + why);
-  else if (second.reason().detail.find(why) == std::string::npos &&
-           !second.reason().detail.ends_with(too_many_files) &&
-           !meant_to_fall(second.reason()))
+  // No run goes on with two nodes in one machine.
+  ENSURE(!second);
+  if (second.reason().detail.find(why) == std::string::npos &&
+      !second.reason().detail.ends_with(too_many_files) &&
+      !meant_to_fall(second.reason()))
     around_.object(options_.id, "instead of '" + why +
                                   "' it says: " + second.reason().detail);
 }
@@ -328,6 +328,11 @@ bool machine::waits_for_disk(caf::resumable* who) {
 
 // Without this no actor would ever be slower than a disk.
 bool machine::waits_for_core(caf::resumable* who) {
+  if (held_back_ && held_back_->first == kind_of(*who)) {
+    waiting_.push_back({who, around_.now_us() + held_back_->second, false});
+    held_back_.reset();
+    return true;
+  }
   if (crowd_one_in_ == 0 || chance_() % crowd_one_in_ != 0)
     return false;
   auto most = static_cast<uint64_t>(crowd_most_us_);

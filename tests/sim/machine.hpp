@@ -13,6 +13,7 @@
 #include "tests/sim/clock.hpp"
 #include "tests/sim/edge.hpp"
 #include "tests/sim/faulty_disk.hpp"
+#include "tests/sim/names.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/surroundings.hpp"
 
@@ -98,6 +99,8 @@ public:
   void sync_takes(int64_t least_us, int64_t most_us);
   /// One in so many messages finds no core free for up to so long; 0: none.
   void crowd(uint32_t one_in, int64_t most_us);
+  /// The next actor of that kind that has mail finds no core for so long.
+  void hold_back(actor_kind who, int64_t us) { held_back_ = {who, us}; }
   /// What its node sees of its disk.
   faulty_disk& view_of_disk() { return view_of_disk_; }
   /// Each row that a turn touches takes so long.
@@ -202,6 +205,7 @@ private:
   int64_t sync_least_us_ = 50, sync_most_us_ = 400;
   uint32_t crowd_one_in_ = 0;
   int64_t crowd_most_us_ = 0;
+  std::optional<std::pair<actor_kind, int64_t>> held_back_;
   persistence::simulated_disk disk_;
   faulty_disk view_of_disk_{disk_};
   std::shared_ptr<persistence::memory_volume> volume_ =

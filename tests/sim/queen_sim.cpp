@@ -161,10 +161,13 @@ void tell(const plan& what, const report& got, const arguments& given) {
 
 uint64_t running = 0;
 
-// An ENSURE that fails ends the process: say at least where.
-void aborted(int) {
+// An ENSURE that fails ends the process, and so does a wrong address: say at
+// least where.
+void aborted(int signal) {
   auto text = "seed " + std::to_string(running) + ": the process aborted\n";
   (void)!write(STDERR_FILENO, text.data(), text.size());
+  std::signal(signal, SIG_DFL);
+  std::raise(signal);
 }
 
 } // namespace
@@ -172,6 +175,10 @@ void aborted(int) {
 int main(int count, char** words) {
   auto given = parse({words + 1, words + count});
   std::signal(SIGABRT, aborted);
+  // A sanitizer has its own handler, which says more.
+  struct sigaction before {};
+  if (sigaction(SIGSEGV, nullptr, &before) == 0 && before.sa_handler == SIG_DFL)
+    std::signal(SIGSEGV, aborted);
   std::ofstream trace;
   if (!given.trace.empty())
     trace.open(given.trace);

@@ -8,10 +8,27 @@ complaints watch::posted(raft::node_id from, const actors::peer_message& what) {
   auto peer_message = std::get_if<actors::raft_message>(&what.what);
   if (!peer_message)
     return {};
-  auto append = std::get_if<raft::append_request>(&peer_message->what.what);
+  auto& m = peer_message->what;
+  if (auto ask = std::get_if<raft::vote_request>(&m.what);
+      ask && !ask->pre_vote)
+    return voted(from, groups_[what.group], ask->term, from);
+  if (auto vote = std::get_if<raft::vote_answer>(&m.what);
+      vote && vote->granted && !vote->pre_vote)
+    return voted(from, groups_[what.group], vote->term, m.to);
+  auto append = std::get_if<raft::append_request>(&m.what);
   if (!append)
     return {};
   return appended(from, groups_[what.group], *append);
+}
+
+complaints watch::voted(raft::node_id from, group& in, raft::term_t term,
+                        raft::node_id candidate) {
+  auto first = in.votes.emplace(std::pair{term, from}, candidate).first->second;
+  if (first == candidate)
+    return {};
+  return {"election safety: node " + std::to_string(from) + " votes for " +
+          std::to_string(first) + " and for " + std::to_string(candidate) +
+          " in term " + std::to_string(term)};
 }
 
 complaints watch::appended(raft::node_id from, group& in,

@@ -32,6 +32,8 @@ private:
   };
   struct group {
     std::map<raft::term_t, raft::node_id> leaders;
+    // For whom, by term and voter.
+    std::map<std::pair<raft::term_t, raft::node_id>, raft::node_id> votes;
     std::map<std::pair<raft::index_t, raft::term_t>, seen_entry> entries;
     // What was committed at an index, and in which term that was first told.
     std::map<raft::index_t, std::pair<raft::term_t, raft::term_t>> committed;
@@ -40,6 +42,8 @@ private:
     raft::index_t looked_at = 0; // up to here, for calls that ran twice
   };
 
+  static complaints voted(raft::node_id from, group& in, raft::term_t term,
+                          raft::node_id candidate);
   complaints appended(raft::node_id from, group& in,
                       const raft::append_request& what);
   complaints ran_twice(group& in, const raft::append_request& what);
