@@ -105,6 +105,8 @@ TEST_CASE("a claim of an ended leadership takes nothing in the next") {
 
 TEST_CASE("a lease goes back that commits long after its client has gone") {
   race run;
+  // The group has been idle, and will look whether it still is.
+  REQUIRE(!run.delivers(run.pop()));
   run.in.insist(run.push("q"));
   // Longer than an idle actor stays loaded.
   run.node().hold_back(actor_kind::log_writer, 8 * second);
