@@ -15,6 +15,7 @@
 #include <sstream>
 #include <thread>
 
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
@@ -158,6 +159,7 @@ void broker::start(node& which) const {
   which.pid = ::fork();
   if (which.pid != 0)
     return;
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL); // a bench that dies leaves no node behind
   ::setenv("LOG_LEVEL", "warn", 0);
   for (auto& [name, value] : which.environment)
     ::setenv(name.c_str(), value.c_str(), 1);
