@@ -28,14 +28,20 @@ public:
   machine& node() { return in.at_node(1); }
   void pass(int64_t us) { in.run_until(in.now_us() + us); }
 
-  /// A call that is under way afterwards; its answer is not looked at.
-  void send(const domain::command& what) {
-    sent_ = std::make_shared<const domain::command>(what);
-    node().clients()->ask(0, sent_, --request_);
+  struct call {
+    std::shared_ptr<const domain::command> what;
+    uint64_t request;
+  };
+  /// It is under way afterwards; its answer is not looked at.
+  call send(const domain::command& what) {
+    call out{std::make_shared<const domain::command>(what), --request_};
+    node().clients()->ask(0, out.what, out.request);
     pass(moment_us);
+    return out;
   }
-  /// The client of the last one goes.
-  void hang_up() { node().clients()->gone(0, sent_, request_); }
+  void hang_up(const call& of) {
+    node().clients()->gone(0, of.what, of.request);
+  }
 
   domain::transaction push(std::string queue, std::string partition = "p") {
     domain::transaction out;
@@ -83,7 +89,6 @@ private:
     return out;
   }
 
-  std::shared_ptr<const domain::command> sent_;
   uint64_t request_ = UINT64_MAX; // the world counts its own from the other end
 };
 
@@ -105,13 +110,18 @@ TEST_CASE("a claim of an ended leadership takes nothing in the next") {
 
 TEST_CASE("a lease goes back that commits long after its client has gone") {
   race run;
-  // The group has been idle, and will look whether it still is.
-  REQUIRE(!run.delivers(run.pop()));
   run.in.insist(run.push("q"));
-  // Longer than an idle actor stays loaded.
+  auto first = run.pop();
+  first.auto_ack = true;
+  REQUIRE(run.delivers(first));
+  // Its deadline wakes the group, later than an idle actor stays loaded.
+  auto pop = run.pop();
+  pop.wait = true;
+  pop.timeout_ms = 5000;
+  auto waits = run.send(pop);
   run.node().hold_back(actor_kind::log_writer, 8 * second);
-  run.send(run.pop());
-  run.hang_up();
+  run.send(run.push("q"));
+  run.hang_up(waits);
   run.pass(8 * second + moment_us);
   CHECK(run.delivers(run.pop()));
 }
