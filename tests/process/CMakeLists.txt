@@ -12,8 +12,10 @@ endforeach()
 # And with as many threads as on a large machine.
 foreach(subject step crash access cluster)
   add_test(NAME process_${subject}_many_cores COMMAND process_${subject})
+  get_test_property(process_${subject} TIMEOUT seconds_max)
+  math(EXPR seconds_max "${seconds_max} * 3 / 2")
   set_tests_properties(process_${subject}_many_cores PROPERTIES LABELS process
-    TIMEOUT 600 ENVIRONMENT QUEEN_TEST_CORES=12)
+    TIMEOUT ${seconds_max} ENVIRONMENT QUEEN_TEST_CORES=12)
 endforeach()
 add_dependencies(process_docs queenctl) # whose page has commands, too
 target_link_libraries(process_binary PRIVATE test_support)

@@ -39,12 +39,11 @@ TEST_CASE("binary bodies are pushed, popped and committed") {
         std::vector<std::string>{"1", R"({"x":2})"});
   CHECK(api.get("/api/v1/pop/queue/q?frames=true").status == 204);
 
-  auto id = api.get("/api/v1/messages?queue=q")
-              .json()["messages"][0]["partitionId"]
-              .GetString();
+  std::string id = api.get("/api/v1/messages?queue=q")
+                     .json()["messages"][0]["partitionId"]
+                     .GetString();
   auto head =
-    R"({"operations":[{"type":"ack","transactionId":"b","partitionId":")" +
-    std::string{id} +
+    R"({"operations":[{"type":"ack","transactionId":"b","partitionId":")" + id +
     R"("}],"kv":[{"op":"put","ns":"n","key":"k","value":1,"forever":true}]})";
   auto step = [&](uint8_t flags, const char* message) {
     return api.post("/api/v1/transaction",

@@ -330,7 +330,8 @@ TEST_CASE("every node tells how all of them are, also when one is down") {
   const std::string base = "/api/v1/raft/";
   auto reachable = [&](const char* route) {
     int count = 0;
-    for (auto& m : api.get(base + route).json()["members"].GetArray())
+    for (auto answer = api.get(base + route).json();
+         auto& m : answer["members"].GetArray())
       count += m["reachable"].GetBool();
     return count;
   };
@@ -352,7 +353,8 @@ TEST_CASE("every node tells how all of them are, also when one is down") {
   nodes.node(lost).kill();
   CHECK(eventually([&] { return reachable("liveness") == 2; }));
   CHECK(reachable("members") == 2);
-  for (auto& m : api.get(base + "members").json()["members"].GetArray())
+  for (auto answer = api.get(base + "members").json();
+       auto& m : answer["members"].GetArray())
     CHECK(m["error"].IsNull() == (m["nodeId"].GetInt() != lost));
 }
 

@@ -120,7 +120,8 @@ TEST_CASE("the raft groups of a node share its syncs") {
   // One call at a time in each group: no sync could be shared inside of one.
   constexpr int steps = 20;
   for (int id = 1; id <= 3; ++id) {
-    nodes.node(id).machine().sync_takes_ms = 5;
+    // Longer than a call takes, under a sanitizer too.
+    nodes.node(id).machine().sync_takes_ms = 50;
     nodes.node(id).machine().syncs = 0;
   }
   std::atomic<int> done{0};

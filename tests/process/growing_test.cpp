@@ -71,7 +71,8 @@ std::vector<std::string> orders(broker& of) {
     "POST", "/api/v1/fetch", R"({"entries":[{"queue":"orders","offset":0}]})");
   std::vector<std::string> out;
   if (got.status == 200)
-    for (auto& r : got.json()["entries"][0]["records"].GetArray())
+    for (auto answer = got.json();
+         auto& r : answer["entries"][0]["records"].GetArray())
       out.emplace_back(r["payload"].GetString());
   std::sort(out.begin(), out.end());
   return out;

@@ -209,6 +209,17 @@ std::string fresh_directory() {
   return out.string();
 }
 
+/// All that a node wrote from a sanitizer's first line on.
+std::string sanitizer_report(const std::string& output) {
+  std::ifstream said{output};
+  std::string out;
+  for (std::string line; std::getline(said, line);)
+    if (!out.empty() || line.find("Sanitizer: ") != std::string::npos ||
+        line.find(": runtime error: ") != std::string::npos)
+      out += line + "\n";
+  return out;
+}
+
 } // namespace
 
 std::string broker::built_program() {
@@ -229,6 +240,9 @@ broker::broker(environment more) : broker(std::move(more), later{}) {
 broker::~broker() {
   if (pid_ > 0)
     kill();
+  // Tests that kill and start nodes would not notice one that ended over it.
+  if (auto report = sanitizer_report(directory_ + "/output"); !report.empty())
+    FAIL_CHECK(report);
   std::error_code ignored;
   fs::remove_all(directory_, ignored);
 }
