@@ -119,6 +119,7 @@ TEST_CASE("a lease goes back that commits long after its client has gone") {
   pop.wait = true;
   pop.timeout_ms = 5000;
   auto waits = run.send(pop);
+  run.pass(4 * second);
   run.node().hold_back(actor_kind::log_writer, 8 * second);
   run.send(run.push("q"));
   run.hang_up(waits);
