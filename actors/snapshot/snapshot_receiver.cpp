@@ -8,6 +8,10 @@ namespace queen::actors {
 
 namespace {
 
+// Less than an election takes: the successor of a sender that died is not
+// refused. It may commit nothing until this node has a copy.
+constexpr int64_t halted_us = 500'000;
+
 snapshot_receiver::reaction answer(uint64_t snapshot, snapshot_place has,
                                    snapshot_word word) {
   return {{}, snapshot_progress{snapshot, has.file, has.position, word}};
@@ -42,7 +46,8 @@ bool snapshot_receiver::prefers_own(raft::node_id from,
 
 snapshot_receiver::reaction snapshot_receiver::on(raft::node_id from,
                                                   const snapshot_offer& offer,
-                                                  raft::index_t held) {
+                                                  raft::index_t held,
+                                                  int64_t waited_us) {
   const bool same = from == sender_ && offer.snapshot == offer_.snapshot;
   if (same && phase_ == phase::whole)
     return {}; // the applier's answer will be the answer
@@ -58,6 +63,8 @@ snapshot_receiver::reaction snapshot_receiver::on(raft::node_id from,
     asked_ = false;
     return say(snapshot_word::again);
   }
+  if (waited_us >= halted_us)
+    moves_ = false;
   if (prefers_own(from, offer) || !acceptable(offer.files))
     return answer(offer.snapshot, {}, snapshot_word::refused);
   phase_ = phase::receiving;

@@ -7,8 +7,8 @@
 //
 // A new leader offers its own store while the last one's is half here. That one
 // is as good, so it goes on: else leaders that change often would never get a
-// copy through. Only when its sender has fallen silent another takes its place,
-// the second time that it is offered.
+// copy through. Only when its sender has fallen silent another takes its place:
+// for half a second, or since the offer before.
 
 #pragma once
 
@@ -41,9 +41,10 @@ public:
     std::optional<snapshot_progress> word;
   };
 
-  /// `held`: the group's store has everything up to there.
+  /// `held`: the group's store has everything up to there. `waited_us`: for the
+  /// next chunk of the copy that is half here.
   reaction on(raft::node_id from, const snapshot_offer& offer,
-              raft::index_t held);
+              raft::index_t held, int64_t waited_us = 0);
   reaction on(raft::node_id from, const snapshot_chunk& chunk);
   /// A step failed: the disk is full or fails, or the copy is none.
   reaction failed();

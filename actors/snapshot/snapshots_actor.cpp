@@ -48,7 +48,8 @@ private:
 
     incoming_copy copy;
     snapshot_receiver state;
-    peer_link_actor link; // to the sender
+    peer_link_actor link;       // to the sender
+    int64_t waits_since_us = 0; // for the sender, and not for the disk
   };
 
   void post(const peer_link_actor& link, uint32_t group,
@@ -246,7 +247,8 @@ void office::receive(const snapshot_message& m) {
   }
   auto& in = of_group(group);
   if (const auto* offer = std::get_if<snapshot_offer>(&m.what.what)) {
-    auto what = in.state.on(m.from, *offer, held(group));
+    auto what = in.state.on(m.from, *offer, held(group),
+                            wiring_.env->steady_us() - in.waits_since_us);
     if (in.state.sender() == m.from)
       in.link = m.link;
     react(group, in, m.link, std::move(what));
@@ -254,6 +256,8 @@ void office::receive(const snapshot_message& m) {
   } else if (const auto* chunk = std::get_if<snapshot_chunk>(&m.what.what)) {
     react(group, in, m.link, in.state.on(m.from, *chunk));
   }
+  if (in.state.sender() == m.from)
+    in.waits_since_us = wiring_.env->steady_us();
 }
 
 void office::renew(raft::node_id with) {

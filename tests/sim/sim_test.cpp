@@ -100,6 +100,11 @@ TEST_CASE("what seeds have shown once") {
   }
   // A node with another cluster's log was started until it compared nothing.
   try_it(draw_plan(990513, everything()));
+  // A node kept half a copy of a dead leader's store, and refused the next
+  // one's.
+  auto many = everything();
+  many.workloads = {"many"};
+  try_it(draw_plan(482, many));
 }
 
 TEST_CASE("a backup has all that was answered before it, and nothing by "

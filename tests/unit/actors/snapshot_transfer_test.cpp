@@ -219,6 +219,16 @@ TEST_CASE("a sender's new offer replaces its last one") {
   CHECK(said(in.on(leader, chunk(0, 0, "0123456789", 78))) == "0/10 got");
 }
 
+TEST_CASE("the successor of a sender that died need not offer twice") {
+  constexpr int64_t election_us = 800'000;
+  auto in = half_way();
+  CHECK(said(in.on(next_leader, offer(78, 6), 0, election_us)) == "0/0 again");
+  CHECK(said(in.on(leader, offer(79, 5), 0, election_us)) == "0/0 refused");
+  in = whole(); // its sender has nothing more to say
+  CHECK(said(in.on(next_leader, offer(78, 6), 0, election_us)) ==
+        "0/0 refused");
+}
+
 TEST_CASE("a new leader's offer replaces only a copy that came to a halt") {
   auto in = half_way();
   CHECK(said(in.on(next_leader, offer(78, 6), 0)) == "0/0 refused");
