@@ -30,8 +30,11 @@ public:
   template <class Reply>
   const Reply& ask(const domain::command& what) {
     last_ = world_.insist(what);
+    REQUIRE(world_.complaints_so_far() == complaints{});
     return std::get<Reply>(last_);
   }
+  /// Until its turns have to be short.
+  void finish_boot() { world_.run_until(world_.now_us() + 2 * second); }
   int64_t cost_of_boot() {
     auto& machine = world_.at_node(1);
     machine.flush();
@@ -169,4 +172,21 @@ TEST_CASE("a list of many queues, and a boot after they came and went") {
         domain::delete_queue{{}, "q" + std::to_string(n), {}});
     return list + on.cost_of_boot();
   });
+}
+
+// The machine objects to a turn that touches as many rows as there are here.
+TEST_CASE("a group looks through a wide queue in several turns") {
+  constexpr size_t partitions = 10'000, at_once = 500;
+  node_alone node;
+  for (size_t first = 0; first < partitions; first += at_once) {
+    auto push = node.call(domain::call_kind::push);
+    for (auto n = first; n < first + at_once; ++n)
+      push.pushes.push_back(node.message("wide", "p" + std::to_string(n), n));
+    node.cost(push);
+  }
+  node.finish_boot();
+  domain::pop first;
+  first.request_id = node.call(domain::call_kind::push).request_id;
+  first.queue = "wide";
+  CHECK(node.ask<domain::pop_reply>(first).partitions.size() == 1);
 }
