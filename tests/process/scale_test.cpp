@@ -38,7 +38,7 @@ void push_all(const broker& node, uint64_t count, uint64_t step,
 } // namespace
 
 TEST_CASE("many partitions cost no memory when idle, and pops find them all") {
-  auto partitions = scale("PARTITIONS", 50000);
+  auto partitions = scale("PARTITIONS", 50000 / sanitizer_memory);
   broker node{{{"QUEEN_CONSUME_IDLE_UNLOAD_S", "1"}}};
   push_all(node, partitions, 500, [&](uint64_t first) {
     std::string body = R"({"items":[)";

@@ -10,7 +10,9 @@ add_library(test_broker STATIC broker.cpp cluster.cpp released.cpp script.cpp
   wire_cut.cpp described.cpp)
 target_link_libraries(test_broker PUBLIC catch_main queen_options Boost::headers)
 add_library(worse_machine MODULE worse_machine.cpp)
-target_link_libraries(worse_machine PRIVATE queen_options)
+# Without the sanitizers of queen_options: released programs load it, too.
+target_compile_options(worse_machine PRIVATE -Wall -Wextra -Werror)
+target_include_directories(worse_machine PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(test_broker PRIVATE
   QUEEND_BINARY="$<TARGET_FILE:queend>"
   WORSE_MACHINE_LIBRARY="$<TARGET_FILE:worse_machine>")
