@@ -56,15 +56,34 @@ void callables::erase(caf::actor_id id) {
   --count_;
 }
 
-callable::callable(callables_ptr among, caf::scheduled_actor* self)
-  : among_(std::move(among)), self_(self), id_(self->id()) {
-  if (among_)
-    among_->add({id_, this});
+void callables::erase_later(caf::actor_id id) {
+  const std::lock_guard lock{unreachable_mutex_};
+  unreachable_.push_back(id);
 }
 
+void callables::erase_unreachable() {
+  const std::lock_guard lock{unreachable_mutex_};
+  for (auto id : std::exchange(unreachable_, {}))
+    erase(id);
+}
+
+callable::callable(callables_ptr among, caf::scheduled_actor* self)
+  : among_(std::move(among)), self_(self), block_(self->ctrl()) {
+  if (!among_)
+    return;
+  among_->erase_unreachable();
+  among_->add({block_->aid, this});
+}
+
+// An actor ends in a turn of its own, or on whichever thread drops its last
+// handle. Without a handle nobody looks it up, so that entry can wait.
 callable::~callable() {
-  if (among_)
-    among_->erase(id_);
+  if (!among_)
+    return;
+  if (block_->strong_refs.load() == 0)
+    among_->erase_later(block_->aid);
+  else
+    among_->erase(block_->aid);
 }
 
 // As after mail, its supervisor hears why, and whoever sent goes on.

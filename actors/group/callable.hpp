@@ -13,6 +13,7 @@
 #include <caf/scheduled_actor.hpp>
 
 #include <memory>
+#include <mutex>
 #include <vector>
 
 namespace queen::actors {
@@ -32,6 +33,7 @@ class callables {
 public:
   /// Null: it needs mail.
   callable* free(caf::actor_id who) const;
+  size_t size() const { return count_; }
 
 private:
   friend callable;
@@ -50,11 +52,16 @@ private:
   size_t next(size_t at) const { return (at + 1) & (all_.size() - 1); }
   void add(entry what);
   void erase(caf::actor_id id);
+  /// From any thread; all else is for the one that has the lane.
+  void erase_later(caf::actor_id id);
+  void erase_unreachable();
 
   // A power of two of them, at most half taken; found by linear probing.
   std::vector<entry> all_ = std::vector<entry>(16);
   size_t count_ = 0;
   const struct lane_tables* beside_ = nullptr;
+  std::mutex unreachable_mutex_;
+  std::vector<caf::actor_id> unreachable_;
 };
 
 /// Those of all lanes.
@@ -112,7 +119,7 @@ private:
 
   callables_ptr among_; // null: everybody sends
   caf::scheduled_actor* self_;
-  caf::actor_id id_;
+  const caf::actor_control_block* block_; // of `self_`, which it outlives
   bool running_ = false;
 };
 

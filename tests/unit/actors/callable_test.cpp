@@ -90,3 +90,29 @@ TEST_CASE("an actor is called while it waits, and else gets mail in order") {
   me->receive([&](const caf::down_msg& m) { why = text_of(m.reason, system); });
   CHECK(why == "unlucky");
 }
+
+TEST_CASE("who drops an actor's last handle leaves its lane's table alone") {
+  caf::actor_system_config config;
+  config.set("scheduler.policy", caf::atom("testing"));
+  caf::actor_system system{config};
+  auto& mail =
+    dynamic_cast<caf::scheduler::test_coordinator&>(system.scheduler());
+  const auto lanes = std::make_shared<lane_tables>(1);
+  const callables_ptr among{lanes, &lanes->lanes[0]};
+  auto all = std::make_shared<std::vector<call_id>>();
+  std::vector<vote_collector> many(100);
+  for (auto& one : many)
+    one = system.spawn(listen, among, all);
+  mail.run();
+
+  many.resize(1);
+  REQUIRE(system.registry().running() == 1);
+  CHECK(among->size() == 100);
+  CHECK(among->free(many[0].id()) != nullptr);
+  // The next one that begins in the lane clears up.
+  many.push_back(system.spawn(listen, among, all));
+  mail.run();
+  CHECK(among->size() == 2);
+  for (auto& one : many)
+    CHECK(among->free(one.id()) != nullptr);
+}
