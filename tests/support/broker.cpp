@@ -249,9 +249,6 @@ broker::~broker() {
 
 pid_t broker::spawn(const std::string& output, environment given) {
   given.insert(environment_.begin(), environment_.end());
-  // Which fault of tests/sim/mutations is awake.
-  if (auto fault = std::getenv("QUEEN_MUTATION"))
-    given["QUEEN_MUTATION"] = fault;
   if (auto cores = std::getenv("QUEEN_TEST_CORES"))
     given.emplace("QUEEN_CORES", cores);
   auto fixed = given.find("PORT");
