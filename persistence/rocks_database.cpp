@@ -68,7 +68,16 @@ result<void> check_current(const std::string& directory) {
 
 } // namespace
 
+rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
+                               std::string directory,
+                               std::shared_ptr<blob_collector> blobs)
+  : db_(std::move(db)), directory_(std::move(directory)),
+    blobs_(std::move(blobs)) {
+  blobs_->start(*db_);
+}
+
 rocks_database::~rocks_database() {
+  blobs_->stop();
   if (!replaced_)
     return;
   // Nobody will read what the close would flush.
@@ -88,13 +97,16 @@ open_rocks_database(const std::string& directory,
                     const shared_resources& shared) {
   if (auto intact = check_current(directory); !intact)
     return intact.reason();
+  auto options = rocks_options(shared);
+  auto blobs = std::make_shared<blob_collector>();
+  options.listeners.push_back(blobs);
   rocksdb::DB* opened = nullptr;
-  const auto status =
-    rocksdb::DB::Open(rocks_options(shared), directory, &opened);
+  const auto status = rocksdb::DB::Open(options, directory, &opened);
   std::unique_ptr<rocksdb::DB> db{opened};
   if (!status.ok())
     return failure(directory, status);
-  return std::make_shared<rocks_database>(std::move(db), directory);
+  return std::make_shared<rocks_database>(std::move(db), directory,
+                                          std::move(blobs));
 }
 
 } // namespace queen::persistence

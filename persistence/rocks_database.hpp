@@ -3,6 +3,7 @@
 #pragma once
 
 #include "config/error.hpp"
+#include "persistence/blob_collection.hpp"
 #include "persistence/shared_resources.hpp"
 
 #include <rocksdb/db.h>
@@ -15,8 +16,8 @@ namespace queen::persistence {
 /// its files along.
 class rocks_database {
 public:
-  rocks_database(std::unique_ptr<rocksdb::DB> db, std::string directory)
-    : db_(std::move(db)), directory_(std::move(directory)) {}
+  rocks_database(std::unique_ptr<rocksdb::DB> db, std::string directory,
+                 std::shared_ptr<blob_collector> blobs);
   ~rocks_database();
   rocks_database(const rocks_database&) = delete;
   rocks_database& operator=(const rocks_database&) = delete;
@@ -36,6 +37,7 @@ private:
 
   std::unique_ptr<rocksdb::DB> db_;
   const std::string directory_;
+  const std::shared_ptr<blob_collector> blobs_;
   std::atomic<bool> replaced_{false};
 };
 

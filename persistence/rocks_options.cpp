@@ -131,6 +131,7 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.blob_file_size = 64 * mib;
   options.blob_cache = shared.block_cache;
   options.enable_blob_garbage_collection = true;
+  options.blob_garbage_collection_age_cutoff = 0; // blob_collector sets it
   options.blob_garbage_collection_force_threshold = 0.5;
   if (supports(rocksdb::kLZ4Compression))
     options.blob_compression_type = rocksdb::kLZ4Compression;

@@ -1,0 +1,116 @@
+// What large values cost the disk while they stay, and after they have gone.
+
+#include "persistence/blob_collection.hpp"
+
+#include "store_harness.hpp"
+
+#include <chrono>
+#include <fstream>
+#include <random>
+#include <thread>
+
+using namespace store_test;
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr uint64_t mib = 1 << 20;
+constexpr int tables_merged = 8;
+
+std::string incompressible(size_t bytes) {
+  std::minstd_rand random{bytes};
+  std::string out(bytes, '\0');
+  for (auto& byte : out)
+    byte = static_cast<char>(random());
+  return out;
+}
+
+uint64_t bytes_written() {
+  std::ifstream io{"/proc/self/io"};
+  std::string name;
+  uint64_t bytes = 0;
+  io >> name >> bytes >> name >> bytes;
+  REQUIRE(name == "wchar:");
+  return bytes;
+}
+
+template <class Condition>
+bool eventually(Condition holds) {
+  for (int i = 0; i < 3000 && !holds(); ++i)
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  return holds();
+}
+
+struct backlog {
+  rocks_world world;
+  std::unique_ptr<store> rows = world.open("a");
+
+  long files(std::string_view extension) {
+    return std::count_if(
+      fs::directory_iterator{world.directory("a")}, fs::directory_iterator{},
+      [&](auto& file) { return file.path().extension() == extension; });
+  }
+
+  /// Four rows a flush, so that all tables overlap as those of queues do.
+  void fill(int flushes, const std::string& value) {
+    for (int i = 0; i < flushes; ++i) {
+      for (const auto* prefix : {"gone-a", "gone-b", "gone-c", "kept"})
+        put(*rows, prefix + std::to_string(i), value);
+      REQUIRE(rows->flush());
+      REQUIRE(eventually([&] { return files(".sst") <= tables_merged; }));
+    }
+  }
+};
+
+} // namespace
+
+TEST_CASE("blob files are collected as far as their garbage pays for it") {
+  constexpr blob_file clean{64 * mib, 0}, dirty{24 * mib, 40 * mib},
+    tiny{2000, 0};
+  const auto of = [](const std::vector<blob_file>& files) {
+    return files_to_collect(files);
+  };
+  CHECK(of({}) == 0);
+  CHECK(of({clean, clean}) == 0);
+  CHECK(of({dirty, clean}) == 1);
+  CHECK(of({clean, dirty, clean}) == 2);
+  CHECK(of({clean, clean, dirty}) == 0);
+  CHECK(of({tiny, tiny, clean, tiny}) == 2);
+  // Half of all is garbage.
+  CHECK(of({dirty, dirty, dirty, dirty, clean}) == 5);
+  // The copies take a quarter of the store's size.
+  CHECK(of(std::vector(300, dirty)) == 200);
+}
+
+TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
+  constexpr int flushes = 6 * tables_merged;
+  const auto before = bytes_written();
+  fill(flushes, incompressible(mib));
+  CHECK((bytes_written() - before) / mib < flushes * 4 * 11 / 10);
+}
+
+TEST_CASE_METHOD(backlog, "erased values leave files that hold others too") {
+  constexpr int flushes = 2 * tables_merged;
+  const auto value = incompressible(mib);
+  fill(flushes, value);
+  auto batch = rows->new_batch();
+  batch->erase_range("gone", "gonf");
+  REQUIRE(rows->write(*batch));
+  SECTION("by the next flush") {
+    REQUIRE(rows->flush());
+  }
+  SECTION("by the next start") {
+    rows.reset();
+    rows = world.open("a");
+  }
+  const auto on_disk = [&] { return rows->size().disk_bytes / mib; };
+  eventually([&] { return on_disk() == flushes; });
+  CHECK(on_disk() == flushes);
+  for (int i = 0; i < flushes; ++i)
+    CHECK((get(*rows, "kept" + std::to_string(i)) == value));
+}
+
+TEST_CASE_METHOD(backlog, "the small files of a quiet store are merged") {
+  fill(6 * tables_merged, incompressible(2000));
+  CHECK(eventually([&] { return files(".blob") <= 2L * tables_merged; }));
+}
