@@ -266,8 +266,9 @@ TEST_CASE("nodes that restart one after the other cost no client a call") {
     clients.stop();
     WARN("slowest call over " << restarts << " restarts: " << clients.slowest()
                               << " ms");
+    INFO(clients.last_unknown());
+    CHECK(book.unknown() == 0);
   }
-  CHECK(book.unknown() == 0);
   check_everywhere(nodes, book, others);
 }
 

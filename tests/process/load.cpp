@@ -69,6 +69,13 @@ void load::write(int writer) {
         took_.push_back(ms_since(start));
       } else if (!refused && got.status != 0 && got.status != 503)
         book_.complain(id + ": " + got.body);
+      if (!done && !refused) {
+        std::lock_guard lock{mutex_};
+        last_unknown_ = "call " + std::to_string(i + 1) +
+                        " of its connection, after " +
+                        std::to_string(ms_since(start)) +
+                        " ms: " + std::to_string(got.status) + " " + got.body;
+      }
       if (!done) {
         std::this_thread::sleep_for(std::chrono::milliseconds(20));
         break;

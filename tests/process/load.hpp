@@ -35,6 +35,8 @@ public:
   int64_t slowest() const { return slowest_; }
   /// Of the answers since the last call.
   std::string latencies();
+  /// What the last call of unknown outcome was told. Only after stop().
+  const std::string& last_unknown() const { return last_unknown_; }
 
 private:
   void write(int writer);
@@ -46,6 +48,7 @@ private:
   std::atomic<int64_t> slowest_{0};
   std::mutex mutex_;
   std::vector<int64_t> took_;
+  std::string last_unknown_;
   std::vector<std::thread> threads_;
 };
 
