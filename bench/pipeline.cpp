@@ -58,19 +58,17 @@ private:
 };
 
 // A source has its own partitions and one call at a time, so that each
-// partition's events are in order. It sends what is due of its share.
+// partition's events are in order. It sends what is due of its share until the
+// time is up: a node that falls behind shows a lower rate.
 awaitable<void> pipeline::produce(connection& c, uint64_t source) {
   constexpr auto pause = std::chrono::milliseconds(10);
   std::string body;
   uint64_t sent = 0;
   auto partition = source;
-  for (;;) {
-    auto now = seconds_since(start_);
-    auto due = static_cast<uint64_t>(std::min(now, s_.seconds) * s_.rate /
+  while (seconds_since(start_) < s_.seconds) {
+    auto due = static_cast<uint64_t>(seconds_since(start_) * s_.rate /
                                      static_cast<double>(sources_));
     if (sent == due) {
-      if (now >= s_.seconds)
-        break;
       co_await sleep_until(clock::now() + pause);
       continue;
     }
