@@ -443,7 +443,9 @@ void connection::check(time_point now) {
   // The head of a request is nothing yet that anyone has promised.
   bool rests = (phase_ == phase::idle || phase_ == phase::head) &&
                slots_.empty() && writing_.empty();
-  if (last_call && rests && age > limits.last_call)
+  boost::system::error_code ec;
+  if (last_call && rests && age > limits.last_call &&
+      socket_.available(ec) == 0)
     return close();
   // It does not read its answers, or so slowly that others get none for it.
   bool pressed = limits.room && limits.room->answers_wait();

@@ -16,6 +16,7 @@ constexpr int backlog = 4096;
 // So many clients at once hear why they are sent away; others only see that
 // they are.
 constexpr size_t turned_away_max = 64;
+constexpr int accepted_a_turn = 16;
 
 } // namespace
 
@@ -86,6 +87,10 @@ result<uint16_t> http_server::listen() {
   if (!ec)
     acceptor_.bind(at, ec);
   if (!ec)
+    acceptor_.non_blocking(true, ec);
+  if (!ec) // or asio blocks after one until the next client comes
+    acceptor_.set_option(tcp::acceptor::enable_connection_aborted(true), ec);
+  if (!ec)
     acceptor_.listen(backlog, ec);
   if (ec)
     return error{errc::io_failed, "listening on " + options_.address + ":" +
@@ -100,27 +105,43 @@ void http_server::accept() {
   if (accepting_ || draining_ || !acceptor_.is_open())
     return;
   accepting_ = true;
-  auto to = this;
-  for (auto other : others_)
-    if (other->load() < to->load())
-      to = other;
-  acceptor_.async_accept(to->io_, [this, to](auto ec, tcp::socket socket) {
+  acceptor_.async_wait(tcp::acceptor::wait_read, [this](auto ec) {
     if (ec == asio::error::operation_aborted)
       return;
     accepting_ = false;
     // Out of descriptors, for one: the next sweep tries again.
+    if (!ec && accept_waiting(accepted_a_turn))
+      accept();
+  });
+}
+
+bool http_server::accept_waiting(int most) {
+  for (int i = 0; i < most; ++i) {
+    // One that is turned away stays with this thread, and so must its socket.
+    const bool full = open_connections() >= options_.connections_max;
+    auto to = this;
+    for (auto other : others_)
+      if (!full && !draining_ && other->load() < to->load())
+        to = other;
+    boost::system::error_code ec;
+    tcp::socket socket{to->io_};
+    acceptor_.accept(socket, ec);
+    if (ec == asio::error::connection_aborted)
+      continue;
     if (ec)
-      return;
+      return ec == asio::error::would_block;
     ++counters_.connections_accepted;
-    if (open_connections() >= options_.connections_max)
-      return turn_away(std::move(socket));
+    if (full) {
+      turn_away(std::move(socket));
+      continue;
+    }
     ++to->arriving_;
     asio::dispatch(to->io_, [to, socket = std::move(socket)]() mutable {
       to->take(std::move(socket));
       --to->arriving_;
     });
-    accept();
-  });
+  }
+  return true;
 }
 
 size_t http_server::open_connections() const {
@@ -148,7 +169,6 @@ void http_server::turn_away(tcp::socket socket) {
                            std::to_string(options_.connections_max) +
                            " connections already"});
   }
-  accept();
 }
 
 void http_server::look_for_room() {
@@ -189,6 +209,9 @@ void http_server::removed(std::list<std::shared_ptr<connection>>::iterator at) {
 void http_server::drain(std::function<void()> done) {
   draining_ = true;
   drained_at_latest_ = std::chrono::steady_clock::now() + options_.drain_max;
+  // The kernel would reset these, and their clients cannot tell whether a
+  // request was carried out.
+  accept_waiting(backlog);
   drained_ = std::move(done);
   boost::system::error_code ec;
   acceptor_.close(ec);

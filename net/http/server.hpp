@@ -131,6 +131,8 @@ private:
   friend class connection;
 
   void accept();
+  /// Connections that the kernel has established. False: accepting fails.
+  bool accept_waiting(int most);
   void take(asio::ip::tcp::socket socket);
   /// Its connections, also those that its thread has not seen yet.
   size_t load() const { return arriving_ + counters_.connections_open; }

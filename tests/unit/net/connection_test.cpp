@@ -220,3 +220,21 @@ TEST_CASE("connections that come at once are spread evenly over the threads") {
   CHECK(first.counters().connections_open == 5);
   CHECK(other.counters().connections_open == 5);
 }
+
+TEST_CASE("a connection that is turned away involves no other thread") {
+  asio::io_context there{1}, here{1};
+  server_options options;
+  options.address = "127.0.0.1";
+  options.connections_max = 1;
+  http_server other{there, options, {}}, first{here, options, {}};
+  first.share_with({&other});
+  auto port = *first.listen();
+  bare_client served{port}, too_many{port};
+  for (int left = 100; left && first.counters().connections_accepted < 2;
+       --left)
+    here.run_one_for(patience);
+  here.poll();
+  too_many.end_sending();
+  CHECK(there.run_one_for(patience) == 0); // at once, since it has no work
+  CHECK(too_many.read_all().find("overloaded") != std::string::npos);
+}

@@ -138,6 +138,29 @@ TEST_CASE("a drain answers whoever was just about to ask again") {
   CHECK(has(last.head, "connection: close"));
 }
 
+TEST_CASE("a drain answers what arrived while its thread was busy") {
+  server_options options;
+  options.last_call = std::chrono::milliseconds{0};
+  edge at{options};
+  std::optional<http_client> client;
+  SECTION("on a connection that rested") {
+    CHECK(client.emplace(at.port).get("/").status == 200);
+  }
+  SECTION("on a connection that is not accepted yet") {}
+  std::promise<void> busy, sent;
+  asio::post(at.io, [&, go_on = sent.get_future()] {
+    busy.set_value();
+    go_on.wait();
+    at.server->drain([] {});
+  });
+  busy.get_future().wait();
+  if (!client)
+    client.emplace(at.port);
+  client->send_raw("GET / HTTP/1.1\r\n\r\n");
+  sent.set_value();
+  CHECK(client->read_answer().status == 200);
+}
+
 TEST_CASE("four hundred open connections leave the server answering") {
   edge at;
   std::vector<std::unique_ptr<http_client>> many;
