@@ -16,8 +16,11 @@ bool consumer_directory::add(domain::queue_id queue,
 }
 
 std::vector<applied_listener> consumer_directory::close() {
+  decltype(waiting_) waited; // the last handle ends an actor: after the lock
   std::lock_guard lock{mutex_};
   closed_ = true;
+  waited.swap(waiting_);
+  queues_awaited_ = 0;
   std::vector<applied_listener> out;
   for (auto& [queue, all] : std::exchange(by_queue_, {}))
     out.insert(out.end(), all.begin(), all.end());
@@ -46,6 +49,8 @@ consumer_directory::of(domain::queue_id queue) const {
 void consumer_directory::waits(domain::queue_id queue,
                                const planned_listener& who, bool does) {
   std::lock_guard lock{mutex_};
+  if (closed_)
+    return;
   auto& all = waiting_[queue];
   if (does)
     all.push_back(who);

@@ -6,6 +6,7 @@
 #include <caf/typed_event_based_actor.hpp>
 
 #include <functional>
+#include <utility>
 
 namespace queen::actors {
 
@@ -29,7 +30,10 @@ public:
     : Handle::base(config), on_lane(lane), begin_(std::move(begin)) {}
 
 protected:
-  behavior_type make_behavior() override { return begin_(this); }
+  // What the body has captured must not stay for as long as a handle does.
+  behavior_type make_behavior() override {
+    return std::exchange(begin_, nullptr)(this);
+  }
 
 private:
   body begin_;
