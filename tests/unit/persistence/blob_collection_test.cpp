@@ -2,12 +2,10 @@
 
 #include "persistence/blob_collection.hpp"
 
+#include "background_work.hpp"
 #include "store_harness.hpp"
 
-#include <chrono>
-#include <fstream>
 #include <random>
-#include <thread>
 
 using namespace store_test;
 namespace fs = std::filesystem;
@@ -23,22 +21,6 @@ std::string incompressible(size_t bytes) {
   for (auto& byte : out)
     byte = static_cast<char>(random());
   return out;
-}
-
-uint64_t bytes_written() {
-  std::ifstream io{"/proc/self/io"};
-  std::string name;
-  uint64_t bytes = 0;
-  io >> name >> bytes >> name >> bytes;
-  REQUIRE(name == "wchar:");
-  return bytes;
-}
-
-template <class Condition>
-bool eventually(Condition holds) {
-  for (int i = 0; i < 3000 && !holds(); ++i)
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  return holds();
 }
 
 struct backlog {
@@ -84,9 +66,9 @@ TEST_CASE("blob files are collected as far as their garbage pays for it") {
 
 TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
   constexpr int flushes = 6 * tables_merged;
-  const auto before = bytes_written();
+  const auto before = io_bytes("wchar:");
   fill(flushes, incompressible(mib));
-  CHECK((bytes_written() - before) / mib < flushes * 4 * 11 / 10);
+  CHECK((io_bytes("wchar:") - before) / mib < flushes * 4 * 11 / 10);
 }
 
 TEST_CASE_METHOD(backlog, "erased values leave files that hold others too") {

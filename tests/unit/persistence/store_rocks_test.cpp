@@ -1,6 +1,7 @@
 // What only a store on a real disk can do: come back after a close, and find
 // its own damage.
 
+#include "background_work.hpp"
 #include "store_harness.hpp"
 
 #include <chrono>
@@ -224,14 +225,6 @@ TEST_CASE("stores of several groups share one cache and one memtable budget") {
 }
 
 TEST_CASE("a key among very many is looked for without reading the disk") {
-  auto bytes_read = [] {
-    std::ifstream io{"/proc/self/io"};
-    std::string name;
-    uint64_t bytes = 0;
-    io >> name >> bytes;
-    REQUIRE(name == "rchar:");
-    return bytes;
-  };
   rocks_world w;
   auto a = w.open("a");
   constexpr int keys = 600'000; // their filter is larger than a cache shard
@@ -248,15 +241,13 @@ TEST_CASE("a key among very many is looked for without reading the disk") {
              fs::directory_iterator{w.directory("a")}, fs::directory_iterator{},
              [](auto& f) { return f.path().extension() == ".sst"; }) == 1;
   };
-  for (int i = 0; i < 3000 && !merged(); ++i)
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  REQUIRE(merged());
-  const auto before = bytes_read();
+  REQUIRE(eventually(merged));
+  const auto before = io_bytes("rchar:");
   constexpr uint64_t gets = 1000;
   for (uint64_t i = 0; i < gets; ++i)
     CHECK(get(*a, "key" + std::to_string(1'000'000 + i * 599) + "x") ==
           "(none)");
-  CHECK(bytes_read() - before < gets * 10'000);
+  CHECK(io_bytes("rchar:") - before < gets * 10'000);
 }
 
 TEST_CASE("a store's files are for their user alone, a copy's too") {
