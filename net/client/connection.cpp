@@ -26,6 +26,26 @@ using boost::system::error_code;
 constexpr uint64_t answer_bytes_max = 1U << 30U;
 constexpr uint32_t head_bytes_max = 1U << 16U;
 
+/// Whether the user has ended one call.
+class connection::interruption {
+public:
+  interruption(const std::atomic<bool>* stop, milliseconds grace)
+    : stop_(stop), grace_(grace) {}
+
+  bool due() {
+    if (!stop_ || !*stop_)
+      return false;
+    auto now = clock::now();
+    ends_ = std::min(ends_, now + grace_);
+    return now >= ends_;
+  }
+
+private:
+  const std::atomic<bool>* stop_;
+  milliseconds grace_;
+  clock::time_point ends_ = clock::time_point::max();
+};
+
 struct connection::sockets {
   asio::io_context io{1};
   asio::ssl::context context{asio::ssl::context::tls_client};
@@ -33,8 +53,6 @@ struct connection::sockets {
   std::optional<asio::ssl::stream<tcp::socket>> stream;
   boost::beast::flat_buffer read;
   bool tls = false;
-  const std::atomic<bool>* stop = nullptr;
-  bool stopped = false;
 
   tcp::socket& socket() { return stream->next_layer(); }
 
@@ -48,7 +66,9 @@ struct connection::sockets {
   /// Starts something and waits for its end, which the deadline or the user may
   /// bring about by closing the socket.
   template <class Start>
-  error_code wait(clock::time_point deadline, Start start) {
+  error_code wait(clock::time_point deadline, interruption& user, Start start) {
+    if (user.due())
+      return asio::error::interrupted;
     std::optional<error_code> ended;
     bool late = false;
     start([&](error_code ec, const auto&...) { ended = ec; });
@@ -57,8 +77,7 @@ struct connection::sockets {
       auto left = std::chrono::duration_cast<milliseconds>(
         std::max(deadline - clock::now(), clock::duration{0}));
       io.run_one_for(std::min(left, milliseconds{100}) + milliseconds{1});
-      stopped = stop && *stop;
-      if (ended || late || (!stopped && clock::now() < deadline))
+      if (ended || late || (!user.due() && clock::now() < deadline))
         continue;
       late = true;
       close();
@@ -96,18 +115,17 @@ static response no_answer(attempt::end how, const server& to,
   return out;
 }
 
-response connection::open() {
+response connection::open(interruption& user) {
   sockets_ = std::make_unique<sockets>();
   auto& s = *sockets_;
   s.tls = to_.tls;
-  s.stop = options_.stop;
   auto refused = [&](const error_code& ec) {
     return no_answer(attempt::end::not_sent, to_,
-                     s.stopped ? "interrupted" : ec.message());
+                     user.due() ? "interrupted" : ec.message());
   };
   auto deadline = clock::now() + options_.connect_patience;
   tcp::resolver::results_type found;
-  if (auto ec = s.wait(deadline, [&](auto done) {
+  if (auto ec = s.wait(deadline, user, [&](auto done) {
         s.names.async_resolve(to_.host, to_.port,
                               [&found, done](auto ec, auto all) {
                                 found = all;
@@ -115,24 +133,24 @@ response connection::open() {
                               });
       }))
     return refused(ec);
+  error_code none;
   if (to_.tls) {
-    error_code none;
     s.context.set_default_verify_paths(none); // and SSL_CERT_FILE
     s.context.set_verify_mode(options_.insecure ? asio::ssl::verify_none
                                                 : asio::ssl::verify_peer);
   }
   s.stream.emplace(s.io, s.context);
-  if (auto ec = s.wait(deadline, [&](auto done) {
+  if (auto ec = s.wait(deadline, user, [&](auto done) {
         asio::async_connect(s.socket(), found, done);
       }))
     return refused(ec);
-  s.socket().set_option(tcp::no_delay(true));
+  s.socket().set_option(tcp::no_delay(true), none); // a deadline may close it
   if (to_.tls) {
     SSL_set_tlsext_host_name(s.stream->native_handle(), to_.host.c_str());
     if (!options_.insecure)
       s.stream->set_verify_callback(
         asio::ssl::host_name_verification(to_.host));
-    if (auto ec = s.wait(deadline, [&](auto done) {
+    if (auto ec = s.wait(deadline, user, [&](auto done) {
           s.stream->async_handshake(asio::ssl::stream_base::client, done);
         }))
       return refused(ec);
@@ -162,8 +180,11 @@ static http::request<http::string_body> wire_form(const server& to,
 }
 
 response connection::send(const request& what) {
+  interruption user{options_.stop, what.grace};
+  if (user.due())
+    return no_answer(attempt::end::not_sent, to_, "interrupted");
   if (!sockets_ || !sockets_->usable())
-    if (auto opened = open(); opened.how != attempt::end::answered) {
+    if (auto opened = open(user); opened.how != attempt::end::answered) {
       sockets_.reset();
       return opened;
     }
@@ -174,19 +195,19 @@ response connection::send(const request& what) {
   in.body_limit(answer_bytes_max);
   in.header_limit(head_bytes_max);
   in.skip(what.method == "HEAD");
-  auto ec = s.wait(deadline, [&](auto done) {
+  auto ec = s.wait(deadline, user, [&](auto done) {
     s.tls ? http::async_write(*s.stream, out, done)
           : http::async_write(s.socket(), out, done);
   });
   // Who refuses a large body answers before it has read it, and closes.
   auto written = ec;
-  if (!s.stopped && ec != asio::error::timed_out)
-    ec = s.wait(deadline, [&](auto done) {
+  if (ec != asio::error::timed_out)
+    ec = s.wait(deadline, user, [&](auto done) {
       s.tls ? http::async_read(*s.stream, s.read, in, done)
             : http::async_read(s.socket(), s.read, in, done);
     });
   if (ec) {
-    auto why = s.stopped                          ? "interrupted"
+    auto why = user.due()                         ? "interrupted"
                : ec == asio::error::timed_out     ? "no answer in time"
                : ec == http::error::end_of_stream ? "closed without an answer"
                                                   : ec.message();

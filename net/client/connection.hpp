@@ -25,6 +25,8 @@ struct request {
   milliseconds patience{35000};
   /// False: whatever comes first is the outcome.
   bool retried = true;
+  /// How long it may go on, or begin, after the client was told to stop.
+  milliseconds grace{0};
 };
 
 struct response {
@@ -41,7 +43,7 @@ struct response {
 struct connection_options {
   bool insecure = false; // takes any certificate
   milliseconds connect_patience{5000};
-  /// Set to true, it ends a call within a tenth of a second.
+  /// Set to true, it ends a call within a tenth of a second and its grace.
   const std::atomic<bool>* stop = nullptr;
 };
 
@@ -56,8 +58,9 @@ public:
   const server& to() const { return to_; }
 
 private:
+  class interruption;
   struct sockets;
-  response open();
+  response open(interruption& user);
 
   server to_;
   connection_options options_;

@@ -15,5 +15,5 @@ queen_test(client_tool SOURCES daily_test.cpp letters_test.cpp state_test.cpp
   tls_test.cpp cluster_test.cpp night_test.cpp
   LIBS client_parts test_broker queen_ctl LABELS client process)
 queen_test(client_mocked SOURCES operators_test.cpp contexts_test.cpp
-  terminal_test.cpp
+  terminal_test.cpp interrupt_test.cpp
   LIBS client_parts queen_ctl LABELS client)

@@ -129,12 +129,33 @@ TEST_CASE("a call ends when it is told to stop, and when its time is up") {
         std::this_thread::yield();
       stop = true;
     }};
-    auto got = client::client{how}.get("/slow");
+    client::request slow{"GET", "/slow"};
+    slow.grace = client::milliseconds{GENERATE(0, 20)};
+    auto got = client::client{how}.call(slow);
     CHECK(got.status == 0);
     CHECK(got.why.find("interrupted") != got.why.npos);
     user.join();
   }
   release = true;
+}
+
+TEST_CASE("a client that was told to stop sends only calls with a grace") {
+  mock_server server{after(0, lost)};
+  std::atomic<bool> stop{false};
+  auto how = to({&server});
+  how.connect.stop = &stop;
+  client::client calls{how};
+  auto connected = GENERATE(false, true);
+  if (connected)
+    REQUIRE(calls.get("/health").status == 200);
+  stop = true;
+  auto got = calls.call({"DELETE", "/api/v1/dlq"});
+  CHECK(got.status == 0);
+  CHECK(got.how == client::attempt::end::not_sent);
+  CHECK(server.asked().size() == (connected ? 1 : 0));
+  client::request last{"POST", "/api/v1/ack"};
+  last.grace = last.patience;
+  CHECK(calls.call(last).body == "{}");
 }
 
 TEST_CASE("an answer without a body, and one of many bytes, come whole") {

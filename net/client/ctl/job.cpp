@@ -227,6 +227,13 @@ line_reader::~line_reader() {
 bool line_reader::next(std::string& line) {
   for (;;) {
     auto got = ::getline(&buffer_, &room_, file_);
+    bool whole = got > 0 && buffer_[got - 1] == '\n';
+    if (!whole && job::interrupted)
+      return false;
+    if (std::ferror(file_) != 0)
+      throw stop{exit_code::mistake,
+                 fmt::format("Cannot read line {}: {}.", number_ + 1,
+                             std::strerror(errno))};
     if (got < 0)
       return false;
     ++number_;

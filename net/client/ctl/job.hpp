@@ -24,6 +24,9 @@ struct reply {
   int status = 0;
 };
 
+/// After Ctrl-C, for a call that completes what a command has read or printed.
+constexpr client::milliseconds finishing_grace{5000};
+
 class job {
 public:
   using environment = std::map<std::string, std::string>;
@@ -93,7 +96,8 @@ stop refusal(const client::response& got);
 
 /// A file's whole text, or stdin's for "-".
 std::string read_file(const std::string& name);
-/// Line after line of the same; false at the end. Empty lines are left out.
+/// Line after line of the same; false at the end. Empty lines are left out,
+/// and so is one that Ctrl-C cut short.
 class line_reader {
 public:
   explicit line_reader(const std::string& name);

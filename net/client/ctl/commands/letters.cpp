@@ -57,7 +57,7 @@ found_letters read_letters(job& j, client::query chosen, size_t offset,
         out.all.push_back(std::move(found));
     }
     offset += rows.Size();
-  } while (out.all.size() < most && offset < out.total && !job::interrupted);
+  } while (out.all.size() < most && offset < out.total);
   return out;
 }
 

@@ -42,7 +42,9 @@ public:
   void send() {
     if (count_ == 0)
       return;
-    auto got = j_.post("/api/v1/push", "{\"items\":[" + body_ + "]}");
+    client::request what{"POST", "/api/v1/push", "{\"items\":[" + body_ + "]}"};
+    what.grace = finishing_grace;
+    auto got = j_.ask(std::move(what));
     for (auto& each : got.body.GetArray()) {
       auto status = client::text_at(each, "status");
       if (status == "queued")

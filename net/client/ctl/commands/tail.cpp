@@ -81,6 +81,7 @@ void ack(job& j, client::client& to, const popped& got,
     first = false;
   }
   client::request what{"POST", "/api/v1/ack/batch", body + "]}"};
+  what.grace = finishing_grace;
   auto done = j.accept(to.call(std::move(what)));
   if (client::number_at(done.body, "failed") > 0)
     j.out.warn("These messages come again: " +
