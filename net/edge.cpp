@@ -41,7 +41,8 @@ edge::edge(asio::io_context& io, size_t threads, worker_pool& workers,
            const node_services& of, const gateway_settings& bounds,
            std::shared_ptr<client_tls> tls, std::optional<gate_parts> gate)
   : io_(io), readers_(readers),
-    first_(io, workers, with_readers(of, readers_), bounds, tls, gate, nullptr),
+    first_(io, workers, with_readers(of, readers_), bounds, tls, gate, nullptr,
+           threads == 1),
     services_(first_.gateway().services()), tls_(std::move(tls)),
     gate_(std::move(gate)), timer_(io), handed_over_(io),
     signals_(io, SIGTERM, SIGINT), events_(services_) {
@@ -49,7 +50,7 @@ edge::edge(asio::io_context& io, size_t threads, worker_pool& workers,
   while (others_.size() + 1 < threads) {
     auto more = std::make_unique<further_worker>();
     more->serves = std::make_unique<http_worker>(more->io, workers, of, bounds,
-                                                 tls_, gate_, &first_);
+                                                 tls_, gate_, &first_, false);
     servers.push_back(&more->serves->server());
     others_.push_back(std::move(more));
   }

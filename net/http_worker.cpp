@@ -12,10 +12,6 @@ namespace {
 // The engine gives back at once what it can; in a group without a leader that
 // takes an election.
 constexpr auto settled_max = std::chrono::milliseconds(3000);
-// When a call that ran on the io thread took longer than this, the disk is
-// slow, and for some time other threads wait for it.
-constexpr auto own_call_max = std::chrono::milliseconds(5);
-constexpr auto no_own_calls = std::chrono::milliseconds(50);
 
 /// How many the process may have, which is as many as it is allowed to ask for:
 /// the usual soft limit is 1,024, for programs from before epoll.
@@ -43,8 +39,9 @@ http_worker::http_worker(asio::io_context& io, worker_pool& workers,
                          const node_services& of, gateway_settings bounds,
                          std::shared_ptr<client_tls> tls,
                          const std::optional<gate_parts>& gate,
-                         http_worker* first)
-  : engine_(workers), first_(first), origins_(of.settings.cors_origins),
+                         http_worker* first, bool alone)
+  : engine_(workers), inline_(alone), first_(first),
+    origins_(of.settings.cors_origins),
     gateway_(std::make_shared<class gateway>(
       io, of, std::move(bounds), first ? first->gateway_.get() : nullptr)),
     settled_(io) {
@@ -184,19 +181,22 @@ route_match http_worker::find(std::string_view method,
 
 // -- turns of the io loop -----------------------------------------------------
 
-// A lone call goes through the engine on this thread: waking another one, and
-// being woken by it, takes longer than what the call has to do.
 void http_worker::turn_over() {
-  if (!gateway_->quiet())
+  const auto begun = std::chrono::steady_clock::now();
+  gateway_->gather_up_to(inline_.calls_max(begun));
+  if (gateway_->unsent() == 0)
+    return;
+  switch (inline_.decide(gateway_->unsent(), gateway_->open(), begun)) {
+  case inline_policy::next::hand_over:
     return gateway_->flush();
-  auto begun = std::chrono::steady_clock::now();
-  if (begun < no_own_calls_until_)
-    return gateway_->flush();
-  gateway_->flush(&engine_);
-  engine_.run(begun + own_call_max);
-  auto now = std::chrono::steady_clock::now();
-  if (now - begun > own_call_max)
-    no_own_calls_until_ = now + no_own_calls;
+  case inline_policy::next::read_on:
+    return server_->take_another_turn();
+  case inline_policy::next::run:
+    gateway_->flush(&engine_);
+    engine_.run(begun + inline_policy::round_max);
+    gateway_->send_answers(inline_policy::batch_max);
+    return inline_.ran(begun, std::chrono::steady_clock::now());
+  }
 }
 
 } // namespace queen::net

@@ -10,6 +10,7 @@
 #include "net/http/gateway.hpp"
 #include "net/http/router.hpp"
 #include "net/http/server.hpp"
+#include "net/inline_policy.hpp"
 #include "net/look_out.hpp"
 #include "net/worker_pool.hpp"
 
@@ -26,11 +27,13 @@ struct gate_parts {
 class http_worker {
 public:
   /// `first`: the node's first one; null: this is it. `tls` null: clients speak
-  /// plainly; no gate: everybody may do everything.
+  /// plainly; no gate: everybody may do everything. `alone`: the node has no
+  /// other.
   http_worker(asio::io_context& io, worker_pool& workers,
               const node_services& of, gateway_settings bounds,
               std::shared_ptr<client_tls> tls,
-              const std::optional<gate_parts>& gate, http_worker* first);
+              const std::optional<gate_parts>& gate, http_worker* first,
+              bool alone);
   ~http_worker();
   http_worker(const http_worker&) = delete;
   http_worker& operator=(const http_worker&) = delete;
@@ -55,7 +58,7 @@ private:
   void turn_over();
 
   worker_pool::guest engine_;
-  std::chrono::steady_clock::time_point no_own_calls_until_{};
+  inline_policy inline_;
   http_worker* const first_;
   router router_;
   origins origins_;

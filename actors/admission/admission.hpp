@@ -73,8 +73,8 @@ public:
   /// Calls that wait for something to happen are refused, now and from now on.
   void drain();
 
-  /// Whether a single call is all there is to do, but for those that wait.
-  bool quiet() const { return calls_.size() - waiting_ <= 1; }
+  /// How many are not over, but for those that wait for something to happen.
+  size_t open() const { return calls_.size() - waiting_; }
   /// No call is left of which the engine has still something to say.
   bool settled() const { return calls_.empty(); }
   /// How many wait for something to happen, and how many had to wait for room.

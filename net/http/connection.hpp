@@ -32,6 +32,8 @@ public:
   /// Closes what has taken too long.
   void check(time_point now);
   void close();
+  /// More than one of its requests is read and not answered.
+  bool pipelines() const { return slots_.size() > 1 || !pending_.empty(); }
   outbox& answers() { return *outbox_; }
 
 private:

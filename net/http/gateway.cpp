@@ -16,10 +16,10 @@
 
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/container/static_vector.hpp>
 #include <caf/send.hpp>
 
 #include <algorithm>
+#include <span>
 
 namespace queen::net {
 
@@ -266,6 +266,7 @@ void gateway::hand_over(uint64_t id, const actors::admission::call& call) {
   auto ask_all = [&](const std::shared_ptr<domain::reply_port>& gathers) {
     for (uint32_t g = 0; g < turn_.size(); ++g)
       turn_[g].push_back({call.what, {gathers, g}});
+    unsent_ += turn_.size();
   };
   const auto groups = turn_.size();
   if (std::holds_alternative<domain::change_members>(*call.what))
@@ -276,7 +277,9 @@ void gateway::hand_over(uint64_t id, const actors::admission::call& call) {
       groups, std::move(answer)));
   auto& turn = turn_[call.group];
   turn.push_back({call.what, std::move(answer)});
-  if (turn.size() >= handed_over_at_once)
+  ++unsent_;
+  if (turn.size() >= handed_over_at_once &&
+      std::max(unsent_, open()) > gathers_)
     hand_over(call.group);
 }
 
@@ -311,6 +314,7 @@ void gateway::flush(caf::execution_unit* here) {
 void gateway::hand_over(uint32_t group, caf::execution_unit* here) {
   if (turn_[group].empty())
     return;
+  unsent_ -= turn_[group].size();
   auto mail =
     caf::make_mailbox_element(nullptr, caf::make_message_id(), {},
                               actors::submit{std::exchange(turn_[group], {})});
@@ -329,7 +333,7 @@ void gateway::deliver(uint64_t request, domain::reply answer) {
   }
   // One wake-up of the io thread serves all that arrives until it looks.
   if (first)
-    asio::post(io_, [self = shared_from_this()] { self->answer_arrived(); });
+    answer_later();
 }
 
 void gateway::close() {
@@ -337,34 +341,43 @@ void gateway::close() {
   closed_ = true;
 }
 
-void gateway::answer_arrived() {
-  boost::container::static_vector<std::pair<uint64_t, domain::reply>,
-                                  answered_at_once>
-    some;
-  {
-    std::lock_guard lock{mutex_};
-    while (!arrived_.empty() && some.size() < answered_at_once) {
-      some.push_back(std::move(arrived_.front()));
-      arrived_.pop_front();
-    }
-    if (!arrived_.empty())
-      asio::post(io_, [self = shared_from_this()] { self->answer_arrived(); });
+void gateway::answer_later() {
+  asio::post(
+    io_, [self = shared_from_this()] { self->send_answers(answered_at_once); });
+}
+
+void gateway::send_answers(size_t most) {
+  const auto unsent_before = unsent_;
+  if (leaving_.empty()) {
+    const std::lock_guard lock{mutex_};
+    leaving_.swap(arrived_);
   }
+  auto some = std::span{leaving_}.subspan(left_);
+  some = some.first(std::min(most, some.size()));
   // Consumers first: their work begins with the answer, the others' ends.
   for (bool pops : {true, false})
     for (auto& [request, reply] : some)
       if (std::holds_alternative<domain::pop_reply>(reply) == pops)
-        finish(request, reply);
+        finish(request, domain::reply{std::move(reply)});
+  left_ += some.size();
+  if (left_ == leaving_.size()) {
+    leaving_.clear();
+    left_ = 0;
+  }
+  // An answer makes room for calls that were held.
+  if (unsent_ != unsent_before)
+    flush();
+  const std::lock_guard lock{mutex_};
+  if (!some.empty() && !(leaving_.empty() && arrived_.empty()))
+    answer_later();
 }
 
 void gateway::finish(uint64_t request, const domain::reply& answer) {
   auto done = calls_.answered(request);
   if (done && done->at != actors::admission::call::state::left) {
     auto& call = static_cast<client_call&>(*done);
-    if (call.told) {
-      call.told(answer);
-      return flush();
-    }
+    if (call.told)
+      return call.told(answer);
     auto waited_us = env_.steady_us() - call.begun_us;
     services_.numbers.answered(*call.what, answer, call.group, now(call.group),
                                static_cast<uint64_t>(waited_us / 1000));
@@ -382,11 +395,10 @@ void gateway::finish(uint64_t request, const domain::reply& answer) {
           if (auto here = self.lock())
             here->unseen(what, group);
         }};
-    call.client.send(std::move(out));
+    call.client.send_from_here(std::move(out));
     if (closed || actors::may_hold_lease(*call.what, answer))
       calls_.unseen(call.what, call.group);
   }
-  flush();
 }
 
 void gateway::unseen(std::shared_ptr<const domain::command> what,

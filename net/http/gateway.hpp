@@ -12,7 +12,6 @@
 #include "net/http/routes.hpp"
 #include "net/http/server.hpp"
 
-#include <deque>
 #include <map>
 #include <mutex>
 
@@ -49,8 +48,14 @@ public:
   /// At the end of a turn of the io loop: hands over what the turn read, to
   /// `here` when the calling thread is to run the engine.
   void flush(caf::execution_unit* here = nullptr);
-  /// Whether one call is all there is to do, but for those that are parked.
-  bool quiet() const { return calls_.quiet(); }
+  /// Calls that wait for `flush`.
+  size_t unsent() const { return unsent_; }
+  /// Calls that are not over, but for those that are parked.
+  size_t open() const { return calls_.open(); }
+  /// While no more calls are open than this, all of them wait for `flush`.
+  void gather_up_to(size_t calls) { gathers_ = calls; }
+  /// Sends the answers that the engine has given, so many at most.
+  void send_answers(size_t most);
   /// Every 100 ms: deadlines and admission. `disk_used_percent` of the data
   /// directory's file system.
   void tick(time_point now, unsigned disk_used_percent);
@@ -120,7 +125,7 @@ private:
               std::function<void(const domain::reply&)> told);
   void move_time(const clock_step& by, responder client);
   domain::time_us now(uint32_t group) const;
-  void answer_arrived();
+  void answer_later();
   void unseen(std::shared_ptr<const domain::command> what, uint32_t group);
   void finish(uint64_t request, const domain::reply& answer);
   void note_load();
@@ -141,6 +146,7 @@ private:
   actors::admission calls_;
   actors::readiness readiness_;
   std::vector<std::vector<actors::request>> turn_; // by group
+  size_t unsent_ = 0, gathers_ = 0;
   // Questions to the rows or the node that are not answered yet.
   std::shared_ptr<std::atomic<size_t>> looking_ =
     std::make_shared<std::atomic<size_t>>(0);
@@ -155,8 +161,12 @@ private:
   bool disk_full_ = false;
   bool draining_ = false;
 
+  // Taken out of `arrived_`, and how many of them are sent.
+  std::vector<std::pair<uint64_t, domain::reply>> leaving_;
+  size_t left_ = 0;
+
   std::mutex mutex_;
-  std::deque<std::pair<uint64_t, domain::reply>> arrived_;
+  std::vector<std::pair<uint64_t, domain::reply>> arrived_;
   bool closed_ = false;
 };
 

@@ -49,6 +49,13 @@ void responder::send(rendered answer) const {
   to_->answers().put(to_, slot_, std::move(answer));
 }
 
+void responder::send_from_here(rendered answer) const {
+  if (to_->pipelines())
+    return send(std::move(answer));
+  to_->put(slot_, std::move(answer));
+  to_->flush();
+}
+
 void responder::on_closed(std::function<void()> gone) const {
   to_->on_closed(slot_, std::move(gone));
 }
@@ -219,6 +226,17 @@ void http_server::drain(std::function<void()> done) {
     return sweep();
   timer_.cancel();
   asio::post(io_, std::exchange(drained_, nullptr));
+}
+
+// Asio looks at sockets between two rounds of what was posted, and puts what it
+// finds behind the second.
+void http_server::take_another_turn() {
+  if (std::exchange(hook_posted_, true))
+    return;
+  asio::post(io_, [this] {
+    hook_posted_ = false;
+    request_handed_over();
+  });
 }
 
 void http_server::request_handed_over() {

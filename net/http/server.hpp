@@ -81,6 +81,9 @@ public:
 
   /// From any thread, while the io context lives.
   void send(rendered answer) const;
+  /// From the io thread, and not while a request of this client is handled: it
+  /// leaves at once, unless it can leave together with pipelined ones.
+  void send_from_here(rendered answer) const;
   /// From the io thread: `gone` is called there when the client goes before
   /// its answer.
   void on_closed(std::function<void()> gone) const;
@@ -121,6 +124,8 @@ public:
   void set_refusal(refusal render) { refuse_ = std::move(render); }
   /// Called after each turn of the loop that handed over a request.
   void set_turn_hook(std::function<void()> hook) { hook_ = std::move(hook); }
+  /// For the hook: once more, behind what sockets have by now.
+  void take_another_turn();
   /// Called with each answer that `count_as` was said of.
   using ledger = std::function<void(uint16_t route, unsigned status,
                                     std::chrono::steady_clock::duration took)>;

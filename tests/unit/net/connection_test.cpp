@@ -65,6 +65,55 @@ TEST_CASE("who sends no more still gets every answer, and then the end") {
   CHECK(got.ends_with("\r\n\r\nhi"));
 }
 
+TEST_CASE("answers from the io thread keep the order of pipelined requests") {
+  edge at;
+  bare_client client{at.port};
+  const size_t requests = GENERATE(1U, 3U);
+  std::string asked;
+  for (size_t i = 1; i < requests; ++i)
+    asked += "GET /hold HTTP/1.1\r\n\r\n";
+  client.send(asked + "GET /hold HTTP/1.1\r\nConnection: close\r\n\r\n");
+  REQUIRE(
+    eventually([&] { return at.server->counters().requests == requests; }));
+  asio::post(at.io, [&] {
+    for (auto i = requests; i-- > 0;)
+      at.held[i].send_from_here({200, "<" + std::to_string(i) + ">", {}});
+  });
+  const auto answers = client.read_all();
+  size_t position = 0;
+  for (size_t i = 0; i < requests; ++i) {
+    position = answers.find("<" + std::to_string(i) + ">", position);
+    REQUIRE(position != answers.npos);
+  }
+}
+
+TEST_CASE("another turn comes behind the requests that have arrived") {
+  edge at;
+  bare_client first{at.port};
+  bare_client second{at.port};
+  REQUIRE(
+    eventually([&] { return at.server->counters().connections_open == 2; }));
+  std::promise<size_t> held_then;
+  int turns = 0;
+  std::promise<void> hooked;
+  asio::post(at.io, [&] {
+    at.server->set_turn_hook([&] {
+      if (++turns == 2)
+        held_then.set_value(at.held.size());
+      if (turns > 1)
+        return;
+      second.send("GET /hold HTTP/1.1\r\n\r\n");
+      at.server->take_another_turn();
+    });
+    hooked.set_value();
+  });
+  hooked.get_future().wait();
+  first.send("GET /hold HTTP/1.1\r\n\r\n");
+  auto held = held_then.get_future();
+  REQUIRE(held.wait_for(patience) == std::future_status::ready);
+  CHECK(held.get() == 2);
+}
+
 TEST_CASE("a request that ends too early is refused") {
   edge at;
   bare_client client{at.port};
