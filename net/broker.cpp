@@ -134,7 +134,7 @@ int run_broker(const config::settings& settings, const std::string& manager) {
       return opens.reason();
     auto store = std::make_unique<persistence::write_behind>(
       std::move(*opened), rows_waiting_bytes, rows_cached_bytes,
-      domain::key::looked_up_tables);
+      domain::key::looked_up_tables, domain::key::all_leases().front());
     store->payload_key = *payload_key;
     return std::unique_ptr<persistence::store>{std::move(store)};
   };

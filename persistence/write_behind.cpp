@@ -51,9 +51,10 @@ void add(write_batch& to, const operation& what) {
 } // namespace
 
 write_behind::write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
-                           size_t cached_bytes, std::string cached_tables)
+                           size_t cached_bytes, std::string cached_tables,
+                           std::optional<char> short_lived)
   : below_(std::move(below)), enough_bytes_(waiting_bytes),
-    cache_(cached_bytes, std::move(cached_tables)) {}
+    short_lived_(short_lived), cache_(cached_bytes, std::move(cached_tables)) {}
 
 std::unique_ptr<write_batch> write_behind::new_batch() const {
   return std::make_unique<recorded_batch>();
@@ -89,7 +90,8 @@ result<void> write_behind::write_below(const std::vector<operation>& all) {
     return sent;
   const auto direct = below_->new_batch();
   for (const auto& each : all)
-    add(*direct, each);
+    if (short_lived_.admit(each))
+      add(*direct, each);
   auto written = below_->write(*direct);
   const std::lock_guard lock{guard_};
   ++sendings_;
@@ -118,14 +120,19 @@ result<void> write_behind::send_down_alone() const {
   if (!batch_)
     batch_ = below_->new_batch();
   const auto all = leaving_.in_order();
+  short_lived_.look_at(*below_);
   for (const auto* each : all)
-    add(*batch_, *each);
+    if (short_lived_.admit(*each))
+      add(*batch_, *each);
   const bool usual = batch_->bytes() <= 2 * enough_bytes_;
   auto written = below_->write(*batch_);
   if (!usual || !written)
     batch_.reset();
-  if (written)
+  if (written) {
+    for (const auto* each : all)
+      short_lived_.written(*each);
     remember(all);
+  }
   recent_rows gone; // after the lock
   const std::lock_guard lock{guard_};
   if (!written)
@@ -230,9 +237,11 @@ result<void> write_behind::checkpoint(const std::string& directory) {
 }
 
 result<void> write_behind::replace_by(const std::string& directory) {
-  if (auto sent = send_down(); !sent)
+  const std::lock_guard alone{sending_};
+  if (auto sent = send_down_alone(); !sent)
     return sent;
   auto replaced = below_->replace_by(directory);
+  short_lived_.forget();
   const std::lock_guard lock{guard_};
   ++sendings_;
   cache_.clear();

@@ -15,6 +15,7 @@
 #include "persistence/range_sizes.hpp"
 #include "persistence/recent_rows.hpp"
 #include "persistence/row_cache.hpp"
+#include "persistence/short_lived_keys.hpp"
 #include "persistence/store.hpp"
 
 #include <mutex>
@@ -27,9 +28,11 @@ public:
   /// write does that by itself, so that memory is bounded.
   ///
   /// Up to `cached_bytes` of the rows whose keys begin with a letter of
-  /// `cached_tables` are found without asking `below`.
+  /// `cached_tables` are found without asking `below`. Rows of the table
+  /// `short_lived` that come and go while they wait leave no trace there.
   write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
-               size_t cached_bytes = 0, std::string cached_tables = {});
+               size_t cached_bytes = 0, std::string cached_tables = {},
+               std::optional<char> short_lived = std::nullopt);
 
   std::unique_ptr<write_batch> new_batch() const override;
   result<void> write(write_batch& batch) override;
@@ -70,6 +73,7 @@ private:
   mutable size_t waiting_bytes_ = 0;
   // For whoever has `sending_`: its memory is used again.
   mutable std::unique_ptr<write_batch> batch_;
+  mutable short_lived_keys short_lived_; // also for whoever has `sending_`
   // Still shown here until the store below shows them. Only who has `sending_`
   // changes it.
   mutable recent_rows leaving_;

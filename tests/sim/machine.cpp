@@ -97,11 +97,11 @@ machine::open_store(const std::string& directory) {
                                     begin.front());
   };
   who.touched = &rows_touched_;
-  return std::unique_ptr<persistence::store>(
-    new watched_store(std::make_unique<persistence::write_behind>(
-                        std::move(*opened), rows_waiting_bytes,
-                        rows_cached_bytes, domain::key::looked_up_tables),
-                      std::move(who)));
+  return std::unique_ptr<persistence::store>(new watched_store(
+    std::make_unique<persistence::write_behind>(
+      std::move(*opened), rows_waiting_bytes, rows_cached_bytes,
+      domain::key::looked_up_tables, domain::key::all_leases().front()),
+    std::move(who)));
 }
 
 bool machine::meant_to_fall(const error& why) const {
