@@ -16,11 +16,22 @@ constexpr uint64_t fill_step = 256 << 10;
 // A buffer that one large batch grew past this is given back.
 constexpr size_t buffer_kept = 4 << 20;
 
+/// Makes room for so many bytes in memory that a file can write without a copy,
+/// behind as many bytes of padding as it returns.
+size_t clear_aligned(std::string& buffer, size_t bytes) {
+  buffer.clear();
+  buffer.reserve(unbuffered_block + bytes);
+  buffer.resize(-reinterpret_cast<uintptr_t>(buffer.data()) % unbuffered_block);
+  return buffer.size();
+}
+
 result<void> fill(file& into, uint64_t from, uint64_t to) {
-  static const std::string zeros(fill_step, '\0');
+  std::string zeros;
+  const auto lead = clear_aligned(zeros, fill_step);
+  zeros.resize(lead + fill_step);
   while (from < to) {
-    auto size = std::min<uint64_t>(zeros.size(), to - from);
-    if (auto done = into.write_at(from, {zeros.data(), size}); !done)
+    auto size = std::min<uint64_t>(fill_step, to - from);
+    if (auto done = into.write_at(from, {zeros.data() + lead, size}); !done)
       return done;
     from += size;
   }
@@ -119,7 +130,11 @@ result<void> log::write(std::span<const log_append> records) {
 }
 
 result<void> log::write_batch(std::span<const log_append> records) {
-  buffer_ = begun_block_;
+  auto bytes = begun_block_.size() + unbuffered_block;
+  for (auto& r : records)
+    bytes += record_bytes(r.payload ? r.payload->size() : 0);
+  const auto lead = clear_aligned(buffer_, bytes);
+  buffer_ += begun_block_;
   ++batch_;
   for (auto& r : records) {
     chain_ = encode_record(
@@ -128,12 +143,13 @@ result<void> log::write_batch(std::span<const log_append> records) {
       note(r);
   }
   auto start = position_ - begun_block_.size();
-  auto size = buffer_.size();
+  auto size = buffer_.size() - lead;
   auto whole = size - size % unbuffered_block;
-  begun_block_.assign(buffer_, whole);
+  begun_block_.assign(buffer_, lead + whole);
   if (size > whole)
-    buffer_.resize(whole + unbuffered_block, '\0');
-  if (auto done = current_->write_at(start, buffer_); !done)
+    buffer_.resize(lead + whole + unbuffered_block, '\0');
+  const auto blocks = std::string_view{buffer_}.substr(lead);
+  if (auto done = current_->write_at(start, blocks); !done)
     return done;
   if (auto done = current_->sync(); !done)
     return done;

@@ -63,7 +63,8 @@ public:
   }
 
   result<void> write_at(uint64_t position, std::string_view bytes) override {
-    if (how_ == buffering::none)
+    if (how_ == buffering::none &&
+        reinterpret_cast<uintptr_t>(bytes.data()) % unbuffered_block != 0)
       return write_aligned(position, bytes);
     return write_all(position, bytes);
   }
