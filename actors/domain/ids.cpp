@@ -3,8 +3,8 @@
 #include <boost/endian/conversion.hpp>
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
-#include <utility>
 
 #include <xxhash.h>
 
@@ -14,13 +14,7 @@ namespace {
 
 constexpr int64_t day_seconds = 86400;
 
-// Ids are written and read several times a message, so bytes go by table.
-constexpr auto hex_pairs = [] {
-  std::array<std::array<char, 2>, 256> pairs{};
-  for (size_t i = 0; i < pairs.size(); ++i)
-    pairs[i] = {"0123456789abcdef"[i >> 4], "0123456789abcdef"[i & 15]};
-  return pairs;
-}();
+// Ids are read several times a message, so digits go by table.
 constexpr auto hex_values = [] {
   std::array<int8_t, 256> values{};
   values.fill(-1);
@@ -121,12 +115,27 @@ private:
 
 } // namespace
 
+// All digits at once: with every vector instruction set, and without one.
 uuid_text text_of(const uuid& id) {
+  using block = uint8_t __attribute__((vector_size(16)));
+  using signed_block = int8_t __attribute__((vector_size(16)));
+  const auto bytes = std::bit_cast<block>(id.bytes);
+  const block high = bytes >> 4, low = bytes & 15;
+  auto digits = [](block of) {
+    const auto values = std::bit_cast<signed_block>(of);
+    return std::bit_cast<std::array<char, sizeof of>>(
+      values + '0' + ((values > 9) & ('a' - '0' - 10)));
+  };
+  const auto front = digits(__builtin_shufflevector(
+    high, low, 0, 16, 1, 17, 2, 18, 3, 19, 4, 20, 5, 21, 6, 22, 7, 23));
+  const auto back = digits(__builtin_shufflevector(
+    high, low, 8, 24, 9, 25, 10, 26, 11, 27, 12, 28, 13, 29, 14, 30, 15, 31));
   uuid_text text;
-  [&]<size_t... I>(std::index_sequence<I...>) { // the loop, unrolled
-    (std::memcpy(&text[byte_at[I]], hex_pairs[id.bytes[I]].data(), 2), ...);
-  }
-  (std::make_index_sequence<16>{});
+  std::memcpy(text.data(), front.data(), 8);
+  std::memcpy(&text[9], &front[8], 4);
+  std::memcpy(&text[14], &front[12], 4);
+  std::memcpy(&text[19], back.data(), 4);
+  std::memcpy(&text[24], &back[4], 12);
 #pragma GCC unroll 4
   for (auto dash : dash_at)
     text[dash] = '-';

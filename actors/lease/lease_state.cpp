@@ -101,8 +101,9 @@ bool lease_state::live(time_us now) const {
 bool lease_state::is_live_lease(std::string_view text, time_us now) const {
   if (!live(now))
     return false;
-  auto id = parse_uuid(text);
-  return id && *id == row_->lease_id;
+  // To write an id takes less than to read one, and clients send it as it was.
+  return text == view_of(text_of(row_->lease_id)) ||
+         parse_uuid(text) == row_->lease_id;
 }
 
 time_us lease_state::busy_until(const queue_options& options,

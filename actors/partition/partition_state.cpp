@@ -64,7 +64,8 @@ std::vector<uint64_t>
 partition_state::reserves(const transaction& call,
                           const std::vector<uint32_t>& items) {
   std::vector<uint64_t> out;
-  out.reserve(items.size());
+  if (!items.empty() && !call.pushes[items.front()].minted())
+    out.reserve(items.size());
   for (auto i : items)
     if (!call.pushes[i].minted())
       out.push_back(id_hash(call.pushes[i].transaction_id));
@@ -137,7 +138,8 @@ partition_state::judge(const transaction& call,
                        const queue_options& options, time_us now) {
   verdict out;
   bool deduplicates = options.dedup_window_seconds > 0;
-  index_.forget_before(now - int64_t{looked_back_seconds_} * second);
+  if (indexes_)
+    index_.forget_before(now - int64_t{looked_back_seconds_} * second);
   auto since = now - int64_t{options.dedup_window_seconds} * second;
   out.pushes.reserve(items.size());
   append added{me_.queue, me_.partition, {}};
