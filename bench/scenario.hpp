@@ -71,7 +71,7 @@ outcome run_delete(const settings&, const rig&);
 outcome run_idle(const settings&, const rig&);
 
 // A backlog lasts for these rates.
-inline constexpr double steps_per_s_max = 20000, acks_per_s_max = 750000;
+inline constexpr double steps_per_s_max = 25000, acks_per_s_max = 1000000;
 
 // -- loops --------------------------------------------------------------------
 
