@@ -1,6 +1,7 @@
 #include "bench/report.hpp"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -15,18 +16,30 @@ std::string text_of(double value) {
 
 } // namespace
 
+std::vector<spread> over_runs(const std::vector<figures>& runs) {
+  std::vector<spread> out;
+  std::map<std::string, std::vector<double>> by_name;
+  for (auto& run : runs)
+    for (auto& [name, value] : run) {
+      if (by_name[name].empty())
+        out.push_back({name, 0, 0, 0});
+      by_name[name].push_back(value);
+    }
+  for (auto& one : out) {
+    auto& values = by_name[one.name];
+    values.resize(runs.size());
+    std::sort(values.begin(), values.end());
+    one = {one.name, values.front(), values[values.size() / 2], values.back()};
+  }
+  return out;
+}
+
 void print_table(const std::string& title, const std::vector<figures>& runs) {
   fmt::print("{}\n", title);
-  for (size_t i = 0; i < runs.front().size(); ++i) {
-    std::vector<double> values;
-    for (auto& run : runs)
-      values.push_back(run[i].second);
-    std::sort(values.begin(), values.end());
-    fmt::print("  {:<24}{:>12}", runs.front()[i].first,
-               text_of(values[values.size() / 2]));
+  for (auto& [name, least, median, most] : over_runs(runs)) {
+    fmt::print("  {:<24}{:>12}", name, text_of(median));
     if (runs.size() > 1)
-      fmt::print("   {} to {}", text_of(values.front()),
-                 text_of(values.back()));
+      fmt::print("   {} to {}", text_of(least), text_of(most));
     fmt::print("\n");
   }
   std::fflush(stdout);

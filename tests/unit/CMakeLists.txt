@@ -8,3 +8,5 @@ endforeach()
 if(TARGET unit_net)
   target_link_libraries(unit_net PRIVATE test_support)
 endif()
+queen_test(unit_bench SOURCES bench/report_test.cpp
+  ${PROJECT_SOURCE_DIR}/bench/report.cpp LIBS fmt::fmt LABELS unit)
