@@ -2,6 +2,7 @@
 // is held back while the others go on. Seeds choose all the rest.
 
 #include "tests/sim/machine.hpp"
+#include "tests/sim/network.hpp"
 #include "tests/sim/world.hpp"
 
 #include <catch2/catch.hpp>
@@ -186,4 +187,24 @@ TEST_CASE("a node is healthy when it has applied what it missed") {
     run.pass(moment_us);
   REQUIRE(late.healthy());
   CHECK(late.node()->status(0).applied >= missed);
+}
+
+TEST_CASE("a commit waits for one round trip and for two syncs that overlap") {
+  constexpr int64_t sync_us = 20'000, hop_us = 5000;
+  race run{3};
+  run.in.run_until_whole(30 * second);
+  run.pass(10 * second); // whoever is to lead does
+  run.in.wires().set({.delay_least_us = hop_us, .delay_most_us = hop_us});
+  for (raft::node_id id = 1; id <= 3; ++id)
+    run.in.at_node(id).sync_takes(sync_us, sync_us);
+  run.pass(second);
+  auto& leader = *run.in.leader_of(0);
+  auto& commit = leader.node()->status(0).commit;
+  const auto before = commit.load();
+  leader.clients()->ask(
+    0, std::make_shared<const domain::command>(run.push("other")), UINT64_MAX);
+  run.pass(sync_us + 2 * hop_us - 1);
+  CHECK(commit == before);
+  run.pass(hop_us / 2);
+  CHECK(commit > before);
 }
