@@ -1,6 +1,7 @@
 #include "persistence/rocks_files.hpp"
 
 #include "persistence/posix_disk.hpp"
+#include "persistence/rocks_logger.hpp"
 
 #include <rocksdb/file_system.h>
 
@@ -36,11 +37,14 @@ public:
     return closed(path, private_file_mode,
                   target()->NewRandomRWFile(path, options, made, debug));
   }
-  IOStatus NewLogger(const std::string& path, const IOOptions& options,
+  IOStatus NewLogger(const std::string& path, const IOOptions&,
                      std::shared_ptr<rocksdb::Logger>* made,
                      IODebugContext* debug) override {
-    return closed(path, private_file_mode,
-                  target()->NewLogger(path, options, made, debug));
+    std::unique_ptr<rocksdb::FSWritableFile> file;
+    auto opened = NewWritableFile(path, FileOptions{}, &file, debug);
+    if (opened.ok())
+      *made = rocks_logger(std::move(file));
+    return opened;
   }
   IOStatus LockFile(const std::string& path, const IOOptions& options,
                     rocksdb::FileLock** lock, IODebugContext* debug) override {

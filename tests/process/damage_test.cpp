@@ -1,6 +1,8 @@
 // A node whose files were damaged does not boot, and says which file and where.
+// One whose disk is full refuses what would grow, and goes on.
 
 #include "tests/support/broker.hpp"
+#include "tests/support/cluster.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -145,4 +147,33 @@ TEST_CASE("another node has the directory") {
   INFO(said);
   CHECK(status == 1);
   CHECK(said.find("another process") != std::string::npos);
+}
+
+// Each minute writes to the store of the history, and RocksDB's own log tells
+// of every write that fails.
+TEST_CASE("a full disk is refused minute after minute, until there is room") {
+  broker node;
+  auto push = [&] {
+    return node.connect()
+      .post("/api/v1/push", R"({"items":[{"queue":"q","payload":1}]})")
+      .status;
+  };
+  auto minutes_lost = [&] {
+    std::ifstream output{node.directory() + "/output"};
+    int count = 0;
+    for (std::string line; std::getline(output, line);)
+      count += line.find("a minute are not kept") != line.npos ? 1 : 0;
+    return count;
+  };
+  REQUIRE(push() == 201);
+  node.machine().disk_full = true;
+  REQUIRE(eventually([&] { return push() == 507; }));
+  for (int minute = 1; minute <= 3; ++minute) {
+    node.machine().clock_ahead_s += 60;
+    REQUIRE(eventually([&] { return minutes_lost() >= minute || !push(); }));
+    REQUIRE(push() == 507);
+  }
+  node.machine().disk_full = false;
+  CHECK(eventually([&] { return push() == 201; }));
+  CHECK(node.terminate() == 0);
 }

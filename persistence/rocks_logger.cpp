@@ -1,0 +1,58 @@
+#include "persistence/rocks_logger.hpp"
+
+#include <rocksdb/system_clock.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <mutex>
+
+namespace queen::persistence {
+
+namespace {
+
+// The rest of a longer one is cut off.
+constexpr size_t line_bytes_max = 4096;
+
+class lossy_logger final : public rocksdb::Logger {
+public:
+  explicit lossy_logger(std::unique_ptr<rocksdb::FSWritableFile> file)
+    : file_(std::move(file)) {}
+
+  using Logger::Logv;
+  void Logv(const char* format, va_list values) override {
+    std::array<char, line_bytes_max> text{};
+    if (std::vsnprintf(text.data(), text.size(), format, values) < 0)
+      return;
+    constexpr uint64_t second_us = 1'000'000;
+    const auto& clock = rocksdb::SystemClock::Default();
+    // The time comes with a space behind it, and with NULs behind that.
+    auto line = clock->TimeToString(clock->NowMicros() / second_us);
+    line.resize(std::min(line.size(), line.find('\0')));
+    line += text.data();
+    if (!line.ends_with('\n'))
+      line += '\n';
+    const std::lock_guard lock{guard_};
+    if (file_->Append(line, {}, nullptr).ok())
+      bytes_ += line.size();
+  }
+
+  size_t GetLogFileSize() const override {
+    const std::lock_guard lock{guard_};
+    return bytes_;
+  }
+
+private:
+  mutable std::mutex guard_;
+  const std::unique_ptr<rocksdb::FSWritableFile> file_;
+  size_t bytes_ = 0;
+};
+
+} // namespace
+
+std::shared_ptr<rocksdb::Logger>
+rocks_logger(std::unique_ptr<rocksdb::FSWritableFile> file) {
+  return std::make_shared<lossy_logger>(std::move(file));
+}
+
+} // namespace queen::persistence
