@@ -32,6 +32,8 @@ namespace {
 constexpr size_t handed_over_at_once = 8;
 // The first answers of a batch leave while the others are written.
 constexpr size_t answered_at_once = 8;
+// Room for more than so many came with a burst.
+constexpr size_t answers_kept_room = 256;
 
 /// The lowest at which a group writes.
 format_level format_level_of(const actors::node& node) {
@@ -362,6 +364,8 @@ void gateway::send_answers(size_t most) {
   left_ += some.size();
   if (left_ == leaving_.size()) {
     leaving_.clear();
+    if (leaving_.capacity() > answers_kept_room)
+      leaving_.shrink_to_fit();
     left_ = 0;
   }
   // An answer makes room for calls that were held.
