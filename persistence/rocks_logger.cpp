@@ -1,8 +1,5 @@
 #include "persistence/rocks_logger.hpp"
 
-#include <rocksdb/system_clock.h>
-
-#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <mutex>
@@ -24,12 +21,7 @@ public:
     std::array<char, line_bytes_max> text{};
     if (std::vsnprintf(text.data(), text.size(), format, values) < 0)
       return;
-    constexpr uint64_t second_us = 1'000'000;
-    const auto& clock = rocksdb::SystemClock::Default();
-    // The time comes with a space behind it, and with NULs behind that.
-    auto line = clock->TimeToString(clock->NowMicros() / second_us);
-    line.resize(std::min(line.size(), line.find('\0')));
-    line += text.data();
+    std::string line{text.data()};
     if (!line.ends_with('\n'))
       line += '\n';
     const std::lock_guard lock{guard_};

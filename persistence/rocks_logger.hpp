@@ -1,6 +1,7 @@
 // The file LOG of a store, where RocksDB writes its warnings. Lines that find
 // no room on the disk are lost. RocksDB's own logger ends the process with the
 // line after such a one, wherever its assertions are on, as in Debian's build.
+// Lines have no time: nothing here reads a clock.
 
 #pragma once
 
