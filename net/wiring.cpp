@@ -126,9 +126,7 @@ payload_key_of(const config::settings& from) {
 result<void> opens_payloads(const persistence::store& of,
                             const persistence::payload_key_ptr& key) {
   auto row = of.get(domain::key::meta(actors::payload_key_row));
-  if (!row)
-    return row.reason();
-  if (!*row || (key && key->open(**row)))
+  if (!row || (key && key->open(*row)))
     return {};
   return error{errc::bad_setting,
                key ? "QUEEN_ENCRYPTION_KEY is not the key of this data"

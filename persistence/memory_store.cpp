@@ -68,7 +68,6 @@ public:
   bool valid() const override { return at_ != end_; }
   std::string_view key() const override { return at_->first; }
   std::string_view value() const override { return at_->second; }
-  result<void> status() const override { return {}; }
 
 private:
   bool past_end(rows::const_iterator position) const {
@@ -234,8 +233,7 @@ result<void> memory_store::write(write_batch& batch) {
   return {};
 }
 
-result<std::optional<std::string>>
-memory_store::get(std::string_view key) const {
+std::optional<std::string> memory_store::get(std::string_view key) const {
   const std::lock_guard lock{guard_};
   const auto found = rows_->find(key);
   if (found == rows_->end())

@@ -52,7 +52,7 @@ public:
 
   std::unique_ptr<write_batch> new_batch() const override;
   result<void> write(write_batch& batch) override;
-  result<std::optional<std::string>> get(std::string_view key) const override;
+  std::optional<std::string> get(std::string_view key) const override;
   std::unique_ptr<cursor> scan(std::string_view lower,
                                std::string_view upper) const override;
   result<void> flush() override;

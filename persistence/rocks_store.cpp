@@ -57,10 +57,10 @@ private:
 
 class rocks_cursor final : public cursor {
 public:
-  rocks_cursor(std::shared_ptr<const rocks_database> of, std::string_view lower,
-               std::string_view upper)
-    : of_(std::move(of)), lower_(lower), upper_(upper), lower_slice_(lower_),
-      upper_slice_(upper_) {
+  rocks_cursor(const store& owner, std::shared_ptr<const rocks_database> of,
+               std::string_view lower, std::string_view upper)
+    : owner_(owner), of_(std::move(of)), lower_(lower), upper_(upper),
+      lower_slice_(lower_), upper_slice_(upper_) {
     rocksdb::ReadOptions options;
     options.iterate_lower_bound = &lower_slice_;
     if (!upper_.empty())
@@ -74,15 +74,18 @@ public:
   }
   void next() override { iterator_->Next(); }
   void prev() override { iterator_->Prev(); }
-  bool valid() const override { return iterator_->Valid(); }
+  bool valid() const override {
+    if (iterator_->Valid())
+      return true;
+    if (const auto status = iterator_->status(); !status.ok())
+      owner_.fail_read(of_->outcome(status).reason());
+    return false;
+  }
   std::string_view key() const override { return view(iterator_->key()); }
   std::string_view value() const override { return view(iterator_->value()); }
 
-  result<void> status() const override {
-    return of_->outcome(iterator_->status());
-  }
-
 private:
+  const store& owner_;
   const std::shared_ptr<const rocks_database> of_; // outlives the iterator
   // The iterator keeps pointers to the slices, the slices to the strings.
   const std::string lower_;
@@ -149,19 +152,19 @@ public:
     return written;
   }
 
-  result<std::optional<std::string>> get(std::string_view key) const override {
+  std::optional<std::string> get(std::string_view key) const override {
     std::string value;
     const auto db = now();
     const auto status = (*db)->Get(rocksdb::ReadOptions{}, slice(key), &value);
     if (status.IsNotFound())
       return std::optional<std::string>{};
     if (!status.ok())
-      return db->outcome(status).reason();
+      fail_read(db->outcome(status).reason());
     return std::optional{std::move(value)};
   }
 
   // RocksDB keeps what it has unpacked for as long as the slice lives.
-  result<std::optional<shared_row>> read(std::string_view key) const override {
+  std::optional<shared_row> read(std::string_view key) const override {
     struct pinned {
       std::shared_ptr<const rocks_database> of; // outlives the slice
       rocksdb::PinnableSlice value;
@@ -175,14 +178,14 @@ public:
     if (status.IsNotFound())
       return std::optional<shared_row>{};
     if (!status.ok())
-      return db.outcome(status).reason();
+      fail_read(db.outcome(status).reason());
     const auto bytes = view(row->value);
     return std::optional{shared_row{std::move(row), bytes}};
   }
 
   std::unique_ptr<cursor> scan(std::string_view lower,
                                std::string_view upper) const override {
-    return std::make_unique<rocks_cursor>(now(), lower, upper);
+    return std::make_unique<rocks_cursor>(*this, now(), lower, upper);
   }
 
   result<void> flush() override {

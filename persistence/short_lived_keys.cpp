@@ -21,8 +21,6 @@ void short_lived_keys::look_at(const store& holder) {
   known_ = true;
   for (rows->seek(first); known_ && rows->valid(); rows->next())
     add(rows->key());
-  if (!rows->status())
-    forget();
 }
 
 void short_lived_keys::add(std::string_view key) {

@@ -10,6 +10,7 @@
 
 #include "config/error.hpp"
 #include "persistence/payload_key.hpp"
+#include "persistence/read_failure.hpp"
 #include "persistence/shared_row.hpp"
 
 #include <cstdint>
@@ -60,14 +61,15 @@ public:
   virtual void seek_for_prev(std::string_view key) = 0; // last <= key
   virtual void next() = 0;
   virtual void prev() = 0;
-  /// False past either end, and after a read error (see status()).
+  /// False past either end. Throws read_failure after a read error.
   virtual bool valid() const = 0;
   virtual std::string_view key() const = 0;
   virtual std::string_view value() const = 0;
-  virtual result<void> status() const = 0;
 };
 
-/// Thread safe: one writer, any number of readers.
+/// Thread safe: one writer, any number of readers. A read that fails calls the
+/// failure handler and throws read_failure, so an empty result always means
+/// that the row does not exist.
 class store {
 public:
   virtual ~store() = default;
@@ -76,15 +78,12 @@ public:
   /// Leaves the batch empty.
   virtual result<void> write(write_batch& batch) = 0;
 
-  virtual result<std::optional<std::string>>
-  get(std::string_view key) const = 0;
+  virtual std::optional<std::string> get(std::string_view key) const = 0;
   /// The same, without a copy where the store can do without. What it holds in
   /// memory for that, it holds for as long as the row is shared.
-  virtual result<std::optional<shared_row>> read(std::string_view key) const {
+  virtual std::optional<shared_row> read(std::string_view key) const {
     auto row = get(key);
-    if (!row)
-      return row.reason();
-    return *row ? std::optional{shared_row{std::move(**row)}} : std::nullopt;
+    return row ? std::optional{shared_row{std::move(*row)}} : std::nullopt;
   }
   /// [lower, upper) bounds what the cursor can see; an empty upper is no bound.
   virtual std::unique_ptr<cursor> scan(std::string_view lower,
@@ -123,6 +122,19 @@ public:
   /// Opens the payloads that rows hold sealed; null: this node has no key. Set
   /// before anybody reads.
   payload_key_ptr payload_key;
+
+  /// Set before other threads read. A store in front of another passes it on.
+  virtual void on_read_failure(read_failure_handler handler) {
+    on_read_failure_ = std::move(handler);
+  }
+  [[noreturn]] void fail_read(const error& reason) const {
+    if (on_read_failure_)
+      on_read_failure_(reason);
+    throw read_failure{reason};
+  }
+
+private:
+  read_failure_handler on_read_failure_;
 };
 
 } // namespace queen::persistence

@@ -16,23 +16,6 @@ constexpr size_t row_bytes = 128;
 // below.
 constexpr size_t most = 8;
 
-/// What a scan gives when what waits could not be sent down.
-class failed_cursor final : public cursor {
-public:
-  explicit failed_cursor(error why) : why_(std::move(why)) {}
-  void seek(std::string_view) override {}
-  void seek_for_prev(std::string_view) override {}
-  void next() override {}
-  void prev() override {}
-  bool valid() const override { return false; }
-  std::string_view key() const override { return {}; }
-  std::string_view value() const override { return {}; }
-  result<void> status() const override { return why_; }
-
-private:
-  error why_;
-};
-
 bool erases(const operation& what) {
   return what.what == operation::kind::erase;
 }
@@ -164,8 +147,7 @@ const write_behind::row* write_behind::newest(std::string_view key) const {
   return nullptr;
 }
 
-result<std::optional<std::string>>
-write_behind::get(std::string_view key) const {
+std::optional<std::string> write_behind::get(std::string_view key) const {
   uint64_t sendings = 0;
   {
     const std::lock_guard lock{guard_};
@@ -177,17 +159,16 @@ write_behind::get(std::string_view key) const {
     sendings = sendings_;
   }
   auto row = below_->get(key);
-  if (row && *row && cache_.takes(key)) {
+  if (row && cache_.takes(key)) {
     const std::lock_guard lock{guard_};
     if (sendings == sendings_)
-      cache_.put(key, **row);
+      cache_.put(key, *row);
   }
   return row;
 }
 
 // For large rows, which the cache does not take.
-result<std::optional<shared_row>>
-write_behind::read(std::string_view key) const {
+std::optional<shared_row> write_behind::read(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key)) {
@@ -209,7 +190,7 @@ std::unique_ptr<cursor> write_behind::scan(std::string_view lower,
   }
   if (hidden)
     if (auto sent = send_down(); !sent)
-      return std::make_unique<failed_cursor>(sent.reason());
+      fail_read(sent.reason());
   return below_->scan(lower, upper);
 }
 

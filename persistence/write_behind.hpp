@@ -36,8 +36,8 @@ public:
 
   std::unique_ptr<write_batch> new_batch() const override;
   result<void> write(write_batch& batch) override;
-  result<std::optional<std::string>> get(std::string_view key) const override;
-  result<std::optional<shared_row>> read(std::string_view key) const override;
+  std::optional<std::string> get(std::string_view key) const override;
+  std::optional<shared_row> read(std::string_view key) const override;
   /// Sends down what waits, if any of it lies between the bounds.
   std::unique_ptr<cursor> scan(std::string_view lower,
                                std::string_view upper) const override;
@@ -51,6 +51,10 @@ public:
   result<void> checkpoint(const std::string& directory) override;
   result<void> replace_by(const std::string& directory) override;
   sizes size() const override;
+  void on_read_failure(read_failure_handler handler) override {
+    below_->on_read_failure(handler);
+    store::on_read_failure(std::move(handler));
+  }
 
 private:
   using row = recent_rows::row;

@@ -28,11 +28,9 @@ Id alias_of(const std::vector<std::pair<Id, Id>>& aliases, Id planned) {
 
 result<uuid> cluster_of(const persistence::store& store) {
   auto row = store.get(key::meta(cluster_row));
-  if (!row)
-    return row.reason();
   uuid out;
-  if (*row && (*row)->size() == out.bytes.size())
-    std::copy((*row)->begin(), (*row)->end(), out.bytes.begin());
+  if (row && row->size() == out.bytes.size())
+    std::copy(row->begin(), row->end(), out.bytes.begin());
   return out;
 }
 
@@ -53,10 +51,8 @@ applier_state::context::actual_partition(partition_id planned) const {
 result<void> applier_state::load() {
   heads_.clear();
   auto row = rows_.get(key::meta(applied_row));
-  if (!row)
-    return row.reason();
-  if (*row) {
-    field_reader in{**row};
+  if (row) {
+    field_reader in{*row};
     uint8_t version = in.byte();
     if (in.good() && version > applied_version)
       return error{errc::format_newer,
@@ -178,10 +174,8 @@ result<applier_state::head*> applier_state::find_head(queue_id queue,
     return known;
   auto row = rows_.get(key::partition(queue, partition));
   if (!row)
-    return row.reason();
-  if (!*row)
     return static_cast<head*>(nullptr);
-  auto decoded = decode_partition(**row);
+  auto decoded = decode_partition(*row);
   if (!decoded)
     return decoded.reason();
   return &heads_.add(queue, partition, std::move(*decoded));
@@ -204,10 +198,8 @@ result<std::optional<queue_address>>
 applier_state::queue_address(queue_id queue) {
   auto row = rows_.get(key::queue_by_id(queue));
   if (!row)
-    return row.reason();
-  if (!*row)
     return std::optional<domain::queue_address>{};
-  auto decoded = decode_queue_address(**row);
+  auto decoded = decode_queue_address(*row);
   if (!decoded)
     return decoded.reason();
   return std::optional{std::move(*decoded)};
@@ -216,10 +208,8 @@ applier_state::queue_address(queue_id queue) {
 result<std::optional<uint64_t>> applier_state::number(const std::string& key) {
   auto row = rows_.get(key);
   if (!row)
-    return row.reason();
-  if (!*row)
     return std::optional<uint64_t>{};
-  auto decoded = decode_number(**row);
+  auto decoded = decode_number(*row);
   if (!decoded)
     return decoded.reason();
   return std::optional{*decoded};
@@ -233,15 +223,11 @@ result<void> applier_state::on(context& now, const put_queue& what) {
   auto record_key = key::queue(queue.tenant, queue.name);
   if (what.ensure) {
     auto erased = rows_.get(erased_row(queue.id));
-    if (!erased)
-      return erased.reason();
-    if (*erased)
+    if (erased)
       return {}; // erased while this entry was on its way
     auto row = rows_.get(record_key);
-    if (!row)
-      return row.reason();
-    if (*row) {
-      auto existing = decode_queue(**row);
+    if (row) {
+      auto existing = decode_queue(*row);
       if (!existing)
         return existing.reason();
       if (existing->id != queue.id)
@@ -413,8 +399,6 @@ result<void> applier_state::on(context&, const check_payload_key& what) {
 result<void> applier_state::on(context&, const name_cluster& what) {
   auto row = rows_.get(key::meta(cluster_row));
   if (!row)
-    return row.reason();
-  if (!*row)
     rows_.put(key::meta(cluster_row),
               {reinterpret_cast<const char*>(what.id.bytes.data()), 16});
   return {};

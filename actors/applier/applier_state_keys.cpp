@@ -11,8 +11,6 @@ using namespace domain;
 result<void> applier_state::on(context& now, const put_kv& what) {
   auto row_key = key::kv(what.tenant, what.ns, what.key);
   auto before = rows_.get(row_key);
-  if (!before)
-    return before.reason();
   kv_row row;
   row.value = what.value.view;
   row.version = what.version;
@@ -21,8 +19,8 @@ result<void> applier_state::on(context& now, const put_kv& what) {
   row.renewed = what.renewed;
   time_us ended_at = 0;
   version_t replaced = 0;
-  if (*before) {
-    auto old = decode_kv(**before);
+  if (before) {
+    auto old = decode_kv(*before);
     if (!old)
       return old.reason();
     ended_at = old->expires_at;
@@ -42,10 +40,8 @@ result<void> applier_state::on(context& now, const put_kv& what) {
 result<void> applier_state::on(context& now, const erase_kv& what) {
   auto row_key = key::kv(what.tenant, what.ns, what.key);
   auto before = rows_.get(row_key);
-  if (!before)
-    return before.reason();
-  if (*before) {
-    auto old = decode_kv(**before);
+  if (before) {
+    auto old = decode_kv(*before);
     if (!old)
       return old.reason();
     list_end(row_key, old->expires_at, 0);

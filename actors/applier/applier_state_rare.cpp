@@ -21,10 +21,8 @@ result<bool> applier_state::remove_timer(const uuid& tenant,
   auto row_key = key::timer(tenant, queue, timer_key);
   auto row = rows_.get(row_key);
   if (!row)
-    return row.reason();
-  if (!*row)
     return false;
-  auto old = decode_timer(**row);
+  auto old = decode_timer(*row);
   if (!old)
     return old.reason();
   rows_.erase_unread(key::timer_due(old->deliver_at, tenant, queue, timer_key));
@@ -103,10 +101,8 @@ result<block_ptr> applier_state::block_at(context& now,
   auto prefix = key::appends_of(what.queue, what.partition);
   auto rows = rows_.store().scan(prefix, key::prefix_end(prefix));
   rows->seek_for_prev(key::append(what.queue, what.partition, what.offset));
-  if (!rows->valid()) {
-    auto read = rows->status();
-    return read ? result<block_ptr>{nullptr} : read.reason();
-  }
+  if (!rows->valid())
+    return block_ptr{};
   queue_id queue = 0;
   partition_id partition = 0;
   offset_t first = 0;
@@ -230,8 +226,6 @@ result<void> applier_state::on(context& now, const end_rows& what) {
     rows_.erase(row_key);
     rows_.erase_unread(rows->key());
   }
-  if (auto read = rows->status(); !read)
-    return read;
   return spaces_.forget(level_);
 }
 
@@ -239,18 +233,14 @@ result<void> applier_state::on(context& now, const end_lease& what) {
   auto lease_key = key::lease(what.lease, what.partition);
   auto row = rows_.get(lease_key);
   if (!row)
-    return row.reason();
-  if (!*row)
     return {};
-  auto lease = decode_lease(**row);
+  auto lease = decode_lease(*row);
   if (!lease)
     return lease.reason();
   auto bytes =
     rows_.get(key::cursor(lease->queue, lease->group, what.partition));
-  if (!bytes)
-    return bytes.reason();
-  if (*bytes) {
-    auto cursor = decode_cursor(**bytes);
+  if (bytes) {
+    auto cursor = decode_cursor(*bytes);
     if (!cursor)
       return cursor.reason();
     if (cursor->lease_id == what.lease && cursor->expires_at > now.out.stamp)
@@ -272,13 +262,11 @@ result<void> applier_state::on(context& now, const erase_queue& what) {
   saw(next_queue_, what.queue); // it may only have been planned
   auto record_key = key::queue(what.tenant, what.name);
   auto record = rows_.get(record_key);
-  if (!record)
-    return record.reason();
   // The name may belong to a younger queue by now, with all that is kept by
   // name.
   bool named = true;
-  if (*record) {
-    auto queue = decode_queue(**record);
+  if (record) {
+    auto queue = decode_queue(*record);
     if (!queue)
       return queue.reason();
     named = queue->id == what.queue;
@@ -360,7 +348,7 @@ result<void> applier_state::erase_owners(const erase_queue& what, time_us now) {
                      encode(owners_left{what.queue, partition}));
     break;
   }
-  return rows->status();
+  return {};
 }
 
 result<void> applier_state::erase_more_owners(const persistence::cursor& listed,
@@ -384,7 +372,7 @@ result<void> applier_state::erase_more_owners(const persistence::cursor& listed,
     if (*queue == left->queue)
       rows_.erase_unread(rows->key());
   }
-  return rows->status();
+  return {};
 }
 
 result<void> applier_state::erase_leases(const erase_queue& what) {
@@ -400,7 +388,7 @@ result<void> applier_state::erase_leases(const erase_queue& what) {
         !cursor->lease_id.nil())
       rows_.erase_unread(key::lease(cursor->lease_id, partition));
   }
-  return rows->status();
+  return {};
 }
 
 /// The rows that bear the queue's name instead of its id.

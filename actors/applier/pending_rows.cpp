@@ -33,8 +33,6 @@ pending_rows::few(std::string_view begin, std::string_view end) const {
       return std::optional<std::vector<std::string>>{};
     found.emplace_back(rows->key());
   }
-  if (auto read = rows->status(); !read)
-    return read.reason();
   return std::optional{std::move(found)};
 }
 
@@ -83,8 +81,7 @@ void pending_rows::erase_range_unread(std::string_view begin,
   batch_->erase_range(begin, end);
 }
 
-result<std::optional<std::string>>
-pending_rows::get(const std::string& key) const {
+std::optional<std::string> pending_rows::get(const std::string& key) const {
   auto found = overlay_.find(key);
   if (found != overlay_.end())
     return found->second;

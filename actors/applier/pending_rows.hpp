@@ -32,7 +32,7 @@ public:
   /// The same where all of them have been written.
   result<void> erase_written(std::string_view begin, std::string_view end);
 
-  result<std::optional<std::string>> get(const std::string& key) const;
+  std::optional<std::string> get(const std::string& key) const;
 
   /// Every row of a prefix: those that `put` wrote and those of the store. The
   /// visitor must not write rows of that prefix.
@@ -78,7 +78,7 @@ result<void> pending_rows::each(const std::string& prefix,
   for (rows->seek(prefix); rows->valid(); rows->next())
     if (!overlay_.contains(rows->key()) && !erased(rows->key()))
       visit(rows->key(), rows->value());
-  return rows->status();
+  return {};
 }
 
 } // namespace queen::actors

@@ -22,14 +22,12 @@ result<void> watched_spaces::load() {
       return error{errc::damaged, "key of a watched namespace"};
     watched_.insert(std::move(which));
   }
-  return rows->status();
+  return {};
 }
 
 result<version_t> watched_spaces::last_version(const uuid& tenant) const {
   auto row = rows_.get(key::kv_version(tenant));
-  if (!row)
-    return row.reason();
-  return *row ? decode_number(**row) : result<uint64_t>{0};
+  return row ? decode_number(*row) : result<uint64_t>{0};
 }
 
 result<void> watched_spaces::raise(const uuid& tenant, version_t version) {
@@ -45,10 +43,8 @@ result<std::optional<space_row>>
 watched_spaces::row_of(const space& which) const {
   auto bytes = rows_.get(key::space(which.first, which.second));
   if (!bytes)
-    return bytes.reason();
-  if (!*bytes)
     return std::optional<space_row>{};
-  auto row = decode_space(**bytes);
+  auto row = decode_space(*bytes);
   if (!row)
     return row.reason();
   return std::optional{std::move(*row)};
@@ -101,8 +97,6 @@ result<void> watched_spaces::watch(const watch_space& what,
       rows_.put_unread(key::change(tenant, ns, there->version, key), "");
       row.next = std::move(key);
     }
-    if (auto read = rows->status(); !read)
-      return read;
     if (!rows->valid())
       row.next.reset();
   }
@@ -141,11 +135,11 @@ result<bool> watched_spaces::key_ended(const std::string& row_key,
   }
   auto bytes = rows_.get(row_key);
   auto last = last_version(tenant);
-  if (!bytes || !last)
-    return bytes ? last.reason() : bytes.reason();
-  if (!*bytes)
+  if (!last)
+    return last.reason();
+  if (!bytes)
     return false;
-  auto row = decode_kv(**bytes);
+  auto row = decode_kv(*bytes);
   if (!row)
     return row.reason();
   auto version = *last + 1 + *last % 2;

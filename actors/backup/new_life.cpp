@@ -20,7 +20,7 @@ result<void> each_row(const persistence::store& of, const std::string& first,
   for (rows->seek(table); rows->valid(); rows->next())
     if (auto done = each(rows->key(), rows->value()); !done)
       return done;
-  return rows->status();
+  return {};
 }
 
 } // namespace

@@ -1,5 +1,7 @@
 #include "actors/consumer_group/partition_progress.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 namespace queen::actors {
 
 using domain::partition_id;
@@ -10,26 +12,19 @@ std::optional<partition_id>
 progress_reader::find(queue_id queue, const std::string& name) const {
   if (queue == 0)
     return std::nullopt;
-  auto row = store_.get(key::partition_by_name(queue, name));
-  if (!row || !*row)
-    return std::nullopt;
-  auto id = domain::decode_number(**row);
-  return id ? std::optional{*id} : std::nullopt;
+  return domain::read_row<uint64_t>(store_,
+                                    key::partition_by_name(queue, name));
 }
 
 std::optional<partition_progress> progress_reader::read(queue_id queue,
                                                         partition_id id) const {
-  auto bytes = store_.get(key::partition(queue, id));
-  if (!bytes || !*bytes)
-    return std::nullopt;
-  auto row = domain::decode_partition(**bytes);
+  auto row =
+    domain::read_row<domain::partition_row>(store_, key::partition(queue, id));
   if (!row)
     return std::nullopt;
   partition_progress out{id, std::move(*row), std::nullopt};
-  bytes = store_.get(key::cursor(queue, group_, id));
-  if (bytes && *bytes)
-    if (auto cursor = domain::decode_cursor(**bytes))
-      out.cursor = *cursor;
+  out.cursor = domain::read_row<domain::cursor_record>(
+    store_, key::cursor(queue, group_, id));
   return out;
 }
 
@@ -48,17 +43,16 @@ progress_reader::step progress_reader::scan(
        ++rows, partitions->next()) {
     queue_id of = 0;
     partition_progress one;
-    auto row = domain::decode_partition(partitions->value());
-    if (!row || !key::parse_partition(partitions->key(), of, one.id))
+    auto row = domain::stored_row<domain::partition_row>(partitions->value());
+    if (!key::parse_partition(partitions->key(), of, one.id))
       continue;
-    one.row = std::move(*row);
+    one.row = std::move(row);
     out.next = one.id + 1;
     auto wanted = key::cursor(queue, group_, one.id);
     while (cursors->valid() && cursors->key() < wanted)
       cursors->next();
     if (cursors->valid() && cursors->key() == wanted)
-      if (auto cursor = domain::decode_cursor(cursors->value()))
-        one.cursor = *cursor;
+      one.cursor = domain::stored_row<domain::cursor_record>(cursors->value());
     visit(one);
   }
   out.done = !partitions->valid();

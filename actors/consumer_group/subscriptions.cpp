@@ -1,5 +1,7 @@
 #include "actors/consumer_group/subscriptions.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 namespace queen::actors {
 
 domain::group_record first_subscription(const domain::pop& pop,
@@ -18,11 +20,8 @@ domain::group_record first_subscription(const domain::pop& pop,
 std::optional<domain::group_record>
 stored_subscription(const persistence::store& store, const domain::uuid& tenant,
                     const std::string& name, const std::string& group) {
-  auto row = store.get(domain::key::group(tenant, name, group));
-  if (!row || !*row)
-    return std::nullopt;
-  auto record = domain::decode_group(**row);
-  return record ? std::optional{std::move(*record)} : std::nullopt;
+  return domain::read_row<domain::group_record>(
+    store, domain::key::group(tenant, name, group));
 }
 
 std::optional<domain::group_record>

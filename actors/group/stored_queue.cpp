@@ -1,6 +1,6 @@
 #include "actors/group/stored_queue.hpp"
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 namespace queen::actors {
 
@@ -9,10 +9,7 @@ using persistence::store;
 
 queue_id queue_named(const store& from, const uuid& tenant,
                      const std::string& name) {
-  auto row = from.get(key::queue(tenant, name));
-  if (!row || !*row)
-    return 0;
-  auto record = decode_queue(**row);
+  auto record = read_row<queue_record>(from, key::queue(tenant, name));
   return record ? record->id : 0;
 }
 

@@ -1,5 +1,7 @@
 #include "actors/janitor/janitor_state.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <algorithm>
 
 namespace queen::actors {
@@ -117,8 +119,7 @@ janitor_state::janitor_state(const persistence::store& store, time_us interval,
   auto all = key::all_queues();
   auto rows = store_.scan(all, key::prefix_end(all));
   for (rows->seek(all); rows->valid(); rows->next())
-    if (auto record = decode_queue(rows->value()))
-      configure(*record, now);
+    configure(stored_row<queue_record>(rows->value()), now);
 }
 
 void janitor_state::configure(const queue_record& record, time_us now) {
@@ -169,9 +170,10 @@ std::vector<group_progress> janitor_state::groups_of(queue_id id,
   auto each = [&](const std::string& subscribed_to, auto take) {
     auto all = key::groups_of(which.tenant, subscribed_to);
     auto rows = store_.scan(all, key::prefix_end(all));
-    for (rows->seek(all); rows->valid(); rows->next())
-      if (auto record = decode_group(rows->value()))
-        take(*record);
+    for (rows->seek(all); rows->valid(); rows->next()) {
+      auto record = stored_row<group_record>(rows->value());
+      take(record);
+    }
   };
   // As `labelled_subscription` has it: the oldest counts, and one of the
   // queue's own before all.
@@ -225,11 +227,8 @@ bool janitor_state::look_at(queue_id id, queue& which, time_us now,
       auto name = group.subscription
                     ? std::string_view{group.subscription->group}
                     : queue_mode_group;
-      auto cursor = store_.get(key::cursor(id, name, partition));
-      group.cursor.reset();
-      if (cursor && *cursor)
-        if (auto decoded = decode_cursor(**cursor))
-          group.cursor = *decoded;
+      group.cursor =
+        read_row<cursor_record>(store_, key::cursor(id, name, partition));
     }
     auto trim = judge(blocks, *row, which.ages, groups, interval_, now);
     trim.queue = id;
@@ -260,13 +259,13 @@ bool janitor_state::end_leases(time_us now, std::vector<effect>& out) {
   rows->seek(std::max(all, lease_position_));
   for (size_t i = 0; i < leases_a_step && rows->valid(); ++i, rows->next()) {
     domain::end_lease end;
-    auto row = decode_lease(rows->value());
-    if (!row || !key::parse_lease(rows->key(), end.lease, end.partition))
+    auto row = stored_row<lease_row>(rows->value());
+    if (!key::parse_lease(rows->key(), end.lease, end.partition))
       continue;
-    auto bytes = store_.get(key::cursor(row->queue, row->group, end.partition));
-    auto cursor = bytes && *bytes ? decode_cursor(**bytes) : cursor_record{};
-    if (cursor && (cursor->lease_id != end.lease ||
-                   cursor->expires_at + lease_grace <= now))
+    auto cursor = read_row<cursor_record>(
+      store_, key::cursor(row.queue, row.group, end.partition));
+    if (!cursor || cursor->lease_id != end.lease ||
+        cursor->expires_at + lease_grace <= now)
       out.push_back(end);
   }
   bool more = rows->valid();

@@ -1,5 +1,6 @@
 #include "actors/kv/key_watches.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/kv/kv_state.hpp"
 
 #include <algorithm>
@@ -78,11 +79,7 @@ void key_watches::keys_ended() {
 }
 
 std::optional<space_row> key_watches::space(const std::string& ns) const {
-  auto row = store_.get(key::space(tenant_, ns));
-  if (!row || !*row)
-    return std::nullopt;
-  auto listed = decode_space(**row);
-  return listed ? std::optional{std::move(*listed)} : std::nullopt;
+  return read_row<space_row>(store_, key::space(tenant_, ns));
 }
 
 std::vector<std::string> key_watches::unlisted(time_us now) const {
@@ -114,8 +111,8 @@ void key_watches::begin(watch& w, const space_row& listed, version_t upto) {
 
 // A key that is there has one change at most: its last.
 void key_watches::look_at_key(watch& w, version_t upto, time_us now) const {
-  auto bytes = store_.get(key::kv(tenant_, w.what->ns, *w.what->key));
-  auto row = bytes && *bytes ? decode_kv(**bytes) : result<kv_row>{kv_row{}};
+  auto row =
+    read_row<kv_row>(store_, key::kv(tenant_, w.what->ns, *w.what->key));
   bool there = row && row->version != 0 && alive(*row, now);
   if (there && row->version <= upto && row->version > w.upto)
     add_row(w, *w.what->key, row->version, {}, now);
@@ -126,11 +123,8 @@ void key_watches::look_at_key(watch& w, version_t upto, time_us now) const {
 /// True when the answer is full.
 bool key_watches::add_row(watch& w, std::string key, version_t version,
                           std::string_view erased_at, time_us now) const {
-  auto bytes = store_.get(key::kv(tenant_, w.what->ns, key));
-  auto row = bytes && *bytes ? decode_kv(**bytes) : result<kv_row>{kv_row{}};
-  if (!row)
-    return false;
-  bool there = row->version != 0;
+  auto row = read_row<kv_row>(store_, key::kv(tenant_, w.what->ns, key));
+  bool there = row.has_value();
   changed_key out;
   out.version = version;
   if (erased_at.empty()) {
@@ -141,11 +135,10 @@ bool key_watches::add_row(watch& w, std::string key, version_t version,
     out.expires_at = row->expires_at;
     out.updated_at = row->updated_at;
   } else {
-    auto at = decode_number(erased_at);
-    if (there || w.first_page || !at)
+    if (there || w.first_page)
       return false;
     out.deleted = true;
-    out.updated_at = static_cast<time_us>(*at);
+    out.updated_at = static_cast<time_us>(stored_row<uint64_t>(erased_at));
   }
   w.bytes += key.size() + out.value.size();
   out.key = std::move(key);

@@ -2,6 +2,7 @@
 
 #include "actors/applier/group_rows.hpp"
 #include "actors/domain/json_number.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
 
@@ -82,11 +83,9 @@ bool alive(const kv_row& row, time_us now) {
 }
 
 version_t stored_version(const persistence::store& store, const uuid& tenant) {
-  auto row = store.get(key::kv_version(tenant));
-  if (row && !*row)
-    row = store.get(key::meta(versions_from_row));
-  auto last = row && *row ? decode_number(**row) : result<uint64_t>{0};
-  return last ? *last : 0;
+  if (auto last = read_row<uint64_t>(store, key::kv_version(tenant)))
+    return *last;
+  return read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
 }
 
 kv_footprint footprint_of(const transaction& call,
@@ -137,10 +136,8 @@ std::optional<kv_row> kv_state::find(reading& at, const std::string& ns,
     at.on_planned = true;
     row = planned->second.row;
   } else {
-    auto bytes = store_.get(key::kv(tenant_, ns, key));
-    if (bytes && *bytes)
-      if (auto decoded = decode_kv(**bytes))
-        row = std::move(*decoded);
+    if (auto decoded = read_row<kv_row>(store_, key::kv(tenant_, ns, key)))
+      row = std::move(*decoded);
   }
   if (row && !alive(*row, at.now))
     row.reset();
@@ -234,8 +231,7 @@ void kv_state::read_prefix(reading& at, const kv_op& op, kv_result& out) const {
       row = above->second.row;
       ++above;
     } else {
-      if (auto decoded = decode_kv(rows->value()))
-        row = std::move(*decoded);
+      row = stored_row<kv_row>(rows->value());
       rows->next();
     }
     if (!row || !alive(*row, at.now) || (!op.after.empty() && key <= op.after))

@@ -1,6 +1,6 @@
 #include "actors/kv/running_watches.hpp"
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 #include <caf/send.hpp>
 
@@ -59,10 +59,9 @@ void running_watches::on_applied(const applied_call& call) {
 /// Up to which version keys may have gone that nobody has noted.
 domain::version_t running_watches::forgotten(domain::time_us now,
                                              domain::version_t last) const {
-  auto row = context_->store->get(domain::key::kv_forgotten(tenant_));
-  auto noted =
-    row && *row ? domain::decode_number(**row) : result<uint64_t>{uint64_t{0}};
-  auto ended = noted ? *noted : last;
+  auto noted = domain::read_row<uint64_t>(*context_->store,
+                                          domain::key::kv_forgotten(tenant_));
+  auto ended = noted.value_or(0);
   if (ended == 0 && deletions_.any_expired(now))
     ended = last; // before the group's level had a place for it
   return std::max(ended, deletions_.forgotten());

@@ -1,5 +1,6 @@
 #include "actors/lease/lease_actor.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/idle_passivation.hpp"
 #include "actors/group/look.hpp"
 #include "actors/group/vote_on.hpp"
@@ -28,12 +29,8 @@ constexpr uint64_t filtered_bytes_at_once = 1 << 20;
 
 std::optional<domain::cursor_record>
 stored_cursor(const persistence::store& store, const lease_identity& me) {
-  auto row =
-    store.get(domain::key::cursor(me.queue_id, me.group, me.partition));
-  if (!row || !*row)
-    return std::nullopt;
-  auto decoded = domain::decode_cursor(**row);
-  return decoded ? std::optional{*decoded} : std::nullopt;
+  return domain::read_row<domain::cursor_record>(
+    store, domain::key::cursor(me.queue_id, me.group, me.partition));
 }
 
 bool filters(const claim& c) {

@@ -1,5 +1,6 @@
 // The facts that a tenant's committed rows tell.
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/needs/facts.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -127,15 +128,14 @@ void row_reader::read_unread(const queue_record& queue) {
   for (at->seek(all); at->valid() && seen < most; at->next(), ++seen) {
     queue_id of = 0;
     partition_id id = 0;
-    auto row = decode_partition(at->value());
-    if (!row || !key::parse_partition(at->key(), of, id) ||
-        row->next == row->log_start)
+    auto row = stored_row<partition_row>(at->value());
+    if (!key::parse_partition(at->key(), of, id) || row.next == row.log_start)
       continue;
-    out.messages += row->next - row->log_start;
-    grows = grows || out_.now - row->last_at < hour;
+    out.messages += row.next - row.log_start;
+    grows = grows || out_.now - row.last_at < hour;
     // One partition says enough about how old they are.
     if (out.oldest == 0)
-      if (auto block = stored_blocks{rows_, of, id}.holding(row->log_start))
+      if (auto block = stored_blocks{rows_, of, id}.holding(row.log_start))
         out.oldest = block->created_at();
   }
   left_ -= std::min(left_, seen);
@@ -152,17 +152,17 @@ void row_reader::read_letters(const queue_record& queue) {
   auto at = rows_.scan(all, end);
   size_t seen = 0;
   for (at->seek_for_prev(end); at->valid(); at->prev()) {
-    auto row = decode_dead_letter(at->value());
-    if (!row || out_.now - row->failed_at > day)
+    auto row = stored_row<dead_letter_row>(at->value());
+    if (out_.now - row.failed_at > day)
       break;
     if (seen++ == within_.letters_of_queue) {
       out_.complete = false;
       break;
     }
-    auto& kind = kinds[{row->group, signature_of(row->error)}];
-    kind.last = std::max(kind.last, row->failed_at);
+    auto& kind = kinds[{row.group, signature_of(row.error)}];
+    kind.last = std::max(kind.last, row.failed_at);
     kind.first =
-      kind.count++ == 0 ? row->failed_at : std::min(kind.first, row->failed_at);
+      kind.count++ == 0 ? row.failed_at : std::min(kind.first, row.failed_at);
   }
   for (auto& [which, kind] : kinds) {
     kind.queue = queue.name;
@@ -187,9 +187,7 @@ void row_reader::read_timers(const uuid& tenant) {
     std::string queue, name;
     if (!key::parse_timer_due(at->key(), due, of, queue, name) || of != tenant)
       continue;
-    auto row = rows_.get(key::timer(tenant, queue, name));
-    auto timer = row && *row ? decode_timer(**row)
-                             : result<timer_record>{error{errc::not_found, {}}};
+    auto timer = read_row<timer_record>(rows_, key::timer(tenant, queue, name));
     if (!timer)
       continue;
     bool overdue = out_.now - due > minute, refused = timer->attempts > 0;

@@ -110,11 +110,16 @@ result<std::unique_ptr<node>> node::boot(caf::actor_system& system,
     return done.reason();
   if (auto done = made->check_room(); !done)
     return done.reason();
-  if (auto done = made->open_stores(); !done)
+  if (auto done =
+        persistence::catch_read_failure([&] { return made->open_stores(); });
+      !done)
     return done.reason();
-  auto recovered = made->recover_log();
+  auto recovered =
+    persistence::catch_read_failure([&] { return made->recover_log(); });
   if (!recovered)
     return recovered.reason();
+  for (auto& group : made->groups_)
+    group->store->on_read_failure(made->parts_.fatal);
   made->learn_cluster();
   if (auto done = made->spawn(std::move(*recovered)); !done)
     return done.reason();

@@ -1,5 +1,7 @@
 #include "actors/partition/block_reader.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <algorithm>
 
 namespace queen::actors {
@@ -50,12 +52,17 @@ std::optional<offset_t> target_of(const domain::move_group& what,
   return start_of(from, row, blocks);
 }
 
+static domain::block_ptr stored_block(persistence::shared_row row,
+                                      domain::offset_t first) {
+  auto block = domain::append_block::parse(std::move(row), first);
+  if (!block)
+    throw persistence::read_failure{block.reason()};
+  return std::move(*block);
+}
+
 std::optional<domain::partition_row> stored_blocks::row() const {
-  auto bytes = store_.get(domain::key::partition(queue_, partition_));
-  if (!bytes || !*bytes)
-    return std::nullopt;
-  auto decoded = domain::decode_partition(**bytes);
-  return decoded ? std::optional{std::move(*decoded)} : std::nullopt;
+  return domain::read_row<domain::partition_row>(
+    store_, domain::key::partition(queue_, partition_));
 }
 
 std::unique_ptr<persistence::cursor> stored_blocks::scan() const {
@@ -69,9 +76,7 @@ block_ptr stored_blocks::parse(const persistence::cursor& at) const {
   offset_t first = 0;
   if (!domain::key::parse_append(at.key(), queue, partition, first))
     return nullptr;
-  auto block = domain::append_block::parse(
-    persistence::shared_row{std::string{at.value()}}, first);
-  return block ? *block : nullptr;
+  return stored_block(persistence::shared_row{std::string{at.value()}}, first);
 }
 
 // Most reads go on where the last one stopped and want a row or two: asked for
@@ -81,12 +86,12 @@ bool stored_blocks::forward_by_key(offset_t& from, const visitor& visit) const {
   constexpr int rows_max = 4;
   for (int i = 0; i < rows_max; ++i) {
     auto row = store_.read(domain::key::append(queue_, partition_, from));
-    if (!row || !*row)
+    if (!row)
       return true;
-    auto block = domain::append_block::parse(std::move(**row), from);
-    if (!block || !visit(*block))
+    auto block = stored_block(std::move(*row), from);
+    if (!visit(block))
       return false;
-    from = (*block)->end();
+    from = block->end();
   }
   return true;
 }

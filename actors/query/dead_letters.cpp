@@ -1,6 +1,7 @@
 #include "actors/query/dead_letters.hpp"
 
 #include "actors/domain/payloads.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/signature.hpp"
 
 #include <algorithm>
@@ -48,11 +49,11 @@ dead_letter_page dead_letters(const persistence::store& rows,
     auto all = key::dead_letters_of(queue.id);
     auto at = rows.scan(all, key::prefix_end(all));
     for (at->seek(all); at->valid(); at->next()) {
-      auto row = decode_dead_letter(at->value());
-      if (!row || !is_asked_for(*row, filter))
+      auto row = stored_row<dead_letter_row>(at->value());
+      if (!is_asked_for(row, filter))
         continue;
       ++out.total;
-      page.push_back({row->failed_at, std::string{at->key()}, &queue});
+      page.push_back({row.failed_at, std::string{at->key()}, &queue});
       std::push_heap(page.begin(), page.end(), newer);
       if (page.size() > filter.offset + filter.limit) {
         std::pop_heap(page.begin(), page.end(), newer);
@@ -63,10 +64,8 @@ dead_letter_page dead_letters(const persistence::store& rows,
   std::sort_heap(page.begin(), page.end(), newer);
   size_t bytes = 0;
   for (size_t i = filter.offset; i < page.size(); ++i) {
-    auto row = rows.get(page[i].row_key);
-    auto letter = row && *row ? decode_dead_letter(**row)
-                              : result<dead_letter_row>{dead_letter_row{}};
-    if (!letter || letter->id.nil())
+    auto letter = read_row<dead_letter_row>(rows, page[i].row_key);
+    if (!letter)
       continue; // replayed or removed just now
     bytes +=
       letter->payload.size() + letter->headers.size() + letter->error.size();

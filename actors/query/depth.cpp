@@ -1,5 +1,6 @@
 #include "actors/query/depth.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 
 #include <algorithm>
@@ -89,10 +90,8 @@ void totals::add(const totals& other) {
 
 message_times times_of(const persistence::store& from, domain::queue_id queue,
                        domain::partition_id partition) {
-  auto row = from.get(domain::key::partition(queue, partition));
-  if (!row || !*row)
-    return {};
-  auto found = domain::decode_partition(**row);
+  auto found = domain::read_row<domain::partition_row>(
+    from, domain::key::partition(queue, partition));
   if (!found || found->next == found->log_start)
     return {};
   auto block = stored_blocks{from, queue, partition}.holding(found->log_start);

@@ -1,6 +1,6 @@
 #include "actors/query/event_list.hpp"
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 namespace queen::actors::browse {
 
@@ -43,10 +43,10 @@ event_page events_of(const persistence::store& rows, const uuid& tenant,
     std::string ns;
     if (!key::parse_kv(at->key(), of, ns, last))
       continue;
-    auto row = decode_kv(at->value());
-    if (!row || (row->expires_at != 0 && row->expires_at <= now))
+    auto row = stored_row<kv_row>(at->value());
+    if (row.expires_at != 0 && row.expires_at <= now)
       continue;
-    if (auto one = events::read(last, row->value); one && takes(filter, *one))
+    if (auto one = events::read(last, row.value); one && takes(filter, *one))
       out.found.push_back(std::move(*one));
   }
   return out;

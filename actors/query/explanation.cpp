@@ -1,6 +1,7 @@
 #include "actors/query/explanation.hpp"
 
 #include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 
 #include <algorithm>
@@ -86,22 +87,21 @@ position_walk::position_walk(const move_group& what)
     queues_(key::queues_of(what.tenant)) {}
 
 void position_walk::add(const store& from, std::string_view record) {
-  auto queue = decode_queue(record);
-  if (!queue ||
-      (name_ ? *name_ != queue->name : !finds(asked_, labels_of(*queue))))
+  auto queue = stored_row<queue_record>(record);
+  if (name_ ? *name_ != queue.name : !finds(asked_, labels_of(queue)))
     return;
   auto subscription =
-    stored_subscription(from, queue->tenant, queue->name, group_);
+    stored_subscription(from, queue.tenant, queue.name, group_);
   if (!subscription && group_ != queue_mode_group)
-    subscription = labelled_subscription(from, queue->tenant, queue->name,
-                                         labels_of(*queue), group_);
+    subscription = labelled_subscription(from, queue.tenant, queue.name,
+                                         labels_of(queue), group_);
   if (!subscription && first_) {
     subscription = first_;
     subscription->since_index = UINT64_MAX; // what is there came before
   }
-  row_walk partitions{key::partitions_of(queue->id)};
+  row_walk partitions{key::partitions_of(queue.id)};
   left_.push_back(
-    {std::move(*queue), std::move(subscription), std::move(partitions)});
+    {std::move(queue), std::move(subscription), std::move(partitions)});
 }
 
 bool position_walk::look(const store& from, const queue& of,
@@ -109,21 +109,19 @@ bool position_walk::look(const store& from, const queue& of,
                          const visitor& visit) const {
   queue_id queue = 0;
   partition_id id = 0;
-  auto row = decode_partition(value);
-  if (!row || !key::parse_partition(row_key, queue, id) ||
-      (partition_ && *partition_ != row->name))
+  auto row = stored_row<partition_row>(value);
+  if (!key::parse_partition(row_key, queue, id) ||
+      (partition_ && *partition_ != row.name))
     return true;
   group_position where;
-  auto cursor = from.get(key::cursor(queue, group_, id));
-  if (cursor && *cursor)
-    if (auto read = decode_cursor(**cursor))
-      where.cursor = *read;
-  where.at = row->log_start;
+  if (auto read = read_row<cursor_record>(from, key::cursor(queue, group_, id)))
+    where.cursor = *read;
+  where.at = row.log_start;
   if (where.cursor)
     where.at = std::max(where.at, where.cursor->cursor);
   else if (of.subscription)
-    where.at = start_of(*of.subscription, *row, stored_blocks{from, queue, id});
-  where.row = std::move(*row);
+    where.at = start_of(*of.subscription, row, stored_blocks{from, queue, id});
+  where.row = std::move(row);
   return visit(of, id, where);
 }
 

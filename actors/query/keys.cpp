@@ -1,5 +1,7 @@
 #include "actors/query/keys.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 namespace queen::actors::browse {
 
 using namespace domain;
@@ -42,13 +44,13 @@ key_page keys_of(const store& rows, time_us now, const uuid& tenant,
   for (at->seek(key::kv(tenant, filter.ns, begin)); at->valid(); at->next()) {
     uuid of;
     std::string ns, name;
-    auto row = decode_kv(at->value());
-    if (!row || !key::parse_kv(at->key(), of, ns, name) ||
+    auto row = stored_row<kv_row>(at->value());
+    if (!key::parse_kv(at->key(), of, ns, name) ||
         (!filter.after.empty() && name <= filter.after))
       continue;
     if (!name.starts_with(filter.prefix))
       break;
-    bool expired = row->expires_at != 0 && row->expires_at <= now;
+    bool expired = row.expires_at != 0 && row.expires_at <= now;
     if (expired && !filter.include_expired)
       continue;
     if (out.rows.size() == filter.limit || out.bytes >= page_bytes_max) {
@@ -56,9 +58,9 @@ key_page keys_of(const store& rows, time_us now, const uuid& tenant,
       break;
     }
     if (filter.keys_only)
-      row->value.clear();
-    out.bytes += row->value.size();
-    out.rows.push_back({std::move(name), std::move(*row), expired});
+      row.value.clear();
+    out.bytes += row.value.size();
+    out.rows.push_back({std::move(name), std::move(row), expired});
   }
   return out;
 }

@@ -1,6 +1,7 @@
 #include "actors/query/letter_search.hpp"
 
 #include "actors/domain/payloads.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/signature.hpp"
 
 namespace queen::actors::queries {
@@ -45,19 +46,17 @@ bool letter_search::go_on(const store& from, size_t& rows) {
 
 // A letter whose id is known is one row, wherever it is.
 void letter_search::look_at(const store& from, std::string_view value) {
-  auto record = decode_queue(value);
-  if (!record || (name_ && *name_ != record->name))
+  auto record = stored_row<queue_record>(value);
+  if (name_ && *name_ != record.name)
     return;
   if (id_.nil()) {
     left_.push_back(
-      {record->id, record->name, row_walk{key::dead_letters_of(record->id)}});
+      {record.id, record.name, row_walk{key::dead_letters_of(record.id)}});
     return;
   }
-  auto row = from.get(key::dead_letter(record->id, id_));
-  if (!row || !*row)
-    return;
-  if (auto letter = decode_dead_letter(**row))
-    found_.push_back({{record->id, id_}, record->name, std::move(*letter)});
+  if (auto letter =
+        read_row<dead_letter_row>(from, key::dead_letter(record.id, id_)))
+    found_.push_back({{record.id, id_}, record.name, std::move(*letter)});
 }
 
 bool letter_search::matches(const std::string& queue,
@@ -80,11 +79,11 @@ bool letter_search::takes(const std::string& queue,
 }
 
 void letter_search::add(std::string_view value) {
-  auto row = decode_dead_letter(value);
+  auto row = stored_row<dead_letter_row>(value);
   auto& queue = left_.front();
-  if (!row || !matches(queue.name, *row))
+  if (!matches(queue.name, row))
     return;
-  found_.push_back({{queue.id, row->id}, queue.name, std::move(*row)});
+  found_.push_back({{queue.id, row.id}, queue.name, std::move(row)});
 }
 
 // -- replay -------------------------------------------------------------------

@@ -1,6 +1,8 @@
 #include "actors/query/explanation.hpp"
 #include "actors/query/long_read.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <deque>
 #include <map>
 
@@ -48,36 +50,36 @@ void queue_count::add_cursor(std::string_view row_key, std::string_view value) {
   queue_id queue = 0;
   partition_id partition = 0;
   std::string group;
-  auto row = decode_cursor(value);
-  if (!row || !key::parse_cursor(row_key, queue, group, partition))
+  auto row = stored_row<cursor_record>(value);
+  if (!key::parse_cursor(row_key, queue, group, partition))
     return;
-  auto [at, fresh] = progress_.try_emplace(partition, progress{row->cursor, 0});
+  auto [at, fresh] = progress_.try_emplace(partition, progress{row.cursor, 0});
   auto& p = at->second;
-  p.cursor = std::min(p.cursor, row->cursor);
-  if (!row->lease_id.nil() && row->expires_at > now_)
-    p.out += row->batch_end - std::max(row->cursor, row->batch_start);
+  p.cursor = std::min(p.cursor, row.cursor);
+  if (!row.lease_id.nil() && row.expires_at > now_)
+    p.out += row.batch_end - std::max(row.cursor, row.batch_start);
 }
 
 void queue_count::add_partition(std::string_view row_key,
                                 std::string_view value) {
   queue_id queue = 0;
   partition_counts counts;
-  auto row = decode_partition(value);
-  if (!row || !key::parse_partition(row_key, queue, counts.id))
+  auto row = stored_row<partition_row>(value);
+  if (!key::parse_partition(row_key, queue, counts.id))
     return;
-  counts.name = row->name;
-  counts.log_start = row->log_start;
-  counts.next = row->next;
+  counts.name = row.name;
+  counts.log_start = row.log_start;
+  counts.next = row.next;
   auto p = progress_.find(counts.id);
-  auto is = p == progress_.end() ? progress{row->log_start} : p->second;
-  auto done = std::clamp(is.cursor, row->log_start, row->next);
-  auto left = row->next - done;
-  counts.completed = done - row->log_start;
+  auto is = p == progress_.end() ? progress{row.log_start} : p->second;
+  auto done = std::clamp(is.cursor, row.log_start, row.next);
+  auto left = row.next - done;
+  counts.completed = done - row.log_start;
   // Two groups may have the same message in a lease.
   counts.processing = std::min<uint64_t>(left, is.out);
   counts.pending = left - counts.processing;
   ++out_.partitions;
-  out_.messages += row->next - row->log_start;
+  out_.messages += row.next - row.log_start;
   out_.pending += counts.pending;
   out_.processing += counts.processing;
   out_.completed += counts.completed;
@@ -105,8 +107,7 @@ public:
 
   bool go_on(const store& from, size_t& rows) override {
     if (!queues_.go_on(from, rows, [this](auto, auto value) {
-          if (auto record = decode_queue(value))
-            left_.emplace_back(std::move(*record), now_, false);
+          left_.emplace_back(stored_row<queue_record>(value), now_, false);
           return true;
         }))
       return false;
@@ -133,10 +134,9 @@ public:
 
   bool go_on(const store& from, size_t& rows) override {
     if (!std::exchange(begun_, true))
-      if (auto row = from.get(key::queue(what_.tenant, what_.queue));
-          row && *row)
-        if (auto record = decode_queue(**row))
-          count_.emplace(std::move(*record), now_, true);
+      if (auto record =
+            read_row<queue_record>(from, key::queue(what_.tenant, what_.queue)))
+        count_.emplace(std::move(*record), now_, true);
     return !count_ || count_->go_on(from, rows);
   }
   reply take() override {
@@ -163,10 +163,10 @@ public:
 
   bool go_on(const store& from, size_t& rows) override {
     if (!queues_.go_on(from, rows, [this](auto, auto value) {
-          auto record = decode_queue(value);
-          if (record && (!what_.queue || *what_.queue == record->name))
+          auto record = stored_row<queue_record>(value);
+          if (!what_.queue || *what_.queue == record.name)
             left_.push_back(
-              {record->name, row_walk{key::dead_letters_of(record->id)}});
+              {record.name, row_walk{key::dead_letters_of(record.id)}});
           return true;
         }))
       return false;
@@ -195,8 +195,8 @@ private:
 };
 
 void dead_letter_list::add(std::string_view value) {
-  auto row = decode_dead_letter(value);
-  if (!row || (what_.group && *what_.group != row->group))
+  auto row = stored_row<dead_letter_row>(value);
+  if (what_.group && *what_.group != row.group)
     return;
   auto position = out_.total++;
   if (position < what_.offset || out_.messages.size() >= what_.limit)
@@ -209,16 +209,16 @@ void dead_letter_list::add(std::string_view value) {
     return;
   bytes_left_ -= std::min<uint64_t>(bytes_left_, value.size());
   dead_letter_view view;
-  view.id = row->id;
+  view.id = row.id;
   view.queue = left_.front().name;
-  view.partition = std::move(row->partition_name);
-  view.partition_number = row->partition;
-  view.transaction_id = std::move(row->transaction_id);
-  view.group = std::move(row->group);
-  view.error = std::move(row->error);
-  view.retry_count = row->retries;
-  view.failed_at = row->failed_at;
-  view.payload = std::move(row->payload);
+  view.partition = std::move(row.partition_name);
+  view.partition_number = row.partition;
+  view.transaction_id = std::move(row.transaction_id);
+  view.group = std::move(row.group);
+  view.error = std::move(row.error);
+  view.retry_count = row.retries;
+  view.failed_at = row.failed_at;
+  view.payload = std::move(row.payload);
   out_.messages.push_back(std::move(view));
 }
 

@@ -1,5 +1,6 @@
 #include "actors/query/messages.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 
 #include <algorithm>
@@ -20,12 +21,12 @@ dead_letters dead_letters_of(const store& rows, queue_id queue) {
   dead_letters out;
   auto all = key::dead_letters_of(queue);
   auto at = rows.scan(all, key::prefix_end(all));
-  for (at->seek(all); at->valid(); at->next())
-    if (auto row = decode_dead_letter(at->value())) {
-      row->payload.clear();
-      row->headers.clear();
-      out.insert_or_assign(row->message_id, std::move(*row));
-    }
+  for (at->seek(all); at->valid(); at->next()) {
+    auto row = stored_row<dead_letter_row>(at->value());
+    row.payload.clear();
+    row.headers.clear();
+    out.insert_or_assign(row.message_id, std::move(row));
+  }
   return out;
 }
 
@@ -40,8 +41,8 @@ public:
     begun_.partition = id;
     begun_.partition_name = std::move(name);
     for (auto& [group, subscription] : groups_of(rows, *begun_.queue)) {
-      auto row = rows.get(key::cursor(begun_.queue->id, group, id));
-      auto cursor = row && *row ? decode_cursor(**row) : cursor_record{};
+      auto cursor =
+        read_row<cursor_record>(rows, key::cursor(begun_.queue->id, group, id));
       cursors_.emplace_back(group, cursor ? *cursor : cursor_record{});
     }
   }
@@ -186,11 +187,10 @@ std::vector<candidate> candidates_in(const store& rows, queue_id queue,
   for (at->seek(all); at->valid(); at->next()) {
     queue_id of = 0;
     partition_id id = 0;
-    auto row = decode_partition(at->value());
-    if (row && key::parse_partition(at->key(), of, id) &&
-        row->last_at >= filter.from &&
-        (!filter.partition || *filter.partition == row->name))
-      out.push_back({row->last_at, queue, id});
+    auto row = stored_row<partition_row>(at->value());
+    if (key::parse_partition(at->key(), of, id) && row.last_at >= filter.from &&
+        (!filter.partition || *filter.partition == row.name))
+      out.push_back({row.last_at, queue, id});
   }
   return out;
 }
@@ -240,13 +240,10 @@ std::vector<shown_message> newest(const store& rows, time_us now,
 std::optional<shown_message> find_message(const store& rows, time_us now,
                                           const uuid& tenant, partition_id id,
                                           const std::string& transaction_id) {
-  auto owner = rows.get(key::owner(id));
-  auto queue = owner && *owner ? decode_number(**owner) : result<uint64_t>{0};
+  auto queue = read_row<uint64_t>(rows, key::owner(id));
   if (!queue || *queue == 0)
     return std::nullopt;
-  auto address = rows.get(key::queue_by_id(*queue));
-  auto named = address && *address ? decode_queue_address(**address)
-                                   : result<queue_address>{queue_address{}};
+  auto named = read_row<queue_address>(rows, key::queue_by_id(*queue));
   auto row = stored_blocks{rows, *queue, id}.row();
   if (!named || named->tenant != tenant || !row || row->next == row->log_start)
     return std::nullopt;

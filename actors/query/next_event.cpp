@@ -1,5 +1,6 @@
 #include "actors/query/next_event.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/events.hpp"
 #include "actors/query/explanation.hpp"
 #include "actors/query/positions.hpp"
@@ -53,10 +54,9 @@ void look_at_partition(const store& from, const queue_record& queue,
                        soonest& out) {
   stored_blocks blocks{from, queue.id, id};
   queries::group_position where;
-  auto cursor = from.get(key::cursor(queue.id, group, id));
-  if (cursor && *cursor)
-    if (auto read = decode_cursor(**cursor))
-      where.cursor = *read;
+  if (auto read =
+        read_row<cursor_record>(from, key::cursor(queue.id, group, id)))
+    where.cursor = *read;
   where.at = where.cursor   ? std::max(row.log_start, where.cursor->cursor)
              : subscription ? start_of(*subscription, row, blocks)
                             : row.log_start;
@@ -77,11 +77,11 @@ void look_at_queue(const store& from, const queue_record& queue, time_us now,
   for (rows->seek(all); rows->valid(); rows->next()) {
     queue_id of = 0;
     partition_id id = 0;
-    auto row = decode_partition(rows->value());
-    if (!row || !key::parse_partition(rows->key(), of, id))
+    auto row = stored_row<partition_row>(rows->value());
+    if (!key::parse_partition(rows->key(), of, id))
       continue;
     for (auto& [group, subscription] : groups)
-      look_at_partition(from, queue, group, subscription, id, *row, now, out);
+      look_at_partition(from, queue, group, subscription, id, row, now, out);
   }
 }
 
@@ -92,8 +92,7 @@ std::optional<next_event> next_event_of(const store& from, time_us now) {
   auto queues = key::all_queues();
   auto records = from.scan(queues, key::prefix_end(queues));
   for (records->seek(queues); records->valid(); records->next())
-    if (auto record = decode_queue(records->value()))
-      look_at_queue(from, *record, now, out);
+    look_at_queue(from, stored_row<queue_record>(records->value()), now, out);
 
   auto timers = key::timers_due();
   auto timer = from.scan(timers, key::prefix_end(timers));

@@ -1,6 +1,7 @@
 #include "actors/query/positions.hpp"
 
 #include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "actors/query/first_positions.hpp"
 
@@ -60,31 +61,30 @@ void first_positions(const store& from, time_us now, const queue_record& queue,
   first_rows(from, partitions, most, [&](auto row_key, auto value) {
     position out;
     queue_id of = 0;
-    auto row = decode_partition(value);
-    if (!row || !key::parse_partition(row_key, of, out.partition))
+    auto row = stored_row<partition_row>(value);
+    if (!key::parse_partition(row_key, of, out.partition))
       return;
     auto own = key::cursor(queue.id, group, out.partition);
     while (at->valid() && at->key() < own)
       at->next();
-    if (at->valid() && at->key() == own)
-      if (auto cursor = decode_cursor(at->value())) {
-        out.read = true;
-        out.cursor = *cursor;
-      }
+    if (at->valid() && at->key() == own) {
+      out.read = true;
+      out.cursor = stored_row<cursor_record>(at->value());
+    }
     if (!out.read && which == reach::read_partitions)
       return;
     stored_blocks blocks{from, queue.id, out.partition};
     if (!out.read)
       out.cursor.cursor =
-        subscription ? start_of(*subscription, *row, blocks) : row->log_start;
-    out.name = row->name;
-    out.start = row->log_start;
-    out.next = row->next;
+        subscription ? start_of(*subscription, row, blocks) : row.log_start;
+    out.name = row.name;
+    out.start = row.log_start;
+    out.next = row.next;
     out.leased = !out.cursor.lease_id.nil() && out.cursor.expires_at > now;
     out.oldest = std::clamp(out.cursor.cursor, out.start, out.next);
     if (filter.filters() && out.oldest < out.next) {
-      auto taken = count_taken(filter, blocks, queue.name, row->name,
-                               out.oldest, out.next);
+      auto taken =
+        count_taken(filter, blocks, queue.name, row.name, out.oldest, out.next);
       out.not_taken = out.next - out.oldest - taken.count;
       out.oldest = taken.first.value_or(out.next);
     }
@@ -109,19 +109,14 @@ uint64_t count_dead_letters(const store& from, queue_id queue) {
 std::vector<queue_record> queues_of(const store& from, const uuid& tenant) {
   std::vector<queue_record> out;
   each_row(from, key::queues_of(tenant), [&](auto, auto value) {
-    if (auto record = decode_queue(value))
-      out.push_back(std::move(*record));
+    out.push_back(stored_row<queue_record>(value));
   });
   return out;
 }
 
 std::optional<queue_record> queue_named(const store& from, const uuid& tenant,
                                         const std::string& name) {
-  auto row = from.get(key::queue(tenant, name));
-  if (!row || !*row)
-    return std::nullopt;
-  auto record = decode_queue(**row);
-  return record ? std::optional{std::move(*record)} : std::nullopt;
+  return read_row<queue_record>(from, key::queue(tenant, name));
 }
 
 std::optional<group_record> subscription_of(const store& from,
@@ -135,8 +130,9 @@ groups_of(const store& from, const queue_record& queue) {
   std::map<std::string, std::optional<group_record>> out;
   each_row(from, key::groups_of(queue.tenant, queue.name),
            [&](auto, auto value) {
-             if (auto record = decode_group(value))
-               out[record->group] = std::move(*record);
+             auto record = stored_row<group_record>(value);
+             auto name = record.group;
+             out[std::move(name)] = std::move(record);
            });
   // A million partitions have as many cursors of a group: one is enough.
   auto all = key::cursors_of_queue(queue.id);

@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "config/ensure.hpp"
 
@@ -23,12 +24,9 @@ result<std::optional<outcome_row>> kept_answer(const store& from, time_us now,
   for (uint64_t age = 0; age <= outcomes::ranges_kept && age <= newest; ++age)
     places.push_back(key::outcome(newest - age, request_id));
   for (auto& place : places) {
-    auto bytes = from.get(place);
-    if (!bytes || !*bytes)
-      continue;
-    auto row = decode_outcome(**bytes);
+    auto row = read_row<outcome_row>(from, place);
     if (!row)
-      return row.reason();
+      continue;
     return std::optional{std::move(*row)};
   }
   return std::optional<outcome_row>{};
@@ -65,12 +63,9 @@ std::optional<popped_partition> batch_of(const store& from,
                                          const lease_row& row,
                                          const uuid& lease_id,
                                          partition_id partition, time_us now) {
-  auto bytes = from.get(key::cursor(row.queue, row.group, partition));
-  auto address = from.get(key::queue_by_id(row.queue));
-  if (!bytes || !*bytes || !address || !*address)
-    return std::nullopt;
-  auto cursor = decode_cursor(**bytes);
-  auto queue = decode_queue_address(**address);
+  auto cursor =
+    read_row<cursor_record>(from, key::cursor(row.queue, row.group, partition));
+  auto queue = read_row<queue_address>(from, key::queue_by_id(row.queue));
   stored_blocks blocks{from, row.queue, partition};
   auto about = blocks.row();
   if (!cursor || !queue || !about || cursor->lease_id != lease_id ||
@@ -110,11 +105,11 @@ std::optional<reply> popped_before(const store& from, time_us now,
   for (rows->seek(prefix); rows->valid(); rows->next()) {
     uuid lease_id;
     partition_id partition = 0;
-    auto row = decode_lease(rows->value());
-    if (!row || row->tenant != what.tenant ||
+    auto row = stored_row<lease_row>(rows->value());
+    if (row.tenant != what.tenant ||
         !key::parse_lease(rows->key(), lease_id, partition))
       continue;
-    if (auto batch = batch_of(from, *row, lease_id, partition, now))
+    if (auto batch = batch_of(from, row, lease_id, partition, now))
       out.partitions.push_back(std::move(*batch));
   }
   if (out.partitions.empty())

@@ -1,5 +1,6 @@
 #include "actors/query/queries.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/stored_queue.hpp"
 #include "actors/partition/block_reader.hpp"
 
@@ -48,10 +49,8 @@ located locate(const store& from, const uuid& tenant, const std::string& queue,
   out.error = unknown;
   if (out.queue == 0)
     return out;
-  auto id = from.get(key::partition_by_name(out.queue, partition));
-  if (!id || !*id)
-    return out;
-  auto number = decode_number(**id);
+  auto number =
+    read_row<uint64_t>(from, key::partition_by_name(out.queue, partition));
   if (!number)
     return out;
   out.partition = *number;
@@ -67,10 +66,9 @@ located locate(const store& from, const uuid& tenant, const std::string& queue,
 
 peek_timer_reply run(const store& from, const peek_timer& what) {
   peek_timer_reply out;
-  auto row = from.get(key::timer(what.tenant, what.queue, what.timer_key));
-  if (row && *row)
-    if (auto record = decode_timer(**row))
-      out.timer = view_of(*record);
+  if (auto record = read_row<timer_record>(
+        from, key::timer(what.tenant, what.queue, what.timer_key)))
+    out.timer = view_of(*record);
   return out;
 }
 
@@ -95,8 +93,7 @@ list_timers_reply run(const store& from, const list_timers& what,
       out.next_after = out.rows.back().timer_key;
       break;
     }
-    if (auto record = decode_timer(rows->value()))
-      out.rows.push_back(view_of(*record));
+    out.rows.push_back(view_of(stored_row<timer_record>(rows->value())));
   }
   return out;
 }

@@ -1,5 +1,6 @@
 #include "actors/query/replays_actor.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/events.hpp"
 #include "actors/query/letter_search.hpp"
 
@@ -136,11 +137,8 @@ std::optional<request> running_replays::push_next(domain::partition_id of) {
   while (goes_on() && left != left_.end() && !left->second.empty()) {
     auto which = left->second.front();
     left->second.pop_front();
-    auto row =
-      context_->store->get(domain::key::dead_letter(which.queue, which.id));
-    auto letter =
-      row && *row ? domain::decode_dead_letter(**row)
-                  : result<domain::dead_letter_row>{error{errc::not_found, ""}};
+    auto letter = domain::read_row<domain::dead_letter_row>(
+      *context_->store, domain::key::dead_letter(which.queue, which.id));
     if (!letter) {
       --done_.matched; // somebody else was faster
       continue;

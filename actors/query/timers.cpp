@@ -1,5 +1,7 @@
 #include "actors/query/timers.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 namespace queen::actors::browse {
 
 using namespace domain;
@@ -24,9 +26,7 @@ timer_page timers_of(const persistence::store& rows, const uuid& tenant,
     if (at->key() == filter.after ||
         !key::parse_timer_due(at->key(), due, of, queue, name) || of != tenant)
       continue;
-    auto row = rows.get(key::timer(tenant, queue, name));
-    auto timer = row && *row ? decode_timer(**row)
-                             : result<timer_record>{error{errc::not_found, {}}};
+    auto timer = read_row<timer_record>(rows, key::timer(tenant, queue, name));
     if (!timer || (filter.failed && timer->attempts == 0))
       continue;
     bytes += timer->payload.view.size() + timer->headers.size();

@@ -1,5 +1,7 @@
 #include "actors/query/traces.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <algorithm>
 #include <set>
 
@@ -45,9 +47,9 @@ trace_page traces_of(const store& rows, const uuid& tenant,
   auto all = key::traces_of(tenant, {partition, id_hash(transaction_id)});
   auto at = rows.scan(all, key::prefix_end(all));
   for (at->seek(all); at->valid(); at->next()) {
-    auto row = decode_trace(at->value());
-    if (row && row->what.transaction_id == transaction_id && out.wants_next())
-      out.add(std::move(*row));
+    auto row = stored_row<trace_row>(at->value());
+    if (row.what.transaction_id == transaction_id && out.wants_next())
+      out.add(std::move(row));
   }
   return out.take();
 }
@@ -60,14 +62,10 @@ trace_page traces_named(const store& rows, const uuid& tenant,
   for (at->seek(all); at->valid(); at->next()) {
     uuid of, id;
     std::string named;
-    auto place = decode_trace_place(at->value());
-    if (!place || !key::parse_trace_name(at->key(), of, named, id) ||
-        !out.wants_next())
+    auto place = stored_row<trace_place>(at->value());
+    if (!key::parse_trace_name(at->key(), of, named, id) || !out.wants_next())
       continue;
-    auto bytes = rows.get(key::trace(tenant, *place, id));
-    if (!bytes || !*bytes)
-      continue;
-    if (auto row = decode_trace(**bytes))
+    if (auto row = read_row<trace_row>(rows, key::trace(tenant, place, id)))
       out.add(std::move(*row));
   }
   return out.take();
@@ -86,8 +84,8 @@ trace_names_page trace_names(const store& rows, const uuid& tenant,
   for (at->seek(all); at->valid(); at->next()) {
     uuid of, id;
     std::string name;
-    auto place = decode_trace_place(at->value());
-    if (!place || !key::parse_trace_name(at->key(), of, name, id))
+    auto place = stored_row<trace_place>(at->value());
+    if (!key::parse_trace_name(at->key(), of, name, id))
       continue;
     if (found.empty() || found.back().name.name != name) {
       messages.clear();
@@ -95,13 +93,12 @@ trace_names_page trace_names(const store& rows, const uuid& tenant,
     }
     auto& one = found.back();
     ++one.name.traces;
-    one.name.messages += messages.insert(*place).second;
-    one.last = key::trace(tenant, *place, id);
+    one.name.messages += messages.insert(place).second;
+    one.last = key::trace(tenant, place, id);
   }
   for (auto& one : found)
-    if (auto bytes = rows.get(one.last); bytes && *bytes)
-      if (auto row = decode_trace(**bytes))
-        one.name.last_seen = row->created_at;
+    if (auto row = read_row<trace_row>(rows, one.last))
+      one.name.last_seen = row->created_at;
   std::stable_sort(found.begin(), found.end(), [](auto& a, auto& b) {
     return a.name.last_seen > b.name.last_seen;
   });

@@ -14,18 +14,14 @@ result<std::optional<domain::queue_record>> queue_of(persistence::store& there,
                                                      domain::queue_id id) {
   auto place = there.get(domain::key::queue_by_id(id));
   if (!place)
-    return place.reason();
-  if (!*place)
     return std::optional<domain::queue_record>{};
-  auto address = domain::decode_queue_address(**place);
+  auto address = domain::decode_queue_address(*place);
   if (!address)
     return address.reason();
   auto row = there.get(domain::key::queue(address->tenant, address->name));
   if (!row)
-    return row.reason();
-  if (!*row)
     return std::optional<domain::queue_record>{};
-  auto record = domain::decode_queue(**row);
+  auto record = domain::decode_queue(*row);
   if (!record)
     return record.reason();
   return std::optional{std::move(*record)};
@@ -51,8 +47,6 @@ result<bool> shares_queues(persistence::store& mine, persistence::store& copy) {
         (*there)->created_at == here->created_at)
       return true;
   }
-  if (auto read = at->status(); !read)
-    return read.reason();
   return compared == 0;
 }
 

@@ -1,7 +1,7 @@
 #include "actors/tenant_group/group_walk.hpp"
 
 #include "actors/consumer_group/subscriptions.hpp"
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 namespace queen::actors {
 
@@ -97,11 +97,9 @@ bool group_walk::go_on(const persistence::store& from, queue_table& queues,
       change(from, at_);
     }
     if (move_ && move_->partition) {
-      auto row =
-        from.get(key::partition_by_name(queue->record.id, *move_->partition));
-      if (row && *row)
-        if (auto id = domain::decode_number(**row))
-          places_.push_back({queue->record.id, *id});
+      if (auto id = domain::read_row<uint64_t>(
+            from, key::partition_by_name(queue->record.id, *move_->partition)))
+        places_.push_back({queue->record.id, *id});
       return true;
     }
     if (move_ && !walk_partitions(from, queue->record.id, rows))

@@ -1,6 +1,6 @@
 #include "actors/tenant_group/loaded_actors.hpp"
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 #include <charconv>
 
@@ -119,10 +119,9 @@ live_actor loaded_actors::describe(const std::string& key,
     auto [of, partition_name] = directory::read_numbered(known->second);
     queue = of;
     name = partition_name;
-  } else if (auto row = store_.get(domain::key::owner(partition));
-             row && *row) {
-    if (auto of = domain::decode_number(**row))
-      queue = *of;
+  } else if (auto row = domain::read_row<uint64_t>(
+               store_, domain::key::owner(partition))) {
+    queue = *row;
   }
   out.name = name + "/" + std::string{consumers};
   if (queue)

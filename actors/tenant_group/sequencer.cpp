@@ -1,7 +1,7 @@
 #include "actors/tenant_group/sequencer.hpp"
 
 #include "actors/domain/outcomes.hpp"
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/format_agreement.hpp"
 #include "actors/group/sealing.hpp"
 #include "actors/lease/lease_state.hpp"
@@ -57,8 +57,7 @@ void sequencer::load_queues() {
   auto all = domain::key::all_queues();
   auto rows = context_->store->scan(all, domain::key::prefix_end(all));
   for (rows->seek(all); rows->valid(); rows->next())
-    if (auto record = domain::decode_queue(rows->value()))
-      queues_.load(std::move(*record));
+    queues_.load(domain::stored_row<domain::queue_record>(rows->value()));
 }
 
 void sequencer::stop() {
@@ -418,16 +417,16 @@ void sequencer::on(std::shared_ptr<const domain::extend_lease> what,
     auto prefix = domain::key::leases_of(*id);
     auto rows = context_->store->scan(prefix, domain::key::prefix_end(prefix));
     for (rows->seek(prefix); rows->valid(); rows->next()) {
-      auto row = domain::decode_lease(rows->value());
+      auto row = domain::stored_row<domain::lease_row>(rows->value());
       domain::uuid lease_id;
       domain::partition_id partition_id = 0;
-      if (!row || row->tenant != what->tenant ||
+      if (row.tenant != what->tenant ||
           !domain::key::parse_lease(rows->key(), lease_id, partition_id))
         continue;
-      auto queue = queues_.by_id(row->queue);
+      auto queue = queues_.by_id(row.queue);
       if (!queue)
         continue;
-      auto& l = lease(*queue, partition_id, row->group);
+      auto& l = lease(*queue, partition_id, row.group);
       ++l.sent;
       prepare b;
       b.slot = static_cast<uint32_t>(call->seats.size());

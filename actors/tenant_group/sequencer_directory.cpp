@@ -1,7 +1,7 @@
 // How the sequencer finds the actors that a command concerns, and loads the
 // ones that are not there.
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/tenant_group/sequencer.hpp"
 
 #include <caf/send.hpp>
@@ -28,10 +28,8 @@ queue_table::entry* sequencer::owner(const domain::uuid& tenant,
                                      domain::partition_id id) {
   auto known = owners_.find(id);
   if (known == owners_.end()) {
-    auto row = context_->store->get(domain::key::owner(id));
-    if (!row || !*row)
-      return nullptr;
-    auto queue = domain::decode_number(**row);
+    auto queue =
+      domain::read_row<uint64_t>(*context_->store, domain::key::owner(id));
     if (!queue)
       return nullptr;
     if (owners_.size() >= owners_max)
@@ -54,13 +52,12 @@ loaded_partition& sequencer::partition(const queue_table::entry& queue,
   identity.name = name;
   identity.key = key;
   if (queue.stored) {
-    auto row = context_->store->get(
-      domain::key::partition_by_name(queue.record.id, name));
-    if (row && *row)
-      if (auto id = domain::decode_number(**row)) {
-        identity.id = *id;
-        identity.stored = true;
-      }
+    if (auto id = domain::read_row<uint64_t>(
+          *context_->store,
+          domain::key::partition_by_name(queue.record.id, name))) {
+      identity.id = *id;
+      identity.stored = true;
+    }
   }
   if (!identity.stored)
     identity.id = queues_.plan_partition();
@@ -81,11 +78,9 @@ loaded_partition* sequencer::partition(domain::queue_id queue_id,
   if (known != directory_.partition_names.end())
     return &directory_.partitions.at(known->second);
   auto queue = queues_.by_id(queue_id);
-  auto row = context_->store->get(domain::key::partition(queue_id, id));
-  if (!queue || !row || !*row)
-    return nullptr;
-  auto partition_row = domain::decode_partition(**row);
-  return partition_row ? &partition(*queue, partition_row->name) : nullptr;
+  auto row = domain::read_row<domain::partition_row>(
+    *context_->store, domain::key::partition(queue_id, id));
+  return queue && row ? &partition(*queue, row->name) : nullptr;
 }
 
 loaded<lease_actor>& sequencer::lease(const queue_table::entry& queue,

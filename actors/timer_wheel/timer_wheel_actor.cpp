@@ -1,5 +1,6 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/group/look.hpp"
 #include "actors/group/reservations.hpp"
 #include "actors/group/sealing.hpp"
@@ -110,11 +111,8 @@ bool running_wheel::seals(const domain::transaction& call,
     auto put = std::get_if<domain::put_timer>(&effect);
     if (!put)
       return false;
-    auto row =
-      context_->store->get(domain::key::queue(call.tenant, put->timer.queue));
-    if (!row || !*row)
-      return false;
-    auto queue = domain::decode_queue(**row);
+    auto queue = domain::read_row<domain::queue_record>(
+      *context_->store, domain::key::queue(call.tenant, put->timer.queue));
     return queue && queue->options.encryption_enabled;
   });
 }

@@ -1,5 +1,7 @@
 #include "actors/timer_wheel/timer_wheel_state.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <algorithm>
 
 namespace queen::actors {
@@ -18,10 +20,8 @@ std::string too_long(const timer_op& op) {
 
 std::optional<timer_record> read_timer(const persistence::store& from,
                                        const timer_ref& which) {
-  auto row = from.get(key::timer(which.tenant, which.queue, which.timer_key));
-  if (!row || !*row)
-    return std::nullopt;
-  auto decoded = decode_timer(**row);
+  auto decoded = read_row<timer_record>(
+    from, key::timer(which.tenant, which.queue, which.timer_key));
   if (!decoded)
     return std::nullopt;
   auto out = std::move(*decoded);

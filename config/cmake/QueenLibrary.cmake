@@ -2,11 +2,16 @@
 set(QUEEN_SANITIZE "" CACHE STRING "address,undefined or thread")
 add_library(queen_options INTERFACE)
 # ccache understands a precompiled header only with the last of these.
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  # Warnings are checked with GCC, and by clang-tidy.
+  target_compile_options(queen_options INTERFACE -w -fpch-instantiate-templates)
+else()
 target_compile_options(queen_options INTERFACE -Wall -Wextra -Werror
   -fpch-preprocess
   # GCC 12 reports its own std::string's operator+ when it comes out of a
   # precompiled header (GCC bug 105329).
   -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow)
+endif()
 target_compile_definitions(queen_options INTERFACE
   BOOST_ASIO_NO_DEPRECATED RAPIDJSON_HAS_STDSTRING=1)
 target_include_directories(queen_options INTERFACE ${CMAKE_SOURCE_DIR})
@@ -45,6 +50,29 @@ function(queen_library name)
     add_library(${name} INTERFACE)
     target_link_libraries(${name} INTERFACE queen_options ${ARGN})
   endif()
+endfunction()
+
+# queen_unity_build(<target>): compiles the sources of a folder together, because
+# parsing CAF and Asio takes most of the time of a single file. File-local names
+# must be unique within such a unit; queen_unity_group moves sources to another.
+option(QUEEN_UNITY_BUILD "Compile the sources of a folder together" ON)
+function(queen_unity_build target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ${QUEEN_UNITY_BUILD}
+    UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source ${sources})
+    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
+    cmake_path(GET path PARENT_PATH folder)
+    string(MAKE_C_IDENTIFIER ${folder} group)
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
+  endforeach()
+endfunction()
+
+# queen_unity_group(<group> <folder> <source name without .cpp>...)
+function(queen_unity_group group folder)
+  foreach(name ${ARGN})
+    set_source_files_properties(${folder}/${name}.cpp PROPERTIES UNITY_GROUP ${group})
+  endforeach()
 endfunction()
 
 # queen_test(<name> <source> LIBS <library>... [LABELS ...]): one Catch2 binary.

@@ -66,7 +66,6 @@ public:
   bool valid() const override { return inner_->valid(); }
   std::string_view key() const override { return inner_->key(); }
   std::string_view value() const override { return inner_->value(); }
-  result<void> status() const override { return inner_->status(); }
 
 private:
   std::unique_ptr<persistence::cursor> inner_;
@@ -87,8 +86,8 @@ uint64_t applied_index(const persistence::store& of) {
   // (applier_state.cpp).
   auto row = of.get(domain::key::meta("applied"));
   uint64_t index = 0;
-  if (row && *row && (*row)->size() >= 1 + sizeof index)
-    std::memcpy(&index, (*row)->data() + 1, sizeof index);
+  if (row && row->size() >= 1 + sizeof index)
+    std::memcpy(&index, row->data() + 1, sizeof index);
   return index;
 }
 
@@ -147,8 +146,8 @@ result<void> watched_store::write(persistence::write_batch& batch) {
   auto weigh = [&] {
     uint64_t sum = 0;
     for (auto& key : keys)
-      if (auto row = inner_->get(key); row && *row)
-        sum += weight(key, **row);
+      if (auto row = inner_->get(key))
+        sum += weight(key, *row);
     return sum;
   };
   digest_ -= weigh();

@@ -28,7 +28,7 @@ public:
 
   std::unique_ptr<persistence::write_batch> new_batch() const override;
   result<void> write(persistence::write_batch& batch) override;
-  result<std::optional<std::string>> get(std::string_view key) const override {
+  std::optional<std::string> get(std::string_view key) const override {
     ++*who_.touched;
     return inner_->get(key);
   }
@@ -43,6 +43,10 @@ public:
   }
   result<void> replace_by(const std::string& directory) override;
   sizes size() const override { return inner_->size(); }
+  void on_read_failure(persistence::read_failure_handler handler) override {
+    inner_->on_read_failure(handler);
+    store::on_read_failure(std::move(handler));
+  }
 
 private:
   void weigh_all();

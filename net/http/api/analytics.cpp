@@ -1,5 +1,6 @@
 #include "net/http/api/analytics.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/positions.hpp"
 #include "net/http/api/gather_history.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -297,10 +298,8 @@ void write_live(json_writer& out, const persistence::store& rows,
   auto prefix = domain::key::partitions_of(queue.id);
   auto at = rows.scan(prefix, domain::key::prefix_end(prefix));
   for (at->seek(prefix); at->valid(); at->next()) {
-    auto partition = domain::decode_partition(at->value());
-    if (!partition)
-      continue;
-    auto last = partition->last_at;
+    auto partition = domain::stored_row<domain::partition_row>(at->value());
+    auto last = partition.last_at;
     ++all;
     hour += last > now - hour_us;
     today += last > now - 24 * hour_us;

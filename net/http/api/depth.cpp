@@ -1,5 +1,6 @@
 #include "net/http/api/depth.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/depth.hpp"
 #include "net/http/api/gather_history.hpp"
 #include "net/http/api/list_page.hpp"
@@ -110,12 +111,11 @@ int64_t lag_s(const persistence::store& rows, domain::time_us now,
   browse::position oldest;
   oldest.partition = of.depth.partition;
   oldest.read = true;
-  if (auto row = rows.get(domain::key::partition(of.queue, oldest.partition));
-      row && *row)
-    if (auto partition = domain::decode_partition(**row)) {
-      oldest.start = partition->log_start;
-      oldest.next = partition->next;
-    }
+  if (auto partition = domain::read_row<domain::partition_row>(
+        rows, domain::key::partition(of.queue, oldest.partition))) {
+    oldest.start = partition->log_start;
+    oldest.next = partition->next;
+  }
   oldest.cursor.cursor = oldest.next - std::min(oldest.next, of.depth.pending);
   return browse::lag_us(rows, now, of.queue, oldest) / second_us;
 }

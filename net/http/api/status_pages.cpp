@@ -1,5 +1,6 @@
 #include "net/http/api/status_pages.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/depth.hpp"
 #include "net/http/api/configure.hpp"
 #include "net/http/api/gather_history.hpp"
@@ -104,11 +105,8 @@ namespace {
 
 void write_partition(json_writer& out, const persistence::store& rows,
                      domain::queue_id queue, const browse::partition_depth& d) {
-  auto row = rows.get(domain::key::partition(queue, d.partition));
-  std::optional<domain::partition_row> partition;
-  if (row && *row)
-    if (auto read = domain::decode_partition(**row))
-      partition = std::move(*read);
+  auto partition = domain::read_row<domain::partition_row>(
+    rows, domain::key::partition(queue, d.partition));
   auto prefix = domain::key::appends_of(queue, d.partition);
   auto times = browse::times_of(rows, queue, d.partition);
   auto start = partition ? partition->log_start : 0;

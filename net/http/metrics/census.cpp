@@ -1,5 +1,6 @@
 #include "net/http/metrics/census.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/query/depth.hpp"
 #include "persistence/range_sizes.hpp"
 
@@ -15,8 +16,7 @@ std::vector<domain::queue_record> all_queues(const persistence::store& of) {
   auto prefix = key::all_queues();
   auto rows = of.scan(prefix, key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())
-    if (auto record = domain::decode_queue(rows->value()))
-      out.push_back(std::move(*record));
+    out.push_back(domain::stored_row<domain::queue_record>(rows->value()));
   return out;
 }
 
@@ -33,8 +33,7 @@ uint64_t passed_over(const persistence::store& of, domain::queue_id queue) {
   auto prefix = key::partitions_of(queue);
   auto rows = of.scan(prefix, key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())
-    if (auto partition = domain::decode_partition(rows->value()))
-      sum += partition->log_start;
+    sum += domain::stored_row<domain::partition_row>(rows->value()).log_start;
   return sum;
 }
 

@@ -46,9 +46,9 @@ void keep_busiest(usage_map& rows, size_t most) {
 
 std::optional<period> history::row(char table, int64_t number) const {
   auto bytes = store_->get(key_of(table, number));
-  if (!bytes || !*bytes)
+  if (!bytes)
     return std::nullopt;
-  auto read = decode_period(**bytes);
+  auto read = decode_period(*bytes);
   return read ? std::optional{std::move(*read)} : std::nullopt;
 }
 

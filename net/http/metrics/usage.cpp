@@ -1,6 +1,6 @@
 #include "net/http/metrics/usage.hpp"
 
-#include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
 
@@ -35,15 +35,11 @@ const std::string& partition_names::of(domain::partition_id id,
   static const std::string unknown;
   if (auto i = names_.find(id); i != names_.end())
     return *i->second;
-  auto owner = rows.get(domain::key::owner(id));
-  auto queue =
-    owner && *owner ? domain::decode_number(**owner) : result<uint64_t>{0};
+  auto queue = domain::read_row<uint64_t>(rows, domain::key::owner(id));
   if (!queue || *queue == 0)
     return unknown;
-  auto row = rows.get(domain::key::queue_by_id(*queue));
-  if (!row || !*row)
-    return unknown;
-  if (auto address = domain::decode_queue_address(**row))
+  if (auto address = domain::read_row<domain::queue_address>(
+        rows, domain::key::queue_by_id(*queue)))
     learn(id, address->name);
   auto i = names_.find(id);
   return i == names_.end() ? unknown : *i->second;

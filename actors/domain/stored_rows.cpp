@@ -1,0 +1,31 @@
+#include "actors/domain/stored_rows.hpp"
+
+namespace queen::domain {
+
+#define STORED_ROW(Row, decode)                                                \
+  template <>                                                                  \
+  Row stored_row<Row>(std::string_view bytes) {                                \
+    auto decoded = decode(bytes);                                              \
+    if (!decoded)                                                              \
+      throw persistence::read_failure{decoded.reason()};                       \
+    return std::move(*decoded);                                                \
+  }
+
+STORED_ROW(queue_record, decode_queue)
+STORED_ROW(partition_row, decode_partition)
+STORED_ROW(cursor_record, decode_cursor)
+STORED_ROW(group_record, decode_group)
+STORED_ROW(dead_letter_row, decode_dead_letter)
+STORED_ROW(kv_row, decode_kv)
+STORED_ROW(timer_record, decode_timer)
+STORED_ROW(space_row, decode_space)
+STORED_ROW(trace_row, decode_trace)
+STORED_ROW(trace_place, decode_trace_place)
+STORED_ROW(outcome_row, decode_outcome)
+STORED_ROW(lease_row, decode_lease)
+STORED_ROW(queue_address, decode_queue_address)
+STORED_ROW(uint64_t, decode_number)
+
+#undef STORED_ROW
+
+} // namespace queen::domain

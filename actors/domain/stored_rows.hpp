@@ -1,0 +1,34 @@
+// Typed reads of the state store. A row that cannot be read or decoded throws
+// persistence::read_failure; it is never reported as absent.
+//
+// A row that passed the store's checksums but does not decode fails only the
+// request. Every replica holds the same bytes, so no repair could help.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+#include "persistence/store.hpp"
+
+#include <optional>
+
+namespace queen::domain {
+
+/// Decodes the value of a row. A timer's payload refers into `bytes`. Defined
+/// for the row types of rows.hpp and for uint64_t.
+template <class Row>
+Row stored_row(std::string_view bytes);
+
+/// Empty only if the row does not exist. The result owns all of its bytes.
+template <class Row>
+std::optional<Row> read_row(const persistence::store& store,
+                            std::string_view key) {
+  const auto bytes = store.get(key);
+  if (!bytes)
+    return std::nullopt;
+  auto row = stored_row<Row>(*bytes);
+  if constexpr (std::is_same_v<Row, timer_record>)
+    row.payload = slice::own(std::string{row.payload.view});
+  return row;
+}
+
+} // namespace queen::domain
