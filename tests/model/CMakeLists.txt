@@ -1,0 +1,5 @@
+# Short seeded runs of the reference model against a real node; README.md describes longer ones.
+add_test(NAME model COMMAND /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider
+  ${CMAKE_CURRENT_SOURCE_DIR}/model_test.py)
+set_tests_properties(model PROPERTIES LABELS process TIMEOUT 900
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;PYTHONDONTWRITEBYTECODE=1")

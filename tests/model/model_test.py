@@ -1,0 +1,68 @@
+"""Short seeded runs of the reference model against this build, and tests of the model's tools."""
+
+import os
+from datetime import datetime
+
+import pytest
+
+from queen_model import cron
+from queen_model.__main__ import write_script
+from queen_model.core import SECOND, STEP_KINDS, Difference, iso, microseconds
+from queen_model.node import Setup
+from queen_model.runner import FEATURES, Outcome, explore, replay, shrink
+
+PRODUCTION = {"tls": True, "tokens": True, "encryption": True, "cores": 4}
+
+
+@pytest.fixture
+def queend():
+    return os.environ.get("QUEEND") or pytest.skip("QUEEND does not name the broker to test")
+
+
+def require_agreement(setup, outcome, directory):
+    if outcome.difference:
+        season = outcome.season
+        outcome = shrink(outcome, lambda steps: replay(setup, season, steps), runs_max=40)
+        write_script(directory / "script.jsonl", outcome)
+        script = (directory / "script.jsonl").read_text()
+        pytest.fail(
+            f"{outcome.difference}\nScript for `python3 -m queen_model --replay`:\n{script}"
+        )
+
+
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_a_random_half_of_the_features_agrees_with_the_model(queend, seed, tmp_path):
+    setup = Setup(queend, **(PRODUCTION if seed % 2 else {}))
+    require_agreement(setup, explore(setup, seed, 400), tmp_path)
+
+
+def test_all_features_agree_with_the_model_in_the_production_setup(queend, tmp_path):
+    setup = Setup(queend, **PRODUCTION)
+    outcome = explore(setup, 100, 2000, FEATURES)
+    require_agreement(setup, outcome, tmp_path)
+    exercised = {STEP_KINDS[op].feature for op in outcome.counts()}
+    assert exercised == {kind.feature for kind in STEP_KINDS.values()}
+
+
+def test_the_shrinker_keeps_only_the_steps_and_items_that_cause_the_difference():
+    def run(steps):
+        items = [item for step in steps for item in step["items"]]
+        rule = "found" if {7, 40} <= set(items) else "another rule"
+        return Outcome("friday", steps, Difference(rule, "") if 40 in items else None)
+
+    steps = [{"op": "push", "items": [number, 100 + number]} for number in range(41)]
+    assert [step["items"] for step in shrink(run(steps), run).steps] == [[7], [40]]
+
+
+@pytest.mark.parametrize(
+    "line, after, expected",
+    [
+        ("*/30 * * * *", "2037-10-25T00:30Z", "2037-10-25T01:00"),  # in the repeated hour
+        ("30 2 * * *", "2037-10-25T00:30Z", "2037-10-26T01:30"),  # only once that night
+        ("30 2 * * *", "2037-03-29T00:00Z", "2037-03-29T01:00"),  # at the end of the gap
+        ("0 1 * * sat-sun", "2037-07-04T12:00Z", "2037-07-04T23:00"),
+    ],
+)
+def test_the_cron_model_follows_clock_changes_in_berlin(line, after, expected):
+    minute = microseconds(datetime.fromisoformat(after)) // (60 * SECOND)
+    assert iso(cron.next_run(line, "Europe/Berlin", minute)).startswith(expected)

@@ -1,0 +1,1 @@
+"""A reference model of the client API, and the tools that compare it with a real node."""

@@ -1,0 +1,193 @@
+"""Acks, retries and lease extensions."""
+
+from dataclasses import dataclass
+
+from . import filters
+from .core import MILLISECOND, SECOND, Skip, expect, iso, recent, sometimes, step_kind
+from .cursors import lease_of, subscription_of
+from .state import DeadLetter
+
+SEVERITY = ["completed", "retry", "failed", "dlq"]
+RECOGNIZED_US = 900 * SECOND
+
+
+@dataclass
+class Ack:
+    partition: object
+    group: str
+    message: object
+    request: dict
+    result: dict = None  # set by `judge`
+    effective: bool = False
+
+
+def live_partitions(state, pop):
+    leases = ((each, lease_of(each, pop.group)) for each in state.partitions())
+    return [each for each, lease in leases if lease and lease.id == pop.lease_id]
+
+
+def any_pop(random, state):
+    """The step id of a recent pop, usually one whose lease is live."""
+    latest = list(state.pops)[-8:]
+    live = [each for each in latest if live_partitions(state, state.pops[each])]
+    return recent(random, live if live and random.random() < 0.85 else latest)
+
+
+def generate_acks(random, context):
+    pop = any_pop(random, context.state)
+    if pop is None:
+        return []
+    weights = [5, 1, 3, 3 if "replay" in context.features else 0.5]
+    acks = []
+    for _ in range(random.choice([1, 1, 1, 2, 3])):
+        ack = {"pop": pop, "index": random.choice([-1, -1, 0, 0, 1, 2])}
+        ack["status"] = random.choices(SEVERITY, weights)[0]
+        ack |= sometimes(random, 0.15, withoutLease=True)
+        if "delays" in context.features and ack["status"] in ("retry", "failed"):
+            ack |= sometimes(random, 0.3, delayMs=random.choice([0, 700, 4000]))
+        acks.append(ack)
+    return acks
+
+
+def resolve(state, fields):
+    pop = state.pops.get(fields["pop"])
+    if not pop:
+        raise Skip
+    partition, message = pop.delivered[fields["index"] % len(pop.delivered)]
+    lease = lease_of(partition, pop.group)
+    if state.queues.get(partition.queue.name) is partition.queue:
+        if sum(each.transaction_id == message.transaction_id for each in partition.messages) > 1:
+            # A reused id names the newest such message in the live batch; otherwise it is vague.
+            batch = partition.messages[lease.messages[0].offset :] if lease else []
+            same = [each for each in batch if each.transaction_id == message.transaction_id]
+            if [each for each in same if lease.covers(each.offset)] != [message]:
+                raise Skip
+        if not (lease and message in lease.messages):
+            subscription = subscription_of(state, partition.queue, pop.group)
+            if message.offset < partition.start or state.now - message.created_at >= RECOGNIZED_US:
+                raise Skip
+            # When the cursor passes a message that the group skips is the broker's choice.
+            if subscription and not filters.accepts(subscription, pop.group, partition, message):
+                raise Skip
+            if subscription and (subscription.conflation or subscription.filters):
+                if pop.group not in partition.cursors or message.replay_of:
+                    raise Skip
+    request = {
+        "transactionId": message.transaction_id,
+        "partitionId": partition.id,
+        "consumerGroup": pop.group,
+        "status": fields["status"],
+        "error": f"error of pop {fields['pop']}",
+    }
+    if not fields.get("withoutLease"):
+        request["leaseId"] = pop.lease_id
+    if "delayMs" in fields:
+        request["delayMs"] = fields["delayMs"]
+    return Ack(partition, pop.group, message, request)
+
+
+def judge(state, ack, required_leases=None):
+    """Sets the ack's result. `required_leases` is None outside a transaction."""
+    ack.result = {"success": False}
+    cursor = ack.partition.cursors.get(ack.group)
+    if not cursor or state.queues.get(ack.partition.queue.name) is not ack.partition.queue:
+        return
+    fences = [ack.request["leaseId"]] if "leaseId" in ack.request else required_leases
+    lease, offset = cursor.lease, ack.message.offset
+    permitted = not fences or (lease and lease.id in fences and lease.covers(offset))
+    completes, alone = ack.request["status"] == "completed", required_leases is None
+    repeats = completes and alone and cursor.released_by == (fences and fences[0], ack.message)
+    if offset < cursor.offset or repeats:
+        if completes and (permitted or alone):
+            ack.result = {"success": True, "noop": True, "dlq": False}
+    elif permitted:
+        ack.result, ack.effective = {"success": True, "noop": False, "dlq": False}, True
+
+
+def hold(state, cursor, options, acks):
+    cursor.held_until, cursor.held_since = 0, None
+    for ack in acks:
+        status = ack.request["status"]
+        if ack.message.offset >= cursor.offset and status in ("retry", "failed"):
+            delay = ack.request.get("delayMs", options["retryDelay"] if status == "failed" else 0)
+            if delay and state.now + delay * MILLISECOND > cursor.held_until:
+                cursor.held_until = state.now + delay * MILLISECOND
+                cursor.held_since = None if "delayMs" in ack.request else state.now
+
+
+def settle(state, partition, group, acks):
+    """The cursor passes what is settled and stops at the lowest message that is to return."""
+    cursor, options = partition.cursors[group], partition.queue.options
+    gravest = {}
+    for ack in sorted(acks, key=lambda each: -SEVERITY.index(each.request["status"])):
+        gravest.setdefault(ack.message.offset, ack)
+    for offset, ack in sorted(gravest.items()):
+        status, retries = ack.request["status"], cursor.retries.get(offset, 0)
+        if status == "retry" or (status == "failed" and retries < options["retryLimit"]):
+            cursor.offset = offset
+            cursor.retries[offset] = retries + (status == "failed")
+            hold(state, cursor, options, acks)
+            break
+        cursor.offset = offset + 1
+        keeps = options["deadLetterQueue"] or options["dlqAfterMaxRetries"]
+        if status == "dlq" or (status == "failed" and keeps):
+            error = ack.request["error"]
+            letter = DeadLetter(partition, group, ack.message, error, retries, state.now)
+            partition.queue.dead_letters.append(letter)
+            for each in acks:
+                each.result["dlq"] |= each.message.offset == offset
+    if lease := cursor.lease:
+        lease.acked = True
+        all_completed = all(each.request["status"] == "completed" for each in acks)
+        if not all_completed or cursor.offset > lease.messages[-1].offset:
+            last = max(acks, key=lambda each: each.message.offset)
+            done = last.request["status"] == "completed" or last.message.offset < cursor.offset
+            cursor.lease, cursor.released_by = None, (lease.id, last.message) if done else None
+        for each in acks:
+            each.result["leaseReleased"] = cursor.lease is None
+
+
+def apply(state, acks):
+    by_cursor = {}
+    for ack in acks:
+        if ack.effective:
+            by_cursor.setdefault((ack.partition, ack.group), []).append(ack)
+    for (partition, group), together in by_cursor.items():
+        settle(state, partition, group, together)
+
+
+def generate_ack(random, context):
+    acks = generate_acks(random, context)
+    return {"acks": acks} if acks else None
+
+
+@step_kind("core", 16, generate_ack)
+def ack(context, step):
+    state = context.state
+    acks = [resolve(state, each) for each in step["acks"]]
+    body = {"acknowledgments": [each.request for each in acks]}
+    response = context.call("POST", "/ack/batch", body)
+    for each in acks:
+        judge(state, each)
+    apply(state, acks)
+    expect("ack result", [each.result for each in acks], response)
+
+
+def generate_extend(random, context):
+    pop = any_pop(random, context.state)
+    return pop and {"pop": pop, "seconds": random.choice([1, 10, 100])}
+
+
+@step_kind("core", 2, generate_extend)
+def extend(context, step):
+    state = context.state
+    pop = state.pops.get(step["pop"])
+    if not pop:
+        raise Skip
+    response = context.call("POST", f"/lease/{pop.lease_id}/extend", {"seconds": step["seconds"]})
+    partitions = live_partitions(state, pop)
+    expires_at = state.now + step["seconds"] * SECOND if partitions else None
+    for partition in partitions:
+        lease_of(partition, pop.group).expires_at = expires_at
+    expected = {"success": bool(partitions), "renewed": len(partitions)}
+    expect("lease extension", {**expected, "expiresAt": iso(expires_at)}, response)

@@ -1,0 +1,49 @@
+"""Moving the manual clock, and restarts."""
+
+from datetime import datetime, timezone
+
+from . import retention, timers
+from .core import MILLISECOND, expect, iso, microseconds, parse_time, require, step_kind
+from .cursors import expire_leases
+
+YEAR_MS = 365 * 86400 * 1000
+# Shortly before Europe/Berlin repeats an hour, skips an hour, and on an ordinary Friday.
+START_TIMES = {"autumn": (10, 24, 23, 50), "spring": (3, 28, 23, 50), "friday": (7, 3, 12, 0)}
+
+
+def start(context, season):
+    """Moves the clock far ahead of the machine's, so that a restart does not move it."""
+    now = parse_time(context.call("POST", "/admin/clock", {"advanceMs": 0})["now"])
+    # The calendar repeats every 28 years.
+    year = next(each for each in range(2037, 2100, 28) if each > datetime.now().year)
+    target = microseconds(datetime(year, *START_TIMES[season], tzinfo=timezone.utc))
+    while now <= target:
+        step_ms = min((target - now) // MILLISECOND + 1, 9 * YEAR_MS)
+        now = parse_time(context.call("POST", "/admin/clock", {"advanceMs": step_ms})["now"])
+    context.state.now = now
+
+
+def generate_advance(random, context):
+    choices = [1, 499, 500, 999, 1000, 1000, 2000, 5000, 5000, 10_000, 30_000, 60_000, 300_000]
+    return {"ms": random.choice(choices) if random.random() < 0.95 else 3_700_000}
+
+
+@step_kind("core", 9, generate_advance)
+def advance(context, step):
+    state = context.state
+    response = context.call("POST", "/admin/clock", {"advanceMs": step["ms"]})
+    timers.fire_until(context, state.now + step["ms"] * MILLISECOND)
+    expect("clock", {"now": iso(state.now)}, response)
+    expire_leases(state)
+    retention.follow(context)
+
+
+@step_kind("restarts", 0.25, lambda random, context: {"kill": random.random() < 0.5})
+def restart(context, step):
+    # The clock resumes at the time of the last write.
+    context.call("PUT", "/kv/model/clock", {"value": 0, "forever": True})
+    status = context.node.stop(step["kill"])
+    require(step["kill"] or status == 0, "exit status", f"{status}\n{context.node.log()}")
+    context.node.start()
+    context.state.passed_over.clear()
+    advance(context, {"ms": 1})

@@ -1,0 +1,57 @@
+"""Where a group stands in a partition, and what waits for it there."""
+
+from . import filters
+from .state import QUEUE_MODE, Cursor, Subscription
+
+GROUPS = ["g0", "g1", QUEUE_MODE]
+FROM_OLDEST = Subscription(created_at=0)
+
+
+def any_group(random):
+    return random.choices(GROUPS, [5, 2, 2])[0]
+
+
+def subscription_of(state, queue, group):
+    """None when the group does not read the queue."""
+    if group == QUEUE_MODE:
+        return FROM_OLDEST
+    by_labels = state.label_subscriptions.get((queue.options["namespace"], group))
+    return queue.subscriptions.get(group, by_labels)
+
+
+def position(partition, group, subscription):
+    if group in partition.cursors:
+        return max(partition.cursors[group].offset, partition.start)
+    for message in partition.messages[partition.start :]:
+        if message.sequence > subscription.after_sequence:
+            if message.created_at >= subscription.from_time:
+                return message.offset
+    return len(partition.messages)
+
+
+def pending(partition, group, subscription):
+    """The messages that the group has not passed, including leased ones."""
+    rest = partition.messages[position(partition, group, subscription) :]
+    return [each for each in rest if filters.accepts(subscription, group, partition, each)]
+
+
+def ensure_cursor(partition, group):
+    return partition.cursors.setdefault(group, Cursor(partition.start))
+
+
+def lease_of(partition, group):
+    cursor = partition.cursors.get(group)
+    return cursor and cursor.lease
+
+
+def expire_leases(state):
+    for partition in state.partitions():
+        for cursor in partition.cursors.values():
+            lease = cursor.lease
+            if not lease or lease.expires_at > state.now:
+                continue
+            cursor.lease = None
+            if partition.queue.options["deliveryLimit"] and not lease.acked:
+                first = lease.messages[0].offset
+                cursor.expiries[first] = cursor.expiries.get(first, 0) + 1
+                cursor.isolated_until = max(cursor.isolated_until, lease.messages[-1].offset + 1)

@@ -1,0 +1,136 @@
+"""Dead letters: the list, the delivery limit, replay and removal."""
+
+from . import clock
+from .core import Exactly, Skip, expect, iso, require, sometimes, step_kind
+from .cursors import any_group
+from .queues import any_queue, append, check_id, existing
+from .state import DeadLetter, Message
+
+
+def read(context, queue):
+    return context.call("GET", f"/dlq?queue={queue.name}&limit=1000")["messages"]
+
+
+def compare(queue, rows):
+    """Checks the list against the model and learns the ids of new dead letters."""
+    times = [row["failedAt"] for row in rows]
+    require(times == sorted(times, reverse=True), "dead letter order", times)
+    rows = list(rows)
+    for letter in queue.dead_letters:
+        message = letter.message
+        identity = letter.group, message.id, iso(letter.failed_at), letter.error, letter.retries
+        names = "consumerGroup", "messageId", "failedAt", "errorMessage", "retryCount"
+        same = [row for row in rows if tuple(row[name] for name in names) == identity]
+        row = next((each for each in same if letter.id in (None, each["id"])), None)
+        require(row, "missing dead letter", f"{identity} is not in {rows}")
+        rows.remove(row)
+        check_id(letter, row["id"])
+        expected = {
+            "transactionId": message.transaction_id,
+            "partition": letter.partition.name,
+            "data": Exactly(message.payload),
+            "headers": Exactly(message.headers),
+        }
+        expect("dead letter", expected, row)
+        expect("dead letter offset", message.offset, row["offset"])
+    require(not rows, "unexpected dead letter", rows)
+
+
+def follow_give_ups(context, group, exhausted, visited):
+    """Files the exhausted messages that a pop gave up. It must have, in `visited` partitions."""
+    state = context.state
+    for queue in dict.fromkeys(partition.queue for partition in exhausted):
+        rows = read(context, queue)
+        known = {letter.id for letter in queue.dead_letters}
+        filed = {
+            row["messageId"]
+            for row in rows
+            if row["id"] not in known and row["errorMessage"] == "delivery limit"
+        }
+        for partition, message in exhausted.items():
+            if partition.queue is queue and (message.id in filed or partition in visited):
+                cursor = partition.cursors[group]
+                cursor.offset = max(cursor.offset, message.offset + 1)
+                retries = cursor.retries.get(message.offset, 0)
+                letter = DeadLetter(partition, group, message, "delivery limit", retries, state.now)
+                queue.dead_letters.append(letter)
+        compare(queue, rows)
+    # A partition that has given up a message rests for a millisecond of the broker's time.
+    clock.advance(context, {"ms": 1})
+
+
+@step_kind("core", 2, lambda random, context: {"queue": any_queue(random)})
+def list_dead_letters(context, step):
+    queue = existing(context.state, step["queue"])
+    compare(queue, read(context, queue))
+
+
+def move(state, queue, letter, step):
+    original = letter.message
+    copy = Message(None, f"dlq:{letter.id}", original.payload, original.headers, original.trace_id)
+    copy.replay_of = letter
+    copy.only_for = letter.group if step.get("deliverTo") == "group" else None
+    queue.dead_letters.remove(letter)
+    return append(state, queue.name, letter.partition.name, copy)
+
+
+def generate_replay(random, context):
+    step = {"queue": any_queue(random), "index": random.randrange(8)}
+    return step | sometimes(random, 0.7, deliverTo=random.choice(["all", "group", "group"]))
+
+
+def delivery_option(step):
+    return {"deliverTo": step["deliverTo"]} if "deliverTo" in step else {}
+
+
+@step_kind("replay", 4, generate_replay)
+def replay(context, step):
+    queue = existing(context.state, step["queue"])
+    if not queue.dead_letters:
+        raise Skip
+    compare(queue, read(context, queue))
+    letter = queue.dead_letters[step["index"] % len(queue.dead_letters)]
+    response = context.call("POST", f"/dlq/{letter.id}/replay", delivery_option(step))
+    copy = move(context.state, queue, letter, step)
+    expected = {"offset": copy.offset, "transaction_id": copy.transaction_id}
+    expect("replay", {"result": "moved", "replayedAs": expected}, response)
+    check_id(copy, response["replayedAs"]["message_id"])
+
+
+def generate_selection(random, context):
+    return generate_replay(random, context) | sometimes(random, 0.5, group=any_group(random))
+
+
+def selected(queue, step):
+    return [each for each in queue.dead_letters if step.get("group", each.group) == each.group]
+
+
+@step_kind("replay", 2, generate_selection)
+def replay_all(context, step):
+    queue = existing(context.state, step["queue"])
+    compare(queue, read(context, queue))
+    letters = {f"dlq:{letter.id}": letter for letter in selected(queue, step)}
+    body = {"queue": queue.name, "consumerGroup": step.get("group"), **delivery_option(step)}
+    response = context.call("POST", "/dlq/replay", body)
+    expect("replay", {"matched": len(letters), "moved": len(letters), "remaining": 0}, response)
+    # Dead letters of the same message may be replayed in either order, so read the result.
+    for partition in queue.partitions.values():
+        entry = {"queue": queue.name, "partition": partition.name}
+        entry["offset"] = len(partition.messages)
+        records = context.call("POST", "/fetch", {"entries": [entry]})["entries"][0]["records"]
+        moved = [letters.pop(record["transactionId"], None) for record in records]
+        require(all(each and each.partition is partition for each in moved), "replay", records)
+        offsets = [each.message.offset for each in moved]
+        require(offsets == sorted(offsets), "replay order", offsets)
+        for letter in moved:
+            move(context.state, queue, letter, step)
+    require(not letters, "replay", f"no copies of {list(letters)}")
+
+
+@step_kind("replay", 0.3, generate_selection)
+def purge_dead_letters(context, step):
+    queue = existing(context.state, step["queue"])
+    letters = selected(queue, step)
+    path = f"/dlq?queue={queue.name}&consumerGroup={step.get('group', '')}"
+    expect("purge", {"deleted": len(letters)}, context.call("DELETE", path))
+    queue.dead_letters = [each for each in queue.dead_letters if each not in letters]

@@ -1,0 +1,76 @@
+"""What a partition may and must deliver to a group now: delays, conflation, poison messages."""
+
+from dataclasses import dataclass, field
+
+from .core import MILLISECOND, SECOND
+from .cursors import pending, position
+from .state import Cursor
+
+
+@dataclass
+class Offer:
+    messages: list = field(default_factory=list)  # a pop may deliver a prefix of these
+    optional: bool = False  # the contract also allows the partition to deliver nothing
+    isolated: bool = False  # the first message must be alone in its pop
+    exhausted: object = None  # a message that has reached the delivery limit
+
+
+def held_until(cursor, options):
+    """A shorter retryDelay also applies to messages that are already waiting."""
+    if cursor.held_since is None:
+        return cursor.held_until
+    return min(cursor.held_until, cursor.held_since + options["retryDelay"] * MILLISECOND)
+
+
+def original_of(message):
+    while message.replay_of:
+        message = message.replay_of.message
+    return message
+
+
+def conflate(messages):
+    """A replayed copy is as old as its original, so it never hides a newer message."""
+    newest = max(messages, key=lambda each: (original_of(each).sequence, each.offset))
+    return [newest]
+
+
+def offer(state, partition, group, subscription):
+    options = partition.queue.options
+    cursor = partition.cursors.get(group) or Cursor(0)
+    if group in partition.queue.paused or cursor.lease or held_until(cursor, options) > state.now:
+        return Offer()
+    messages = pending(partition, group, subscription)
+    result = Offer()
+    if messages and 0 < options["deliveryLimit"] <= cursor.expiries.get(messages[0].offset, 0):
+        result.exhausted = messages.pop(0)
+
+    def young(message, option):
+        return message.created_at + options[option] * SECOND > state.now
+
+    unseen = [each for each in messages if each.offset >= cursor.delivered_until]
+    if unseen and young(unseen[0], "windowBuffer"):
+        # The contract does not say whether a message that the group skips opens the window.
+        oldest = max(position(partition, group, subscription), cursor.delivered_until)
+        if young(partition.messages[oldest], "windowBuffer"):
+            messages = messages[: -len(unseen)]
+        else:
+            result.optional = True
+    messages = [each for each in messages if not young(each, "delayedProcessing")]
+    if messages and subscription.conflation:
+        messages = conflate(messages)
+        # The group may already have had a newer message than this copy.
+        result.optional |= messages[0].replay_of is not None
+    result.messages = messages
+    result.isolated = bool(messages) and messages[0].offset < cursor.isolated_until
+    return result
+
+
+def legal_sizes(offered, cursor, budget):
+    """A batch takes all that fits, but a redelivery may end where earlier deliveries ended."""
+    if offered.isolated:
+        return {1}
+    again = sum(each.offset < cursor.delivered_until for each in offered.messages)
+    sizes = {min(budget, len(offered.messages)), min(budget, again)}
+    # Retention may have removed the messages that were to be redelivered.
+    overtaken = cursor.offset < min(cursor.delivered_until, offered.messages[0].offset)
+    return set(range(1, max(sizes) + 1)) if offered.optional or overtaken else sizes

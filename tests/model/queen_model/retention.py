@@ -1,0 +1,59 @@
+"""Retention may be late but never early, so the model checks each partition's start against
+both bounds and then follows it."""
+
+from .core import SECOND, require
+from .cursors import GROUPS, pending, subscription_of
+from .state import QUEUE_MODE
+
+
+def age_limits(options):
+    """Returns the ages in seconds at which any message, and a completed one, may be removed."""
+    enabled = options["retentionEnabled"]
+    limits = [options["maxWaitTimeSeconds"], enabled and options["retentionSeconds"]]
+    completed = enabled and options["completedRetentionSeconds"]
+    return min(filter(None, limits), default=0), completed
+
+
+def older_than(state, partition, seconds):
+    return sum(each.created_at + seconds * SECOND <= state.now for each in partition.messages)
+
+
+def passed_by_all(state, partition):
+    offsets = []
+    for group in GROUPS:
+        subscription = subscription_of(state, partition.queue, group)
+        if group == QUEUE_MODE:
+            if not any(group in each.cursors for each in partition.queue.partitions.values()):
+                continue
+        if subscription:
+            waiting = pending(partition, group, subscription)
+            if subscription.conflation:
+                waiting = [each for each in waiting if not each.replay_of]
+            offsets.append(waiting[0].offset if waiting else len(partition.messages))
+    return min(offsets, default=0)
+
+
+def follow(context):
+    state = context.state
+    partitions = [each for each in state.partitions() if any(age_limits(each.queue.options))]
+    if not partitions:
+        return
+    entries = [
+        {"queue": each.queue.name, "partition": each.name, "offset": len(each.messages)}
+        for each in partitions
+    ]
+    response = context.call("POST", "/fetch", {"entries": entries})
+    for partition, entry in zip(partitions, response["entries"], strict=True):
+        any_age, completed_age = age_limits(partition.queue.options)
+        lowest = highest = partition.start
+        if any_age:
+            highest = max(highest, older_than(state, partition, any_age))
+            if state.now - partition.queue.configured_at > 3600 * SECOND:
+                lowest = max(lowest, older_than(state, partition, any_age + 3600))
+        if completed_age:
+            old = older_than(state, partition, completed_age)
+            highest = max(highest, min(old, passed_by_all(state, partition)))
+        start = entry["logStartOffset"]
+        detail = f"{partition.queue.name}/{partition.name} starts at {start}"
+        require(lowest <= start <= highest, "retention", f"{detail}, not in {lowest}..{highest}")
+        partition.start = start

@@ -1,0 +1,117 @@
+"""The model's data. Times are microseconds since 1970; nothing is ever evicted or cached."""
+
+from dataclasses import dataclass, field
+from typing import Optional
+
+QUEUE_MODE = "__QUEUE_MODE__"
+
+
+@dataclass(eq=False)
+class Message:
+    id: Optional[str]  # None until the broker has shown it
+    transaction_id: str
+    payload: object
+    headers: Optional[dict] = None
+    trace_id: Optional[str] = None
+    offset: int = 0
+    created_at: int = 0
+    sequence: int = 0  # orders pushes against subscriptions and filter changes
+    replay_of: Optional["DeadLetter"] = None
+    only_for: Optional[str] = None  # the one group that receives this copy
+
+
+@dataclass(eq=False)
+class Lease:
+    """The part of a pop's lease that covers one partition."""
+
+    id: str
+    messages: list
+    expires_at: int
+    acked: bool = False
+
+    def covers(self, offset):
+        return self.messages[0].offset <= offset <= self.messages[-1].offset
+
+
+@dataclass(eq=False)
+class Cursor:
+    """One group's progress in one partition."""
+
+    offset: int
+    lease: Optional[Lease] = None
+    delivered_until: int = 0  # one past the highest offset ever delivered
+    released_by: Optional[tuple] = None  # (lease id, message) of the ack that ended a lease
+    attempts: dict = field(default_factory=dict)  # by offset: the last deliveryAttempt
+    retries: dict = field(default_factory=dict)  # by offset: failed acks
+    expiries: dict = field(default_factory=dict)  # by offset: leases that expired without an ack
+    isolated_until: int = 0  # offsets below this are delivered alone
+    held_until: int = 0
+    held_since: Optional[int] = None  # set when the delay is the queue's retryDelay
+    filter_after_seek: Optional[tuple] = None  # (sequence of the seek, filter at that time)
+
+
+@dataclass(eq=False)
+class Partition:
+    queue: "Queue" = field(repr=False)
+    name: str
+    id: Optional[str] = None
+    messages: list = field(default_factory=list)  # indexed by offset
+    start: int = 0  # retention has removed everything before this
+    cursors: dict = field(default_factory=dict)  # by group
+
+
+@dataclass(eq=False)
+class Subscription:
+    """Where a group starts in partitions that it has not read, and how it reads."""
+
+    created_at: int
+    after_sequence: int = 0
+    from_time: int = 0
+    conflation: bool = False
+    filters: list = field(default_factory=list)  # (sequence from which it applies, conditions)
+
+
+@dataclass(eq=False)
+class Queue:
+    name: str
+    options: dict
+    partitions: dict = field(default_factory=dict)
+    subscriptions: dict = field(default_factory=dict)  # by group
+    paused: set = field(default_factory=set)
+    dead_letters: list = field(default_factory=list)
+    configured_at: int = 0
+
+
+@dataclass(eq=False)
+class DeadLetter:
+    partition: Partition = field(repr=False)
+    group: str
+    message: Message
+    error: Optional[str]
+    retries: int
+    failed_at: int
+    id: Optional[str] = None
+
+
+@dataclass
+class State:
+    now: int = 0
+    sequence: int = 0
+    queues: dict = field(default_factory=dict)
+    label_subscriptions: dict = field(default_factory=dict)  # by (namespace, group)
+    passed_over: dict = field(default_factory=dict)  # by (namespace, group), then by queue
+    interrupted: dict = field(default_factory=dict)  # by (queue, group): when the queue was deleted
+    pops: dict = field(default_factory=dict)  # by step id
+    keys: dict = field(default_factory=dict)
+    last_version: int = 0
+    versions: dict = field(default_factory=dict)  # by step id
+    permits: dict = field(default_factory=dict)  # by lock name
+    grants: dict = field(default_factory=dict)  # by step id
+    timers: dict = field(default_factory=dict)  # by (queue, key)
+
+    def next_sequence(self):
+        self.sequence += 1
+        return self.sequence
+
+    def partitions(self):
+        return [each for queue in self.queues.values() for each in queue.partitions.values()]
