@@ -1,0 +1,85 @@
+"""This build against what release ae4b688 stored, answered and documented."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from broker import Broker
+from corrections import uncorrected
+from openapi_changes import breaking_changes
+from record_data import ask
+from wire_script import check, differences, read_script, send
+
+RELEASE = Path(__file__).parent / "ae4b688"
+SCRIPTS = sorted(path.name for path in (RELEASE / "wire").iterdir())
+
+
+@pytest.fixture
+def queend():
+    return os.environ.get("QUEEND") or pytest.skip("QUEEND does not name the broker to test")
+
+
+@pytest.mark.parametrize("script", SCRIPTS)
+def test_the_wire_scripts_of_the_release_still_hold(queend, script, tmp_path):
+    settings, exchanges = read_script(RELEASE / "wire" / script)
+    found, values = [], {}
+    with Broker(queend, tmp_path, settings) as broker:
+        for exchange in exchanges:
+            captured = values.setdefault(exchange.case, {})
+            response = send(broker, exchange, captured)
+            found += [(exchange.line, *each) for each in check(exchange, response, captured)]
+    problems = uncorrected(script, found)
+    assert not problems, "\n".join(problems)
+
+
+@pytest.mark.parametrize("ending", ["stopped", "killed"])
+def test_data_of_the_release_gives_the_responses_of_the_release(queend, ending, tmp_path):
+    if not shutil.which("zstd"):
+        pytest.skip("zstd is not installed")
+    values, *recorded = map(json.loads, (RELEASE / f"{ending}.jsonl").read_text().splitlines())
+    responses = ask(queend, RELEASE, tmp_path, ending, values)
+    found = []
+    for (line, status, body), actual in zip(recorded, responses, strict=True):
+        found += [(line, *each) for each in differences(status, actual[1], {}, "status")]
+        found += [(line, *each) for each in differences(body, actual[2], {})]
+    problems = uncorrected("questions.txt", found)
+    assert not problems, "\n".join(problems)
+
+
+def test_the_openapi_document_keeps_everything_of_the_release():
+    released = json.loads((RELEASE / "openapi.json").read_text())
+    current = json.loads((RELEASE / "../../../docs/openapi.json").read_text())
+    assert list(breaking_changes(released, current)) == []
+
+
+@pytest.mark.parametrize(
+    "part, change, breaks",
+    [
+        ("responses", {"properties": {"a": {"type": "integer"}, "b": {}}}, False),
+        ("responses", {"properties": {"a": {"type": "object"}}}, True),
+        ("responses", {"properties": {}}, True),
+        ("responses", {"required": []}, True),
+        ("requestBody", {"required": []}, False),
+        ("requestBody", {"required": ["a", "b"]}, True),
+    ],
+)
+def test_only_additions_to_an_openapi_document_are_compatible(part, change, breaks):
+    schema = {"properties": {"a": {"type": "integer"}}, "required": ["a"]}
+    old, new = ({"paths": {"/x": {"post": {part: each}}}} for each in (schema, schema | change))
+    assert any(breaking_changes(old, new)) == breaks
+
+
+@pytest.mark.parametrize(
+    "actual, locations",
+    [
+        ({"a": 1, "b": ["x"], "added": 0}, []),
+        ({"a": True, "b": ["x"]}, ["body.a"]),
+        ({"a": 1, "b": ["x", "y"]}, ["body.b"]),
+        ({"b": [2]}, ["body.a", "body.b[0]"]),
+    ],
+)
+def test_a_response_may_add_members_but_not_change_them(actual, locations):
+    assert [at for at, _ in differences({"a": 1, "b": ["<text>"]}, actual, {})] == locations
