@@ -1,0 +1,1 @@
+"""The client, which maps the HTTP API."""

@@ -1,0 +1,102 @@
+"""Acks and lease renewals outside a transaction."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, TypeAlias, get_args
+
+from .. import codec, wire
+from ..errors import HttpError, NetworkError
+from ..message import Message
+from ..session import Session
+from ..wire import AckStatus
+
+Status: TypeAlias = AckStatus | bool
+AckItem: TypeAlias = Message[Any] | tuple[Message[Any], Status] | tuple[Message[Any], Status, str]
+
+
+@dataclass(frozen=True)
+class AckResult:
+    """The outcome of `ack`. `results` has the broker's result for each message."""
+
+    success: bool
+    processed: int
+    results: list[codec.JsonObject]
+    error: str | None = None
+
+    def __bool__(self) -> bool:
+        return self.success
+
+    @property
+    def also_completed(self) -> int | None:
+        """How many earlier messages the acks completed. None if the broker does not say."""
+        counts = [result["alsoCompleted"] for result in self.results if "alsoCompleted" in result]
+        return sum(counts) if counts else None
+
+
+@dataclass(frozen=True)
+class Renewal:
+    """The outcome of renewing one lease."""
+
+    lease_id: str
+    success: bool
+    new_expires_at: str | None
+    error: str | None = None
+
+
+def build_acks(
+    messages: Message[Any] | Sequence[AckItem], status: Status, group: str | None, error: str | None
+) -> list[tuple[Message[Any], codec.JsonObject]]:
+    """Validates the arguments of an ack, and pairs each message with its operation."""
+    acks = []
+    for item in [messages] if isinstance(messages, Message) else messages:
+        parts: tuple[Any, ...] = item if isinstance(item, tuple) else (item, status)
+        message, own_status, own_error = (*parts, error)[:3]
+        if not isinstance(message, Message):
+            raise TypeError(f"ack takes messages that a pop returned, not {message!r}")
+        if isinstance(own_status, bool):
+            own_status = "completed" if own_status else "failed"
+        if own_status not in get_args(AckStatus):
+            raise ValueError(f"unknown ack status {own_status!r}")
+        acks.append((message, wire.ack(message, own_status, group=group, error=own_error)))
+    return acks
+
+
+async def ack(
+    session: Session,
+    messages: Message[Any] | Sequence[AckItem],
+    status: Status,
+    group: str | None = None,
+    error: str | None = None,
+) -> AckResult:
+    """Sends acks of one consumer group in one request."""
+    acks = build_acks(messages, status, group, error)
+    if len({fields["consumerGroup"] for _, fields in acks}) > 1:
+        raise ValueError("the messages of one ack must belong to one consumer group")
+    if not acks:
+        return AckResult(True, 0, [])
+    body = {"acknowledgments": [fields for _, fields in acks]}
+    try:
+        results = await session.write_once(wire.path("ack", "batch"), codec.encode(body))
+    except (HttpError, NetworkError) as failure:
+        return AckResult(False, 0, [], str(failure))
+    for (message, fields), result in zip(acks, results):
+        if result["success"]:
+            message._acked_as = fields["status"]
+    errors = [result["error"] for result in results if not result["success"]]
+    return AckResult(not errors, len(results) - len(errors), results, next(iter(errors), None))
+
+
+async def renew(session: Session, leases: Sequence[Message[Any] | str]) -> list[Renewal]:
+    """Extends each distinct lease by its queue's lease time."""
+    renewals = []
+    for lease_id in dict.fromkeys(x if isinstance(x, str) else x.lease_id for x in leases):
+        if lease_id is None:
+            raise ValueError("a message that was committed on delivery has no lease to renew")
+        try:
+            result = await session.query(wire.path("lease", lease_id, "extend"), {})
+        except (HttpError, NetworkError) as error:
+            result = {"success": False, "newExpiresAt": None, "error": str(error)}
+        renewals.append(
+            Renewal(lease_id, result["success"], result["newExpiresAt"], result.get("error"))
+        )
+    return renewals

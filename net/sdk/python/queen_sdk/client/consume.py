@@ -1,0 +1,205 @@
+"""The at-least-once consumer loop of `consume`."""
+
+import itertools
+import math
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from .. import wire
+from ..abort import AbortSignal
+from ..errors import Aborted, QueenError
+from ..keeper import Lease
+from ..message import Message
+from ..runtime.base import Event
+from ..transport.retry import is_transient
+from . import acks
+from .pop import PopSource
+
+_PAUSE_AFTER_ERROR_SECONDS = 1.0
+_PAUSE_AFTER_EMPTY_POP_SECONDS = 0.1
+
+
+@dataclass(frozen=True)
+class ConsumeOptions:
+    """See `QueueBuilder.consume`."""
+
+    each: bool
+    concurrency: int
+    limit: int | None
+    idle_millis: int | None
+    auto_ack: bool
+    renew_lease: bool
+    renew_every_millis: int | None
+    on_success: Callable[[Any], object] | None
+    on_error: Callable[[Any, Exception], object] | None
+
+
+def unsettled(messages: Sequence[Message[Any]]) -> list[list[Message[Any]]]:
+    """Groups by partition the messages that are still leased after the acks sent so far."""
+    remaining = []
+    for _, group in itertools.groupby(messages, lambda message: message.partition_id):
+        pending: list[Message[Any]] = []
+        for message in group:
+            if message._acked_as is None:
+                pending.append(message)
+                continue
+            pending = []
+            if message._acked_as != "completed":
+                break
+        if pending and pending[0].lease_id is not None:
+            remaining.append(pending)
+    return remaining
+
+
+class Consumer:
+    """Runs `concurrency` pop loops until they end or are stopped."""
+
+    def __init__(
+        self, source: PopSource[Any, Any], handler: Callable[[Any], object], options: ConsumeOptions
+    ) -> None:
+        self._source = source
+        self._session = source.session
+        self._runtime = source.session.runtime
+        self._handler = handler
+        self._options = options
+        self._stop = AbortSignal()
+        self._done = [self._runtime.event() for _ in range(options.concurrency)]
+        self._errors: list[Exception] = []
+        self._lease_seconds: dict[str, int] = {}
+
+    def begin_close(self) -> None:
+        """See `Resource`."""
+        self._stop.abort("shutdown")
+
+    async def finish_close(self) -> None:
+        """See `Resource`."""
+        for done in self._done:
+            await done.wait()
+
+    async def run(self, signal: AbortSignal) -> None:
+        """Returns when every loop has ended, and raises the first loop's error."""
+        self._session.track(self._session.activities, self)
+        with self._session.foreground(), signal.listening(self.begin_close):
+            for done in self._done:
+                self._runtime.spawn(self._guarded_loop(done))
+            try:
+                await self.finish_close()
+            finally:
+                self.begin_close()
+                await self.finish_close()
+                self._session.activities.discard(self)
+        if self._errors:
+            raise self._errors[0]
+
+    async def _guarded_loop(self, done: Event) -> None:
+        try:
+            await self._loop()
+        except Exception as error:
+            self._errors.append(error)
+            self.begin_close()
+        finally:
+            done.set()
+
+    async def _loop(self) -> None:
+        allowance = math.inf if self._options.limit is None else self._options.limit
+        idle_since = time.monotonic()
+        while allowance > 0 and not self._stop.aborted:
+            max_wait_ms = None
+            if self._options.idle_millis is not None:
+                idle_ms = (time.monotonic() - idle_since) * 1000
+                max_wait_ms = max(1, math.ceil(self._options.idle_millis - idle_ms))
+            try:
+                messages = (await self._source.pop(self._stop, max_wait_ms)).messages
+            except Aborted:
+                return
+            except QueenError as error:
+                if not is_transient(error):
+                    raise
+                self._session.logger.warning("pop failed, trying again: %s", error)
+                await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
+                continue
+            if messages:
+                allowance -= await self._process_under_lease(messages, allowance)
+                idle_since = time.monotonic()
+            elif (time.monotonic() - idle_since) * 1000 >= (self._options.idle_millis or math.inf):
+                return
+            elif not self._source.parameters["wait"]:
+                await self._runtime.sleep(_PAUSE_AFTER_EMPTY_POP_SECONDS, self._stop)
+
+    async def _process_under_lease(self, messages: Sequence[Message[Any]], allowance: float) -> int:
+        first = messages[0]
+        if not self._options.renew_lease or first.lease_id is None:
+            return await self._process(messages, allowance)
+        seconds = await self._lease_length(first)
+        every_ms = self._options.renew_every_millis
+        lease = Lease(first.lease_id, seconds, every_ms / 1000 if every_ms else seconds / 3)
+        self._session.keeper.hold(lease)
+        try:
+            return await self._process(messages, allowance)
+        finally:
+            self._session.keeper.drop(lease)
+
+    async def _lease_length(self, message: Message[Any]) -> int:
+        if message.queue not in self._lease_seconds:
+            path = wire.path("messages", message.partition_id, message.transaction_id)
+            try:
+                detail = await self._session.get(path)
+            except QueenError as error:
+                self._session.logger.warning("could not read the queue's lease time: %s", error)
+                return 3  # Renews every second, which is as often as the shortest lease lasts.
+            self._lease_seconds[message.queue] = detail["queueConfig"]["leaseTime"]
+        return self._lease_seconds[message.queue]
+
+    async def _process(self, messages: Sequence[Message[Any]], allowance: float) -> int:
+        """Handles as many messages as allowed, hands back the rest, and returns the count."""
+        leased = messages[0].lease_id is not None  # Without a lease nothing can be handed back.
+        started: list[Message[Any]] = []
+        skipped: set[str] = set()
+        unstarted: set[str] = set()
+        for message in messages:
+            if leased and (self._stop.aborted or len(started) >= allowance):
+                unstarted.add(message.partition_id)
+            elif message.partition_id in skipped:
+                continue
+            elif self._options.each and message._acked_as is not None:
+                if message._acked_as != "completed":
+                    skipped.add(message.partition_id)
+            else:
+                started.append(message)
+                if self._options.each:
+                    succeeded = await self._handle(message, [message])
+                    if leased and not (succeeded and message._acked_as in (None, "completed")):
+                        skipped.add(message.partition_id)
+        if started and not self._options.each:
+            await self._handle(started, started)
+        # Naming the first unacked message keeps the hand-back from completing it by accident.
+        heads = [rest[0] for rest in unsettled(messages) if rest[0].partition_id in unstarted]
+        await self._ack(heads, "retry")
+        return len(started)
+
+    async def _handle(self, argument: Any, messages: list[Message[Any]]) -> bool:
+        options = self._options
+        try:
+            await self._runtime.call(self._handler, argument)
+        except Exception as error:
+            if options.on_error is not None:
+                await self._runtime.call(options.on_error, argument, error)
+            else:
+                self._session.logger.warning("the handler failed", exc_info=error)
+                await self._ack(sum(unsettled(messages), []), "failed", str(error))
+            return False
+        if options.on_success is not None:
+            await self._runtime.call(options.on_success, argument)
+        elif options.auto_ack and options.on_error is None:
+            return await self._ack(sum(unsettled(messages), []), "completed")
+        return True
+
+    async def _ack(
+        self, messages: list[Message[Any]], status: wire.AckStatus, error: str | None = None
+    ) -> bool:
+        result = await acks.ack(self._session, messages, status, error=error)
+        if not result:
+            self._session.logger.warning("the %s ack was rejected: %s", status, result.error)
+        return result.success

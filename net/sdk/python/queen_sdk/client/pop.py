@@ -1,0 +1,104 @@
+"""Builds pop requests and decodes their responses."""
+
+import os
+import socket
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from .. import codec, wire
+from ..abort import AbortSignal
+from ..errors import QueenError
+from ..message import Message
+from ..queues import Queue
+from ..runtime.base import M, operation
+from ..session import Session, SessionBound, reject_inside_handler, with_query
+from ..transport.transport import Request
+
+T = TypeVar("T")
+
+
+class PoppedMessage(Message[T], SessionBound[M], Generic[M, T]):
+    """A message from `pop` or `consume`."""
+
+    def __init__(self, session: Session, raw: codec.JsonObject, definition: Queue[T]) -> None:
+        Message.__init__(self, raw, definition)
+        SessionBound.__init__(self, session)
+
+    @operation
+    async def trace(
+        self, data: Any, *, trace_name: str | Sequence[str] | None = None, event_type: str = "info"
+    ) -> bool:
+        """Records a note about this message. Returns False instead of raising."""
+        body = {
+            "transactionId": self.transaction_id,
+            "partitionId": self.partition_id,
+            "consumerGroup": self.consumer_group,
+            "eventType": event_type,
+            "traceNames": trace_name,
+            "data": data,
+        }
+        try:
+            await self._session.query(wire.path("traces"), body)
+        except QueenError as error:
+            self._session.logger.warning("could not record a trace of %r: %s", self, error)
+            return False
+        return True
+
+
+@dataclass(frozen=True)
+class PopResult(Generic[M, T]):
+    """The messages of a pop, and the sizes that the broker chose for it."""
+
+    messages: list[PoppedMessage[M, T]]
+    autopilot: codec.JsonObject | None
+
+
+def pop_request(
+    queue: str | None, partition: str | None, parameters: codec.JsonObject, named: bool = False
+) -> Request:
+    """Builds a pop. With `named`, the broker shows this process as the lease's holder."""
+    segments = ["pop"] if queue is None else ["pop", "queue", queue]
+    if queue is not None and partition not in (None, "Default"):
+        segments += ["partition", str(partition)]
+    path = wire.path(*segments)
+    host = socket.gethostname().encode("ascii", "replace").decode()[:100]
+    return Request(
+        "GET",
+        with_query(path, parameters),
+        headers={"Queen-Worker": f"{host}:{os.getpid()}"} if named else {},
+        affinity=queue or "",
+        long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
+    )
+
+
+@dataclass(frozen=True)
+class PopSource(Generic[M, T]):
+    """A snapshot of a builder's pop options."""
+
+    session: Session
+    queue: Queue[T] | None
+    partition: str | None
+    parameters: codec.JsonObject
+
+    async def pop(
+        self, signal: AbortSignal | None = None, max_wait_ms: int | None = None
+    ) -> PopResult[M, T]:
+        """Pops once. A failure raises, so it never looks like an empty queue."""
+        self.session.check_open()
+        reject_inside_handler()
+        parameters = dict(self.parameters)
+        if max_wait_ms is not None:
+            parameters["timeout"] = min(parameters["timeout"], max_wait_ms)
+        if self.queue is not None:
+            parameters.update(namespace=None, task=None)
+        request = pop_request(self.queue.name if self.queue else None, self.partition, parameters)
+        response = await self.session.transport.send(request, signal=signal)
+        if not response.body:
+            return PopResult([], None)
+        body = codec.decode_pop(response.body, self.session.decimals)
+        definition: Queue[T] = self.queue or Queue("")
+        return PopResult(
+            [PoppedMessage(self.session, raw, definition) for raw in body["messages"]],
+            body.get("autopilot"),
+        )

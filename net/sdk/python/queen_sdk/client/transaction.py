@@ -1,0 +1,269 @@
+"""`queen.transaction()`: acks, pushes, KV writes and timers that commit together."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, NoReturn, TypeVar
+
+from .. import codec, wire
+from ..codec import JsonObject
+from ..durations import Duration, Instant, expiry_fields
+from ..errors import HttpError, TransactionError
+from ..message import Message
+from ..queues import Queue, as_queue
+from ..runtime.base import M, operation
+from ..session import Session, SessionBound
+from .acks import AckItem, Status, build_acks
+from .kv import Number, kv_op
+from .locks import Lock
+from .permit import Permit
+from .push import Items, encode_items
+from .timers import TimerFields
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class CommitResult:
+    """A commit, or a rollback with the reason `kv_precondition`. `raw` is the whole response."""
+
+    success: bool
+    results: list[JsonObject]
+    reason: str | None
+    kv_reason: str | None
+    failed_index: int | None
+    raw: JsonObject
+
+    def __bool__(self) -> bool:
+        return self.success
+
+
+class Transaction(SessionBound[M]):
+    """A mutable builder. Each addition returns the transaction."""
+
+    def __init__(self, session: Session) -> None:
+        super().__init__(session)
+        self.kv = TransactionKv(self)
+        self._acks: list[tuple[Message[Any], JsonObject]] = []
+        self._operations: list[bytes] = []
+        self._results_before_kv = 0
+        self._kv: list[bytes | Permit] = []
+        self._timers: list[bytes] = []
+
+    def ack(
+        self,
+        messages: Message[Any] | Sequence[AckItem],
+        status: Status = "completed",
+        *,
+        group: str | None = None,
+        error: str | None = None,
+    ) -> "Transaction[M]":
+        """Adds acks. Their leases fence the whole transaction."""
+        acks = build_acks(messages, status, group, error)
+        self._acks += acks
+        self._operations += [codec.encode({"type": "ack", **fields}) for _, fields in acks]
+        self._results_before_kv += len(acks)
+        return self
+
+    def queue(self, queue: Queue[T] | str) -> "TransactionQueue[M, T]":
+        """Begins a push."""
+        return TransactionQueue(self, as_queue(queue))
+
+    def timer(self, queue: Queue[T] | str) -> "TransactionTimer[M, T]":
+        """Begins a timer operation."""
+        return TransactionTimer(self, as_queue(queue))
+
+    def once(
+        self,
+        ns: str,
+        key: str,
+        *,
+        ttl: Duration | None = None,
+        ttl_seconds: int | None = None,
+        until: Instant | None = None,
+        forever: bool = False,
+        value: Any = True,
+    ) -> "Transaction[M]":
+        """Adds a marker. If it exists, the transaction rolls back with `kv_precondition`."""
+        return self.kv.put_if_absent(
+            ns,
+            key,
+            value,
+            ttl=ttl,
+            ttl_seconds=ttl_seconds,
+            until=until,
+            forever=forever,
+            required=True,
+        )
+
+    def guard(self, lock: Lock[M]) -> "Transaction[M]":
+        """Commits only while the lock is held."""
+        self._kv.append(lock._current())
+        return self
+
+    @operation
+    async def commit(self) -> CommitResult:
+        """Commits. Rollbacks other than `kv_precondition` raise `TransactionError`."""
+        if not (self._operations or self._kv or self._timers):
+            raise ValueError("the transaction is empty")
+        while True:
+            kv = [op.grant["guard"] if isinstance(op, Permit) else op for op in self._kv]
+            result = await self._send([x if isinstance(x, bytes) else codec.encode(x) for x in kv])
+            if result["success"]:
+                for message, fields in self._acks:
+                    message._acked_as = fields["status"]
+                break
+            if result["reason"] != "kv_precondition":
+                raise TransactionError(result)
+            index = result["failedIndex"] - self._results_before_kv
+            failed = self._kv[index]
+            if not (isinstance(failed, Permit) and await failed.superseded(kv[index])):
+                break
+        return CommitResult(
+            result["success"],
+            result["results"],
+            result.get("reason"),
+            result.get("kvReason"),
+            result.get("failedIndex"),
+            result,
+        )
+
+    async def _send(self, kv: list[bytes]) -> Any:
+        leases = [message.lease_id for message, _ in self._acks if message.lease_id]
+        body = wire.transaction(self._operations, kv, self._timers, leases)
+        try:
+            return await self._session.write_once(wire.path("transaction"), body)
+        except HttpError as error:
+            if error.reason and error.status in (400, 413):
+                raise TransactionError(error.result) from error
+            raise
+
+
+class TransactionQueue(Generic[M, T]):
+    """The destination of a push in a transaction."""
+
+    def __init__(self, transaction: Transaction[M], queue: Queue[T]) -> None:
+        self._transaction = transaction
+        self._queue = queue
+        self._partition: str | None = None
+
+    def partition(self, name: wire.Partition) -> "TransactionQueue[M, T]":
+        """Selects the partition."""
+        self._partition = str(name)
+        return self
+
+    def push(self, items: Items[T]) -> Transaction[M]:
+        """Adds one item or a list."""
+        transaction = self._transaction
+        if encoded := encode_items(transaction._session, self._queue, self._partition, items):
+            bodies = codec.array(item.body for item in encoded)
+            transaction._operations.append(b'{"type":"push","items":%b}' % bodies)
+            transaction._results_before_kv += len(encoded)
+        return transaction
+
+
+class TransactionTimer(TimerFields[T], Generic[M, T]):
+    """A timer operation in a transaction."""
+
+    def __init__(self, transaction: Transaction[M], queue: Queue[T]) -> None:
+        super().__init__(transaction._session, queue)
+        self._transaction = transaction
+
+    def payload(self, data: T) -> "TransactionTimer[M, T]":
+        """Sets the message's payload."""
+        self._set_payload(data)
+        return self
+
+    def schedule(self) -> Transaction[M]:
+        """Adds the timer."""
+        self._transaction._timers.append(self._schedule_op())
+        return self._transaction
+
+    def cancel(self) -> Transaction[M]:
+        """Adds the timer's removal."""
+        self._transaction._timers.append(self._cancel_op())
+        return self._transaction
+
+
+class TransactionKv(Generic[M]):
+    """KV operations in a transaction. With `required`, one that loses rolls it back."""
+
+    def __init__(self, transaction: Transaction[M]) -> None:
+        self._transaction = transaction
+
+    def _add(self, op: JsonObject) -> Transaction[M]:
+        self._transaction._kv.append(codec.encode(op))
+        return self._transaction
+
+    def get(self, ns: str, key: str) -> Transaction[M]:
+        """Reads a key after the transaction has applied."""
+        return self._add(kv_op("get", ns, key))
+
+    def get_many(self, ns: str, keys: Sequence[str]) -> Transaction[M]:
+        """Reads several keys after the transaction has applied."""
+        return self._add({"op": "getMany", "ns": ns, "keys": list(keys)})
+
+    def get_prefix(self, ns: str, prefix: str) -> NoReturn:
+        """Always raises, because a transaction cannot scan."""
+        raise ValueError("get_prefix is not allowed in a transaction; use queen.kv.get_prefix")
+
+    def put(
+        self,
+        ns: str,
+        key: str,
+        value: Any,
+        *,
+        ttl: Duration | None = None,
+        ttl_seconds: int | None = None,
+        until: Instant | None = None,
+        forever: bool = False,
+        expect: int | None = None,
+        required: bool = False,
+    ) -> Transaction[M]:
+        """Writes a key."""
+        expiry = expiry_fields(ttl, ttl_seconds, until, forever)
+        op = kv_op("put", ns, key, required, expect=expect, **expiry)
+        return self._add({**op, "value": value})
+
+    def put_if_absent(
+        self,
+        ns: str,
+        key: str,
+        value: Any,
+        *,
+        ttl: Duration | None = None,
+        ttl_seconds: int | None = None,
+        until: Instant | None = None,
+        forever: bool = False,
+        required: bool = False,
+    ) -> Transaction[M]:
+        """Writes a key unless it exists."""
+        expiry = expiry_fields(ttl, ttl_seconds, until, forever)
+        return self._add({**kv_op("putIfAbsent", ns, key, required, **expiry), "value": value})
+
+    def delete(
+        self, ns: str, key: str, *, expect: int | None = None, required: bool = False
+    ) -> Transaction[M]:
+        """Removes a key."""
+        return self._add(kv_op("delete", ns, key, required, expect=expect))
+
+    def incr(
+        self,
+        ns: str,
+        key: str,
+        delta: Number = 1,
+        *,
+        ttl: Duration | None = None,
+        ttl_seconds: int | None = None,
+        until: Instant | None = None,
+        forever: bool = False,
+        min: Number | None = None,
+        max: Number | None = None,
+        required: bool = False,
+    ) -> Transaction[M]:
+        """Adds to a counter."""
+        expiry = expiry_fields(ttl, ttl_seconds, until, forever)
+        return self._add(kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry))
+
+    def check(self, ns: str, key: str, *, expect: int, required: bool = False) -> Transaction[M]:
+        """Tests whether a key is at a version (0: absent)."""
+        return self._add(kv_op("check", ns, key, required, expect=expect))

@@ -1,0 +1,125 @@
+"""JSON encoding and decoding that keeps numbers exact."""
+
+import dataclasses
+import json
+import re
+from collections.abc import Iterable, Mapping
+from datetime import date, time
+from decimal import Decimal
+from enum import Enum
+from typing import Any, TypeAlias
+from uuid import UUID
+
+from .errors import PayloadError
+
+JsonObject: TypeAlias = dict[str, Any]
+
+# Stands in a pop response for a payload that Python's recursive parser cannot read.
+TOO_DEEP = {"\0queen": "too deep"}
+_PAYLOAD_DEPTH = 4
+_STRING_OR_BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*+"|[\[\]{}]')
+
+
+class _ContainsDecimal(Exception):
+    """The standard encoder cannot emit a Decimal as a number."""
+
+
+def _to_builtin(value: Any) -> Any:
+    if isinstance(value, Decimal):
+        raise _ContainsDecimal
+    if hasattr(value, "model_dump"):
+        return value.model_dump(mode="json", by_alias=True)
+    if hasattr(value, "__fields__"):
+        fields = value.dict(by_alias=True)
+        return fields.get("__root__", fields)
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, date | time):
+        return value.isoformat()
+    if isinstance(value, UUID):
+        return str(value)
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, Mapping):
+        return dict(value)
+    raise TypeError(f"{type(value).__name__} is not a JSON type")
+
+
+_to_text = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_builtin
+).encode
+
+
+def _to_exact_text(value: Any) -> str:
+    if isinstance(value, Decimal):
+        if not value.is_finite():
+            raise ValueError(f"{value} is not a JSON number")
+        return str(value)
+    if isinstance(value, dict):
+        names = (_to_text(key if isinstance(key, str) else _to_text(key)) for key in value)
+        members = (f"{name}:{_to_exact_text(item)}" for name, item in zip(names, value.values()))
+        return "{" + ",".join(members) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ",".join(map(_to_exact_text, value)) + "]"
+    if value is None or isinstance(value, str | int | float):
+        return _to_text(value)
+    return _to_exact_text(_to_builtin(value))
+
+
+def encode(value: Any) -> bytes:
+    """Encodes a value as compact JSON. NaN and infinities raise `PayloadError`."""
+    try:
+        try:
+            text = _to_text(value)
+        except _ContainsDecimal:
+            text = _to_exact_text(value)
+    except (TypeError, ValueError, RecursionError) as error:
+        raise PayloadError(f"the value cannot be sent as JSON: {error}") from error
+    # A lone surrogate becomes \udXXX, which is also its JSON escape.
+    return text.encode("utf-8", "backslashreplace")
+
+
+def encode_with(fields: JsonObject, name: str, encoded: bytes) -> bytes:
+    """Encodes a non-empty object plus one member whose value is already JSON."""
+    return b'%b,"%b":%b}' % (encode(fields)[:-1], name.encode(), encoded)
+
+
+def array(elements: Iterable[bytes]) -> bytes:
+    """Joins encoded values into a JSON array."""
+    return b"[%b]" % b",".join(elements)
+
+
+def present(fields: Mapping[str, Any]) -> JsonObject:
+    """Drops the fields whose value is None."""
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def decode(body: bytes, decimals: bool = False) -> Any:
+    """Decodes JSON. With `decimals`, fractions become `Decimal` instead of `float`."""
+    parse_float = Decimal if decimals else None
+    try:
+        return json.loads(body, parse_float=parse_float)
+    except ValueError:
+        # int() rejects more than 4,300 digits. Malformed JSON raises again here.
+        return json.loads(body, parse_float=parse_float, parse_int=lambda text: int(Decimal(text)))
+
+
+def decode_pop(body: bytes, decimals: bool) -> Any:
+    """Decodes a pop response so that one deeply nested payload cannot poison its neighbours."""
+    try:
+        return decode(body, decimals)
+    except RecursionError:
+        pass
+    pieces, depth, deepest, start, copied = [], 0, 0, 0, 0
+    for token in _STRING_OR_BRACKET.finditer(body):
+        if token[0] in (b"[", b"{"):
+            depth += 1
+            if depth == _PAYLOAD_DEPTH:
+                start, deepest = token.start(), depth
+            deepest = max(deepest, depth)
+        elif token[0] in (b"]", b"}"):
+            if depth == _PAYLOAD_DEPTH and deepest > 200:
+                pieces += [body[copied:start], encode(TOO_DEEP)]
+                copied = token.end()
+            depth -= 1
+    return decode(b"".join(pieces) + body[copied:], decimals)

@@ -1,0 +1,99 @@
+"""Renews leases from a thread of its own, so that a busy event loop does not lose them."""
+
+import dataclasses
+import threading
+import time
+from collections.abc import Callable
+
+from . import codec, wire
+from .abort import AbortSignal
+from .errors import QueenError
+from .runtime.blocking import run_to_end
+from .transport.retry import SINGLE_ATTEMPT
+from .transport.transport import Request, Transport
+
+
+@dataclasses.dataclass(eq=False)
+class Lease:
+    """A lease as the client sees it. Times are on the monotonic clock."""
+
+    id: str
+    seconds: int
+    interval_seconds: float
+    # The keeper asks this before each renewal, on its own thread.
+    should_renew: Callable[[], bool] = lambda: True
+    lost: AbortSignal = dataclasses.field(default_factory=AbortSignal)
+
+    def __post_init__(self) -> None:
+        now = time.monotonic()
+        self.expires_at = now + self.seconds
+        self.renew_at = now + self.interval_seconds
+
+
+class Keeper:
+    """Owns one thread, which runs while there are leases to renew."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._changed = threading.Condition()
+        self._leases: set[Lease] = set()
+        self._running = False
+        self._wakes_at = 0.0
+
+    def hold(self, lease: Lease) -> None:
+        """Starts renewing a lease."""
+        with self._changed:
+            self._leases.add(lease)
+            if not self._running:
+                self._running = True
+                threading.Thread(target=self._run, name="queen-keeper", daemon=True).start()
+            elif lease.renew_at < self._wakes_at:
+                self._changed.notify()
+
+    def drop(self, lease: Lease) -> None:
+        """Stops renewing a lease."""
+        with self._changed:
+            self._leases.discard(lease)
+
+    def _run(self) -> None:
+        while lease := self._next_due():
+            if not self._renew(lease):
+                self.drop(lease)
+                lease.lost.abort("lease_lost")
+        run_to_end(self._transport.runtime.close())
+
+    def _next_due(self) -> Lease | None:
+        with self._changed:
+            while self._leases:
+                lease = min(self._leases, key=lambda each: each.renew_at)
+                if (remaining := lease.renew_at - time.monotonic()) <= 0:
+                    return lease
+                self._wakes_at = lease.renew_at
+                self._changed.wait(remaining)
+            self._running = False
+            return None
+
+    def _renew(self, lease: Lease) -> bool:
+        """Attempts one renewal and schedules the next. Returns False if the lease is lost."""
+        started = time.monotonic()
+        if started >= lease.expires_at:
+            return False
+        lease.renew_at = min(started + lease.interval_seconds / 4, lease.expires_at)
+        if not lease.should_renew():
+            return True
+        request = Request(
+            "POST",
+            wire.path("lease", lease.id, "extend"),
+            codec.encode({"seconds": lease.seconds}),
+            timeout_seconds=lease.seconds / 3 / len(self._transport.endpoints.urls),
+        )
+        try:
+            response = run_to_end(self._transport.send(request, SINGLE_ATTEMPT))
+            if not codec.decode(response.body)["success"]:
+                return False
+        except (QueenError, ValueError) as error:
+            self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
+            return True
+        lease.expires_at = started + lease.seconds
+        lease.renew_at = started + lease.interval_seconds
+        return True

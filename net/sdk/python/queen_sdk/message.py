@@ -1,0 +1,49 @@
+"""A delivered message."""
+
+from datetime import datetime
+from typing import Generic, TypeVar
+
+from . import codec
+from .errors import PayloadError
+from .queues import Queue
+
+T = TypeVar("T")
+
+
+class Message(Generic[T]):
+    """A message as a pop delivered it. `raw` holds all of the broker's fields."""
+
+    def __init__(self, raw: codec.JsonObject, definition: Queue[T]) -> None:
+        self.raw = raw
+        self.id: str = raw["id"]
+        self.transaction_id: str = raw["transactionId"]
+        self.queue: str = raw["queue"]
+        self.partition: str = raw["partition"]
+        self.partition_id: str = raw["partitionId"]
+        self.offset: int = raw["offset"]
+        self.lease_id: str | None = raw["leaseId"]
+        self.consumer_group: str = raw["consumerGroup"]
+        self.delivery_attempt: int = raw["deliveryAttempt"]
+        self.headers: dict[str, str] = raw["headers"] or {}
+        self.trace_id: str | None = raw["traceId"]
+        self.replay_of: codec.JsonObject | None = raw.get("replayOf")
+        self._definition = definition
+        self._parsed: tuple[T] | None = None
+        self._acked_as: str | None = None
+
+    def __repr__(self) -> str:
+        return f"<Message {self.queue}/{self.partition} offset {self.offset}>"
+
+    @property
+    def data(self) -> T:
+        """The payload. Raises `PayloadError` if it does not match the queue's schema."""
+        if self._parsed is None:
+            if self.raw["data"] == codec.TOO_DEEP:
+                raise PayloadError("the payload is nested too deeply for Python's JSON parser")
+            self._parsed = (self._definition.parse(self.raw["data"]),)
+        return self._parsed[0]
+
+    @property
+    def created_at(self) -> datetime:
+        """When the message was pushed, on the broker's clock."""
+        return datetime.fromisoformat(self.raw["createdAt"])

@@ -1,0 +1,142 @@
+"""The runtime of `AsyncQueen`: asyncio and aiohttp."""
+
+import asyncio
+import contextvars
+import inspect
+import ssl
+from collections.abc import Callable
+from contextlib import nullcontext, suppress
+from typing import Any
+
+import aiohttp
+from yarl import URL
+
+from ..abort import AbortSignal
+from ..errors import NetworkError
+from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, Runtime
+
+
+def _call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
+    with suppress(RuntimeError):  # The loop has been closed, so nothing waits any more.
+        if asyncio._get_running_loop() is loop:
+            loop.call_soon(callback)
+        else:
+            loop.call_soon_threadsafe(callback)
+
+
+class _LoopEvent:
+    def __init__(self) -> None:
+        self._flag = False
+        self._waiters: list[asyncio.Future[None]] = []
+
+    def set(self) -> None:
+        self._flag = True
+        for waiter in list(self._waiters):
+            _call_on(waiter.get_loop(), _resolver(waiter))
+
+    def clear(self) -> None:
+        self._flag = False
+
+    def is_set(self) -> bool:
+        return self._flag
+
+    async def wait(self, seconds: float | None = None) -> bool:
+        loop = asyncio.get_running_loop()
+        waiter = loop.create_future()
+        self._waiters.append(waiter)
+        timer = None if seconds is None else loop.call_later(seconds, _resolver(waiter))
+        try:
+            if not self._flag:
+                await waiter
+        finally:
+            self._waiters.remove(waiter)
+            if timer:
+                timer.cancel()
+        return self._flag
+
+
+def _resolver(future: asyncio.Future[None]) -> Callable[[], None]:
+    def resolve() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    return resolve
+
+
+class AsyncioRuntime(Runtime):
+    """Suspends the calling task. It belongs to the event loop that first uses it."""
+
+    def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
+        self._ssl_context = ssl_context
+        self._session: aiohttp.ClientSession | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def finish(self, coroutine: Coro[Any]) -> Any:
+        return coroutine
+
+    async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
+        self._loop = loop = asyncio.get_running_loop()
+        if self._session is None:
+            self._session = aiohttp.ClientSession(
+                connector=aiohttp.TCPConnector(limit=0),
+                cookie_jar=aiohttp.DummyCookieJar(),
+                timeout=aiohttp.ClientTimeout(total=None),
+            )
+        deadline = asyncio.timeout(request.timeout_seconds)
+
+        def shorten_deadline() -> None:
+            with suppress(RuntimeError):  # The request has finished meanwhile.
+                deadline.reschedule(loop.time() + ABORT_LINGER_SECONDS)
+
+        def on_abort() -> None:
+            _call_on(loop, shorten_deadline)
+
+        tls: dict[str, Any] = {"ssl": self._ssl_context} if self._ssl_context else {}
+        try:
+            async with deadline:
+                with signal.listening(on_abort) if signal else nullcontext():
+                    async with self._session.request(
+                        request.method,
+                        URL(request.url + request.target, encoded=True),
+                        data=request.body,
+                        headers=request.headers,
+                        allow_redirects=False,
+                        **tls,
+                    ) as response:
+                        body = await response.read()
+        except (OSError, aiohttp.ClientError) as error:
+            raise NetworkError(f"{request.url}: {type(error).__name__}: {error}") from error
+        headers = {name.lower(): value for name, value in response.headers.items()}
+        return HttpResponse(response.status, headers, body)
+
+    def event(self) -> Event:
+        return _LoopEvent()
+
+    def spawn(self, coroutine: Coro[None], cancel_on: AbortSignal | None = None) -> None:
+        self._loop = loop = asyncio.get_running_loop()
+
+        async def cancellable(signal: AbortSignal) -> None:
+            with signal.listening(lambda: _call_on(loop, task.cancel)):
+                await coroutine
+
+        task: asyncio.Task[None] = loop.create_task(
+            cancellable(cancel_on) if cancel_on else coroutine, context=contextvars.Context()
+        )
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def call_soon(self, callback: Callable[[], object]) -> None:
+        if self._loop is None:
+            callback()
+        else:
+            _call_on(self._loop, callback)
+
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        result = function(*arguments)
+        return await result if inspect.isawaitable(result) else result
+
+    async def close(self) -> None:
+        session, self._session = self._session, None
+        if session is not None:
+            await session.close()

@@ -1,0 +1,140 @@
+"""The interface between the SDK's core and the outside world.
+
+The core is written once, as coroutines that await only a `Runtime`. Under asyncio they suspend as
+usual. The blocking runtime blocks the thread instead of suspending, so a single `send(None)` runs
+a coroutine to its end. Core code may therefore run on several threads: it guards shared state
+with `threading.Lock`, and never awaits while it holds one.
+"""
+
+import functools
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Coroutine, Mapping
+from contextlib import nullcontext
+from dataclasses import dataclass
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
+from typing import cast, overload
+
+from ..abort import AbortSignal
+
+P = ParamSpec("P")
+R = TypeVar("R")
+R_co = TypeVar("R_co", covariant=True)
+Coro: TypeAlias = Coroutine[Any, Any, R]
+
+# A response that is already on its way may carry a lease, which would be stuck until it expires
+# if the connection were closed. An aborted request therefore gets this long to finish.
+ABORT_LINGER_SECONDS = 0.25
+
+
+class Blocking:
+    """Type parameter of the objects that `Queen` returns: their calls block."""
+
+
+class Asyncio:
+    """Type parameter of the objects that `AsyncQueen` returns: their calls are awaited."""
+
+
+M = TypeVar("M")
+
+
+@dataclass(frozen=True, slots=True)
+class HttpRequest:
+    """One attempt against one node."""
+
+    url: str
+    method: str
+    target: str
+    headers: Mapping[str, str]
+    body: bytes | None
+    timeout_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class HttpResponse:
+    """A complete response. Header names are lowercase."""
+
+    status: int
+    headers: Mapping[str, str]
+    body: bytes
+
+
+class Event(Protocol):
+    """A flag that any thread may set."""
+
+    def set(self) -> None:
+        ...
+
+    def clear(self) -> None:
+        ...
+
+    def is_set(self) -> bool:
+        ...
+
+    async def wait(self, seconds: float | None = None) -> bool:
+        ...
+
+
+class Runtime(ABC):
+    """Sends requests, waits and runs tasks."""
+
+    @abstractmethod
+    def finish(self, coroutine: Coro[Any]) -> Any:
+        """Turns a core coroutine into what a public method returns: a result or an awaitable."""
+
+    @abstractmethod
+    async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
+        """Performs one exchange, or raises `NetworkError`."""
+
+    @abstractmethod
+    def event(self) -> Event:
+        """Creates an event."""
+
+    @abstractmethod
+    def spawn(self, coroutine: Coro[None], cancel_on: AbortSignal | None = None) -> None:
+        """Starts a task in an empty context. Only asyncio can honour `cancel_on`."""
+
+    @abstractmethod
+    def call_soon(self, callback: Callable[[], object]) -> None:
+        """Runs a callback where user code expects to run. Any thread may call this."""
+
+    @abstractmethod
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        """Calls user code, and awaits its result if the runtime can."""
+
+    @abstractmethod
+    async def close(self) -> None:
+        """Closes the connections."""
+
+    async def sleep(self, seconds: float, signal: AbortSignal | None = None) -> None:
+        """Waits for a time, or until the signal aborts."""
+        event = self.event()
+        with signal.listening(event.set) if signal else nullcontext():
+            await event.wait(seconds)
+
+
+class Bound(Generic[M]):
+    """An object whose `@operation` methods block or are awaited, depending on `M`."""
+
+    _runtime: Runtime
+
+
+class Operation(Protocol[P, R_co]):
+    """The type of an `@operation` method."""
+
+    @overload
+    def __get__(self, instance: Bound[Blocking], owner: Any) -> Callable[P, R_co]:
+        ...
+
+    @overload
+    def __get__(self, instance: Bound[Asyncio], owner: Any) -> Callable[P, Coro[R_co]]:
+        ...
+
+
+def operation(method: Callable[Concatenate[Any, P], Coro[R]]) -> Operation[P, R]:
+    """Publishes a core coroutine as a method of both the blocking and the asyncio API."""
+
+    @functools.wraps(method)
+    def published(self: Bound[Any], /, *args: Any, **kwargs: Any) -> Any:
+        return self._runtime.finish(method(self, *args, **kwargs))
+
+    return cast("Operation[P, R]", published)

@@ -1,0 +1,174 @@
+"""The runtime of `Queen` and of the lease keeper: threads and `http.client`."""
+
+import contextvars
+import http.client
+import inspect
+import logging
+import os
+import queue
+import select
+import socket
+import ssl
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from typing import Any
+from urllib.parse import urlsplit
+
+from ..abort import AbortSignal
+from ..errors import NetworkError
+from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
+
+_IDLE_THREAD_SECONDS = 5
+
+
+def run_to_end(coroutine: Coro[R]) -> R:
+    """Runs a coroutine that awaits only the blocking runtime."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        result: R = stop.value
+        return result
+    coroutine.close()
+    raise RuntimeError("a blocking call tried to suspend; use AsyncQueen with asyncio")
+
+
+class _ThreadEvent:
+    def __init__(self) -> None:
+        self._event = threading.Event()
+
+    def set(self) -> None:
+        self._event.set()
+
+    def clear(self) -> None:
+        self._event.clear()
+
+    def is_set(self) -> bool:
+        return self._event.is_set()
+
+    async def wait(self, seconds: float | None = None) -> bool:
+        return self._event.wait(seconds)
+
+
+class _ThreadPool:
+    """Reuses daemon threads. A hung handler must not keep the process from exiting."""
+
+    def __init__(self) -> None:
+        self._tasks: queue.SimpleQueue[Coro[None]] = queue.SimpleQueue()
+        self._idle = threading.Semaphore(0)
+
+    def submit(self, task: Coro[None]) -> None:
+        if not self._idle.acquire(blocking=False):
+            threading.Thread(target=self._serve, name="queen", daemon=True).start()
+        self._tasks.put(task)
+
+    def _serve(self) -> None:
+        while True:
+            try:
+                task = self._tasks.get(timeout=_IDLE_THREAD_SECONDS)
+            except queue.Empty:
+                if self._idle.acquire(blocking=False):
+                    return
+                continue
+            try:
+                contextvars.Context().run(lambda: run_to_end(task))
+            except Exception:
+                logging.getLogger("queen_sdk").exception("a background task failed")
+            self._idle.release()
+
+
+def _closed_by_peer(connection: http.client.HTTPConnection) -> bool:
+    poller = select.poll()
+    poller.register(connection.sock, select.POLLIN)
+    return bool(poller.poll(0))
+
+
+@contextmanager
+def _interruptible(connection: http.client.HTTPConnection, signal: AbortSignal) -> Iterator[None]:
+    def interrupt() -> None:
+        # SSLSocket.shutdown would discard the TLS state under the reading thread.
+        with suppress(OSError, TypeError):
+            socket.socket.shutdown(connection.sock, socket.SHUT_RDWR)
+
+    def interrupt_soon() -> None:
+        timer = threading.Timer(ABORT_LINGER_SECONDS, interrupt)
+        timer.daemon = True
+        timer.start()
+
+    with signal.listening(interrupt_soon):
+        yield
+
+
+class BlockingRuntime(Runtime):
+    """Blocks the calling thread. Keeps one connection per concurrent request."""
+
+    def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
+        self._ssl_context = ssl_context
+        self._reset()
+
+    def _reset(self) -> None:
+        self._pid = os.getpid()
+        self._threads = _ThreadPool()
+        self._idle: dict[str, list[http.client.HTTPConnection]] = {}
+
+    def finish(self, coroutine: Coro[Any]) -> Any:
+        if self._pid != os.getpid():
+            self._reset()  # A forked child must not share its parent's connections.
+        return run_to_end(coroutine)
+
+    def _connection(self, url: str) -> http.client.HTTPConnection:
+        with suppress(IndexError):
+            while _closed_by_peer(connection := self._idle.setdefault(url, []).pop()):
+                connection.close()
+            return connection
+        parts = urlsplit(url)
+        if parts.scheme == "https":
+            return http.client.HTTPSConnection(parts.netloc, context=self._ssl_context)
+        return http.client.HTTPConnection(parts.netloc)
+
+    async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
+        connection = self._connection(request.url)
+        reusable = False
+        try:
+            connection.timeout = request.timeout_seconds
+            if connection.sock is None:
+                connection.connect()
+            else:
+                connection.sock.settimeout(request.timeout_seconds)
+            with _interruptible(connection, signal) if signal else nullcontext():
+                target = urlsplit(request.url).path + request.target
+                connection.request(request.method, target, request.body, request.headers)
+                response = connection.getresponse()
+                body = response.read()
+            reusable = not response.will_close and not (signal and signal.aborted)
+        except (OSError, http.client.HTTPException) as error:
+            raise NetworkError(f"{request.url}: {error!r}") from error
+        finally:
+            if reusable:
+                self._idle[request.url].append(connection)
+            else:
+                connection.close()
+        headers = {name.lower(): value for name, value in response.getheaders()}
+        return HttpResponse(response.status, headers, body)
+
+    def event(self) -> Event:
+        return _ThreadEvent()
+
+    def spawn(self, coroutine: Coro[None], cancel_on: AbortSignal | None = None) -> None:
+        self._threads.submit(coroutine)
+
+    def call_soon(self, callback: Callable[[], object]) -> None:
+        callback()
+
+    async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        result = function(*arguments)
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError(f"{function!r} is asynchronous; use it with AsyncQueen")
+        return result
+
+    async def close(self) -> None:
+        for connections in list(self._idle.values()):
+            with suppress(IndexError):
+                while True:
+                    connections.pop().close()

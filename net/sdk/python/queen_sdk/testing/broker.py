@@ -1,0 +1,183 @@
+"""A real broker for one test."""
+
+import asyncio
+import math
+import threading
+import time
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Any
+
+from .. import codec, wire
+from ..client.client import AsyncQueen, Queen
+from ..durations import Duration, to_millis
+from ..errors import QueenError
+from ..queues import Queue, as_queue
+from ..runtime.blocking import run_to_end
+from ..worker.worker import Worker, running_workers
+from .process import BrokerProcess
+from .proxy import FaultProxy
+
+_START_SECONDS = 60
+_POLL_SECONDS = 0.005
+
+
+class Broker:
+    """Runs `queend`, from `QUEEND` or the path, until `close`. Clients connect to `url`."""
+
+    def __init__(
+        self, environment: Mapping[str, str] | None = None, *, settle_timeout: Duration = "10s"
+    ) -> None:
+        self.settle_timeout = settle_timeout
+        self._process = BrokerProcess({"QUEEN_CLOCK": "manual", **(environment or {})})
+        self._proxy = FaultProxy(self._process.port, self._inject_faults)
+        self.url = self._proxy.url
+        direct = f"http://127.0.0.1:{self._process.port}"
+        self._admin = Queen(direct, retry_attempts=1, handle_signals=False)
+        self._clients = [self._admin]
+        self._answers_to_lose = threading.Semaphore(0)
+        self._leases_to_lose = threading.Semaphore(0)
+        try:
+            self._wait_until_healthy()
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> "Broker":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stops this broker's workers, closes the clients from `client()` and deletes the data."""
+        try:
+            for worker in self._workers():
+                worker.begin_close()
+            for client in reversed(self._clients):
+                client.close()
+        finally:
+            self._proxy.close()
+            self._process.remove()
+
+    def client(self, **options: Any) -> Queen:
+        """Returns a blocking client that is closed with the broker."""
+        options.setdefault("handle_signals", False)
+        self._clients.append(Queen(self.url, **options))
+        return self._clients[-1]
+
+    def async_client(self, **options: Any) -> AsyncQueen:
+        """Returns an asyncio client. Use it with `async with`."""
+        options.setdefault("handle_signals", False)
+        return AsyncQueen(self.url, **options)
+
+    def settle(self) -> None:
+        """Returns when this process's workers are idle and nothing is ready or leased for them."""
+        deadline = time.monotonic() + to_millis(self.settle_timeout, "settle_timeout") / 1000
+        while busy := self._find_work():
+            self._process.check_running()
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"not settled after {self.settle_timeout}: {busy}")
+            time.sleep(_POLL_SECONDS)
+
+    def advance(self, duration: Duration) -> None:
+        """Moves the clock from one due time to the next, and settles at each."""
+        remaining_ms = to_millis(duration, "duration")
+        self.settle()
+        while remaining_ms > 0:
+            clock = self._move_clock(0)
+            step_ms = remaining_ms
+            if clock["next"] is not None:
+                due, now = map(datetime.fromisoformat, (clock["next"]["at"], clock["now"]))
+                step_ms = min(step_ms, max(1, math.ceil((due - now) / timedelta(milliseconds=1))))
+            self._move_clock(step_ms)
+            remaining_ms -= step_ms
+            self.settle()
+
+    async def settle_async(self) -> None:
+        """`settle` for tests whose workers run on the test's own event loop."""
+        await asyncio.to_thread(self.settle)
+
+    async def advance_async(self, duration: Duration) -> None:
+        """`advance` for tests whose workers run on the test's own event loop."""
+        await asyncio.to_thread(self.advance, duration)
+
+    def messages(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
+        """Reads a queue's messages, oldest first, as JSON with `data`, `partition` and more."""
+        rows = self._pages("messages", queue, {"from": "1970-01-01T00:00:00Z"})
+        return sorted(rows, key=lambda row: (row["createdAt"], row["partition"], row["offset"]))
+
+    def dead_letters(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
+        """Reads a queue's dead letters, oldest first, with `data`, `errorMessage` and more."""
+        rows = self._pages("dlq", queue, {})
+        return sorted(rows, key=lambda row: (row["failedAt"], row["partition"], row["offset"] or 0))
+
+    def state(self, ns: str, key: wire.Partition) -> Any:
+        """Reads a key's value, or None if it is absent."""
+        return self._admin.kv.get(ns, str(key)).value
+
+    def lose_next_answer(self) -> None:
+        """Lets the next transaction reach the broker, and drops its response."""
+        self._answers_to_lose.release()
+
+    def lose_next_lease(self) -> None:
+        """Expires the next commit's lease just before the commit. This moves the clock by 1 s."""
+        self._leases_to_lose.release()
+
+    def _inject_faults(self, body: bytes) -> bool:
+        leases = codec.decode(body).get("requiredLeases")
+        if leases and self._leases_to_lose.acquire(blocking=False):
+            # The worker's keeper may renew in between, so this repeats until the lease is gone.
+            while self._post(wire.path("lease", leases[0], "extend"), {"seconds": 1})["success"]:
+                self._move_clock(1000)
+        return self._answers_to_lose.acquire(blocking=False)
+
+    def _post(self, path: str, body: codec.JsonObject) -> Any:
+        return run_to_end(self._admin._session.query(path, body))
+
+    def _get(self, path: str, parameters: codec.JsonObject) -> Any:
+        return run_to_end(self._admin._session.get(path, parameters))
+
+    def _move_clock(self, millis: int) -> Any:
+        return self._post(wire.path("admin", "clock"), {"advanceMs": millis})
+
+    def _pages(self, route: str, queue: Queue[Any] | str, filters: codec.JsonObject) -> list[Any]:
+        rows: list[Any] = []
+        query = {"queue": as_queue(queue).name, "limit": 1000, **filters}
+        while page := self._get(wire.path(route), {**query, "offset": len(rows)})["messages"]:
+            rows += page
+        return rows
+
+    def _workers(self) -> list[Worker[Any]]:
+        workers = list(running_workers)
+        return [each for each in workers if self.url in each._session.transport.endpoints.urls]
+
+    def _find_work(self) -> str | None:
+        before = {worker: worker.status for worker in self._workers()}
+        for worker, status in before.items():
+            queue = worker.options.queue.name
+            name = f"group {worker.options.group!r} of queue {queue!r}"
+            if not status.subscribed:
+                return f"{name} has not polled yet"
+            if status.busy_partitions:
+                return f"{name} is handling the partitions {status.busy_partitions}"
+            query = {**worker.options.subscription(), "explain": True}
+            for row in self._get(wire.path("pop", "queue", queue), query)["partitions"]:
+                if row["state"] in ("ready", "leased"):
+                    return f"partition {row['partition']!r} is {row['state']} for {name}"
+        # A worker that ran meanwhile may have pushed to a queue that was already checked.
+        if before != {worker: worker.status for worker in self._workers()}:
+            return "the workers keep receiving messages"
+        return None
+
+    def _wait_until_healthy(self) -> None:
+        deadline = time.monotonic() + _START_SECONDS
+        while True:
+            self._process.check_running()
+            try:
+                self._admin.admin.health()
+                return
+            except QueenError as error:
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"queend is not healthy: {error}") from error
+            time.sleep(2 * _POLL_SECONDS)

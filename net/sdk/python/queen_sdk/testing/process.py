@@ -1,0 +1,70 @@
+"""Starts and stops `queend`."""
+
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+
+
+def free_port() -> int:
+    """Returns a loopback port that is unused at this moment."""
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])
+
+
+class BrokerProcess:
+    """A node on loopback with a temporary directory."""
+
+    def __init__(self, environment: Mapping[str, str]) -> None:
+        executable = os.environ.get("QUEEND") or shutil.which("queend")
+        if executable is None:
+            raise FileNotFoundError("queend is not on PATH; set QUEEND to its location")
+        self._executable = executable
+        self._directory = Path(tempfile.mkdtemp(prefix="queen-"))
+        # The developer's own broker settings must not leak into a test.
+        inherited = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("QUEEN_", "JWT_", "DEFAULT_"))
+        }
+        self._environment = {
+            **inherited,
+            "PORT": str(free_port()),
+            "QUEEN_BIND_ADDR": "127.0.0.1",
+            "QUEEN_RAFT_DIR": str(self._directory / "data"),
+            "QUEEN_RAFT_DISK_HIGH_PCT": "100",
+            **environment,
+        }
+        self.port = int(self._environment["PORT"])
+        self.start()
+
+    def start(self) -> None:
+        """Starts the node, or restarts it on its data after `kill`."""
+        with open(self._directory / "log", "ab") as log:
+            self._process = subprocess.Popen(
+                [self._executable],
+                env=self._environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+
+    def check_running(self) -> None:
+        """Raises with the node's log if it has exited."""
+        if self._process.poll() is not None:
+            log = (self._directory / "log").read_text(errors="replace")[-4000:]
+            raise RuntimeError(f"queend exited with status {self._process.returncode}:\n{log}")
+
+    def kill(self) -> None:
+        """Ends the node abruptly and keeps its data."""
+        self._process.kill()
+        self._process.wait()
+
+    def remove(self) -> None:
+        """Ends the node and deletes its data."""
+        self.kill()
+        shutil.rmtree(self._directory, ignore_errors=True)

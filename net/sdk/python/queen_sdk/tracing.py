@@ -1,0 +1,85 @@
+"""OpenTelemetry propagation and consumer spans. Without the package, nothing is traced."""
+
+import importlib
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from typing import Any
+
+from .message import Message
+from .wire import Headers
+
+
+class Span:
+    """The span of one handler call. This base class records nothing."""
+
+    def activate(self) -> AbstractContextManager[object]:
+        """Makes the span and the message's baggage current for a block."""
+        return nullcontext()
+
+    def end(self, outcome: str, error: str | None = None) -> None:
+        """Ends the span once the outcome of the commit is known."""
+
+
+NO_SPAN = Span()
+
+
+class _RecordingSpan(Span):
+    def __init__(self, api: Any, span: Any, parent: Any) -> None:
+        self._api = api
+        self._span = span
+        self._parent = parent
+
+    @contextmanager
+    def activate(self) -> Iterator[None]:
+        context = self._api.trace.set_span_in_context(self._span, self._parent)
+        token = self._api.context.attach(context)
+        try:
+            yield
+        finally:
+            self._api.context.detach(token)
+
+    def end(self, outcome: str, error: str | None = None) -> None:
+        self._span.set_attribute("queen.outcome", outcome)
+        if error is not None:
+            self._span.set_status(self._api.trace.Status(self._api.trace.StatusCode.ERROR, error))
+        self._span.end()
+
+
+class Tracing:
+    """Uses the application's global tracer provider and propagator."""
+
+    def __init__(self) -> None:
+        self._api: Any = None
+        try:
+            for module in ("context", "propagate", "trace"):
+                importlib.import_module(f"opentelemetry.{module}")
+        except ImportError:
+            return
+        self._api = importlib.import_module("opentelemetry")
+        self._tracer = self._api.trace.get_tracer("queen_sdk")
+
+    def inject(self, headers: Headers | None) -> dict[str, str] | None:
+        """Adds the current trace context to a message's headers. Explicit headers win."""
+        carrier: dict[str, str] = {}
+        if self._api is not None:
+            self._api.propagate.inject(carrier)
+        return {**carrier, **(headers or {})} or None
+
+    def consumer_span(self, message: Message[Any]) -> Span:
+        """Starts a span that continues the trace in the message's headers."""
+        if self._api is None:
+            return NO_SPAN
+        parent = self._api.propagate.extract(message.headers)
+        span = self._tracer.start_span(
+            f"process {message.queue}",
+            context=parent,
+            kind=self._api.trace.SpanKind.CONSUMER,
+            attributes={
+                "messaging.system": "queen",
+                "messaging.destination.name": message.queue,
+                "messaging.destination.partition.id": message.partition,
+                "messaging.consumer.group.name": message.consumer_group,
+                "messaging.message.id": message.id,
+            },
+        )
+        return _RecordingSpan(self._api, span, parent)

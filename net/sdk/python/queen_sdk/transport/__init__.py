@@ -1,0 +1,1 @@
+"""Node selection, authentication and retries."""

@@ -1,0 +1,67 @@
+"""Decides whether and when a failed request is sent again."""
+
+import math
+from dataclasses import dataclass
+
+from ..errors import HttpError, QueenError
+
+
+@dataclass(frozen=True)
+class Retry429:
+    """How often and how long to back off when the broker is overloaded."""
+
+    max_attempts: int = 10
+    base_ms: int = 500
+    cap_ms: int = 30_000
+
+
+@dataclass(frozen=True)
+class RetryPolicy:
+    """Bounds on resending. One attempt tries every node once."""
+
+    attempts: float
+    base_ms: int
+    cap_ms: int
+    overloaded: Retry429 | None = None
+    deadline_seconds: float = math.inf
+
+    def delay_seconds(
+        self, error: QueenError, attempts_made: int, elapsed_seconds: float, jitter: float
+    ) -> float | None:
+        """Returns the pause before the next attempt, or None to give up."""
+        attempts, base_ms, cap_ms = self.attempts, self.base_ms, self.cap_ms
+        if self.overloaded and has_status(error, 429):
+            limits = self.overloaded
+            attempts, base_ms, cap_ms = limits.max_attempts, limits.base_ms, limits.cap_ms
+        delay = backoff_ms(base_ms, cap_ms, attempts_made, jitter) / 1000
+        if isinstance(error, HttpError) and error.retry_after_seconds:
+            delay = max(delay, error.retry_after_seconds * (1 + jitter / 5))
+        if attempts_made >= attempts or elapsed_seconds + delay > self.deadline_seconds:
+            return None
+        return delay
+
+
+SINGLE_ATTEMPT = RetryPolicy(attempts=1, base_ms=0, cap_ms=0)
+UNTIL_ABORTED = RetryPolicy(attempts=math.inf, base_ms=100, cap_ms=2000)
+# Half of the broker's shortest idempotency window, so a resent commit is always recognized.
+COMMIT = RetryPolicy(attempts=math.inf, base_ms=50, cap_ms=2000, deadline_seconds=300)
+
+
+def backoff_ms(base_ms: int, cap_ms: int, attempt: int, jitter: float) -> int:
+    """Doubles the delay with each attempt. `jitter`, from 0 to 1, takes off up to a fifth."""
+    return round(min(base_ms << min(attempt - 1, 40), cap_ms) * (1 - jitter / 5))
+
+
+def has_status(error: BaseException, *statuses: int) -> bool:
+    """Whether the error is an HTTP response with one of the statuses."""
+    return isinstance(error, HttpError) and error.status in statuses
+
+
+def is_transient(error: QueenError) -> bool:
+    """Whether the same request may succeed later."""
+    return not isinstance(error, HttpError) or error.status >= 500 or error.status in (408, 429)
+
+
+def is_misconfiguration(error: QueenError) -> bool:
+    """Whether only an operator can make requests of this kind succeed."""
+    return has_status(error, 401, 403) or error.code == "cluster_version"

@@ -1,0 +1,71 @@
+"""Builders for the operations that both the client and the worker send."""
+
+import base64
+import re
+from collections.abc import Mapping
+from typing import Any, Literal, TypeAlias
+from urllib.parse import quote
+
+from . import codec
+from .codec import JsonObject
+from .message import Message
+
+AckStatus: TypeAlias = Literal["completed", "failed", "retry", "dlq"]
+Partition: TypeAlias = str | int
+Headers: TypeAlias = Mapping[str, str]
+Where: TypeAlias = str | list[JsonObject]
+
+_NAMESPACE = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}")
+
+
+def path(*segments: str | int) -> str:
+    """Builds an API path, percent-encoding every segment."""
+    return "/api/v1/" + "/".join(quote(str(segment), safe="") for segment in segments)
+
+
+def check_namespace(ns: str) -> str:
+    """Returns a KV namespace if the broker accepts its spelling."""
+    if not _NAMESPACE.fullmatch(ns):
+        raise ValueError(f"the namespace {ns!r} must match {_NAMESPACE.pattern}")
+    return ns
+
+
+def ack(
+    message: Message[Any],
+    status: AckStatus,
+    *,
+    group: str | None = None,
+    error: str | None = None,
+    delay_ms: int | None = None,
+) -> JsonObject:
+    """Builds an ack that is fenced by the message's lease."""
+    return codec.present(
+        {
+            "transactionId": message.transaction_id,
+            "partitionId": message.partition_id,
+            "consumerGroup": message.consumer_group if group is None else group,
+            "leaseId": message.lease_id,
+            "status": status,
+            "error": error,
+            "delayMs": delay_ms,
+        }
+    )
+
+
+def timer(fields: JsonObject, payload: bytes) -> bytes:
+    """Encodes a timer. A string goes as base64 of its JSON, which every broker version reads."""
+    if payload.startswith(b'"'):
+        payload = b'"%b"' % base64.b64encode(payload)
+    return codec.encode_with(fields, "payload", payload)
+
+
+def transaction(
+    operations: list[bytes], kv: list[bytes], timers: list[bytes], leases: list[str]
+) -> bytes:
+    """Builds a transaction's body from encoded operations."""
+    return b'{"operations":%b,"kv":%b,"timers":%b,"requiredLeases":%b}' % (
+        codec.array(operations),
+        codec.array(kv),
+        codec.array(timers),
+        codec.encode(list(dict.fromkeys(leases))),
+    )

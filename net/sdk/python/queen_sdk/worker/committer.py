@@ -1,0 +1,115 @@
+"""Sends commits, and combines those of partitions that become ready together."""
+
+import threading
+from dataclasses import dataclass
+
+from .. import codec, wire
+from ..abort import AbortSignal
+from ..codec import JsonObject
+from ..errors import HttpError, QueenError
+from ..ids import uuid7
+from ..runtime.base import Event
+from ..transport.retry import COMMIT
+from ..transport.transport import Request
+from .context import WorkerContext
+from .plan import Committed, Plan, can_share, read_results, transaction_body
+
+# How long a commit waits behind another one for company before it is sent regardless.
+_SHARE_WAIT_SECONDS = 0.01
+
+
+@dataclass(eq=False)
+class _Ticket:
+    plan: Plan
+    wake: Event
+    settled: bool = False
+    # None after settling means that the shared transaction was rejected.
+    result: Committed | QueenError | None = None
+
+
+class Committer:
+    """Group commit: whoever sends next takes along the plans that have queued up."""
+
+    def __init__(self, context: WorkerContext, give_up: AbortSignal) -> None:
+        self._context = context
+        self._give_up = give_up
+        self._mutex = threading.Lock()
+        self._waiting: list[_Ticket] = []
+        self._in_flight = 0
+
+    async def commit(self, plan: Plan) -> Committed | JsonObject:
+        """Returns the commit or the broker's rejection. Raises if the outcome is unknown."""
+        ticket = _Ticket(plan, self._context.runtime.event())
+        with self._mutex:
+            self._waiting.append(ticket)
+            must_wait = self._in_flight > 0
+        if must_wait:
+            await ticket.wake.wait(_SHARE_WAIT_SECONDS)
+        if group := self._take_group(ticket):
+            response = await self._send_group(group)
+            if len(group) == 1 and response is not None and not response["success"]:
+                return response
+        while True:
+            ticket.wake.clear()
+            if ticket.settled:
+                break
+            await ticket.wake.wait()
+        if isinstance(ticket.result, QueenError):
+            raise ticket.result
+        if ticket.result is not None:
+            return ticket.result
+        alone = await self._send([plan])
+        return read_results([plan], alone["results"])[0] if alone["success"] else alone
+
+    def _take_group(self, leader: _Ticket) -> list[_Ticket]:
+        with self._mutex:
+            if leader not in self._waiting:
+                return []
+            group = [leader]
+            for other in self._waiting:
+                if other is not leader and can_share([each.plan for each in group], other.plan):
+                    group.append(other)
+            self._waiting = [other for other in self._waiting if other not in group]
+            self._in_flight += 1
+            return group
+
+    async def _send_group(self, group: list[_Ticket]) -> JsonObject | None:
+        plans = [ticket.plan for ticket in group]
+        results: list[Committed | QueenError | None]
+        results = [QueenError("the shared commit was interrupted")] * len(group)
+        try:
+            response = await self._send(plans)
+            if response["success"]:
+                results = list(read_results(plans, response["results"]))
+            else:
+                results = [None] * len(group)
+            return response
+        except QueenError as error:
+            results = [error] * len(group)
+            return None
+        finally:
+            for ticket, result in zip(group, results):
+                ticket.result, ticket.settled = result, True
+                ticket.wake.set()
+            with self._mutex:
+                self._in_flight -= 1
+                if self._waiting:
+                    self._waiting[0].wake.set()
+
+    async def _send(self, plans: list[Plan]) -> JsonObject:
+        request = Request(
+            "POST",
+            wire.path("transaction"),
+            transaction_body(plans),
+            {"Idempotency-Key": uuid7()},
+            affinity=plans[0].queue,
+        )
+        try:
+            response = await self._context.send(request, COMMIT, self._give_up)
+        except HttpError as error:
+            if error.status not in (400, 409, 413):
+                raise
+            reason = error.reason or error.code or "bad_request"
+            return {"success": False, "reason": reason, "error": str(error)}
+        result: JsonObject = codec.decode(response.body)
+        return result

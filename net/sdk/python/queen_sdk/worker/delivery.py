@@ -1,0 +1,100 @@
+"""The partitions of one pop, which share a lease."""
+
+import functools
+import time
+from collections.abc import Callable
+from typing import Any
+
+from .. import codec
+from ..errors import QueenError
+from ..keeper import Lease
+from ..message import Message
+from ..runtime.base import Event
+from .committer import Committer
+from .context import WorkerContext
+from .effects import Key
+from .ensure import EnsureFallback
+from .ledger import Row
+from .partition import PartitionRun
+from .slots import Slots
+
+
+def decode_partitions(context: WorkerContext, body: bytes) -> dict[str, list[Message[Any]]]:
+    """Groups the messages of a pop response by partition name."""
+    partitions: dict[str, list[Message[Any]]] = {}
+    for raw in codec.decode_pop(body, context.session.decimals)["messages"] if body else ():
+        partitions.setdefault(raw["partition"], []).append(Message(raw, context.options.queue))
+    return partitions
+
+
+class Delivery:
+    """Keeps the lease, loads the state and runs each partition as a task."""
+
+    def __init__(
+        self,
+        context: WorkerContext,
+        committer: Committer,
+        ensure: EnsureFallback,
+        slots: Slots,
+        body: bytes,
+        partitions: dict[str, list[Message[Any]]],
+        check_event_loop: Callable[[], None],
+    ) -> None:
+        self._context = context
+        self._body = body
+        self._partitions = partitions
+        self._check_event_loop = check_event_loop
+        lease_id = next(iter(partitions.values()))[0].lease_id
+        assert lease_id is not None
+        seconds = context.options.lease_seconds
+        self._lease = Lease(lease_id, seconds, seconds / 3, self._should_renew)
+        self._runs = {}
+        for name in partitions:
+            slot = slots.take(name)
+            run = PartitionRun(context, committer, ensure, self._lease, slot)
+            self._runs[name] = run, slot.hold()
+        context.session.keeper.hold(self._lease)
+
+    def _should_renew(self) -> bool:
+        self._check_event_loop()
+        now = time.monotonic()
+        return not any(run.overdue(now) for run, _ in self._runs.values())
+
+    async def run(self) -> None:
+        """Returns when every partition has made its last commit."""
+        try:
+            rows = await self._load_state()
+            first, *others = self._partitions
+            finished = {name: self._context.runtime.event() for name in self._partitions}
+            for name in others:
+                self._context.runtime.spawn(self._run_partition(name, rows, finished[name]))
+            await self._run_partition(first, rows, finished[first])
+            for event in finished.values():
+                await event.wait()
+        finally:
+            self._context.session.keeper.drop(self._lease)
+
+    async def _load_state(self) -> dict[Key, Row]:
+        state = self._context.options.state
+        try:
+            if state is not None:
+                keys = list(self._partitions)
+                return await self._context.read_rows(state.ns, keys, self._context.stopping)
+        except (QueenError, RecursionError):
+            pass  # Each partition then reads its own row, so the error affects only its cause.
+        return {}
+
+    def _decode_again(self, name: str) -> list[Message[Any]]:
+        return decode_partitions(self._context, self._body)[name]
+
+    async def _run_partition(self, name: str, rows: dict[Key, Row], finished: Event) -> None:
+        run, release_slot = self._runs[name]
+        own_rows = {key: row for key, row in rows.items() if key[1] == name}
+        try:
+            decode_again = functools.partial(self._decode_again, name)
+            await run.run(self._partitions[name], own_rows, decode_again)
+        except Exception as error:
+            self._context.fail(error)
+        finally:
+            release_slot()
+            finished.set()

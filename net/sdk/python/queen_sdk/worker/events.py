@@ -1,0 +1,39 @@
+"""What a worker reports through `on_event`."""
+
+import logging
+from dataclasses import dataclass
+from typing import Any, Literal, TypeAlias
+
+from ..message import Message
+
+EventKind: TypeAlias = Literal[
+    "committed", "retried", "dead_lettered", "lease_lost", "blocked", "connection"
+]
+
+
+@dataclass(frozen=True, slots=True)
+class WorkerEvent:
+    """`delay_ms` is the wait before a retry, or how long the event loop was blocked."""
+
+    kind: EventKind
+    queue: str
+    group: str
+    message: Message[Any] | None = None
+    error: str | None = None
+    exception: BaseException | None = None
+    delay_ms: int | None = None
+
+
+def log_event(logger: logging.Logger, event: WorkerEvent) -> None:
+    """The default `on_event`. The record carries the event as `queen_event`."""
+    details = [repr(event.message) if event.message else None, event.error]
+    logger.log(
+        logging.ERROR if event.kind == "dead_lettered" else logging.WARNING,
+        "%s (queue %s, group %s): %s",
+        event.kind,
+        event.queue,
+        event.group,
+        ": ".join(filter(None, details)),
+        exc_info=event.exception if event.message else None,
+        extra={"queen_event": event},
+    )

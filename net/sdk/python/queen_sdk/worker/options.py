@@ -1,0 +1,79 @@
+"""A worker's settings."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Generic, TypeVar
+
+from .. import codec, wire
+from ..durations import Duration, Instant, expiry_fields, to_millis
+from ..errors import MAX_RETRY_DELAY_MS
+from ..queues import Queue
+from ..transport.retry import backoff_ms
+from .events import WorkerEvent
+
+S = TypeVar("S")
+
+
+class State(Generic[S]):
+    """Gives each partition a JSON value, stored in `ns` under the partition's name.
+
+    `initial` is the value while no row exists. The lifetime restarts with each write.
+    """
+
+    def __init__(
+        self, ns: str, initial: S, *, ttl: Duration | None = None, forever: bool = False
+    ) -> None:
+        self.ns = wire.check_namespace(ns)
+        self.expiry = expiry_fields(ttl, forever=forever)
+        self.initial = codec.encode(initial)
+        if initial not in (codec.decode(self.initial), codec.decode(self.initial, decimals=True)):
+            raise TypeError("initial state must consist of dicts, lists, strings and numbers")
+
+
+@dataclass(frozen=True)
+class Backoff:
+    """The delay after a failure. It doubles from `initial` up to `max`."""
+
+    initial: Duration = "1s"
+    max: Duration = "5m"
+    jitter: bool = True
+
+    def __post_init__(self) -> None:
+        initial_ms, max_ms = to_millis(self.initial, "initial"), to_millis(self.max, "max")
+        if not initial_ms <= max_ms <= MAX_RETRY_DELAY_MS:
+            raise ValueError("a backoff needs initial <= max <= 7d")
+
+    def delay_ms(self, attempt: int, random: float) -> int:
+        """The delay after the given attempt, counted from 1. `random` is between 0 and 1."""
+        initial_ms, max_ms = to_millis(self.initial, "initial"), to_millis(self.max, "max")
+        return backoff_ms(initial_ms, max_ms, attempt, random if self.jitter else 0)
+
+
+@dataclass(frozen=True)
+class WorkerOptions:
+    """The validated arguments of `queen.worker`."""
+
+    queue: Queue[Any]
+    group: str
+    state: State[Any] | None
+    start: Instant
+    concurrency: int
+    batch: int
+    lease_seconds: int
+    timeout_seconds: float
+    grace_seconds: float
+    backoff: Backoff
+    where: wire.Where | None
+    on_event: Callable[[WorkerEvent], object] | None
+
+    def __post_init__(self) -> None:
+        if not self.group:
+            raise ValueError("group must not be empty")
+        if self.concurrency < 1 or self.batch < 1 or self.timeout_seconds <= 0:
+            raise ValueError("concurrency, batch and timeout must be greater than zero")
+
+    def subscription(self) -> codec.JsonObject:
+        """The pop parameters that define the consumer group."""
+        start = "subscriptionFrom" if isinstance(self.start, datetime) else "subscriptionMode"
+        return {"consumerGroup": self.group, start: self.start, "where": self.where}

@@ -1,0 +1,250 @@
+"""The `step` argument of a handler."""
+
+import threading
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from decimal import Decimal
+from typing import Any, Generic, TypeAlias, TypeVar
+from urllib.parse import quote
+
+from .. import codec, wire
+from ..abort import AbortSignal
+from ..client.kv import Number
+from ..client.locks import Lock
+from ..durations import Duration, expiry_fields, to_millis
+from ..errors import QueenError
+from ..message import Message
+from ..queues import Queue, as_queue
+from ..runtime.base import Asyncio, Blocking, Bound, M, operation
+from ..session import handler_running
+from .context import WorkerContext
+from .effects import Delete, Effects, Incr, Key, Put, TimerOp, Write
+from .effects import collapse_timers, collapse_writes, incremented
+
+T = TypeVar("T")
+S = TypeVar("S")
+
+ONCE_NAMESPACE = "queen-once"
+
+
+def once_key(group: str, key: str) -> Key:
+    """Where a marker is stored. All SDKs use this format."""
+    return ONCE_NAMESPACE, quote(group, safe="!*'()") + "/" + key
+
+
+class Staging:
+    """The effects of a running handler, and its view of the keys."""
+
+    def __init__(
+        self, signal: AbortSignal, read: Callable[[Key, "Staging"], Awaitable[bytes | None]]
+    ) -> None:
+        self.effects = Effects()
+        self.signal = signal
+        self.running = True
+        self.duplicate = False
+        self._read = read
+
+    def check_running(self) -> None:
+        """Raises if nothing that is staged now could commit."""
+        if not self.running:
+            raise QueenError("the handler has ended, so its step can stage nothing", "step_ended")
+        self.signal.raise_if_aborted()
+
+    async def read(self, key: Key) -> bytes | None:
+        """Reads a key, including the writes of this step and of earlier ones."""
+        self.check_running()
+        write = self.effects.writes.get(key)
+        value = None
+        if write is None or isinstance(write, Incr):
+            value = await self._read(key, self)
+            self.effects.reads.add(key)
+            write = self.effects.writes.get(key)
+        if isinstance(write, Incr):
+            return incremented(value, write)
+        if isinstance(write, Put):
+            return write.value
+        return None if write else value
+
+    def write(self, key: Key, write: Write) -> None:
+        """Stages a KV write."""
+        self.check_running()
+        self.effects.writes[key] = collapse_writes(self.effects.writes.get(key), write)
+
+    def set_timer(self, key: Key, timer: TimerOp) -> None:
+        """Stages a timer operation."""
+        self.check_running()
+        self.effects.timers[key] = collapse_timers(self.effects.timers.get(key), timer)
+
+
+class StepKv(Bound[M]):
+    """Keys other than the partition's state. What is read is checked by version at commit."""
+
+    def __init__(self, context: WorkerContext, staging: Staging, state_key: Key | None) -> None:
+        self._runtime = context.runtime
+        self._session = context.session
+        self._staging = staging
+        self._state_key = state_key
+
+    def _key(self, ns: str, key: str) -> Key:
+        if (ns, key) == self._state_key:
+            raise ValueError(f"{ns}/{key} is this partition's state; use step.state")
+        return wire.check_namespace(ns), key
+
+    @operation
+    async def get(self, ns: str, key: str, default: Any = None) -> Any:
+        """Returns a key's value, or `default` if it is absent. It sees staged writes."""
+        value = await self._staging.read(self._key(ns, key))
+        return default if value is None else self._session.decode(value)
+
+    def put(
+        self, ns: str, key: str, value: Any, *, ttl: Duration | None = None, forever: bool = False
+    ) -> None:
+        """Stages a write."""
+        write = Put(codec.encode(value), expiry_fields(ttl, forever=forever))
+        self._staging.write(self._key(ns, key), write)
+
+    def delete(self, ns: str, key: str) -> None:
+        """Stages a removal."""
+        self._staging.write(self._key(ns, key), Delete())
+
+    def incr(
+        self,
+        ns: str,
+        key: str,
+        delta: Number = 1,
+        *,
+        ttl: Duration | None = None,
+        forever: bool = False,
+        min: Number | None = None,
+        max: Number | None = None,
+    ) -> None:
+        """Stages an increment. If the result would pass a bound, the step fails."""
+        if isinstance(delta, bool) or not isinstance(delta, (int, float, Decimal)):
+            raise TypeError(f"delta must be a number, not {delta!r}")
+        codec.encode([delta, min, max])  # Rejects NaN here, where the handler can see it.
+        write = Incr(delta, expiry_fields(ttl, forever=forever), min, max)
+        self._staging.write(self._key(ns, key), write)
+
+
+class StepContext(Bound[M], Generic[M, S]):
+    """Stages what commits with the message's ack. Annotate it as `Step` or `AsyncStep`."""
+
+    # The partition's state, if the worker has one. Assigning None deletes the row.
+    state: S
+
+    def __init__(self, context: WorkerContext, staging: Staging, message: Message[Any]) -> None:
+        self._runtime = context.runtime
+        self._session = context.session
+        self._group = context.options.group
+        self._staging = staging
+        self._message = message
+        state = context.options.state
+        state_key = (state.ns, message.partition) if state else None
+        self.kv: StepKv[M] = StepKv(context, staging, state_key)
+
+    @property
+    def key(self) -> str:
+        """An idempotency key for other systems, stable across redeliveries and replays."""
+        replay_of = self._message.replay_of
+        return f"{self._group}:{replay_of['messageId'] if replay_of else self._message.id}"
+
+    @property
+    def signal(self) -> AbortSignal:
+        """Aborts with `lease_lost`, `timeout` or `shutdown`."""
+        return self._staging.signal
+
+    @property
+    def cancelled(self) -> threading.Event:
+        """Is set when `signal` aborts. A blocking handler can wait on it instead of sleeping."""
+        return self._staging.signal.event
+
+    def _destination(
+        self, queue: str, partition: wire.Partition | None, headers: wire.Headers | None
+    ) -> codec.JsonObject:
+        name = self._message.partition if partition is None else str(partition)
+        fields: codec.JsonObject = {"queue": queue, "partition": name}
+        if traced := self._session.tracing.inject(headers):
+            fields["headers"] = traced
+        return fields
+
+    def push(
+        self,
+        queue: Queue[T] | str,
+        data: T,
+        *,
+        partition: wire.Partition | None = None,
+        headers: wire.Headers | None = None,
+    ) -> None:
+        """Stages a message, by default for the partition name of the input."""
+        self._staging.check_running()
+        target = as_queue(queue)
+        fields = self._destination(target.name, partition, headers)
+        payload = target.encode(data, self._session.decimals)
+        self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
+
+    def schedule(
+        self,
+        queue: Queue[T] | str,
+        key: str,
+        data: T,
+        *,
+        delay: Duration | None = None,
+        every: Duration | None = None,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        partition: wire.Partition | None = None,
+        headers: wire.Headers | None = None,
+    ) -> None:
+        """Stages a timer. A one-time timer replaces its key; a recurring one keeps its next run."""
+        if (delay, every, cron) == (None, None, None) or None not in (every, cron):
+            raise ValueError("a timer needs delay, every or cron, and not both every and cron")
+        target = as_queue(queue)
+        timing: codec.JsonObject = {
+            "delayMs": None if delay is None else to_millis(delay, "delay"),
+            "every": None if every is None else to_millis(every, "every"),
+            "cron": cron,
+            "timeZone": time_zone,
+        }
+        fields = {**self._destination(target.name, partition, headers), "timerKey": key, **timing}
+        codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
+        op = "schedule" if every is None and cron is None else "ensure"
+        payload = target.encode(data, self._session.decimals)
+        self._staging.set_timer((target.name, key), TimerOp(op, codec.present(fields), payload))
+
+    def cancel(self, queue: Queue[Any] | str, key: str) -> None:
+        """Stages the removal of a timer."""
+        name = as_queue(queue).name
+        self._staging.set_timer((name, key), TimerOp("cancel", {"queue": name, "timerKey": key}))
+
+    @operation
+    async def once(self, key: str, *, ttl: Duration | None = None, forever: bool = False) -> bool:
+        """Marks a business fact for this group.
+
+        If the marker exists, this returns False and the message is acked with nothing staged.
+        """
+        expiry = expiry_fields(ttl, forever=forever)
+        marker = once_key(self._group, str(key))
+        if marker not in self._staging.effects.writes:
+            if await self._staging.read(marker) is not None:
+                self._staging.duplicate = True
+                return False
+            self._staging.write(marker, Put(b"true", expiry))
+        return True
+
+    def guard(self, lock: Lock[M]) -> None:
+        """Commits only while the lock is held. Otherwise the step fails."""
+        self._staging.check_running()
+        self._staging.effects.guards.add(lock._current())
+
+    @contextmanager
+    def outside(self) -> Iterator[None]:
+        """Allows writes through the client in a block. They happen on every run of the handler."""
+        token = handler_running.set(None)
+        try:
+            yield
+        finally:
+            handler_running.reset(token)
+
+
+Step: TypeAlias = StepContext[Blocking, S]
+AsyncStep: TypeAlias = StepContext[Asyncio, S]

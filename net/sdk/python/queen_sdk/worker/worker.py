@@ -1,0 +1,126 @@
+"""A worker's lifecycle: start, run and graceful stop."""
+
+import inspect
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ..abort import AbortSignal
+from ..errors import QueenError
+from ..runtime.base import M, operation
+from ..runtime.blocking import BlockingRuntime
+from ..session import Session, SessionBound, inside_handler
+from .context import WorkerContext
+from .options import WorkerOptions
+from .poller import Poller
+
+# How long the hand-backs of aborted handlers may take after `grace`.
+_HAND_BACK_SECONDS = 2.0
+
+# The workers of this process that have started and not stopped. The test broker waits for them.
+running_workers: set["Worker[Any]"] = set()
+
+
+@dataclass(frozen=True)
+class WorkerStatus:
+    """A snapshot of a worker. `batches` counts the partition batches that it has received."""
+
+    subscribed: bool
+    busy_partitions: list[str]
+    batches: int
+
+
+class Worker(SessionBound[M]):
+    """Runs a handler for every message of a queue. It can be started once."""
+
+    def __init__(
+        self, session: Session, options: WorkerOptions, handler: Callable[..., Any]
+    ) -> None:
+        super().__init__(session)
+        if isinstance(self._runtime, BlockingRuntime) and inspect.iscoroutinefunction(handler):
+            raise TypeError("an async handler needs AsyncQueen")
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError("a handler must not be a generator")
+        self.options = options
+        self._context = WorkerContext(session, options, handler)
+        self._give_up = AbortSignal()
+        self._poller = Poller(self._context, self._give_up)
+        self._started = False
+        self._stopped = self._runtime.event()
+
+    @property
+    def status(self) -> WorkerStatus:
+        """What the worker is doing now."""
+        slots = self._poller.slots
+        return WorkerStatus(self._poller.subscribed, slots.partitions(), slots.taken_total)
+
+    @operation
+    async def start(self) -> None:
+        """Starts in the background. Returns once the broker has answered or proved unreachable."""
+        self._launch()
+        await self._context.contacted.wait()
+        self._raise_fatal_error()
+
+    @operation
+    async def run(self) -> None:
+        """Runs until `stop()`, SIGTERM or SIGINT. Raises only for faults of configuration."""
+        with self._session.foreground():
+            if not self._started:
+                self._launch()
+            try:
+                await self._stopped.wait()
+            finally:
+                self.begin_close()
+                await self._stopped.wait()
+        self._raise_fatal_error()
+
+    @operation
+    async def stop(self) -> None:
+        """Lets running handlers commit and hands back the rest. In a handler it does not wait."""
+        self.begin_close()
+        await self.finish_close()
+
+    def begin_close(self) -> None:
+        """Asks the worker to stop, without waiting. Any thread may call this."""
+        self._context.stopping.abort("shutdown")
+
+    async def finish_close(self) -> None:
+        """Part of the client's shutdown; applications call `stop`."""
+        if self._started and not inside_handler():
+            await self._stopped.wait()
+
+    def _raise_fatal_error(self) -> None:
+        if self._context.fatal_error:
+            raise self._context.fatal_error
+
+    def _launch(self) -> None:
+        if self._started:
+            raise QueenError("the worker has already been started", "already_started")
+        self._session.track(self._session.activities, self)
+        self._started = True
+        running_workers.add(self)
+        self._runtime.spawn(self._live())
+
+    async def _live(self) -> None:
+        try:
+            try:
+                await self._poller.run()
+            except Exception as error:
+                self._context.fail(error)
+            if self._context.fatal_error:
+                self._session.logger.error("the worker stops: %r", self._context.fatal_error)
+            await self._drain(self.options.grace_seconds)
+            self._context.grace_over.abort("shutdown")
+            await self._drain(_HAND_BACK_SECONDS)
+        finally:
+            self._give_up.abort("shutdown")
+            running_workers.discard(self)
+            self._session.activities.discard(self)
+            self._context.contacted.set()
+            self._stopped.set()
+
+    async def _drain(self, seconds: float) -> None:
+        deadline = time.monotonic() + seconds
+        for done in list(self._poller.deliveries):
+            await done.wait(max(0, deadline - time.monotonic()))
