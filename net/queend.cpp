@@ -2,6 +2,7 @@
 
 #include "config/settings.hpp"
 #include "net/broker.hpp"
+#include "net/check_settings.hpp"
 #include "net/restore.hpp"
 
 #include <spdlog/sinks/stdout_sinks.h>
@@ -16,7 +17,8 @@ int main(int argc, char** argv) {
   spdlog::set_default_logger(spdlog::stderr_logger_mt("queend"));
   std::vector<std::string> arguments{argv + 1, argv + argc};
   bool restores = arguments.size() == 2 && arguments[0] == "--restore";
-  if (!arguments.empty() && !restores) {
+  bool checks = arguments.size() == 1 && arguments[0] == "--check";
+  if (!arguments.empty() && !restores && !checks) {
     auto said = queen::config::answer_to(arguments);
     std::fputs(said.text.c_str(), said.status == 0 ? stdout : stderr);
     return said.status;
@@ -30,6 +32,8 @@ int main(int argc, char** argv) {
     if (equals != std::string_view::npos)
       given.emplace(text.substr(0, equals), text.substr(equals + 1));
   }
+  if (checks)
+    return queen::net::run_settings_check(given);
   auto settings = queen::config::read_settings(given);
   if (!settings)
     return queen::net::refuse(settings.reason());

@@ -2,7 +2,7 @@
 include(GNUInstallDirs)
 add_custom_target(product DEPENDS queend)
 if(TARGET queenctl)
-  add_dependencies(product queenctl)
+  add_dependencies(product queenctl queen_client)
 endif()
 install(TARGETS queend)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
@@ -13,7 +13,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}
   RENAME copyright)
 
 # A service has one place on a machine, so only the package brings it.
-install(FILES queen.service DESTINATION /lib/systemd/system
+install(FILES queen.service queen-work@.service DESTINATION /lib/systemd/system
   COMPONENT service EXCLUDE_FROM_ALL)
 # Secrets stand in it; systemd reads it as root.
 install(FILES queen.env DESTINATION /etc/queen PERMISSIONS OWNER_READ OWNER_WRITE

@@ -1,7 +1,5 @@
 #include "net/client/connection.hpp"
 
-#include "config/version.hpp"
-
 #include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -32,8 +30,10 @@ public:
   interruption(const std::atomic<bool>* stop, milliseconds grace)
     : stop_(stop), grace_(grace) {}
 
+  bool requested() const { return stop_ && *stop_; }
+
   bool due() {
-    if (!stop_ || !*stop_)
+    if (!requested())
       return false;
     auto now = clock::now();
     ends_ = std::min(ends_, now + grace_);
@@ -53,6 +53,7 @@ struct connection::sockets {
   std::optional<asio::ssl::stream<tcp::socket>> stream;
   boost::beast::flat_buffer read;
   bool tls = false;
+  bool half_close_on_stop = false; // while a response is awaited
 
   tcp::socket& socket() { return stream->next_layer(); }
 
@@ -77,6 +78,11 @@ struct connection::sockets {
       auto left = std::chrono::duration_cast<milliseconds>(
         std::max(deadline - clock::now(), clock::duration{0}));
       io.run_one_for(std::min(left, milliseconds{100}) + milliseconds{1});
+      if (!ended && half_close_on_stop && user.requested()) {
+        half_close_on_stop = false;
+        error_code ignored;
+        socket().shutdown(tcp::socket::shutdown_send, ignored);
+      }
       if (ended || late || (!user.due() && clock::now() < deadline))
         continue;
       late = true;
@@ -115,7 +121,8 @@ static response no_answer(attempt::end how, const server& to,
   return out;
 }
 
-response connection::open(interruption& user) {
+response connection::open(interruption& user,
+                          clock::time_point request_deadline) {
   sockets_ = std::make_unique<sockets>();
   auto& s = *sockets_;
   s.tls = to_.tls;
@@ -123,7 +130,8 @@ response connection::open(interruption& user) {
     return no_answer(attempt::end::not_sent, to_,
                      user.due() ? "interrupted" : ec.message());
   };
-  auto deadline = clock::now() + options_.connect_patience;
+  auto deadline =
+    std::min(request_deadline, clock::now() + options_.connect_patience);
   tcp::resolver::results_type found;
   if (auto ec = s.wait(deadline, user, [&](auto done) {
         s.names.async_resolve(to_.host, to_.port,
@@ -169,7 +177,7 @@ static http::request<http::string_body> wire_form(const server& to,
   auto usual = to.tls ? "443" : "80";
   auto host = to.host.find(':') == to.host.npos ? to.host : "[" + to.host + "]";
   out.set(http::field::host, to.port == usual ? host : host + ":" + to.port);
-  out.set(http::field::user_agent, std::string{"queen-client/"} + version);
+  out.set(http::field::user_agent, "queen-client/" QUEEN_CLIENT_VERSION);
   if (!what.body.empty())
     out.set(http::field::content_type, "application/json");
   for (auto& [name, value] : what.headers)
@@ -180,33 +188,49 @@ static http::request<http::string_body> wire_form(const server& to,
 }
 
 response connection::send(const request& what) {
-  interruption user{options_.stop, what.grace};
+  interruption user{what.stop ? what.stop : options_.stop, what.grace};
+  auto deadline = clock::now() + what.patience;
   if (user.due())
     return no_answer(attempt::end::not_sent, to_, "interrupted");
   if (!sockets_ || !sockets_->usable())
-    if (auto opened = open(user); opened.how != attempt::end::answered) {
+    if (auto opened = open(user, deadline);
+        opened.how != attempt::end::answered) {
       sockets_.reset();
       return opened;
     }
   auto& s = *sockets_;
-  auto deadline = clock::now() + what.patience;
   auto out = wire_form(to_, what);
-  http::response_parser<http::string_body> in;
-  in.body_limit(answer_bytes_max);
-  in.header_limit(head_bytes_max);
-  in.skip(what.method == "HEAD");
+  std::optional<http::response_parser<http::string_body>> parser;
   auto ec = s.wait(deadline, user, [&](auto done) {
     s.tls ? http::async_write(*s.stream, out, done)
           : http::async_write(s.socket(), out, done);
   });
   // Who refuses a large body answers before it has read it, and closes.
   auto written = ec;
-  if (ec != asio::error::timed_out)
-    ec = s.wait(deadline, user, [&](auto done) {
-      s.tls ? http::async_read(*s.stream, s.read, in, done)
-            : http::async_read(s.socket(), s.read, in, done);
-    });
-  if (ec) {
+  s.half_close_on_stop = what.half_close_on_stop;
+  do {
+    auto& in = parser.emplace();
+    in.body_limit(what.response_bytes_max.value_or(answer_bytes_max));
+    in.header_limit(head_bytes_max);
+    in.skip(what.method == "HEAD");
+    // The head by itself, so that its Content-Length is checked against the
+    // limit before any of the body is parsed.
+    if (ec != asio::error::timed_out)
+      ec = s.wait(deadline, user, [&](auto done) {
+        s.tls ? http::async_read_header(*s.stream, s.read, in, done)
+              : http::async_read_header(s.socket(), s.read, in, done);
+      });
+    if (!ec && !in.is_done())
+      ec = s.wait(deadline, user, [&](auto done) {
+        s.tls ? http::async_read(*s.stream, s.read, in, done)
+              : http::async_read(s.socket(), s.read, in, done);
+      });
+  } while (!ec && parser->get().result_int() / 100 == 1); // interim responses
+  auto& in = *parser;
+  bool half_closed = what.half_close_on_stop && !s.half_close_on_stop;
+  s.half_close_on_stop = false;
+  bool too_large = what.response_bytes_max && ec == http::error::body_limit;
+  if (ec && !too_large) {
     auto why = user.due()                         ? "interrupted"
                : ec == asio::error::timed_out     ? "no answer in time"
                : ec == http::error::end_of_stream ? "closed without an answer"
@@ -224,7 +248,8 @@ response connection::send(const request& what) {
     got.headers[name] = field.value();
   }
   got.body = std::move(in.get().body());
-  if (written || !in.get().keep_alive())
+  got.too_large = too_large;
+  if (written || too_large || half_closed || !in.get().keep_alive())
     sockets_.reset();
   return got;
 }

@@ -27,6 +27,13 @@ struct request {
   bool retried = true;
   /// How long it may go on, or begin, after the client was told to stop.
   milliseconds grace{0};
+  /// Replaces the connection's stop flag for this request.
+  const std::atomic<bool>* stop = nullptr;
+  /// A stop closes the sending side, which ends a long poll, and `grace` is the
+  /// time to read a response that was already on its way.
+  bool half_close_on_stop = false;
+  /// With a limit, a larger body sets `too_large` and the status is reported.
+  std::optional<uint64_t> response_bytes_max = {};
 };
 
 struct response {
@@ -35,6 +42,7 @@ struct response {
   std::string body;
   std::map<std::string, std::string> headers; // names in lower case
   std::string why;
+  bool too_large = false; // `body` is incomplete
 
   bool good() const { return status >= 200 && status < 300; }
   std::string header(const std::string& name) const;
@@ -60,7 +68,7 @@ public:
 private:
   class interruption;
   struct sockets;
-  response open(interruption& user);
+  response open(interruption& user, clock::time_point request_deadline);
 
   server to_;
   connection_options options_;

@@ -158,6 +158,12 @@ static std::string with_large_numbers_kept(std::string_view text) {
 std::optional<json> read_json(std::string_view text, std::string* why) {
   if (text.substr(0, 3) == "\xef\xbb\xbf") // a byte-order mark
     text.remove_prefix(3);
+  // RapidJSON would take it for the end, and drop what follows.
+  if (auto nul = text.find('\0'); nul != text.npos) {
+    if (why)
+      *why = fmt::format("a NUL character (byte {})", nul);
+    return std::nullopt;
+  }
   if (!is_utf8(text)) {
     if (why)
       *why = "no UTF-8";

@@ -11,6 +11,7 @@ namespace {
 
 /// The first one lets long work end in order; the second one ends the process.
 void interrupt(int signal) {
+  queen::ctl::job::last_signal = signal;
   queen::ctl::job::interrupted = true;
   std::signal(signal, SIG_DFL);
 }

@@ -7,7 +7,8 @@ target_compile_definitions(client_parts PRIVATE
   QUEENCTL_BINARY="$<TARGET_FILE:queenctl>")
 add_dependencies(client_parts queenctl)
 queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
-  arguments_test.cpp text_test.cpp pages_test.cpp checks_test.cpp
+  arguments_test.cpp text_test.cpp pages_test.cpp checks_test.cpp json_text_test.cpp
+  effects_test.cpp
   LIBS queen_ctl LABELS unit client)
 queen_test(client_calls SOURCES calls_test.cpp
   LIBS client_parts queen_client LABELS client)
@@ -17,3 +18,18 @@ queen_test(client_tool SOURCES daily_test.cpp letters_test.cpp state_test.cpp
 queen_test(client_mocked SOURCES operators_test.cpp contexts_test.cpp
   terminal_test.cpp interrupt_test.cpp
   LIBS client_parts queen_ctl LABELS client)
+
+# Whole processes, driven from Python.
+add_executable(scenario_worker scenario_worker.cpp)
+target_link_libraries(scenario_worker PRIVATE Queen::client)
+set(suites safety work library)
+if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
+  list(APPEND suites install)
+endif()
+foreach(suite ${suites})
+  add_test(NAME client_${suite} COMMAND /usr/bin/python3 -m pytest -q
+    -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
+  set_tests_properties(client_${suite} PROPERTIES LABELS "client;process"
+    TIMEOUT 600 ENVIRONMENT
+    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;SCENARIO_WORKER=$<TARGET_FILE:scenario_worker>;QUEEN_BUILD=${CMAKE_BINARY_DIR};CXX=${CMAKE_CXX_COMPILER};PYTHONDONTWRITEBYTECODE=1")
+endforeach()

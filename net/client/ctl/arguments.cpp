@@ -34,9 +34,9 @@ size_t distance(std::string_view a, std::string_view b) {
 
 /// What other tools call it.
 constexpr std::pair<std::string_view, std::string_view> elsewhere[] = {
-  {"consumer-group", "cg"}, {"group", "cg"},        {"ls", "list"},
-  {"remove", "delete"},     {"rm", "delete"},       {"set", "put"},
-  {"show", "get"},          {"create", "configure"}};
+  {"consumer-group", "cg"}, {"group", "cg"},  {"ls", "list"},
+  {"remove", "delete"},     {"rm", "delete"}, {"set", "put"},
+  {"show", "get"}};
 
 /// " Did you mean …?", or nothing when no name is near.
 std::string nearest(std::string_view word,
@@ -104,9 +104,10 @@ void check_value(const flag& f, const std::string& value) {
     return;
   case takes::duration:
     if (!read_duration(value))
-      mistake(fmt::format("--{} is a duration like 10s, 5m or 250ms, not "
-                          "\"{}\".",
-                          f.name, value));
+      mistake(fmt::format(
+        "--{} is a duration in whole milliseconds, like 10s, 5m or 250ms, not "
+        "\"{}\".",
+        f.name, value));
     return;
   case takes::text:
   case takes::time: // has its meaning only beside the clock
@@ -122,7 +123,7 @@ void check_value(const flag& f, const std::string& value) {
 
 void arguments::add(const flag& f, std::string value) {
   check_value(f, value);
-  flags_.insert_or_assign(std::string{f.name}, std::move(value));
+  flags_[std::string{f.name}].push_back(std::move(value));
 }
 
 arguments arguments::read(const std::vector<std::string>& line) {
@@ -186,7 +187,7 @@ arguments arguments::read(const std::vector<std::string>& line) {
       break;
     }
   }
-  if (out.what_ && out.what_->run && !out.on("help"))
+  if (out.what_ && out.what_->run && !out.on("help") && !out.on("version"))
     out.check_words();
   return out;
 }
@@ -212,12 +213,33 @@ bool arguments::given(std::string_view flag) const {
 std::string arguments::text(std::string_view flag) const {
   auto it = flags_.find(flag);
   if (it != flags_.end())
-    return it->second;
+    return it->second.back();
   auto known = flag_named(what_, flag);
   if (!known)
     throw std::logic_error(
       fmt::format("--{} is not in the table of commands", flag));
   return std::string{known->usual};
+}
+
+std::vector<std::string> arguments::texts(std::string_view flag) const {
+  auto values = flags_.find(flag);
+  return values == flags_.end() ? std::vector<std::string>{} : values->second;
+}
+
+std::vector<std::string> arguments::overridden_flags() const {
+  std::vector<std::string> names;
+  for (auto& [name, values] : flags_)
+    if (values.front() != values.back() && !flag_named(what_, name)->repeatable)
+      names.push_back(name);
+  return names;
+}
+
+int64_t arguments::whole_seconds(std::string_view flag) const {
+  auto length_ms = duration(flag).count();
+  if (length_ms % 1000 != 0)
+    mistake(
+      fmt::format("--{} takes whole seconds, not \"{}\".", flag, text(flag)));
+  return length_ms / 1000;
 }
 
 bool arguments::on(std::string_view flag) const {

@@ -44,6 +44,13 @@ public:
   bool given(std::string_view flag) const;
   /// What was given, else the flag's default.
   std::string text(std::string_view flag) const;
+  /// Every value of a repeatable flag, in order.
+  std::vector<std::string> texts(std::string_view flag) const;
+  /// Flags that take one value and were given several.
+  std::vector<std::string> overridden_flags() const;
+  /// A duration that the broker counts in seconds. Throws `stop` for a
+  /// fraction.
+  int64_t whole_seconds(std::string_view flag) const;
   bool on(std::string_view flag) const;
   int64_t number(std::string_view flag) const;
   std::chrono::milliseconds duration(std::string_view flag) const;
@@ -54,7 +61,7 @@ private:
 
   const command* what_ = nullptr;
   std::vector<std::string> words_;
-  std::map<std::string, std::string, std::less<>> flags_;
+  std::map<std::string, std::vector<std::string>, std::less<>> flags_;
 };
 
 } // namespace queen::ctl

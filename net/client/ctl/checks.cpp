@@ -1,13 +1,14 @@
 #include "net/client/ctl/checks.hpp"
 
 #include "config/settings.hpp"
+#include "net/client/ctl/settings_file.hpp"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 #include <filesystem>
 #include <set>
-#include <sstream>
 
 namespace queen::ctl {
 
@@ -157,27 +158,41 @@ std::vector<finding> examine(const facts& about) {
   return out;
 }
 
-std::vector<finding> examine_settings(const std::string& text) {
-  config::environment from;
-  std::istringstream lines{text};
-  for (std::string line; std::getline(lines, line);) {
-    line.erase(0, line.find_first_not_of(" \t"));
-    while (!line.empty() && (line.back() == '\r' || line.back() == ' '))
-      line.pop_back();
-    auto equals = line.find('=');
-    if (line.empty() || line[0] == '#' || equals == line.npos)
-      continue;
-    auto value = line.substr(equals + 1);
-    if (value.size() > 1 && (value[0] == '"' || value[0] == '\'') &&
-        value.back() == value[0])
-      value = value.substr(1, value.size() - 2);
-    from[line.substr(0, equals)] = value;
+/// The node itself warns only about unknown names that start with QUEEN_.
+static void check_names(const config::environment& variables,
+                        const std::vector<std::string>& warnings,
+                        std::vector<finding>& out) {
+  std::set<std::string> known{
+    "TZ",   "TZDIR",       "LANG",          "PATH",
+    "HOME", "MALLOC_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR"};
+  for (auto& line : config::effective({}))
+    known.insert(line.substr(0, line.find('=')));
+  for (auto& warning : warnings)
+    known.insert(warning.substr(0, warning.find(' ')));
+  for (auto& [name, value] : variables)
+    if (known.count(name) == 0 && !name.starts_with("QUEEN_") &&
+        !name.ends_with("_FILE"))
+      out.push_back({state::warning, "settings",
+                     name + " is not a setting of the broker and is ignored",
+                     "Check its spelling; queend --help lists the settings."});
+}
+
+std::vector<finding> examine_settings(const std::string& text,
+                                      const settings_validator& validate) {
+  auto file = parse_settings_file(text);
+  auto out = std::move(file.findings);
+  auto read = config::read_settings(file.variables);
+  if (!read) {
+    out.push_back({state::wrong, "settings", read.reason().detail,
+                   "The node does not start until this is fixed."});
+    return out;
   }
-  auto read = config::read_settings(from);
-  if (!read)
-    return {{state::wrong, "settings", read.reason().detail,
-             "The node does not start before this is mended."}};
-  std::vector<finding> out;
+  check_names(file.variables, read->warnings, out);
+  if (validate)
+    for (auto& found : validate(file.variables))
+      if (std::count(read->warnings.begin(), read->warnings.end(),
+                     found.what) == 0)
+        out.push_back(found);
   for (auto& warning : read->warnings)
     out.push_back({state::warning, "settings", warning, ""});
   std::error_code none;

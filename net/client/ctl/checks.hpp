@@ -4,6 +4,8 @@
 
 #include "net/client/json.hpp"
 
+#include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -30,7 +32,10 @@ struct facts {
 };
 
 std::vector<finding> examine(const facts& about);
+using settings_validator = std::function<std::vector<finding>(
+  const std::map<std::string, std::string>& variables)>;
 /// A file of NAME=value lines, as systemd and containers read it.
-std::vector<finding> examine_settings(const std::string& text);
+std::vector<finding> examine_settings(const std::string& text,
+                                      const settings_validator& validate = {});
 
 } // namespace queen::ctl

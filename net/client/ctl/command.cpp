@@ -8,7 +8,7 @@ const std::vector<command>& all_commands() {
   static const std::vector<command> all = [] {
     std::vector<command> out;
     for (auto part :
-         {&message_commands, &queue_commands, &group_commands,
+         {&message_commands, &work_commands, &queue_commands, &group_commands,
           &dead_letter_commands, &reading_commands, &key_commands,
           &timer_commands, &lock_commands, &operator_commands, &number_commands,
           &cluster_commands, &context_commands, &tool_commands})
@@ -30,7 +30,8 @@ const std::vector<flag>& common_flags() {
      .help = "the token to show it ($QUEEN_TOKEN)"},
     {.name = "context",
      .value = takes::text,
-     .help = "which of the config file's contexts to use"},
+     .help = "which of the config file's contexts to use; it wins over "
+             "$QUEEN_SERVER and $QUEEN_TOKEN"},
     {.name = "config",
      .value = takes::file,
      .help = "the config file ($QUEEN_CONFIG, else ~/.queen/config.yaml)"},
@@ -46,6 +47,7 @@ const std::vector<flag>& common_flags() {
     {.name = "color", .help = "colours also where no terminal is"},
     {.name = "no-color", .help = "no colours ($NO_COLOR)"},
     {.name = "insecure", .help = "takes any certificate of the broker"},
+    {.name = "version", .help = "prints the version of queenctl"},
     {.name = "help", .help = "what this command does", .letter = 'h'},
   };
   return all;

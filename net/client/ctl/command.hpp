@@ -32,6 +32,7 @@ struct flag {
   char letter = 0;
   std::string_view also = "";    // another name
   std::string_view choices = ""; // the only values, with spaces between them
+  bool repeatable = false;
 };
 
 struct command {
@@ -64,6 +65,7 @@ const command* command_named(std::string_view above, std::string_view word);
 
 // The rows of each subject.
 std::vector<command> message_commands();
+std::vector<command> work_commands();
 std::vector<command> reading_commands();
 std::vector<command> queue_commands();
 std::vector<command> group_commands();

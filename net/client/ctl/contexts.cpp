@@ -1,6 +1,7 @@
 #include "net/client/ctl/contexts.hpp"
 
 #include "net/client/ctl/arguments.hpp"
+#include "net/client/ctl/encoding.hpp"
 #include "net/client/ctl/yaml.hpp"
 
 #include <fmt/format.h>
@@ -124,7 +125,7 @@ config_file config_file::read(const std::string& path) {
   }
   std::ostringstream text;
   text << in.rdbuf();
-  auto documents = read_yaml(text.str(), path);
+  auto documents = read_yaml(decode_text(text.str(), path), path);
   if (documents.empty())
     return out;
   auto& root = documents.front();
@@ -187,7 +188,7 @@ std::string read_token(const std::string& reference,
         fmt::format("The token of this context should lie in {}, which "
                     "cannot be read. `queenctl login` writes it.",
                     reference.substr(file_prefix.size()))};
-    return without_spaces(text.str());
+    return without_spaces(decode_text(text.str(), reference));
   }
   throw stop{
     exit_code::mistake,

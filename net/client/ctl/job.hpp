@@ -37,6 +37,8 @@ public:
 
   /// Set by Ctrl-C: long work ends in order, and says how far it came.
   static std::atomic<bool> interrupted;
+  /// The signal that set it, or 0.
+  static std::atomic<int> last_signal;
 
   /// Of an environment variable, "" when it is not set.
   std::string variable(const std::string& name) const;
@@ -65,13 +67,24 @@ public:
   /// Of a flag that takes::time; "" when it was not given.
   std::string time(std::string_view flag);
   std::optional<moment> when(std::string_view flag);
-  /// Says what would happen and asks, unless --yes was given. Ends the command
-  /// when the answer is no, or when nobody is there to give one.
+  /// The broker's address, or all of them with commas.
+  std::string server_name();
+  /// Destructive commands name their server, so that a wrong one is noticed.
+  void note_server();
+  /// Says why, and returns the exit code for it.
+  int nothing_to_do(const std::string& reason);
+  /// Throws `stop` if one of `flags` is empty. An unset shell variable must not
+  /// widen the selection of a destructive command.
+  void reject_empty(std::initializer_list<std::string_view> flags) const;
+  /// Says what would happen on which server and asks, unless --yes was given.
+  /// Ends the command when the answer is no, or when nobody is there to give
+  /// one.
   void confirm(const std::string& what_happens);
 
 private:
   environment variables_;
   bool context_token_ = true;
+  bool server_noted_ = false;
   std::optional<config_file> config_;
   std::optional<client::options> options_;
   std::optional<client::client> server_;
@@ -94,7 +107,9 @@ private:
 /// Why a broker refused, with the exit code of that.
 stop refusal(const client::response& got);
 
-/// A file's whole text, or stdin's for "-".
+/// A file's bytes, or stdin's for "-".
+std::string read_bytes(const std::string& name);
+/// The same as UTF-8 without a byte-order mark.
 std::string read_file(const std::string& name);
 /// Line after line of the same; false at the end. Empty lines are left out,
 /// and so is one that Ctrl-C cut short.
@@ -105,9 +120,15 @@ public:
   line_reader(const line_reader&) = delete;
   line_reader& operator=(const line_reader&) = delete;
   bool next(std::string& line);
+  /// Like `next`, but joins the lines of an indented JSON object or array.
+  bool next_json(std::string& text);
   size_t number() const { return number_; } // of the last line, from 1
 
 private:
+  void convert_from_utf16(std::string first_line);
+
+  std::string name_;
+  std::string converted_; // what `file_` reads after a conversion
   std::FILE* file_;
   char* buffer_ = nullptr;
   size_t room_ = 0;

@@ -66,6 +66,7 @@ std::string cell(const json_value& row, const column& c, bool wide) {
   case column::data:
     return harmless(client::write_json(*there));
   case column::text:
+  case column::prose:
   case column::state:
   case column::number:
     break;
@@ -85,22 +86,31 @@ bool right_aligned(const column& c) {
          c.shown == column::bytes;
 }
 
-/// Takes from the widest column until all fit into `room`.
-void fit(std::vector<size_t>& widths, size_t room) {
-  constexpr size_t least = 12;
-  auto gaps = 2 * (widths.size() - 1);
-  size_t sum = gaps;
-  for (auto& w : widths) {
-    w = std::min(w, std::max(room, least)); // of a payload of many megabytes
-    sum += w;
+/// Narrows the columns of payloads and error texts, the widest first, until the
+/// table fits. Other values are arguments of the next command, so they are cut
+/// only if they are wider than the whole terminal. Returns whether it cut any.
+bool fit(std::vector<size_t>& widths, const columns& shown,
+         size_t terminal_width) {
+  constexpr size_t least = 16;
+  constexpr size_t identifier_width = 64; // holds a UUID with a prefix
+  auto natural = widths;
+  size_t sum = 2 * (widths.size() - 1);
+  for (auto& column_width : widths) {
+    column_width =
+      std::min(column_width, std::max(terminal_width, identifier_width));
+    sum += column_width;
   }
-  while (sum > room) {
-    auto widest = std::max_element(widths.begin(), widths.end());
-    if (*widest <= least)
-      return;
+  for (; sum > terminal_width; --sum) {
+    size_t* widest = nullptr;
+    for (size_t i = 0; i < widths.size(); ++i)
+      if ((shown[i].shown == column::data || shown[i].shown == column::prose) &&
+          widths[i] > (widest ? *widest : least))
+        widest = &widths[i];
+    if (!widest)
+      break;
     --*widest;
-    --sum;
   }
+  return widths != natural;
 }
 
 std::string padded(const std::string& text, size_t columns, bool right) {
@@ -125,8 +135,9 @@ void put(std::FILE* to, std::string_view text) {
 output::output(const arguments& in, const surroundings& where)
   : where_(where), asked_(in.given("output")), headers_(!in.on("no-headers")),
     quiet_(in.on("quiet")) {
-  colour_ = in.on("color") ||
-            (!in.on("no-color") && where.terminal && where.colour_wanted);
+  colour_ = in.given("color")
+              ? in.on("color")
+              : !in.on("no-color") && where.terminal && where.colour_wanted;
   if (!asked_) {
     form_ = where.terminal ? form::table : form::json;
     return;
@@ -211,8 +222,8 @@ void output::list(const json_value& rows, const columns& how,
       widths[i] = std::max(widths[i], width(line.back()));
     }
   }
-  if (where_.terminal && where_.columns > 0 && form_ == form::table)
-    fit(widths, where_.columns);
+  bool cut = where_.terminal && where_.columns > 0 && form_ == form::table &&
+             fit(widths, shown, where_.columns);
   auto print = [&](const std::vector<std::string>& line, bool head) {
     std::string out;
     for (size_t i = 0; i < line.size(); ++i) {
@@ -233,6 +244,8 @@ void output::list(const json_value& rows, const columns& how,
   }
   for (auto& line : cells)
     print(line, false);
+  if (cut)
+    note("Values with … are shortened; -o wide shows them whole.");
 }
 
 void output::one(const json_value& what, const columns& how,

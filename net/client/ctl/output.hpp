@@ -27,6 +27,7 @@ struct column {
     bytes,
     time,
     state, // a word with a colour
+    prose, // a sentence, which a narrow table may shorten
     data   // compact JSON
   };
   std::string_view title;

@@ -1,5 +1,6 @@
 #include "net/client/ctl/run.hpp"
 
+#include "config/version.hpp"
 #include "net/client/ctl/pages.hpp"
 #include "net/client/ctl/text.hpp"
 #include "net/client/json_checks.hpp"
@@ -71,6 +72,10 @@ int print_completions(std::vector<std::string> words,
 
 int run_command(const arguments& in, const job::environment& variables,
                 const output::surroundings& where) {
+  if (in.on("version")) {
+    fmt::print("queenctl {}\n", version);
+    return 0;
+  }
   if (!in.what() || !in.what()->run || in.on("help")) {
     auto page = help_page(in.what());
     bool asked = in.on("help") || !in.what();
@@ -79,6 +84,9 @@ int run_command(const arguments& in, const job::environment& variables,
   }
   output out{in, where};
   job j{in, out, variables};
+  for (auto& flag : in.overridden_flags())
+    out.warn(fmt::format(
+      "--{} was given more than once; only the last value is used.", flag));
   auto code = in.what()->run(j);
   out.flush();
   return code;

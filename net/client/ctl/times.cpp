@@ -104,7 +104,8 @@ std::optional<milliseconds> read_duration(std::string_view text) {
     text.remove_prefix(of->name.size());
     ms += count * static_cast<double>(of->ms);
   }
-  if (ms > longest_ms)
+  // The tolerance is for decimal fractions that a double cannot hold.
+  if (ms > longest_ms || std::abs(ms - std::round(ms)) > ms * 1e-12)
     return std::nullopt;
   return milliseconds{std::llround(ms)};
 }

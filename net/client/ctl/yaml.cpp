@@ -46,8 +46,9 @@ json_value converted(const YAML::Node& node, json::AllocatorType& room,
     return json_value{};
   case YAML::NodeType::Scalar:
     // yaml-cpp tags what stands in quotes with "!".
-    return node.Tag() == "!" ? text(node.Scalar(), room)
-                             : plain(node.Scalar(), room);
+    return node.Tag() == "!" || node.Tag() == "tag:yaml.org,2002:str"
+             ? text(node.Scalar(), room)
+             : plain(node.Scalar(), room);
   case YAML::NodeType::Sequence: {
     json_value out{rapidjson::kArrayType};
     for (const auto& each : node)
@@ -56,9 +57,17 @@ json_value converted(const YAML::Node& node, json::AllocatorType& room,
   }
   case YAML::NodeType::Map: {
     json_value out{rapidjson::kObjectType};
-    for (const auto& each : node)
+    for (const auto& each : node) {
+      // yaml-cpp accepts a repeated key, which YAML forbids.
+      if (out.HasMember(each.first.Scalar()))
+        throw YAML::ParserException{
+          each.first.Mark(),
+          fmt::format("the key \"{}\" appears twice; separate documents with a "
+                      "line of ---",
+                      each.first.Scalar())};
       client::set(out, each.first.Scalar(),
                   converted(each.second, room, depth + 1), room);
+    }
     return out;
   }
   }
@@ -124,9 +133,22 @@ void write(const json_value& what, const std::string& indent, bool inside_item,
   }
 }
 
+/// yaml-cpp lets the end of the input close a quoted string, but not the start
+/// of another document. `text` has already been parsed without an error.
+bool ends_inside_quotes(const std::string& text) {
+  try {
+    YAML::LoadAll(text + "\n---\n");
+    return false;
+  } catch (const YAML::Exception& wrong) {
+    return wrong.msg == YAML::ErrorMsg::DOC_IN_SCALAR;
+  }
+}
+
 } // namespace
 
 std::vector<json> read_yaml(const std::string& text, const std::string& name) {
+  if (!client::is_utf8(text) || text.find('\0') != text.npos)
+    throw stop{exit_code::mistake, name + " is not UTF-8. Save it as UTF-8."};
   try {
     std::vector<json> out;
     for (auto& document : YAML::LoadAll(text)) {
@@ -136,6 +158,10 @@ std::vector<json> read_yaml(const std::string& text, const std::string& name) {
       if (!read.IsNull())
         out.push_back(std::move(read));
     }
+    if (ends_inside_quotes(text))
+      throw stop{exit_code::mistake,
+                 name +
+                   " ends inside a quoted string: a closing quote is missing."};
     return out;
   } catch (const YAML::Exception& wrong) {
     throw stop{exit_code::mistake, fmt::format("{}, line {}: {}.", name,

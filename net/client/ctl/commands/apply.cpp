@@ -1,7 +1,13 @@
+// `queenctl apply`. Applying a file a second time changes nothing.
+
+#include "net/client/ctl/commands/popping.hpp"
+#include "net/client/ctl/commands/queue_document.hpp"
 #include "net/client/ctl/commands/seeking.hpp"
 #include "net/client/ctl/yaml.hpp"
 
 #include <fmt/format.h>
+
+#include <set>
 
 namespace queen::ctl {
 
@@ -9,76 +15,123 @@ int apply(job& j);
 
 namespace {
 
-constexpr std::string_view options_known =
-  "leaseTime retryLimit retryDelay deliveryLimit deadLetterQueue "
-  "dlqAfterMaxRetries dedupWindowSeconds delayedProcessing windowBuffer "
-  "retentionEnabled retentionSeconds completedRetentionSeconds "
-  "maxWaitTimeSeconds encryptionEnabled namespace task priority ttl maxSize "
-  "maxQueueSize minPopWaitTime retentionSinkHold retentionSinkHoldMaxSeconds";
-
-/// A misspelt key would silently leave an option at its default.
-void refuse_others(const json_value& document, std::string_view known,
-                   const std::string& place) {
-  for (auto& each : document.GetObject())
-    if (auto name = client::text_of(each.name); !one_of(name, known))
-      throw stop{exit_code::mistake,
-                 fmt::format("{} has the key \"{}\"; known are {}.", place,
-                             name, fmt::join(words_of(known), ", "))};
-}
-
-std::string need(const json_value& document, std::string_view name,
-                 const std::string& place) {
-  auto out = client::text_at(document, name);
-  if (out.empty())
-    throw stop{exit_code::mistake, fmt::format("{} has no {}.", place, name)};
-  return out;
-}
-
-/// What a document asks for, checked before any is carried out.
-struct wish {
-  std::string summary;
-  std::string target;
-  std::string body;
+struct group_document {
+  std::string name;
+  std::string queue;
+  std::string start_text; // as written in the file
+  std::optional<moment> start;
+  std::string where;
+  bool conflation = false;
 };
 
-wish queue_wish(const json_value& document, const std::string& place) {
-  refuse_others(document, "kind name namespace task config", place);
-  json body{rapidjson::kObjectType};
-  auto& room = body.GetAllocator();
-  auto name = need(document, "name", place);
-  client::set(body, "queue", name, room);
-  client::set(body, "mode", "replace", room);
-  json_value options{rapidjson::kObjectType};
-  if (auto config = client::find(document, "config")) {
-    if (!config->IsObject())
-      throw stop{
-        exit_code::mistake,
-        fmt::format("{}: config is a list of options with values.", place)};
-    refuse_others(*config, options_known, place + ", config,");
-    options = client::copy(*config, room);
-  }
-  for (auto label : {"namespace", "task"})
-    if (auto there = client::find(document, label))
-      client::set(options, label, client::copy(*there, room), room);
-  client::set(body, "options", std::move(options), room);
-  return {fmt::format("queue \"{}\"", name), "/api/v1/configure",
-          client::write_json(body)};
+/// Every document is validated before the first one is applied.
+struct manifest {
+  std::vector<json> queues; // bodies of POST /api/v1/configure
+  std::vector<group_document> groups;
+  size_t documents = 0;
+};
+
+group_document read_group(const json_value& document,
+                          const std::string& place) {
+  reject_unknown_keys(document, "kind name queue seek-to where conflation",
+                      place);
+  group_document group;
+  group.name = required_name(document, "name", place);
+  group.queue = required_name(document, "queue", place);
+  group.where = client::text_at(document, "where");
+  if (auto flag = client::find(document, "conflation"); flag && !flag->IsBool())
+    throw stop{exit_code::mistake,
+               place + ": conflation must be true or false."};
+  group.conflation = client::flag_at(document, "conflation");
+  if (!client::find(document, "seek-to"))
+    return group;
+  group.start_text = client::text_at(document, "seek-to");
+  group.start = read_moment(group.start_text, wall_clock());
+  if (!group.start)
+    throw stop{exit_code::mistake,
+               fmt::format("{}: seek-to is {}, not \"{}\".", place,
+                           accepted_moments, group.start_text)};
+  return group;
 }
 
-wish group_wish(const json_value& document, const std::string& place) {
-  refuse_others(document, "kind name queue seek-to", place);
-  auto name = need(document, "name", place);
-  auto queue = need(document, "queue", place);
-  auto text = need(document, "seek-to", place);
-  auto to = read_moment(text, wall_clock());
-  if (!to)
-    throw stop{exit_code::mistake, fmt::format("{}: seek-to is {}, not \"{}\".",
-                                               place, accepted_moments, text)};
-  return {fmt::format("group \"{}\" on \"{}\" to {}", name, queue, text),
-          client::path(
-            {"/api/v1/consumer-groups/", name, "/queues/", queue, "/seek"}),
-          to->end ? R"({"toEnd":true})"
-                  : fmt::format(R"({{"timestamp":"{}"}})", to->iso())};
+void add_document(manifest& all, const json_value& document) {
+  auto place = fmt::format("Document {}", ++all.documents);
+  auto kind = client::text_at(document, "kind");
+  if (kind == "Queue" || (kind.empty() && is_queue_description(document)))
+    all.queues.push_back(configure_body(document, place));
+  else if (kind == "ConsumerGroup")
+    all.groups.push_back(read_group(document, place));
+  else
+    throw stop{exit_code::mistake,
+               fmt::format("{} is of kind \"{}\"; known are Queue and "
+                           "ConsumerGroup.",
+                           place, kind)};
+}
+
+/// Nothing if the queue does not exist.
+std::optional<json> find_queue(job& j, const std::string& name) {
+  auto response =
+    j.server().get(client::path({"/api/v1/resources/queues/", name}));
+  if (response.status == 404)
+    return std::nullopt;
+  return j.accept(response).body;
+}
+
+void report_applied(job& j, const std::string& text) {
+  j.out.line((j.in.on("dry-run") ? "[dry-run] " : "applied ") + text);
+}
+
+void apply_queue(job& j, const json& body) {
+  auto name = client::text_at(body, "queue");
+  auto before = find_queue(j, name);
+  auto after = j.in.on("dry-run") ? predict_queue(before ? *before : body, body)
+                                  : j.post("/api/v1/configure", body).body;
+  std::string changes = "created";
+  if (before)
+    changes = describe_changes(*before, after, body);
+  else if (!body["options"].ObjectEmpty())
+    changes += " with " + client::write_json(body["options"]);
+  report_applied(j, fmt::format("queue \"{}\": {}", name, changes));
+}
+
+void create_group(job& j, const group_document& group) {
+  auto& start = group.start;
+  // A seek leaves filter and conflation to the group's first pop, so it is
+  // preferred. It is refused while the queue has no partitions.
+  if (start && group.where.empty() && !group.conflation) {
+    auto response = j.server().post(
+      client::path({"/api/v1/consumer-groups/", group.name, "/queues/",
+                    group.queue, "/seek"}),
+      start->end ? R"({"toEnd":true})"
+                 : fmt::format(R"({{"timestamp":"{}"}})", start->iso()));
+    if (response.status != 404) {
+      j.accept(response);
+      return;
+    }
+  }
+  // A pop of a partition that does not exist subscribes and leases nothing.
+  pop_call subscribe;
+  subscribe.queue = group.queue;
+  subscribe.partition = "queenctl-apply-" + client::new_idempotency_key();
+  subscribe.group = group.name;
+  subscribe.conflation = group.conflation;
+  if (start && (start->end || start->at == 0))
+    subscribe.start_mode = start->end ? "new" : "all";
+  else if (start)
+    subscribe.start_from = start->iso();
+  auto request = request_of(subscribe, milliseconds{0});
+  request.target = client::query{request.target}.add("where", group.where);
+  j.ask(std::move(request));
+}
+
+void apply_group(job& j, const group_document& group) {
+  auto subject = fmt::format("group \"{}\" on \"{}\"", group.name, group.queue);
+  if (group_exists(j, group.name, group.queue))
+    return report_applied(j, subject + ": unchanged, it exists already");
+  if (!j.in.on("dry-run"))
+    create_group(j, group);
+  report_applied(j, subject + (group.start ? " to " + group.start_text : "") +
+                      ": created");
 }
 
 } // namespace
@@ -86,31 +139,31 @@ wish group_wish(const json_value& document, const std::string& place) {
 int apply(job& j) {
   if (!j.in.given("file"))
     throw stop{exit_code::mistake, "apply needs -f with a file, - for stdin."};
-  auto name = j.in.text("file");
-  std::vector<wish> wishes;
-  for (auto& document : read_yaml(read_file(name), name)) {
-    auto place = fmt::format("Document {}", wishes.size() + 1);
-    auto kind = document.IsObject() ? client::text_at(document, "kind") : "";
-    if (kind == "Queue")
-      wishes.push_back(queue_wish(document, place));
-    else if (kind == "ConsumerGroup")
-      wishes.push_back(group_wish(document, place));
-    else
-      throw stop{exit_code::mistake,
-                 fmt::format("{} is of kind \"{}\"; known are Queue and "
-                             "ConsumerGroup.",
-                             place, kind)};
-  }
-  if (wishes.empty())
-    return static_cast<int>(exit_code::nothing);
-  for (auto& each : wishes) {
-    if (j.in.on("dry-run")) {
-      j.out.line("[dry-run] " + each.summary);
-      continue;
+  manifest all;
+  for (auto& file : j.in.texts("file"))
+    for (auto& document : read_yaml(read_file(file), file)) {
+      if (!document.IsArray())
+        add_document(all, document);
+      else
+        for (auto& element : document.GetArray())
+          add_document(all, element);
     }
-    j.post(each.target, each.body);
-    j.out.line("applied " + each.summary);
-  }
+  if (all.documents == 0)
+    return j.nothing_to_do("The input has no documents; nothing was applied.");
+  std::set<std::string> queues;
+  for (auto& body : all.queues)
+    queues.insert(client::text_at(body, "queue"));
+  for (auto& group : all.groups)
+    if (queues.insert(group.queue).second && !find_queue(j, group.queue))
+      throw stop{exit_code::mistake,
+                 fmt::format("Group \"{}\" reads the queue \"{}\", which is "
+                             "neither in the file nor on {}.",
+                             group.name, group.queue, j.server_name())};
+  j.note_server();
+  for (auto& body : all.queues)
+    apply_queue(j, body);
+  for (auto& group : all.groups)
+    apply_group(j, group);
   return 0;
 }
 

@@ -1,7 +1,9 @@
 // Nodes, actors and backups.
 
+#include "config/loopback.hpp"
 #include "net/client/ctl/checks.hpp"
 #include "net/client/ctl/job.hpp"
+#include "net/client/ctl/settings_file.hpp"
 
 #include <fmt/format.h>
 
@@ -129,6 +131,7 @@ int remove_member(job& j) {
 
 int raise_format(job& j) {
   auto level = j.in.word(0);
+  j.note_server();
   auto got = j.post("/api/v1/admin/format",
                     fmt::format(R"({{"level":{}}})", whole_number(level)));
   j.out.outcome(fmt::format("the cluster writes format level {}", level),
@@ -203,10 +206,6 @@ int passivate(job& j) {
 
 // -- checks and backups -------------------------------------------------------
 
-bool is_loopback(const std::string& host) {
-  return host == "localhost" || host == "::1" || host.substr(0, 4) == "127.";
-}
-
 facts ask_about(job& j, const client::server& at) {
   facts out;
   auto how = j.connect_options();
@@ -219,7 +218,7 @@ facts ask_about(job& j, const client::server& at) {
     return to.call(std::move(what));
   };
   out.server = at.text();
-  out.loopback = is_loopback(at.host);
+  out.loopback = config::is_loopback_host(at.host);
   out.tls = at.tls;
   auto health = ask("/health");
   out.unreachable = health.why;
@@ -262,8 +261,11 @@ int check_server(job& j) {
     }
   };
   if (j.in.given("settings"))
-    add(j.in.text("settings"),
-        examine_settings(read_file(j.in.text("settings"))));
+    add(
+      j.in.text("settings"),
+      examine_settings(read_bytes(j.in.text("settings")), &check_with_broker));
+  else if (j.in.on("offline"))
+    throw stop{exit_code::mistake, "--offline needs --settings with a file."};
   if (!j.in.on("offline"))
     for (auto& each : j.connect_options().servers)
       add(each.text(), examine(ask_about(j, each)));
@@ -277,13 +279,15 @@ int check_server(job& j) {
       if (auto mend = client::text_at(row, "mend"); !mend.empty())
         j.out.line("        " + mend);
     }
+  if (wrong && !j.out.for_people())
+    j.out.note("The check found problems: see the rows with state \"wrong\".");
   return wrong ? mistake : 0;
 }
 
 int backup(job& j) {
   std::filesystem::path folder{j.in.word(0)};
   if (folder.is_relative()) {
-    if (!is_loopback(j.connect_options().servers.front().host))
+    if (!config::is_loopback_host(j.connect_options().servers.front().host))
       throw stop{
         exit_code::mistake,
         "The folder lies on the node's machine: give its absolute path."};
@@ -312,13 +316,7 @@ int restore(job& j) {
       exit_code::mistake,
       "--dir names the new data directory; it must not exist yet, or be "
       "empty."};
-  std::error_code none;
-  auto here =
-    std::filesystem::read_symlink("/proc/self/exe", none).parent_path();
-  std::string program = "queend";
-  for (auto& near : {here / "queend", here.parent_path() / "queend"})
-    if (std::filesystem::is_regular_file(near, none) && program == "queend")
-      program = near.string();
+  auto program = broker_program();
   j.out.flush();
   ::setenv("QUEEN_RAFT_DIR", folder.c_str(), 1); // this process becomes queend
   std::string backup_folder = j.in.word(0);

@@ -57,11 +57,19 @@ int delete_context(job& j) {
   auto& file = j.config();
   auto there = file.find(j.in.word(0));
   if (!there)
-    return static_cast<int>(exit_code::nothing);
+    return j.nothing_to_do(
+      fmt::format("{} has no context \"{}\".", file.path, j.in.word(0)));
   file.contexts.erase(file.contexts.begin() + (there - file.contexts.data()));
   if (file.current == j.in.word(0))
     file.current.clear();
   file.write();
+  return 0;
+}
+
+int current_context(job& j) {
+  if (j.config().current.empty())
+    return j.nothing_to_do("No context is in use.");
+  j.out.line(j.config().current);
   return 0;
 }
 
@@ -155,7 +163,7 @@ int logout(job& j) {
     j.in.text("context").empty() ? file.current : j.in.text("context");
   auto there = file.find(name);
   if (!there || there->token_ref.empty())
-    return static_cast<int>(exit_code::nothing);
+    return j.nothing_to_do("No token is stored for this context.");
   forget_token(there->token_ref);
   file.at(name).token_ref.clear();
   file.write();
@@ -174,12 +182,16 @@ std::vector<command> context_commands() {
   return {
     {.name = "apply",
      .help = "Make queues and groups as a file describes them",
-     .flags = {{"file", takes::file, "YAML or JSON documents", "", 'f'},
+     .flags = {{"file", takes::file, "YAML or JSON documents; repeatable", "",
+                'f', "", "", true},
                {"dry-run", takes::nothing, "only says what would be done"}},
      .run = &apply,
-     .more = "kind: Queue\nname: orders\nconfig: {leaseTime: 30}\n---\n"
-             "kind: ConsumerGroup\nname: billing\nqueue: orders\n"
-             "seek-to: beginning"},
+     .more =
+       "Options that a Queue leaves out are reset. seek-to, where and "
+       "conflation are optional and apply only when the group is created.\n"
+       "kind: Queue\nname: orders\nconfig: {leaseTime: 30}\n---\n"
+       "kind: ConsumerGroup\nname: billing\nqueue: orders\n"
+       "seek-to: beginning"},
     {.name = "config", .help = "Contexts: brokers by name"},
     {.name = "config set-context",
      .help =
@@ -195,7 +207,11 @@ std::vector<command> context_commands() {
      .run = &use_context},
     {.name = "config get-contexts",
      .help = "List contexts",
+     .also = "view",
      .run = &get_contexts},
+    {.name = "config current-context",
+     .help = "Print the name of the context in use",
+     .run = &current_context},
     {.name = "config delete-context",
      .help = "Forget a context",
      .arguments = "<name>",

@@ -27,12 +27,13 @@ int list_letters(job& j) {
               {"CG", "consumerGroup"},
               {"RETRIES", "retryCount", column::number},
               {"FAILED", "failedAt", column::time},
-              {"ERROR", "errorMessage"},
+              {"ERROR", "errorMessage", column::prose},
               {"TRANSACTION", "transactionId", column::text, true},
               {"PAYLOAD", "payload", column::data, true}},
              got.text);
   auto total = client::number_at(got.body, "total");
-  if (j.out.for_people() && total > rows.Size())
+  if (total > rows.Size() &&
+      (j.out.for_people() || j.in.number("limit") > rows.Size()))
     j.out.note(fmt::format("{} of {:.0f}.", rows.Size(), total));
   return 0;
 }
@@ -78,27 +79,43 @@ int describe_letter(job& j) {
              fmt::format("There is no dead letter \"{}\".", j.in.word(0))};
 }
 
-/// Everybody who reads a queue gets a replayed message, not only who failed.
-std::string readers_of(job& j, const by_partition& letters) {
-  std::set<std::string> queues;
-  for (auto& [name, all] : letters)
-    queues.insert(all.front().queue);
-  std::set<std::string> groups;
-  auto got = j.get("/api/v1/consumer-groups");
-  for (auto& each : got.body.GetArray())
-    if (queues.count(client::text_at(each, "queueName")) > 0)
-      groups.insert(client::text_at(each, "name"));
-  return groups.empty()
-           ? ""
-           : fmt::format(" All groups get them: {}.", fmt::join(groups, ", "));
+/// Who receives the copies. Groups that did not fail may already have processed
+/// a message, so they are named.
+std::string describe_recipients(job& j, const by_partition& letters) {
+  if (j.in.text("deliver-to") == "group")
+    return "Only the group of each dead letter receives it again.";
+  std::map<std::string, std::set<std::string>> failed_groups; // by queue
+  for (auto& [name, partition] : letters)
+    for (auto& each : partition)
+      failed_groups[each.queue].insert(each.group);
+  std::set<std::string> others;
+  auto groups = j.get("/api/v1/consumer-groups");
+  for (auto& row : groups.body.GetArray()) {
+    auto failed = failed_groups.find(client::text_at(row, "queueName"));
+    auto group = client::text_at(row, "name");
+    if (failed != failed_groups.end() && failed->second != std::set{group})
+      others.insert(group);
+  }
+  if (others.empty())
+    return "No other group reads these messages.";
+  return fmt::format("Other groups receive them again too: {}. --deliver-to "
+                     "group prevents that.",
+                     fmt::join(others, ", "));
+}
+
+int report_no_letters(job& j) {
+  return j.nothing_to_do(
+    fmt::format("No dead letter on {} matches.", j.server_name()));
 }
 
 int replay_letters(job& j, found_letters found, size_t parallel) {
   auto count = found.all.size();
   auto letters = in_order(std::move(found.all));
   if (letters.empty())
-    return nothing;
+    return report_no_letters(j);
   if (j.in.on("dry-run")) {
+    j.note_server();
+    j.out.note(describe_recipients(j, letters));
     show_dry_run(j, letters, "replay");
     return 0;
   }
@@ -106,11 +123,9 @@ int replay_letters(job& j, found_letters found, size_t parallel) {
     fmt::format("Replays {} of {} dead letters to the end of their {} "
                 "partitions.",
                 count, std::max<uint64_t>(found.total, count), letters.size());
-  if (j.out.can_ask()) {
-    what += readers_of(j, letters);
-    if (j.in.on("yes"))
-      j.out.note(what);
-  }
+  what += " " + describe_recipients(j, letters);
+  if (j.in.on("yes"))
+    j.out.note(what);
   j.confirm(what);
   return replay(j, letters, parallel);
 }
@@ -121,12 +136,25 @@ int redrive_letters(job& j) {
     static_cast<size_t>(j.in.number("parallel")));
 }
 
+/// For the arguments <partitionId> <transactionId>.
+found_letters newest_letter_of_message(job& j, size_t search_max) {
+  for (auto& each : read_letters(j, selection(j), 0, search_max).all)
+    if (each.partition_id == j.in.word(0) && each.transaction == j.in.word(1))
+      return {{each}, 1};
+  return {};
+}
+
 int retry_letters(job& j) {
   constexpr size_t page = 100;
   if (j.in.words().empty())
     return replay_letters(
       j, find_letters(j, j.in.given("limit") ? SIZE_MAX : page), 1);
+  constexpr size_t search_max = 100000;
   if (j.in.words().size() == 2) {
+    // The route for one message has no dry run, and reads no body.
+    if (j.in.on("dry-run") || j.in.text("deliver-to") == "group")
+      return replay_letters(j, newest_letter_of_message(j, search_max), 1);
+    j.note_server();
     auto got = j.post(client::path({"/api/v1/messages/", j.in.word(0), "/",
                                     j.in.word(1), "/retry"}),
                       "");
@@ -135,7 +163,6 @@ int retry_letters(job& j) {
              ? 0
              : static_cast<int>(exit_code::failed);
   }
-  constexpr size_t search_max = 100000;
   auto found = find_letters(j, search_max);
   found_letters meant;
   for (auto& each : found.all)
@@ -190,8 +217,9 @@ int drain(job& j) {
   auto count = found.all.size();
   auto letters = in_order(std::move(found.all));
   if (letters.empty())
-    return nothing;
+    return report_no_letters(j);
   if (j.in.on("dry-run")) {
+    j.note_server();
     show_dry_run(j, letters, "delete");
     return 0;
   }
@@ -226,7 +254,7 @@ int kinds(job& j) {
               {"QUEUE", "queue"},
               {"CG", "group"},
               {"NEWEST", "newest", column::time},
-              {"ERROR", "text"}},
+              {"ERROR", "text", column::prose}},
              got.text);
   return 0;
 }
@@ -249,6 +277,14 @@ std::vector<command> dead_letter_commands() {
     return more;
   };
   const flag yes{"yes", takes::nothing, "does not ask"};
+  const flag deliver_to{"deliver-to",
+                        takes::text,
+                        "who receives the copy, every group of the queue or "
+                        "only the one that failed",
+                        "all",
+                        0,
+                        "",
+                        "all group"};
   return {
     {.name = "dlq", .help = "Dead letters: messages that a group gave up"},
     {.name = "dlq list",
@@ -271,13 +307,14 @@ std::vector<command> dead_letter_commands() {
      .help = "Replay one dead letter, or the newest hundred that are selected",
      .arguments = "[id] [transactionId]",
      .also = "requeue replay",
-     .flags = with({yes}),
+     .flags = with({yes, deliver_to}),
      .run = &retry_letters,
      .more =
        "With two arguments they are a partition id and a transaction id."},
     {.name = "dlq redrive",
      .help = "Replay many dead letters, each partition's in their order",
      .flags = with({yes,
+                    deliver_to,
                     {"max", takes::number, "at most so many", "10000"},
                     {"parallel", takes::number, "partitions at a time", "4"}}),
      .run = &redrive_letters,

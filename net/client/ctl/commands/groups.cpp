@@ -11,6 +11,22 @@ namespace queen::ctl {
 
 constexpr std::string_view queue_mode = "__QUEUE_MODE__";
 
+/// The queues that a group subscribes to. Its description would leave out those
+/// in which it has no cursor yet.
+static std::vector<std::string> queues_of(job& j, const std::string& group) {
+  auto groups = j.get("/api/v1/consumer-groups");
+  std::vector<std::string> queues;
+  for (auto& row : groups.body.GetArray())
+    if (client::text_at(row, "name") == group)
+      queues.push_back(client::text_at(row, "queueName"));
+  return queues;
+}
+
+bool group_exists(job& j, const std::string& group, const std::string& queue) {
+  auto queues = queues_of(j, group);
+  return std::find(queues.begin(), queues.end(), queue) != queues.end();
+}
+
 int seek(job& j, const cursor& which, std::string_view flag) {
   auto to = j.when(flag);
   if (!to)
@@ -29,6 +45,14 @@ int seek(job& j, const cursor& which, std::string_view flag) {
       ? fmt::format("\"{}\"", which.queue)
       : fmt::format("\"{}\", partition \"{}\"", which.queue, which.partition);
   auto dry = j.in.on("dry-run");
+  // Also with --quiet: the name may be misspelt.
+  auto report_new_group = [&, is_new = !group_exists(j, group, which.queue)] {
+    if (is_new)
+      j.out.warn(
+        fmt::format("\"{}\" had no group \"{}\": this seek {} a new group.",
+                    which.queue, group, dry ? "would create" : "created"));
+  };
+  j.note_server();
   if (dry || j.out.can_ask()) {
     auto got = j.post(target, "{" + place + ",\"dryRun\":true}");
     auto again = client::text_at(got.body, "again");
@@ -37,12 +61,14 @@ int seek(job& j, const cursor& which, std::string_view flag) {
                               (again == "1" ? " comes" : " come"),
                             client::text_at(got.body, "skipped"));
     if (dry) {
+      report_new_group();
       j.out.outcome("[dry-run] " + what, got.body);
       return 0;
     }
     j.out.note(what);
   }
   auto got = j.post(target, "{" + place + "}");
+  report_new_group();
   j.out.outcome(fmt::format("moved {} on {} to {}", group, where,
                             to->end       ? "the end"
                             : to->at == 0 ? "the beginning"
@@ -90,7 +116,8 @@ int lag(job& j) {
 
 int describe_group(job& j) {
   auto got = j.get(client::path({"/api/v1/consumer-groups/", j.in.word(0)}));
-  if (!got.body.IsObject() || got.body.ObjectEmpty())
+  if (!got.body.IsObject() ||
+      (got.body.ObjectEmpty() && queues_of(j, j.in.word(0)).empty()))
     throw stop{exit_code::mistake,
                fmt::format("There is no group \"{}\".", j.in.word(0))};
   if (!j.out.for_people()) {
@@ -114,7 +141,7 @@ int describe_group(job& j) {
                     {"WORKER", "worker"},
                     {"ATTEMPTS", "attempts", column::number, true},
                     {"LEASE", "workerId", column::text, true},
-                    {"LAST ERROR", "lastError", column::text, true}});
+                    {"LAST ERROR", "lastError", column::prose, true}});
   return 0;
 }
 
@@ -138,16 +165,6 @@ int seek_group(job& j) {
   return seek(j, {j.in.word(0), j.in.word(1), ""}, "to");
 }
 
-/// A group's queues, as far as it has read any.
-std::vector<std::string> queues_of(job& j, const std::string& group) {
-  auto got = j.get(client::path({"/api/v1/consumer-groups/", group}));
-  std::vector<std::string> out;
-  if (got.body.IsObject())
-    for (auto& queue : got.body.GetObject())
-      out.push_back(client::text_of(queue.name));
-  return out;
-}
-
 int replay(job& j) {
   auto group = j.in.text("cg");
   if (!j.in.word(0).empty())
@@ -158,17 +175,23 @@ int replay(job& j) {
   auto queues = queues_of(j, group);
   for (auto& queue : queues)
     seek(j, {group, queue, ""}, "to");
-  return queues.empty() ? static_cast<int>(exit_code::nothing) : 0;
+  return queues.empty()
+           ? j.nothing_to_do(fmt::format("There is no group \"{}\" on {}.",
+                                         group, j.server_name()))
+           : 0;
 }
 
 int delete_group(job& j) {
+  j.reject_empty({"queue"});
   auto group = j.in.word(0);
   auto queue = j.in.text("queue");
   auto queues = queues_of(j, group);
   if (queue.empty()
         ? queues.empty()
         : std::find(queues.begin(), queues.end(), queue) == queues.end())
-    return static_cast<int>(exit_code::nothing);
+    return j.nothing_to_do(fmt::format(
+      "There is no group \"{}\"{} on {}.", group,
+      queue.empty() ? "" : " of \"" + queue + "\"", j.server_name()));
   j.confirm(fmt::format(
     "Deletes the cursors of \"{}\" on {}; the next pop of "
     "that name starts a new group.",

@@ -11,8 +11,6 @@ namespace queen::ctl {
 
 namespace {
 
-constexpr int nothing = static_cast<int>(exit_code::nothing);
-
 /// One operation of /api/v1/kv, put together from the command line.
 class operation {
 public:
@@ -36,8 +34,7 @@ public:
   operation& expiry() {
     if (!j_.in.given("ttl"))
       return value("forever", json_value{true});
-    return value("ttlSeconds",
-                 json_value{int64_t{j_.in.duration("ttl").count() / 1000}});
+    return value("ttlSeconds", json_value{j_.in.whole_seconds("ttl")});
   }
   json::AllocatorType& room() { return body_.GetAllocator(); }
 
@@ -57,7 +54,15 @@ public:
       j_.out.list(*rows, how, got.text);
     else
       j_.out.one(result, how, got.text);
-    return lost("found") || lost("applied") ? nothing : 0;
+    for (auto& key : client::list_at(result, "missing").GetArray())
+      j_.out.note(fmt::format("There is no key \"{}\".", client::text_of(key)));
+    if (lost("found"))
+      return j_.nothing_to_do(
+        fmt::format("There is no key \"{}\".", j_.in.word(1)));
+    if (lost("applied"))
+      return j_.nothing_to_do(
+        fmt::format("Not applied: {}.", client::text_at(result, "reason")));
+    return 0;
   }
 
 private:
@@ -110,6 +115,7 @@ int put(job& j) {
 }
 
 int remove(job& j) {
+  j.note_server();
   return operation{j, "delete"}
     .text("key", j.in.word(1))
     .number_if_given("expect")

@@ -11,6 +11,7 @@
 namespace queen::ctl {
 
 client::query selection(job& j) {
+  j.reject_empty({"queue", "partition", "cg", "signature", "from", "to"});
   client::query out{"/api/v1/dlq"};
   return out.add("queue", j.in.text("queue"))
     .add("partition", j.in.text("partition"))
@@ -99,6 +100,22 @@ void show_dry_run(job& j, const by_partition& what, std::string_view verb) {
   j.out.line(fmt::format("rows={} partitions={}", rows, what.size()));
 }
 
+std::string replay_body(job& j) {
+  if (j.in.text("deliver-to") != "group")
+    return "";
+  // An older broker ignores the field. A dry run shows that without a replay.
+  auto probe = j.server().post(
+    "/api/v1/dlq/replay",
+    fmt::format(
+      R"({{"queue":"queenctl-probe-{}","dryRun":true,"deliverTo":"group"}})",
+      client::new_idempotency_key()));
+  if (probe.header("queen-ignored").find("deliverTo") != std::string::npos)
+    throw stop{
+      exit_code::failed,
+      "This broker does not support --deliver-to group; nothing was replayed."};
+  return R"({"deliverTo":"group"})";
+}
+
 namespace {
 
 struct sums {
@@ -109,7 +126,8 @@ struct sums {
 class redrive {
 public:
   redrive(job& j, const by_partition& what)
-    : j_(j), what_(what), next_(what.begin()), started_(client::clock::now()) {
+    : j_(j), body_(replay_body(j)), what_(what), next_(what.begin()),
+      started_(client::clock::now()) {
     for (auto& [name, letters] : what)
       total_ += letters.size();
   }
@@ -149,7 +167,7 @@ private:
       if (over_ || job::interrupted)
         return;
       auto got =
-        to.post(client::path({"/api/v1/dlq/", each.id, "/replay"}), "");
+        to.post(client::path({"/api/v1/dlq/", each.id, "/replay"}), body_);
       if (!count(each, got))
         return;
     }
@@ -196,6 +214,7 @@ private:
   }
 
   job& j_;
+  std::string body_;
   const by_partition& what_;
   by_partition::const_iterator next_;
   std::mutex lock_; // of what is counted, and of the output

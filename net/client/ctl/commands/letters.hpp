@@ -44,6 +44,10 @@ by_partition in_order(std::vector<letter> all);
 /// "[dry-run] replay orders/customer-42 offset 7 …" for each, and the sums.
 void show_dry_run(job& j, const by_partition& what, std::string_view verb);
 
+/// The body of a replay: empty unless --deliver-to selects the letter's group.
+/// Throws `stop` if the broker would ignore that and deliver to every group.
+std::string replay_body(job& j);
+
 /// Replays them, --parallel partitions at a time, with a bar on a terminal.
 /// Ctrl-C lets the calls that are on their way end. The exit code.
 int replay(job& j, const by_partition& what, size_t parallel);

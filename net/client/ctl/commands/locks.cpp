@@ -31,8 +31,8 @@ int run(job& j, std::string_view op, std::string_view done) {
     if (!j.in.given("ttl"))
       throw stop{exit_code::mistake,
                  "--ttl says for how long: nobody holds a lock for ever."};
-    client::set(body, "ttlSeconds",
-                json_value{int64_t{j.in.duration("ttl").count() / 1000}}, room);
+    client::set(body, "ttlSeconds", json_value{j.in.whole_seconds("ttl")},
+                room);
   }
   auto got = j.post("/api/v1/locks",
                     "{\"operations\":[" + client::write_json(body) + "]}");
@@ -52,7 +52,9 @@ int run(job& j, std::string_view op, std::string_view done) {
                {"Owner", "owner"},
                {"Guard", "guard", column::data}},
               got.text);
-  return won ? 0 : static_cast<int>(exit_code::nothing);
+  return won ? 0
+             : j.nothing_to_do(
+                 fmt::format("The lock \"{}\" is not {}.", j.in.word(0), done));
 }
 
 int acquire(job& j) {

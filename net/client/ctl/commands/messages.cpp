@@ -120,12 +120,12 @@ void send_acks(job& j, json& acks, acked& count) {
 
 /// A line of `pop`, a list of such, or the body of /api/v1/ack/batch.
 void add_acks(job& j, const json_value& line, json& acks,
-              const std::string& place) {
+              const std::string& place, const std::string& outer_group = "") {
   if (line.IsArray() || !client::list_at(line, "acknowledgments").Empty()) {
     auto& all =
       line.IsArray() ? line : client::list_at(line, "acknowledgments");
     for (auto& each : all.GetArray())
-      add_acks(j, each, acks, place);
+      add_acks(j, each, acks, place, client::text_at(line, "consumerGroup"));
     return;
   }
   auto& room = acks.GetAllocator();
@@ -136,6 +136,8 @@ void add_acks(job& j, const json_value& line, json& acks,
       throw stop{exit_code::mistake, fmt::format("{} has no {}.", place, name)};
     client::set(ack, name, client::copy(*there, room), room);
   }
+  if (!outer_group.empty())
+    client::set(ack, "consumerGroup", outer_group, room);
   for (auto name : {"leaseId", "consumerGroup", "status", "error", "delayMs"})
     if (auto there = client::find(line, name))
       client::set(ack, name, client::copy(*there, room), room);
@@ -154,7 +156,7 @@ int ack(job& j) {
         "both."};
     constexpr rapidjson::SizeType call_acks = 1000;
     line_reader lines{j.in.text("batch")};
-    for (std::string line; lines.next(line);) {
+    for (std::string line; lines.next_json(line);) {
       auto place = fmt::format("Line {}", lines.number());
       std::string why;
       auto read = client::read_json(line, &why);
@@ -180,7 +182,7 @@ int ack(job& j) {
   }
   send_acks(j, acks, count);
   if (count.good + count.bad == 0)
-    return nothing;
+    return j.nothing_to_do("The input has no messages; nothing was acked.");
   json done{rapidjson::kObjectType};
   for (auto [name, value] : {std::pair{"acked", count.good},
                              {"refused", count.bad},
@@ -308,6 +310,7 @@ std::vector<command> message_commands() {
     {.name = "push",
      .help = "Push messages to a queue",
      .arguments = "<queue>",
+     .also = "produce",
      .flags = {{"data", takes::text, "one message, any JSON value"},
                {"file", takes::file, "JSON lines, one message each", "-", 'f'},
                {"partition", takes::text,
@@ -318,6 +321,9 @@ std::vector<command> message_commands() {
                {"transaction-id", takes::text,
                 "the key of deduplication, for one message"},
                {"trace-id", takes::text, "a UUID that comes back with it"},
+               {"header", takes::text,
+                "name=value, a header of every message; repeatable", "", 0, "",
+                "", true},
                {"wrapped", takes::nothing,
                 "each line is a message with its ids, as pop prints it"},
                {"dry-run", takes::nothing, "only shows what would be pushed"}},
@@ -352,10 +358,9 @@ std::vector<command> message_commands() {
     {.name = "tail",
      .help = "Print messages as they come, one JSON object a line",
      .arguments = "<queue>",
+     .also = "consume",
      .flags =
-       {{"cg", takes::group,
-         "the group that reads; the default one is deleted at the end",
-         own_tail_group},
+       {{"cg", takes::group, "consumes as this group and acks what it prints"},
         partition,
         {"follow", takes::nothing, "goes on until Ctrl-C", "", 'f'},
         {"limit", takes::number, "ends after so many; 0: no limit", "0", 'n'},
@@ -373,8 +378,10 @@ std::vector<command> message_commands() {
         {"timeout", takes::duration, "how long one call waits for messages",
          "10s"}},
      .run = &tail,
-     .more = "Two tails of one queue need a --cg each; else they share the "
-             "messages."},
+     .more = "Without --cg it only reads: it creates no group, moves no cursor "
+             "and needs only a read-only token.\n"
+             "--auto-ack, --batch, --concurrency, --max-partitions and "
+             "--timeout apply with --cg."},
     {.name = "ack",
      .help = "Say that messages are done, or have failed",
      .arguments = "[transactionId]",

@@ -78,7 +78,7 @@ int events(job& j) {
               {"QUEUE", "queue"},
               {"CG", "group"},
               {"NODE", "node"},
-              {"WHAT", "text"}},
+              {"WHAT", "text", column::prose}},
              got.text);
   return 0;
 }
@@ -98,7 +98,7 @@ std::vector<command> operator_commands() {
      .flags = {{"from", takes::time, "since"},
                {"to", takes::time, "until"},
                {"queue", takes::queue, "only about this queue"},
-               {"kind", takes::text, "only this kind: configured, sought, …"},
+               {"kind", takes::text, "only this kind: configured, moved, …"},
                {"limit", takes::number, "at most so many", "100"}},
      .run = &events},
   };

@@ -1,5 +1,7 @@
 #include "net/client/ctl/commands/push.hpp"
 
+#include "net/client/ctl/encoding.hpp"
+
 #include <fmt/format.h>
 
 #include <unistd.h>
@@ -19,6 +21,14 @@ public:
       dry_(j.in.on("dry-run")) {
     if (!j.in.text("transaction-id").empty())
       batch_ = std::max<size_t>(batch_, 2); // so that a second one is seen
+    for (auto& header : j.in.texts("header")) {
+      auto separator = header.find_first_of("=:");
+      if (separator == 0 || separator == header.npos)
+        throw stop{exit_code::mistake,
+                   fmt::format("--header is name=value, not \"{}\".", header)};
+      client::set(headers_, header.substr(0, separator),
+                  header.substr(separator + 1), headers_.GetAllocator());
+    }
   }
 
   void add(const std::string& text, const std::string& place) {
@@ -67,7 +77,7 @@ public:
   int finish() {
     send();
     if (read_ == 0)
-      return static_cast<int>(exit_code::nothing);
+      return j_.nothing_to_do("The input has no messages; nothing was pushed.");
     if (dry_) {
       j_.out.note(fmt::format("Would push {} to \"{}\".", messages(read_),
                               j_.in.word(0)));
@@ -113,7 +123,13 @@ private:
       throw stop{exit_code::mistake,
                  fmt::format("{} has no \"{}\" to choose the partition by.",
                              place, names)};
-    return client::text_of(*there);
+    auto partition = client::text_of(*there);
+    if (partition.empty())
+      throw stop{
+        exit_code::mistake,
+        fmt::format("{} has an empty \"{}\", which names no partition.", place,
+                    names)};
+    return partition;
   }
 
   std::string payload(const std::string& text, const std::string& place) {
@@ -126,8 +142,12 @@ private:
     add("partition", partition_for(data, place));
     add("transactionId", j_.in.text("transaction-id"));
     add("traceId", j_.in.text("trace-id"));
-    // As it was written, digit for digit.
-    return out + ",\"payload\":" + text + "}";
+    if (!headers_.ObjectEmpty())
+      out += ",\"headers\":" + client::write_json(headers_);
+    // As it was written, digit for digit, unless it spans lines.
+    return out + ",\"payload\":" +
+           (text.find('\n') == text.npos ? text : client::write_json(data)) +
+           "}";
   }
 
   /// A line of `pop`, or an item as the broker's own API takes it.
@@ -151,6 +171,14 @@ private:
     for (auto name : {"partition", "transactionId", "traceId", "headers"})
       if (auto there = member(name); there && !there->IsNull())
         client::set(out, name, client::copy(*there, room), room);
+    for (auto& header : headers_.GetObject()) {
+      if (!out.HasMember("headers"))
+        client::set(out, "headers", json_value{rapidjson::kObjectType}, room);
+      if (!out["headers"].IsObject())
+        throw stop{exit_code::mistake, place + ": headers must be an object."};
+      client::set(out["headers"], client::text_of(header.name),
+                  client::text_of(header.value), room);
+    }
     auto chosen = partition_for(*data, place);
     for (auto& [name, value] :
          {std::pair<std::string, std::string>{"partition", chosen},
@@ -168,18 +196,39 @@ private:
   std::string body_;
   size_t count_ = 0; // in body_
   size_t read_ = 0;
+  json headers_{rapidjson::kObjectType};
   json results_{rapidjson::kArrayType};
 
 public:
   size_t queued = 0, duplicate = 0, failed = 0;
 };
 
+bool is_uuid(std::string_view text) {
+  constexpr std::string_view shape = "00000000-0000-0000-0000-000000000000";
+  return std::equal(text.begin(), text.end(), shape.begin(), shape.end(),
+                    [](unsigned char actual, char expected) {
+                      return expected == '-' ? actual == '-'
+                                             : std::isxdigit(actual) != 0;
+                    });
+}
+
+/// Says which of the given values will not reach the broker.
+void warn_about_unused_flags(job& j) {
+  if (j.in.given("data") && j.in.given("file"))
+    j.out.warn("--file is ignored, because --data is given.");
+  if (j.in.given("partition") && j.in.given("partition-key"))
+    j.out.warn("--partition is ignored, because --partition-key is given.");
+  if (auto id = j.in.text("trace-id"); !id.empty() && !is_uuid(id))
+    j.out.warn("--trace-id is not a UUID, so the broker does not store it.");
+}
+
 } // namespace
 
 int push(job& j) {
+  warn_about_unused_flags(j);
   pusher to{j};
   if (j.in.given("data")) {
-    to.add(j.in.text("data"), "--data");
+    to.add(decode_text(j.in.text("data"), "--data"), "--data");
     return to.finish();
   }
   auto name = j.in.text("file");
@@ -189,8 +238,18 @@ int push(job& j) {
   line_reader lines{name};
   try {
     std::string line;
-    while (!job::interrupted && lines.next(line))
-      to.add(line, fmt::format("Line {}", lines.number()));
+    while (!job::interrupted && lines.next_json(line)) {
+      auto line_ends =
+        static_cast<size_t>(std::count(line.begin(), line.end(), '\n'));
+      auto place = fmt::format("Line {}", lines.number() - line_ends);
+      if (line_ends > 0 && line[line.find_first_not_of(" \t")] == '[')
+        throw stop{
+          exit_code::mistake,
+          place +
+            " starts an array of several lines. Pipe it through jq -c '.[]' "
+            "for one message per element, or jq -c for one message."};
+      to.add(line, place);
+    }
     auto end = to.finish();
     return job::interrupted ? static_cast<int>(exit_code::stopped) : end;
   } catch (const stop&) {

@@ -11,8 +11,6 @@ namespace queen::ctl {
 
 namespace {
 
-constexpr int nothing = static_cast<int>(exit_code::nothing);
-
 const columns queue_columns{
   {"NAME", "name"},
   {"NAMESPACE", "namespace"},
@@ -100,7 +98,8 @@ int delete_queue(job& j) {
   auto queue = j.in.word(0);
   auto found = j.server().call({"GET", queue_path(queue)});
   if (found.status == 404)
-    return nothing;
+    return j.nothing_to_do(
+      fmt::format("There is no queue \"{}\" on {}.", queue, j.server_name()));
   auto there = j.accept(found);
   auto count = [&](const char* what) {
     return client::text_at(there.body, what);
@@ -111,6 +110,7 @@ int delete_queue(job& j) {
     counted(count("partitionCount"), "partition"),
     counted(count("totals.deadLetter"), "dead letter"));
   if (j.in.on("dry-run")) {
+    j.note_server();
     j.out.line("[dry-run] " + what);
     return 0;
   }
@@ -141,12 +141,14 @@ int configure_queue(job& j) {
         {"retention", "retentionSeconds"},
         {"completed-retention", "completedRetentionSeconds"}})
     if (j.in.given(flag))
-      put(option, json_value{int64_t{j.in.duration(flag).count() / 1000}});
+      put(option, json_value{j.in.whole_seconds(flag)});
   if (j.in.given("retry-delay"))
     put("retryDelay",
         json_value{int64_t{j.in.duration("retry-delay").count()}});
   if (j.in.given("retention") && j.in.duration("retention").count() > 0)
     put("retentionEnabled", json_value{true});
+  if (j.in.given("retention-enabled"))
+    put("retentionEnabled", json_value{j.in.on("retention-enabled")});
   if (j.in.given("encrypt"))
     put("encryptionEnabled", json_value{j.in.on("encrypt")});
   if (j.in.given("dlq"))
@@ -156,11 +158,11 @@ int configure_queue(job& j) {
   client::set(body, "queue", j.in.word(0), room);
   client::set(body, "options", std::move(options), room);
   auto got = j.post("/api/v1/configure", body);
-  if (client::number_at(got.body, "options.completedRetentionSeconds") > 0 &&
+  if (!client::find(got.body, "warnings") &&
+      client::number_at(got.body, "options.completedRetentionSeconds") > 0 &&
       !client::flag_at(got.body, "options.retentionEnabled"))
-    j.out.warn(
-      "--completed-retention has no effect before a --retention above 0 "
-      "has switched retention on.");
+    j.out.warn("--completed-retention has no effect until --retention-enabled "
+               "or a --retention above 0 switches retention on.");
   j.out.outcome(fmt::format("configured \"{}\"", j.in.word(0)), got.body);
   return 0;
 }
@@ -254,6 +256,8 @@ int describe_partition(job& j) {
 }
 
 int seek_partition(job& j) {
+  if (j.in.word(1).empty()) // it would select the whole queue
+    throw stop{exit_code::mistake, "The partition name is empty."};
   return seek(j, {j.in.text("cg"), j.in.word(0), j.in.word(1)}, "to");
 }
 
@@ -299,7 +303,8 @@ std::vector<command> queue_commands() {
     {.name = "queue depth",
      .help = "Show how much is to be done, as autoscalers ask",
      .arguments = "<queue>",
-     .flags = {{"group", takes::group, "what this group still owes"}},
+     .flags = {{"group", takes::group, "what this group still owes", "", 0,
+                "cg"}},
      .run = &show_depth},
     {.name = "queue stats",
      .help = "Show what went through a queue",
@@ -309,6 +314,7 @@ std::vector<command> queue_commands() {
     {.name = "queue configure",
      .help = "Make a queue, or change its options; the others stay",
      .arguments = "<queue>",
+     .also = "create",
      .flags =
        {{"namespace", takes::text, "a label"},
         {"task", takes::text, "a label"},
@@ -325,6 +331,8 @@ std::vector<command> queue_commands() {
         {"retention", takes::duration, "older messages go, read or not"},
         {"completed-retention", takes::duration,
          "older messages go when every group has passed them"},
+        {"retention-enabled", takes::nothing,
+         "switches both retention times on; a --retention above 0 implies it"},
         {"encrypt", takes::nothing, "payloads are encrypted on disk"},
         {"dlq", takes::nothing, "keeps messages that are given up"}},
      .run = &configure_queue,

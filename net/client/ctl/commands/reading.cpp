@@ -30,6 +30,11 @@ int list_messages(job& j) {
               {"PARTITION ID", "partitionId", column::text, true},
               {"PAYLOAD", "payload", column::data}},
              got.text);
+  auto applied = client::number_at(got.body, "pagination.limit");
+  if (applied > 0 && applied < static_cast<double>(j.in.number("limit")))
+    j.out.warn(fmt::format("The broker lists at most {:.0f} messages at a "
+                           "time; use --offset for more.",
+                           applied));
   return 0;
 }
 
@@ -69,7 +74,8 @@ int delete_message(job& j) {
                         j.in.word(1)));
   auto got = j.server().call({"DELETE", message_path(j)});
   if (got.status == 404)
-    return static_cast<int>(exit_code::nothing);
+    return j.nothing_to_do(
+      fmt::format("\"{}\" has no dead letter.", j.in.word(1)));
   auto done = j.accept(got);
   j.out.outcome(fmt::format("deleted \"{}\"", j.in.word(1)), done.body);
   return 0;

@@ -10,6 +10,9 @@ struct cursor {
   std::string partition; // "": all of the queue
 };
 
+/// Whether `group` has a subscription to `queue`, with or without cursors.
+bool group_exists(job& j, const std::string& group, const std::string& queue);
+
 /// Moves a group to the place that a flag names. With --dry-run it only says
 /// what would come again or be passed over; a person is told that before, too.
 int seek(job& j, const cursor& which, std::string_view flag);

@@ -1,5 +1,6 @@
 #include "net/client/ctl/commands/tail.hpp"
 
+#include "net/client/ctl/commands/log_reader.hpp"
 #include "net/client/ctl/commands/popping.hpp"
 
 #include <fmt/format.h>
@@ -88,14 +89,41 @@ void ack(job& j, client::client& to, const popped& got,
                client::text_at(done.body, "error"));
 }
 
+/// How long the command goes on without a message.
+milliseconds idle_limit(job& j) {
+  if (j.in.given("idle-millis"))
+    return milliseconds{j.in.number("idle-millis")};
+  return j.in.on("follow") ? milliseconds::max() : milliseconds{0};
+}
+
+/// Without a group: prints messages and changes nothing in the broker.
+void read_only(job& j, const pop_call& selection, shared_work& progress) {
+  log_reader reader{j, selection};
+  auto idle = idle_limit(j);
+  auto quiet_since = client::clock::now();
+  auto wait = milliseconds{0};
+  while (!job::interrupted && progress.printed < progress.left) {
+    auto lines = reader.read(wait);
+    for (auto& line : lines)
+      if (progress.printed < progress.left) {
+        j.out.json_line(line);
+        ++progress.printed;
+      }
+    j.out.flush();
+    auto now = client::clock::now();
+    if (!lines.empty())
+      quiet_since = now;
+    auto silent = std::chrono::duration_cast<milliseconds>(now - quiet_since);
+    if (lines.empty() && silent >= idle)
+      return;
+    wait = idle - silent;
+  }
+}
+
 /// One reader of several, with a connection of its own.
 void read(job& j, pop_call what, shared_work& all) {
   client::client from{j.connect_options()};
-  auto follow = j.in.on("follow");
-  auto idle = j.in.given("idle-millis")
-                ? milliseconds{j.in.number("idle-millis")}
-              : follow ? milliseconds::max()
-                       : milliseconds{0};
+  auto idle = idle_limit(j);
   auto wait = j.in.duration("timeout");
   auto quiet_since = client::clock::now();
   auto batch = what.batch;
@@ -169,10 +197,15 @@ int tail(job& j) {
   auto limit = j.in.number("limit");
   all.left = limit > 0 ? limit : INT64_MAX;
   std::vector<std::thread> readers;
-  for (int64_t i = 0; i < std::max<int64_t>(1, j.in.number("concurrency")); ++i)
+  auto count =
+    what.group.empty() ? 1 : std::max<int64_t>(1, j.in.number("concurrency"));
+  for (int64_t i = 0; i < count; ++i)
     readers.emplace_back([&] {
       try {
-        read(j, what, all);
+        if (what.group.empty())
+          read_only(j, what, all);
+        else
+          read(j, what, all);
       } catch (...) {
         std::lock_guard held{all.lock};
         if (!all.failed)

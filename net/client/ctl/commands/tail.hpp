@@ -7,7 +7,7 @@ namespace queen::ctl {
 /// `queenctl tail`.
 int tail(job& j);
 
-/// The group that it reads with, and deletes, unless another is named.
+/// A temporary group: `tail --cg queenctl-tail` deletes it when it ends.
 constexpr std::string_view own_tail_group = "queenctl-tail";
 
 } // namespace queen::ctl

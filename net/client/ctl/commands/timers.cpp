@@ -1,10 +1,10 @@
 // Timers: messages promised now and delivered later.
 
+#include "net/client/base64.hpp"
+#include "net/client/ctl/encoding.hpp"
 #include "net/client/ctl/job.hpp"
 
 #include <fmt/format.h>
-
-#include <openssl/evp.h>
 
 #include <algorithm>
 
@@ -12,29 +12,9 @@ namespace queen::ctl {
 
 namespace {
 
-constexpr int nothing = static_cast<int>(exit_code::nothing);
-
-std::string to_base64(const std::string& text) {
-  std::string out(4 * ((text.size() + 2) / 3) + 1, '\0');
-  auto length =
-    EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                    reinterpret_cast<const unsigned char*>(text.data()),
-                    static_cast<int>(text.size()));
-  out.resize(static_cast<size_t>(length));
-  return out;
-}
-
-std::string from_base64(const std::string& text) {
-  std::string out(text.size() / 4 * 3 + 3, '\0');
-  auto length =
-    EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                    reinterpret_cast<const unsigned char*>(text.data()),
-                    static_cast<int>(text.size()));
-  if (length < 0)
-    return text;
-  auto filled = text.size() - std::min(text.find('='), text.size());
-  out.resize(static_cast<size_t>(length) - filled);
-  return out;
+int report_no_timer(job& j) {
+  return j.nothing_to_do(
+    fmt::format("\"{}\" has no timer \"{}\".", j.in.word(0), j.in.word(1)));
 }
 
 std::string timer_path(job& j) {
@@ -60,21 +40,25 @@ int schedule(job& j) {
   auto count = [&](std::string_view name, int64_t value) {
     client::set(body, name, json_value{value}, room);
   };
+  if (j.in.given("in") && j.in.given("at"))
+    j.out.warn("--at is ignored, because --in is given.");
   if (j.in.given("in"))
     count("delayMs", j.in.duration("in").count());
   else if (auto at = j.when("at"))
-    count("delayMs", std::max<int64_t>(0, (at->at - wall_clock()) / 1000));
+    count("delayMs",
+          std::max<int64_t>(0, (at->at - wall_clock() + 999) / 1000));
   if (j.in.given("every"))
     count("every", j.in.duration("every").count());
   if (j.in.given("count"))
     count("count", j.in.number("count"));
-  auto data = j.in.given("data") ? j.in.text("data") : read_file("-");
+  auto data = j.in.given("data") ? decode_text(j.in.text("data"), "--data")
+                                 : read_file("-");
   std::string why;
   if (!client::read_json(data, &why))
     throw stop{exit_code::mistake,
                fmt::format("The message is no JSON: {}", why)};
   // The route takes a text for base64, so everything is sent as that.
-  text("payload", to_base64(data));
+  text("payload", client::encode_base64(data));
   auto got = j.post("/api/v1/timers",
                     "{\"operations\":[" + client::write_json(body) + "]}");
   auto& results = client::list_at(got.body, "results");
@@ -89,7 +73,9 @@ int schedule(job& j) {
 int show_outcome(job& j, const reply& got) {
   auto status = client::text_at(got.body, "status");
   if (!client::flag_at(got.body, "ok"))
-    return nothing;
+    return status == "absent" ? report_no_timer(j)
+                              : j.nothing_to_do(fmt::format(
+                                  "The timer was not delivered: {}.", status));
   j.out.outcome(
     fmt::format("{} \"{}\" of \"{}\"", status, j.in.word(1), j.in.word(0)),
     got.body);
@@ -97,6 +83,7 @@ int show_outcome(job& j, const reply& got) {
 }
 
 int cancel(job& j) {
+  j.note_server();
   return show_outcome(j, j.remove(timer_path(j)));
 }
 
@@ -107,9 +94,11 @@ int fire(job& j) {
 int get(job& j) {
   auto got = j.get(timer_path(j));
   if (!client::flag_at(got.body, "found"))
-    return nothing;
+    return report_no_timer(j);
   auto shown = client::copy(got.body, got.body.GetAllocator());
-  client::set(shown, "readable", from_base64(client::text_at(shown, "payload")),
+  auto payload = client::text_at(shown, "payload");
+  client::set(shown, "readable",
+              client::decode_base64(payload).value_or(payload),
               got.body.GetAllocator());
   j.out.one(j.out.for_people() ? shown : got.body,
             {{"Queue", "queue"},
@@ -149,7 +138,7 @@ int list(job& j) {
               {"EVERY", "every", column::number, true},
               {"CRON", "cron"},
               {"ATTEMPTS", "attempts", column::number},
-              {"LAST ERROR", "lastError"}},
+              {"LAST ERROR", "lastError", column::prose}},
              got.text);
   if (auto next = client::text_at(got.body, "nextAfter"); !next.empty())
     j.out.note(fmt::format("There are more: --after \"{}\"", next));
@@ -186,7 +175,7 @@ std::vector<command> timer_commands() {
         {"until", takes::time, "no run after this time"},
         {"count", takes::number, "at most so many runs"},
         {"catch-up", takes::text, "what becomes of runs that were missed", "",
-         0, "", "one all"}},
+         0, "", "one all none"}},
      .run = &schedule},
     {.name = "timers cancel",
      .help = "Take a promise back",

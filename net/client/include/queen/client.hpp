@@ -1,0 +1,155 @@
+// Typed calls of the HTTP API. A client owns a pool of connections and may be
+// used by any number of threads; its copies share the pool.
+//
+// A call is resent, to the next server if there are several, until its outcome
+// is known or `timeout` has passed. Writes carry an Idempotency-Key, so they
+// apply once. A refusal throws `error`; a lost condition does not.
+
+#pragma once
+
+#include "transaction.hpp"
+
+#include <memory>
+
+namespace queen::sdk {
+
+struct client_options {
+  /// The nodes of one cluster: "http://a:6632".
+  std::vector<std::string> urls;
+  /// Called for every request, from any thread, so it may return a new token.
+  std::function<std::string()> token = {};
+  header_map headers = {};
+  std::chrono::milliseconds timeout{30000};
+  /// Accepts any TLS certificate.
+  bool insecure = false;
+  /// Receives warnings, from any thread. By default they go to stderr.
+  std::function<void(const std::string&)> logger = {};
+};
+
+struct push_result {
+  std::string message_id;
+  std::string transaction_id;
+  int64_t offset = 0;
+  bool duplicate = false;
+};
+
+struct pop_options {
+  /// Empty: the default consumer group.
+  std::string group = {};
+  /// Empty: the broker chooses.
+  std::string partition = {};
+  int batch = 1;
+  int partitions = 1;
+  std::chrono::milliseconds wait{0};
+  std::optional<std::chrono::seconds> lease = {};
+  /// Where a new group starts: "all", "new", an ISO 8601 time, or empty for the
+  /// broker's default.
+  std::string from = {};
+  std::string where = {};
+};
+
+struct ack_result {
+  bool success = false;
+  bool dead_lettered = false;
+  std::string error;
+};
+
+struct kv_result {
+  bool applied = false;
+  /// Why it was not: "absent", "version", "exists", "limit" or "type".
+  std::string reason;
+  /// The row after the call.
+  std::string value;
+  int64_t version = 0;
+};
+
+struct commit_result {
+  /// False if a KV condition did not hold. Nothing was written then.
+  bool committed = false;
+  /// The broker's response as JSON text.
+  std::string response;
+};
+
+struct dead_letter {
+  std::string id;
+  std::string partition;
+  std::string group;
+  std::string error;
+  std::string data;
+};
+
+class client {
+public:
+  /// Throws std::invalid_argument without a URL, or for a malformed one.
+  explicit client(client_options options);
+  explicit client(const std::string& url)
+    : client(client_options{.urls = {url}}) {}
+
+  /// Creates the queue, or merges the options that its definition sets.
+  void configure(const queue& definition) const;
+  /// Whether it existed.
+  bool delete_queue(const std::string& name) const;
+
+  std::vector<push_result> push(const queue& target,
+                                const std::vector<new_message>& items) const;
+  push_result push_one(const queue& target, const new_message& item) const;
+  /// Empty only if there is nothing to deliver.
+  std::vector<message> pop(const std::string& queue_name,
+                           const pop_options& options = {}) const;
+  /// Any status also completes the earlier messages of the same batch.
+  ack_result ack(const message& input, const ack_options& options = {}) const;
+  /// False if the lease has ended.
+  bool renew(const std::string& lease_id, std::chrono::seconds length) const;
+  /// Throws for every rollback except a lost KV condition.
+  [[nodiscard]] commit_result commit(const transaction& operations) const;
+
+  std::optional<kv_entry> get(const std::string& ns,
+                              const std::string& key) const;
+  /// The rows that exist, in key order.
+  std::vector<kv_entry> get_many(const std::string& ns,
+                                 const std::vector<std::string>& keys) const;
+  /// One page in key order; an empty page is the end.
+  std::vector<kv_entry> get_prefix(const std::string& ns,
+                                   const std::string& prefix,
+                                   const std::string& after = {},
+                                   int limit = 100) const;
+  /// With `expect`, only if the key has that version; 0: if it is absent.
+  kv_result put(const std::string& ns, const std::string& key,
+                const std::string& value, expiry lifetime,
+                std::optional<int64_t> expect = {}) const;
+  kv_result remove(const std::string& ns, const std::string& key,
+                   std::optional<int64_t> expect = {}) const;
+  kv_result incr(const std::string& ns, const std::string& key, int64_t delta,
+                 expiry lifetime, incr_bounds bounds = {}) const;
+
+  /// Returns the time of the first delivery.
+  std::string schedule(const queue& target, const timer& entry) const;
+  /// Whether there was such a timer.
+  bool cancel(const queue& target, const std::string& key) const;
+
+  /// Nothing if `limit` others hold it.
+  std::optional<permit> acquire(const std::string& name,
+                                const std::string& owner,
+                                std::chrono::seconds ttl, int limit = 1) const;
+  /// Nothing if the permit was lost.
+  std::optional<permit> renew(const permit& lock,
+                              std::chrono::seconds ttl) const;
+  bool release(const permit& lock) const;
+
+  /// The newest first. An empty `group` selects all groups.
+  std::vector<dead_letter> dead_letters(const std::string& queue_name,
+                                        const std::string& group = {},
+                                        int limit = 100, int offset = 0) const;
+  /// Replays a dead letter to its own group. Whether it was moved.
+  bool replay(const std::string& dead_letter_id) const;
+
+  /// Any other route. Returns the body of a 2xx response.
+  std::string call(const std::string& method, const std::string& target,
+                   const std::string& body = {}) const;
+
+private:
+  friend class worker;
+  std::shared_ptr<class client_core> core_;
+};
+
+} // namespace queen::sdk

@@ -1,0 +1,161 @@
+// The worker. Everything that a handler stages commits with the ack of its
+// message in one transaction, fenced by the lease. A handler may run more than
+// once; its step commits once.
+
+#pragma once
+
+#include "client.hpp"
+
+#include <stop_token>
+
+namespace queen::sdk {
+
+/// Thrown by a handler: the message becomes a dead letter at once.
+struct non_retryable : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Thrown by a handler: the message is redelivered after `delay`, and no retry
+/// is spent.
+struct retry_after : std::runtime_error {
+  explicit retry_after(std::chrono::milliseconds length,
+                       const std::string& reason = "retry requested")
+    : std::runtime_error(reason), delay(length) {}
+  std::chrono::milliseconds delay;
+};
+
+enum class abort_reason : uint8_t { none, lease_lost, timeout, shutdown };
+
+/// Stages the effects of one handler call. Only the handler's thread may use
+/// it, and only until the handler returns.
+class step {
+public:
+  step(const step&) = delete;
+  step& operator=(const step&) = delete;
+
+  /// The partition's state; `initial` if none is stored.
+  std::optional<std::string> state();
+  /// Replaces the state and restarts its lifetime. std::nullopt deletes it.
+  void set_state(const std::optional<std::string>& value);
+
+  void push(const queue& target, new_message output);
+  /// A recurring timer whose rule is unchanged keeps its next run.
+  void schedule(const queue& target, timer entry);
+  void cancel(const queue& target, const std::string& key);
+
+  /// Sees staged writes. The row's version is checked at commit.
+  std::optional<std::string> get(const std::string& ns, const std::string& key);
+  void put(const std::string& ns, const std::string& key,
+           const std::string& value, expiry lifetime);
+  void remove(const std::string& ns, const std::string& key);
+  /// The step fails if the result is outside `bounds`.
+  void incr(const std::string& ns, const std::string& key, int64_t delta,
+            expiry lifetime, incr_bounds bounds = {});
+
+  /// Marks a business fact for this group. If it is marked already, returns
+  /// false, and the message is acked with nothing staged.
+  bool once(const std::string& key, expiry lifetime);
+  /// The step commits only while the permit is held, and fails otherwise.
+  void guard(const permit& lock);
+  /// Stages operations as they are. `get` does not see them, and the step is
+  /// not batched with others. `operations` must have no acks.
+  void include(const transaction& operations);
+
+  /// An idempotency key for other systems: the same on every redelivery and
+  /// dead-letter replay.
+  std::string key() const;
+  /// Requests a stop when this call can no longer commit.
+  std::stop_token stop_token() const;
+  abort_reason why_aborted() const;
+  /// Inside a handler, writes through a client throw unless `action` makes
+  /// them. They are not part of the step.
+  void outside(const std::function<void()>& action);
+
+private:
+  friend class batch_run;
+  explicit step(struct step_context& context) : context_(context) {}
+  step_context& context_;
+};
+
+using handler = std::function<void(const message&, step&)>;
+
+struct worker_event {
+  enum class kind : uint8_t {
+    committed,
+    retried,
+    dead_lettered,
+    lease_lost,
+    connection
+  };
+  kind type = kind::committed;
+  /// Null for `connection`. Valid during the callback only.
+  const message* input = nullptr;
+  ack_status status = ack_status::completed;
+  std::string detail = {};
+};
+
+/// State is the KV row in `ns` whose key is the partition's name.
+struct state_options {
+  std::string ns;
+  expiry lifetime;
+  std::optional<std::string> initial = {};
+};
+
+struct worker_options {
+  std::string group;
+  /// As in `pop_options`.
+  std::string from = "all";
+  std::string where = {};
+  std::optional<state_options> state = {};
+  /// Partitions at a time. The handler is called from as many threads.
+  int concurrency = 8;
+  /// Messages per pop.
+  int batch = 50;
+  std::chrono::seconds lease{30};
+  /// For one handler call.
+  std::chrono::milliseconds timeout = std::chrono::minutes{5};
+  /// For running handlers after a stop.
+  std::chrono::milliseconds grace = std::chrono::seconds{25};
+  /// The delay after a first failure; it doubles with each delivery. 0 leaves
+  /// the delay to the queue's retryDelay.
+  std::chrono::milliseconds backoff = std::chrono::seconds{1};
+  std::chrono::milliseconds backoff_max = std::chrono::minutes{5};
+  /// How long a commit without a response is resent. Unset: while the lease
+  /// lasts, which needs a `batch` of 1.
+  std::optional<std::chrono::milliseconds> commit_timeout =
+    std::chrono::minutes{5};
+  /// False: a version conflict hands the message back with `retry`.
+  bool rerun_on_conflict = true;
+  /// False: a step over a limit of the broker fails like any other.
+  bool dead_letter_oversized = true;
+  /// SIGTERM and SIGINT stop the worker; a second signal ends the process.
+  bool handle_signals = true;
+  /// Called from the worker's threads; it must not throw. By default every
+  /// event but `committed` goes to the client's logger.
+  std::function<void(const worker_event&)> on_event = {};
+  /// Called before each pop of a slot (0 to concurrency - 1). It may block to
+  /// apply backpressure, until the token requests a stop.
+  std::function<void(int slot, std::stop_token)> before_pop = {};
+};
+
+class worker {
+public:
+  /// Throws std::invalid_argument for an option out of range.
+  worker(const client& broker, queue source, worker_options options,
+         handler handle);
+
+  /// Blocks until it is stopped and every handler has returned. It outlasts any
+  /// outage, and throws `error` only for a fault of configuration or access.
+  void run(std::stop_token token = {});
+  /// Any thread may call it, also a handler. A stopped worker stays stopped.
+  void stop() { stop_.request_stop(); }
+
+private:
+  std::shared_ptr<client_core> core_;
+  queue source_;
+  worker_options options_;
+  handler handle_;
+  std::stop_source stop_;
+};
+
+} // namespace queen::sdk

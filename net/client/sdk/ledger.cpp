@@ -1,0 +1,284 @@
+#include "net/client/sdk/ledger.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace queen::sdk {
+
+namespace {
+
+constexpr milliseconds flush_delay{50};
+constexpr milliseconds last_attempt_grace{1000};
+constexpr int conflicts_max = 10;
+
+bool is_over_limit(const error& refusal) {
+  auto& code = refusal.code();
+  return refusal.status() == 413 || code.ends_with("too_large") ||
+         code.ends_with("too_long") || code.find("too_many") != code.npos ||
+         code == "timer_horizon_exceeded";
+}
+
+/// No step of any message could commit.
+bool is_misconfiguration(const error& refusal) {
+  return refusal.status() == 401 || refusal.status() == 403 ||
+         refusal.code() == "cluster_version";
+}
+
+} // namespace
+
+ack_options failure_ack(const worker_options& options, const message& input,
+                        std::string reason) {
+  ack_options ack{ack_status::failed, std::move(reason)};
+  if (options.backoff.count() == 0)
+    return ack;
+  auto delay = options.backoff;
+  for (int64_t i = 1; i < input.delivery_attempt && delay < options.backoff_max;
+       ++i)
+    delay *= 2;
+  ack.delay = with_jitter(std::min(delay, options.backoff_max));
+  return ack;
+}
+
+steady::time_point ledger::flush_deadline() const {
+  return finished_.empty() ? steady::time_point::max()
+                           : oldest_finished_at_ + flush_delay;
+}
+
+http::response ledger::send(http::request request,
+                            const std::function<bool()>& again) {
+  request.stop = &worker_.aborting;
+  request.grace = last_attempt_grace;
+  return worker_.send(link_, std::move(request), again);
+}
+
+row_value ledger::read(const row_id& row) {
+  // Loaded even behind a staged write: if a refused transaction is split, the
+  // row's version is needed.
+  if (!rows_.contains(row)) {
+    auto response =
+      send({"POST", "/api/v1/kv",
+            fmt::format(R"({{"operations":[{}]}})",
+                        kv_operation("get", row.first, row.second).finish())},
+           [this] { return !lease_lost_; });
+    if (!response.good()) {
+      auto refusal = error_of(response);
+      if (is_misconfiguration(refusal))
+        worker_.fail(std::make_exception_ptr(refusal));
+      if (is_transient(response) || is_misconfiguration(refusal))
+        flush(ack_options{ack_status::retry, refusal.what()});
+      throw error_of(response);
+    }
+    auto result = only_result(response);
+    stored_row stored;
+    if (result["found"].is_true())
+      stored = {std::string{result["value"].text()},
+                result["version"].integer().value()};
+    rows_.emplace(row, std::move(stored));
+  }
+  auto& stored = rows_.at(row).value;
+  auto write = combined_.writes.find(row);
+  return write == combined_.writes.end() ? stored
+                                         : value_after(stored, write->second);
+}
+
+/// A commit that went out while the handler ran may have revealed that others
+/// added to a counter which the handler has read.
+bool ledger::reads_are_current(const effects& staged) {
+  for (auto& [row, seen] : staged.reads)
+    if (!rows_.contains(row) || read(row) != seen)
+      return false;
+  return true;
+}
+
+void ledger::finish(effects staged) {
+  auto generation = generation_;
+  if (!finished_.empty() && !combined_.can_merge(staged))
+    flush();
+  if (closed_ || generation != generation_ || !reads_are_current(staged))
+    return;
+  if (finished_.empty())
+    oldest_finished_at_ = steady::now();
+  combined_.merge(staged);
+  finished_.push_back(std::move(staged));
+  if (next_index() == messages_.size() || next_index() <= singly_until_ ||
+      combined_.commits_alone || steady::now() >= flush_deadline())
+    flush();
+}
+
+void ledger::flush(const std::optional<ack_options>& last_ack) {
+  if (closed_ || (finished_.empty() && !last_ack))
+    return;
+  auto generation = generation_;
+  auto parts = finished_.size() + (last_ack ? 1 : 0);
+  auto refusal = commit(combined_, finished_.size(), last_ack);
+  if (refusal && parts > 1) {
+    // A refusal wrote nothing, so the parts are resent to find the guilty one.
+    refusal.reset();
+    while (!refusal && !finished_.empty() && !closed_)
+      refusal = commit(finished_.front(), 1, std::nullopt);
+    if (!refusal && last_ack && !closed_ && generation == generation_)
+      refusal = commit({}, 0, last_ack);
+  }
+  combined_ = {};
+  if (!refusal)
+    return;
+  auto reason = fmt::format("{} ({})", refusal->what(), refusal->code());
+  if (finished_.empty())
+    abandon(reason);
+  else if (worker_.options.dead_letter_oversized && is_over_limit(*refusal))
+    settle_first({ack_status::dlq, reason});
+  else
+    settle_first(failure_ack(worker_.options, messages_[committed_], reason));
+}
+
+std::optional<error>
+ledger::commit(const effects& staged, size_t count,
+               const std::optional<ack_options>& last_ack) {
+  if (lease_lost_) {
+    abandon("the lease could not be renewed");
+    return std::nullopt;
+  }
+  transaction operations;
+  for (size_t i = 0; i < count; ++i)
+    operations.ack(messages_[committed_ + i]);
+  if (last_ack)
+    operations.ack(messages_.at(committed_ + count), *last_ack);
+  bool use_ensure = worker_.use_ensure;
+  auto purposes = build_transaction(staged, rows_, use_ensure, operations);
+  auto began = steady::now();
+
+  // A commit whose response was lost ends the lease too. One more attempt after
+  // that gets the stored response.
+  auto response =
+    send({"POST", "/api/v1/transaction", operations.body()},
+         [&, was_lost = false]() mutable {
+           auto& timeout = worker_.options.commit_timeout;
+           return timeout ? steady::now() < began + *timeout
+                          : !std::exchange(was_lost, lease_lost_.load());
+         });
+  bool is_verdict = !is_transient(response) && http::is_json(response.body);
+  auto verdict = is_verdict ? json_view{response.body} : json_view{};
+  if (response.good() && verdict["success"].is_true()) {
+    record_commit(verdict, purposes, count, last_ack);
+    return std::nullopt;
+  }
+  auto refusal = error_of(response);
+  if (use_ensure && (refusal.code() == "timers_bad_op" ||
+                     refusal.code() == "cluster_version")) {
+    transaction with_ensure, without_ensure;
+    build_transaction(staged, rows_, true, with_ensure);
+    build_transaction(staged, rows_, false, without_ensure);
+    if (with_ensure.body() != without_ensure.body()) {
+      if (worker_.use_ensure.exchange(false))
+        worker_.core.log(
+          "this broker has no timer operation \"ensure\", so recurring timers "
+          "restart whenever they are scheduled");
+      return commit(staged, count, last_ack);
+    }
+  }
+  auto kv_index =
+    verdict["failedIndex"].integer().value_or(-1) -
+    static_cast<int64_t>(operations.ack_count() + operations.push_count());
+  if (is_misconfiguration(refusal)) {
+    worker_.fail(std::make_exception_ptr(refusal));
+    if (count == 0)
+      abandon(refusal.what());
+    else
+      settle_first({ack_status::retry, refusal.what()});
+  } else if (is_transient(response) ||
+             (response.good() && refusal.code().empty())) {
+    abandon(
+      fmt::format("the outcome of the commit is unknown: {}", refusal.what()));
+  } else if (refusal.code() == "rejected_ack") {
+    abandon(refusal.what());
+  } else if (refusal.code() == "kv_precondition" && kv_index >= 0 &&
+             static_cast<size_t>(kv_index) < purposes.size() &&
+             purposes[static_cast<size_t>(kv_index)].checks_read) {
+    resolve_conflict();
+  } else {
+    return refusal;
+  }
+  return std::nullopt;
+}
+
+void ledger::record_commit(json_view response,
+                           const std::vector<kv_purpose>& purposes,
+                           size_t count,
+                           const std::optional<ack_options>& last_ack) {
+  using kind = worker_event::kind;
+  auto results = response["results"].elements();
+  bool dead_lettered =
+    count < results.size() && results[count]["dlq"].is_true();
+  bool wrote_unseen_rows = false;
+  for (size_t i = 0; i < count; ++i)
+    wrote_unseen_rows =
+      wrote_unseen_rows || finished_[i].verbatim.kv_count() > 0;
+  closed_ = last_ack || committed_ + count == messages_.size();
+  for (size_t i = 0; i < results.size() && !closed_; ++i) {
+    auto result = results[i];
+    auto index = static_cast<size_t>(result["opIndex"].integer().value_or(-1));
+    if (index >= purposes.size() || !purposes[index].writes ||
+        result["type"].string() != "kv")
+      continue;
+    auto& row = purposes[index].row;
+    // The value as staged: the broker may print the same JSON differently.
+    row_value value;
+    for (size_t step = 0; step < count; ++step)
+      if (auto write = finished_[step].writes.find(row);
+          write != finished_[step].writes.end())
+        value = std::holds_alternative<incr_row>(write->second)
+                  ? std::string{result["value"].text()}
+                  : value_after({}, write->second);
+    auto version = value ? result["version"].integer().value() : 0;
+    rows_[row] = {std::move(value), version};
+  }
+  if (wrote_unseen_rows)
+    rows_.clear();
+  conflicts_ = 0;
+  for (size_t i = 0; i < count; ++i) {
+    finished_.pop_front();
+    worker_.emit({kind::committed, &messages_[committed_++]});
+  }
+  if (last_ack)
+    worker_.emit({dead_lettered || last_ack->status == ack_status::dlq
+                    ? kind::dead_lettered
+                    : kind::retried,
+                  &messages_[committed_], last_ack->status, last_ack->error});
+}
+
+void ledger::discard_finished() {
+  finished_.clear();
+  combined_ = {};
+  rows_.clear();
+  ++generation_;
+}
+
+void ledger::resolve_conflict() {
+  const std::string reason = "a row that the step read has changed";
+  singly_until_ = std::max(singly_until_, next_index());
+  if (!worker_.options.rerun_on_conflict)
+    settle_first({ack_status::retry, reason});
+  else if (++conflicts_ >= conflicts_max)
+    settle_first(
+      failure_ack(worker_.options, messages_[committed_],
+                  fmt::format("{}, {} times in a row", reason, conflicts_max)));
+  else
+    discard_finished();
+}
+
+void ledger::settle_first(const ack_options& ack) {
+  discard_finished();
+  if (auto refusal = commit({}, 0, ack))
+    abandon(refusal->what());
+}
+
+void ledger::abandon(const std::string& reason) {
+  if (std::exchange(closed_, true))
+    return;
+  discard_finished();
+  worker_.emit({worker_event::kind::lease_lost, &messages_[committed_],
+                ack_status::retry, reason});
+}
+
+} // namespace queen::sdk

@@ -1,0 +1,239 @@
+#include "net/client/sdk/wire.hpp"
+
+#include "net/client/base64.hpp"
+#include "net/client/json_checks.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace queen::sdk {
+
+std::string json_string(std::string_view text) {
+  if (http::is_utf8(text))
+    return http::quoted(text);
+  std::string valid;
+  while (!text.empty()) {
+    size_t length = 1;
+    while (length <= 4 && !http::is_utf8(text.substr(0, length)))
+      ++length;
+    valid += length <= 4 ? text.substr(0, length) : "\xef\xbf\xbd";
+    text.remove_prefix(length <= 4 ? length : 1);
+  }
+  return http::quoted(valid);
+}
+
+object_builder& object_builder::json(std::string_view name,
+                                     std::string_view value) {
+  members_.append(members_.empty() ? "" : ",")
+    .append(json_string(name))
+    .append(":")
+    .append(value);
+  return *this;
+}
+
+object_builder& object_builder::optional_text(std::string_view name,
+                                              std::string_view value) {
+  return value.empty() ? *this : text(name, value);
+}
+
+object_builder& object_builder::number(std::string_view name,
+                                       std::optional<int64_t> value) {
+  return value ? json(name, std::to_string(*value)) : *this;
+}
+
+object_builder& object_builder::headers(const header_map& values) {
+  object_builder object;
+  for (auto& [name, value] : values)
+    object.text(name, value);
+  return values.empty() ? *this : json("headers", object.finish());
+}
+
+object_builder& object_builder::lifetime(const expiry& value) {
+  return value.ttl() ? count("ttlSeconds", value.ttl())
+                     : json("forever", "true");
+}
+
+std::string_view checked_json(std::string_view text) {
+  if (!http::is_json(text))
+    throw std::invalid_argument(
+      "a payload or value is not JSON text; json_string() quotes a string");
+  return text;
+}
+
+object_builder kv_operation(std::string_view op, const std::string& ns,
+                            const std::string& key) {
+  return object_builder{}.text("op", op).text("ns", ns).text("key", key);
+}
+
+object_builder ack_fields(const message& input, const ack_options& options) {
+  constexpr std::array statuses{"completed", "failed", "retry", "dlq"};
+  constexpr size_t error_bytes_max = 64U << 10U; // what a dead letter keeps
+  constexpr milliseconds delay_max = std::chrono::hours{7 * 24};
+  object_builder ack;
+  ack.text("transactionId", input.transaction_id)
+    .text("partitionId", input.partition_id)
+    .optional_text("consumerGroup", input.group)
+    .optional_text("leaseId", input.lease_id)
+    .text("status", statuses.at(static_cast<size_t>(options.status)))
+    .optional_text("error", options.error.substr(0, error_bytes_max));
+  if (options.delay)
+    ack.number("delayMs",
+               std::clamp(*options.delay, milliseconds{0}, delay_max).count());
+  return ack;
+}
+
+static std::string_view checked_payload(const queue& target,
+                                        std::string_view data) {
+  checked_json(data);
+  if (target.schema)
+    target.schema(data);
+  return data;
+}
+
+std::string push_item(const queue& target, const new_message& output) {
+  return object_builder{}
+    .text("queue", target.name)
+    .optional_text("partition", output.partition)
+    .optional_text("transactionId", output.transaction_id)
+    .optional_text("traceId", output.trace_id)
+    .headers(output.headers)
+    .json("payload", checked_payload(target, output.data))
+    .finish();
+}
+
+std::string timer_operation(std::string_view op, const queue& target,
+                            const timer& entry) {
+  return object_builder{}
+    .text("op", op)
+    .text("queue", target.name)
+    .text("timerKey", entry.key)
+    .optional_text("partition", entry.partition)
+    .count("delayMs", entry.delay)
+    .count("every", entry.every)
+    .optional_text("cron", entry.cron)
+    .optional_text("timeZone", entry.time_zone)
+    .headers(entry.headers)
+    // Every broker reads base64, and a JSON string then stays a string.
+    .text("payload", http::encode_base64(checked_payload(target, entry.data)))
+    .finish();
+}
+
+std::string configure_body(const queue& definition) {
+  auto& given = definition.options;
+  object_builder options;
+  options.count("leaseTime", given.lease_time)
+    .number("retryLimit", given.retry_limit)
+    .count("retryDelay", given.retry_delay)
+    .number("deliveryLimit", given.delivery_limit)
+    .count("dedupWindowSeconds", given.dedup_window);
+  for (auto& [name, value] : given.other)
+    options.json(name, checked_json(value));
+  return object_builder{}
+    .text("queue", definition.name)
+    .json("options", options.finish())
+    .finish();
+}
+
+http::request pop_request(const std::string& queue_name,
+                          const pop_options& options) {
+  auto path = http::path({"/api/v1/pop/queue/", queue_name});
+  if (!options.partition.empty())
+    path += http::path({"/partition/", options.partition});
+  bool from_time =
+    !options.from.empty() &&
+    std::isdigit(static_cast<unsigned char>(options.from[0])) != 0;
+  http::query target{path};
+  target.add("consumerGroup", options.group)
+    .add("batch", options.batch)
+    .add("partitions", options.partitions)
+    .add(from_time ? "subscriptionFrom" : "subscriptionMode", options.from)
+    .add("where", options.where);
+  if (options.lease)
+    target.add("leaseSeconds", options.lease->count());
+  if (options.wait.count() > 0)
+    target.add("wait", "true").add("timeout", options.wait.count());
+  http::request request{"GET", target};
+  request.patience += options.wait;
+  return request;
+}
+
+http::request renew_request(const std::string& lease_id,
+                            std::chrono::seconds length) {
+  return {"POST", http::path({"/api/v1/lease/", lease_id, "/extend"}),
+          object_builder{}.number("seconds", length.count()).finish()};
+}
+
+error error_of(const http::response& response) {
+  if (response.status == 0)
+    return {0, "", response.why};
+  auto body =
+    http::is_json(response.body) ? json_view{response.body} : json_view{};
+  auto first_of = [&](std::string_view preferred, std::string_view other) {
+    return body[body[preferred].is_null() ? other : preferred].string();
+  };
+  auto text = first_of("detail", "error");
+  if (text.empty())
+    text = "unexpected response with status " + std::to_string(response.status);
+  return {response.status, first_of("reason", "code"), text};
+}
+
+json_view body_of(const http::response& response) {
+  if (!response.good() || !http::is_json(response.body))
+    throw error_of(response);
+  return json_view{response.body};
+}
+
+json_view only_result(const http::response& response) {
+  auto results = body_of(response)["results"].elements();
+  if (results.size() != 1)
+    throw error_of(response);
+  return results.front();
+}
+
+static message read_message(json_view object) {
+  constexpr std::pair<std::string_view, std::string message::*> strings[] = {
+    {"id", &message::id},
+    {"transactionId", &message::transaction_id},
+    {"queue", &message::queue},
+    {"partition", &message::partition},
+    {"partitionId", &message::partition_id},
+    {"consumerGroup", &message::group},
+    {"leaseId", &message::lease_id},
+    {"createdAt", &message::created_at},
+    {"traceId", &message::trace_id}};
+  message input;
+  // One pass: looking up each name would scan the payload again and again.
+  for (auto& [name, value] : object.members()) {
+    for (auto& [wire_name, member] : strings)
+      if (name == wire_name)
+        input.*member = value.string();
+    if (name == "data")
+      input.data = value.text();
+    else if (name == "offset")
+      input.offset = value.integer().value_or(0);
+    else if (name == "deliveryAttempt")
+      input.delivery_attempt = value.integer().value_or(1);
+    else if (name == "replayOf")
+      input.original_id = value["messageId"].string();
+    else if (name == "headers")
+      for (auto& [header, text] : value.members())
+        input.headers[header] = text.string();
+  }
+  if (input.original_id.empty())
+    input.original_id = input.id;
+  return input;
+}
+
+std::vector<message> read_messages(const http::response& response) {
+  std::vector<message> messages;
+  if (response.status == 204)
+    return messages;
+  auto list = body_of(response)["messages"];
+  if (!list.is_array())
+    throw error_of(response);
+  for (auto object : list.elements())
+    messages.push_back(read_message(object));
+  return messages;
+}
+
+} // namespace queen::sdk

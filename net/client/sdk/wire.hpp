@@ -1,0 +1,65 @@
+// The JSON forms of the HTTP API, to and from the library's values. Pure.
+
+#pragma once
+
+#include "net/client/connection.hpp"
+#include "net/client/json_text.hpp"
+
+#include "net/client/include/queen/client.hpp"
+
+namespace queen::sdk {
+
+namespace http = queen::client;
+using http::json_view;
+using std::chrono::milliseconds;
+using steady = std::chrono::steady_clock;
+
+class object_builder {
+public:
+  object_builder& json(std::string_view name, std::string_view value);
+  object_builder& text(std::string_view name, std::string_view value) {
+    return json(name, json_string(value));
+  }
+  /// These leave the member out if the value is empty.
+  object_builder& optional_text(std::string_view name, std::string_view value);
+  object_builder& number(std::string_view name, std::optional<int64_t> value);
+  object_builder& headers(const header_map& values);
+  template <class Duration>
+  object_builder& count(std::string_view name,
+                        const std::optional<Duration>& length) {
+    return length ? number(name, length->count()) : *this;
+  }
+  object_builder& lifetime(const expiry& value);
+  std::string finish() const { return "{" + members_ + "}"; }
+
+private:
+  std::string members_;
+};
+
+/// Returns `text`; throws std::invalid_argument unless it is JSON. Text that is
+/// spliced into a request must not be able to change the request's structure.
+std::string_view checked_json(std::string_view text);
+
+object_builder kv_operation(std::string_view op, const std::string& ns,
+                            const std::string& key);
+object_builder ack_fields(const message& input, const ack_options& options);
+/// Both run the queue's schema.
+std::string push_item(const queue& target, const new_message& output);
+std::string timer_operation(std::string_view op, const queue& target,
+                            const timer& entry);
+std::string configure_body(const queue& definition);
+http::request pop_request(const std::string& queue_name,
+                          const pop_options& options);
+http::request renew_request(const std::string& lease_id,
+                            std::chrono::seconds length);
+
+/// The error that a response without a 2xx status, or a rollback, stands for.
+error error_of(const http::response& response);
+/// A view of the body. Throws `error` unless the response is a 2xx with JSON.
+json_view body_of(const http::response& response);
+json_view body_of(http::response&&) = delete;
+/// The only element of `results`; throws `error` if there is none.
+json_view only_result(const http::response& response);
+std::vector<message> read_messages(const http::response& response);
+
+} // namespace queen::sdk

@@ -1,0 +1,289 @@
+"""queenctl changes only what it was asked to change, and says what it did."""
+
+import fcntl
+import json
+import os
+import pty
+import struct
+import subprocess
+import termios
+
+import pytest
+from endpoints import Endpoint
+from processes import JWT_SECRET, Broker, eventually, token
+
+
+@pytest.fixture
+def ctl(processes, broker):
+    def run(*arguments, code=0, **options):
+        result = processes.queenctl(broker, *arguments, **options)
+        assert result.returncode == code, result.stdout + result.stderr
+        return result
+
+    return run
+
+
+def data_of(lines):
+    return [json.loads(line)["data"] for line in lines]
+
+
+def test_the_context_flag_wins_over_the_server_and_token_of_the_environment(ctl, broker, queue):
+    broker.push(queue, [1])
+    with Endpoint(lambda request: (200, {}, {})) as staging:
+        staging.RequestHandlerClass.do_DELETE = staging.RequestHandlerClass.do_POST
+        ctl("config", "set-context", "staging", "--server", staging.url, "--token", "own")
+        result = ctl("--context", "staging", "queue", "delete", queue, "--yes", QUEEN_TOKEN="other")
+    assert staging.requests[-1].command == "DELETE"
+    assert {request.headers["Authorization"] for request in staging.requests} == {"Bearer own"}
+    assert staging.url in result.stderr
+    assert broker.payloads(queue, queue) == [1]
+
+
+def test_destructive_commands_name_the_server(ctl, broker, queue):
+    broker.push(queue, [1])
+    broker.api("ack", {**broker.pop(queue)[0], "status": "dlq"})
+    assert broker.url in ctl("queue", "delete", queue, code=1).stderr
+    for command in (
+        ["cg", "seek", "g", queue, "--to", "now"],
+        ["cg", "delete", "g", "--queue", queue, "--yes"],
+        ["dlq", "drain", "--queue", queue, "--yes"],
+        ["queue", "delete", queue, "--yes"],
+    ):
+        assert broker.url in ctl(*command).stderr
+
+
+def test_tail_needs_only_a_read_only_token_and_creates_no_group(processes):
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET).wait_until_healthy()
+    node.push("orders", [1, 2], "a")
+    node.push("orders", [3], "b")
+    result = processes.queenctl(node, "tail", "orders", "--token", token("read-only"))
+    assert (data_of(result.stdout.splitlines()), result.stderr) == ([1, 2, 3], "")
+    assert node.groups("orders") == []
+    assert len(node.pop("orders")) == 3
+
+
+def test_tail_selects_by_partition_time_limit_and_conflation(ctl, broker, queue):
+    broker.push(queue, [1, 2], "a")
+    broker.push(queue, [3, 4], "ab")
+    for flags, expected in (
+        (["--partition", "a"], [1, 2]),
+        (["--from", broker.records(queue, "ab")[0]["ts"]], [3, 4]),
+        (["-n", "3"], [1, 2, 3]),
+        (["--conflation"], [2, 4]),
+    ):
+        assert data_of(ctl("tail", queue, *flags).stdout.splitlines()) == expected
+    ctl("tail", queue, "--from", "now", code=4)
+
+
+def test_tail_follows_new_partitions_and_reads_more_than_one_page(processes, broker, queue):
+    items = [{"queue": queue, "partition": str(i), "payload": i} for i in range(1100)]
+    broker.api("push", {"items": items})
+    command = [os.environ["QUEENCTL"], "tail", queue, "-f", "--from", "beginning", "-n", "1102"]
+    tail = processes.start(*command, QUEEN_SERVER=broker.url)
+    eventually(lambda: len(tail.lines()) == 1100)
+    broker.push(queue, [1100], "0")
+    broker.push(queue, [1101], "new")
+    assert tail.exit_code() == 0
+    assert sorted(data_of(tail.lines())) == list(range(1102))
+
+
+@pytest.mark.parametrize("start", ["", "seek-to: now", "seek-to: beginning", "seek-to: 1h ago"])
+@pytest.mark.parametrize("earlier", [[], [0]])
+def test_applying_a_file_again_moves_no_group(ctl, broker, queue, start, earlier):
+    broker.push(queue, earlier)
+    group = f"kind: ConsumerGroup\nname: g\nqueue: {queue}\n{start}\n"
+    file = f"{group}---\nkind: Queue\nname: {queue}\n"
+    assert "created" in ctl("apply", "-f", "-", stdin=file).stdout.splitlines()[1]
+    broker.push(queue, [1, 2])
+    assert ctl("apply", "-f", "-", stdin=file).stdout.count("unchanged") == 2
+    expected = ([] if start in ("", "seek-to: now") else earlier) + [1, 2]
+    assert [message["data"] for message in broker.pop(queue, consumerGroup="g")] == expected
+
+
+@pytest.mark.parametrize("default_delay", ["0", "1000"])
+def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes, default_delay):
+    node = Broker(processes, DEFAULT_RETRY_DELAY_MS=default_delay).wait_until_healthy()
+    node.configure("a.b.c")
+    options = node.api("resources/queues/a.b.c")["options"]
+    del options["encryptionEnabled"]
+    changed = {
+        name: not value if isinstance(value, bool) else value + (61 if value != "" else "x")
+        for name, value in options.items()
+    }
+    node.configure("a.b.c", namespace="other", task="other", **changed)
+    file = "kind: Queue\nname: a.b.c\nconfig: {leaseTime: 45}\n"
+    dry = processes.queenctl(node, "apply", "-f", "-", "--dry-run", stdin=file).stdout
+    real = processes.queenctl(node, "apply", "-f", "-", stdin=file).stdout
+    assert dry.replace("[dry-run]", "applied") == real
+    assert "leaseTime 361 -> 45, retryLimit 64 -> 3 (reset)" in real
+    assert real.count("->") == len(changed) + 2
+
+
+@pytest.mark.parametrize("form", ["yaml", "json"])
+def test_a_description_can_be_applied(ctl, broker, queue, form):
+    broker.configure(queue, retryLimit=9, task="007")
+    broker.push(queue, [1])
+    description = ctl("queue", "describe", queue, "-o", form).stdout
+    assert "unchanged" in ctl("apply", "-f", "-", stdin=description).stdout
+    broker.configure(queue, retryLimit=1)
+    assert "retryLimit 1 -> 9" in ctl("apply", "-f", "-", stdin=description).stdout
+
+
+@pytest.mark.parametrize(
+    "second, complaint",
+    [
+        ("kind: Queue\nname: a\nkind: Queue\nname: b\n", "twice"),
+        ('kind: Queue\nname: "a\nconfig:\n  leaseTime: 5\n', "closing quote"),
+        ("kind: Queue\nname: 'a\n", "closing quote"),
+        ("kind: Queue\nname: a\nconfig: {leaseTime: 30s}\n", "whole number"),
+        ("kind: ConsumerGroup\nname: g\nqueue: absent\n", "neither in the file"),
+    ],
+)
+def test_a_bad_document_stops_the_whole_file(ctl, broker, queue, second, complaint):
+    file = f"kind: Queue\nname: {queue}\n---\n{second}"
+    assert complaint in ctl("apply", "-f", "-", stdin=file, code=1).stderr
+    assert broker.request("GET", f"/api/v1/resources/queues/{queue}")[0] == 404
+
+
+def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):
+    broker.push(queue, [1])
+    seek = ["cg", "seek", "biling", queue, "--to", "beginning"]
+    assert "would create a new group" in ctl(*seek, "--dry-run").stderr
+    assert "created a new group" in ctl(*seek, "--quiet").stderr
+    assert "new group" not in ctl(*seek).stderr
+
+
+@pytest.mark.parametrize(
+    "lines, state, text",
+    [
+        ("JWT_ENABLED=true", "wrong", "needs a key"),
+        ("QUEEN_TLS_CERT=/absent.crt\nQUEEN_TLS_KEY=/absent.key", "wrong", "absent"),
+        ("QUEEN_ENCRYPTION_KEY=short", "wrong", "QUEEN_ENCRYPTION_KEY"),
+        ("QUEEN_RAFT_NODE_ID=4\nQUEEN_RAFT_PEERS=1=127.0.0.1:1", "wrong", "QUEEN_RAFT_PEERS"),
+        ("export PORT=banana", "wrong", "PORT"),
+        ("PORT = 7000", "warning", "spaces around"),
+        ("\ufeffPORT=7000", "wrong", "byte-order mark"),
+        ("PORT 7000", "wrong", "line 1"),
+        ("JWT_SECRET=abc # new", "warning", "comment"),
+        ("JWT_ENABLE=true", "warning", "JWT_ENABLE "),
+        ("# a comment\nPORT='7000'", "ok", ""),
+    ],
+)
+def test_settings_are_checked_as_the_broker_checks_them(
+    processes, broker, tmp_path, lines, state, text
+):
+    file = f"{lines}\nQUEEN_BIND_ADDR=127.0.0.1\nQUEEN_RAFT_DIR={tmp_path}/data\n"
+    command = ["server", "check", "--offline", "--settings", "-"]
+    result = processes.queenctl(broker, *command, stdin=file)
+    rows = json.loads(result.stdout)
+    assert result.returncode == (state == "wrong")
+    assert any(row["state"] == state and text in row["what"] for row in rows), rows
+    assert all(row["state"] == "ok" for row in rows) == (state == "ok")
+    assert not (tmp_path / "data").exists()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_files_are_read_as_windows_saves_them(ctl, broker, queue, encoding):
+    def saved(text):
+        return ("\ufeff" + text.replace("\n", "\r\n")).encode(encoding)
+
+    ctl("apply", "-f", "-", stdin=saved(f"kind: Queue\nname: {queue}\n"))
+    ctl("push", queue, stdin=saved('"é😀"\n{\n  "a": "}"\n}\n3'))
+    assert broker.payloads(queue, "Default") == ["é😀", {"a": "}"}, 3]
+    ctl("kv", "put", "files", queue, stdin=saved("[1]\n"))
+    assert broker.value("files", queue) == [1]
+
+
+@pytest.mark.parametrize(
+    "command, stdin, complaint",
+    [
+        ("queue configure q --dedup-window 500ms", "", "whole seconds"),
+        ("queue configure q --retry-delay 0.5ms", "", "whole milliseconds"),
+        ("kv put n k 1 --ttl 1500ms", "", "whole seconds"),
+        ("locks acquire l --ttl 1.5s", "", "whole seconds"),
+        ("push q --partition-key id", '{"id":""}', "empty"),
+        ("push q", "[\n1,\n2\n]", "jq -c"),
+        ("push q", "1\x002", "NUL"),
+        ("dlq drain --yes --queue=", "", "empty"),
+        ("cg delete g --yes --queue=", "", "empty"),
+    ],
+)
+def test_a_value_that_would_be_changed_is_refused(ctl, command, stdin, complaint):
+    assert complaint in ctl(*command.split(), stdin=stdin, code=1).stderr
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "queue delete absent",
+        "cg delete absent",
+        "replay --cg absent --to now",
+        "push q",
+        "ack --batch -",
+        "apply -f -",
+        "dlq retry absent",
+        "messages delete 999999 absent --yes",
+        "kv delete n absent",
+        "timers cancel q absent",
+        "locks get absent",
+        "config delete-context absent",
+        "logout",
+    ],
+)
+def test_a_command_that_does_nothing_says_so(ctl, command):
+    assert ctl(*command.split(), code=4).stderr.startswith("queenctl: ")
+
+
+@pytest.fixture
+def dead_letter(broker, queue):
+    """Of the group billing; the group audit has processed the message."""
+    broker.push(queue, [1])
+    for group, status in ("billing", "dlq"), ("audit", "completed"):
+        message = broker.pop(queue, consumerGroup=group, subscriptionMode="all")[0]
+        broker.api("ack", {**message, "status": status, "error": "declined " * 20})
+    return broker.dead_letters(queue)[0]
+
+
+def test_a_narrow_terminal_shows_whole_ids(processes, broker, queue, dead_letter):
+    controller, terminal = pty.openpty()
+    fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 60, 0, 0))
+    command = [os.environ["QUEENCTL"], "dlq", "list", "--queue", queue, "--server", broker.url]
+    subprocess.run(command, stdout=terminal, env=processes.environment({}), check=True)
+    with open(controller) as screen:
+        assert screen.readline().startswith("ID")
+        assert screen.readline().split()[0] == dead_letter["id"]
+    os.close(terminal)
+
+
+def test_a_replay_preview_names_the_other_groups(ctl, broker, queue, dead_letter):
+    message = [dead_letter["partitionId"], dead_letter["transactionId"]]
+    for command in ["redrive", "--queue", queue], ["retry", *message]:
+        assert "again too: audit." in ctl("dlq", *command, "--dry-run").stderr
+        assert "audit" not in ctl("dlq", *command, "--dry-run", "--deliver-to", "group").stderr
+    assert len(broker.dead_letters(queue)) == 1
+
+
+def test_a_replay_to_one_group_does_not_reach_the_others(ctl, broker, queue, dead_letter):
+    ctl("dlq", "retry", dead_letter["id"], "--deliver-to", "group", "--yes")
+    assert len(broker.pop(queue, consumerGroup="billing")) == 1
+    assert broker.pop(queue, consumerGroup="audit") == []
+
+
+def test_a_broker_that_would_ignore_deliver_to_replays_nothing(processes):
+    def respond(request):
+        if request.command == "POST":
+            return 200, {}, {"Queen-Ignored": "deliverTo"}
+        return 200, {"total": 1, "messages": [{"id": "1", "queue": "q"}]}, {}
+
+    with Endpoint(respond) as old:
+        result = processes.queenctl(old, "dlq", "redrive", "--deliver-to", "group", "--yes")
+    assert result.returncode == 2 and "nothing was replayed" in result.stderr
+    assert all(request.json["dryRun"] for request in old.requests if request.command == "POST")
+
+
+def test_familiar_names_work(ctl, broker, queue):
+    assert ctl("--version").stdout == "queenctl " + ctl("version", "--short").stdout
+    ctl("queue", "create", queue)
+    ctl("produce", queue, "--data", "1", "--header", "type=paid", "--header", "v:2")
+    assert json.loads(ctl("consume", queue).stdout)["headers"] == {"type": "paid", "v": "2"}
+    assert len(json.loads(ctl("messages", "list", "--queue", queue, "--from", "1h").stdout)) == 1

@@ -1,0 +1,189 @@
+// An application of the client library for library_test.py. Each payload says
+// what the handler does with it. Events and handler calls are printed as lines.
+//
+//   scenario_worker <urls> <queue> [option=number]...
+//   scenario_worker <urls> <queue> calls
+
+#include "net/client/include/queen/worker.hpp"
+#include "net/client/json_text.hpp"
+
+#include <array>
+#include <cstdio>
+#include <filesystem>
+#include <thread>
+
+using namespace queen::sdk;
+using namespace std::chrono_literals;
+using queen::client::json_view;
+
+namespace {
+
+void print(const std::string& line) {
+  std::printf("%s\n", line.c_str());
+  std::fflush(stdout);
+}
+
+void wait_until(const std::function<bool()>& condition) {
+  for (int i = 0; i < 12000 && !condition(); ++i)
+    std::this_thread::sleep_for(10ms);
+}
+
+/// Counts the partition's messages in its state, and pushes each count.
+void handle(const client& broker, const message& input, step& current) {
+  json_view command{input.data};
+  auto count =
+    std::to_string(json_view{current.state().value()}.integer().value() + 1);
+  current.set_state(count);
+  auto output = input.queue + ".out";
+  current.push(output, {R"({"count":)" + count + R"(,"key":)" +
+                        json_string(current.key()) + R"(,"input":)" +
+                        input.data + "}"});
+  if (auto fact = command["once"]; !fact.is_absent())
+    current.once(fact.string(), 24h);
+  if (auto value = command["remind"]; !value.is_absent()) {
+    current.put("values", input.queue, std::string{value.text()}, forever);
+    current.schedule(input.queue + ".reminders",
+                     {.key = "k",
+                      .data = current.get("values", input.queue).value(),
+                      .delay = 24h});
+  }
+  if (auto file = command["waitFor"].string(); !file.empty()) {
+    print("waiting");
+    wait_until([&] { return std::filesystem::exists(file); });
+  }
+  auto action = command["do"].string();
+  if (action == "hang") {
+    print("hanging");
+    wait_until([&] { return current.stop_token().stop_requested(); });
+    constexpr std::array reasons{"none", "lease_lost", "timeout", "shutdown"};
+    print(std::string{"aborted "} +
+          reasons.at(static_cast<size_t>(current.why_aborted())));
+  } else if (action == "throw") {
+    throw std::runtime_error("card declined");
+  } else if (action == "reject") {
+    throw non_retryable("negative reading");
+  } else if (action == "snooze") {
+    throw retry_after(1h);
+  } else if (action == "oversize") {
+    current.put("values", "large", json_string(std::string(70000, 'x')),
+                forever);
+  } else if (action == "recur") {
+    current.schedule(output, {.key = "tick", .data = "1", .every = 1h});
+  } else if (action == "write") {
+    broker.push_one(output, {"0"});
+  } else if (action == "conflict") {
+    current.outside(
+      [&] { broker.incr("counts", input.partition, 100, forever); });
+  }
+}
+
+void expect(bool holds, const char* claim) {
+  if (!holds)
+    throw std::runtime_error(std::string{"not true: "} + claim);
+}
+
+void check_typed_calls(const client& broker, const std::string& name) {
+  broker.configure({name, {.retry_limit = 0}});
+  auto pushed = broker.push(
+    name, {{.data = "1e999",
+            .partition = "a/b",
+            .headers = {{"k", "v"}},
+            .transaction_id = "t"},
+           {.data = "2", .partition = "a/b", .transaction_id = "t"}});
+  expect(!pushed[0].duplicate && pushed[1].duplicate, "push deduplicates");
+  auto input = broker.pop(name, {.group = "g", .from = "all"}).at(0);
+  expect(input.data == "1e999" && input.headers.at("k") == "v" &&
+           input.partition == "a/b",
+         "pop returns the message");
+  expect(broker.renew(input.lease_id, 60s), "a live lease renews");
+  expect(broker.ack(input, {ack_status::failed, "no"}).dead_lettered,
+         "ack fails");
+  expect(!broker.renew(input.lease_id, 60s), "an ended lease does not renew");
+  expect(broker.replay(broker.dead_letters(name, "g").at(0).id),
+         "replay moves");
+  input = broker.pop(name, {.group = "g"}).at(0);
+
+  auto lock = broker.acquire(name, "me", 60s).value();
+  expect(!broker.acquire(name, "you", 60s), "a lock excludes");
+  auto renewed = broker.renew(lock, 60s).value();
+  expect(!broker.commit(transaction{}.ack(input).guard(lock)).committed,
+         "an old token does not guard");
+  expect(
+    broker
+      .commit(transaction{}.ack(input).guard(renewed).once("calls", name, 1h))
+      .committed,
+    "a guarded step commits");
+  expect(broker.release(renewed), "a lock is released");
+  expect(broker.pop(name, {.group = "g"}).empty(), "the ack is committed");
+  std::string reason;
+  try {
+    reason = broker.commit(transaction{}.ack(input)).response;
+  } catch (const error& refusal) {
+    reason = refusal.code();
+  }
+  expect(reason == "rejected_ack", "a rollback throws");
+
+  auto row = broker.put("calls", "n", "5", forever, 0);
+  expect(broker.put("calls", "n", "6", forever, 0).reason == "exists",
+         "expect is checked");
+  expect(broker.get("calls", "n").value().version == row.version, "get reads");
+  expect(broker.incr("calls", "n", 2, forever).value == "7", "incr adds");
+  expect(!broker.incr("calls", "n", 2, forever, {.max = 8}).applied,
+         "bounds hold");
+  expect(broker.get_prefix("calls", "n").size() == 1, "get_prefix lists");
+  expect(broker.remove("calls", "n").applied && !broker.get("calls", "n"),
+         "remove deletes");
+  expect(
+    !broker.schedule(name, {.key = "a/b", .data = "1", .delay = 1h}).empty(),
+    "schedule");
+  expect(broker.cancel(name, "a/b") && !broker.cancel(name, "a/b"), "cancel");
+  expect(json_view{broker.call("GET", "/health")}.is_object(), "call");
+  expect(broker.delete_queue(name) && !broker.delete_queue(name),
+         "delete_queue");
+}
+
+void run_worker(const client& broker, const std::string& name,
+                const std::vector<std::string>& settings) {
+  worker_options options{.group = "g/1",
+                         .state = state_options{"counts", forever, "0"}};
+  for (auto& setting : settings) {
+    auto value = std::stoi(setting.substr(setting.find('=') + 1));
+    if (setting.starts_with("concurrency="))
+      options.concurrency = value;
+    else if (setting.starts_with("batch="))
+      options.batch = value;
+    else if (setting.starts_with("lease_s="))
+      options.lease = std::chrono::seconds{value};
+    else if (setting.starts_with("timeout_ms="))
+      options.timeout = std::chrono::milliseconds{value};
+    else if (setting.starts_with("grace_ms="))
+      options.grace = std::chrono::milliseconds{value};
+    else
+      throw std::invalid_argument("unknown option " + setting);
+  }
+  options.on_event = [](const worker_event& event) {
+    constexpr std::array kinds{"committed", "retried", "dead_lettered",
+                               "lease_lost", "connection"};
+    print(kinds.at(static_cast<size_t>(event.type)));
+  };
+  queue source{name, {}, [](std::string_view payload) {
+                 expect(json_view{payload}.is_object(),
+                        "the payload is an object");
+               }};
+  worker{broker, source, options, std::bind_front(&handle, broker)}.run();
+}
+
+} // namespace
+
+int main(int argc, char** argv) try {
+  std::vector<std::string> arguments{argv + 1, argv + argc};
+  client broker{arguments.at(0)};
+  auto name = arguments.at(1);
+  if (arguments.back() == "calls")
+    check_typed_calls(broker, name);
+  else
+    run_worker(broker, name, {arguments.begin() + 2, arguments.end()});
+} catch (const std::exception& failure) {
+  print(failure.what());
+  return 1;
+}

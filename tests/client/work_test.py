@@ -1,0 +1,341 @@
+"""`queenctl work` against real brokers and local endpoints."""
+
+import base64
+import datetime
+import email.utils
+import hashlib
+import hmac
+import json
+import os
+import shutil
+import signal
+import ssl
+import subprocess
+import threading
+import time
+
+import pytest
+from endpoints import Endpoint, forward
+from processes import DEADLINE_S, JWT_SECRET, Broker, Cluster, eventually, free_port, token
+
+OK = (200, b"", {})
+
+
+@pytest.fixture
+def work(processes, broker, queue):
+    def start(url, *flags, server=broker.url):
+        group = ["--cg", "g", "--from-mode", "all"]
+        command = [os.environ["QUEENCTL"], "work", queue, "--url", url, *group, *flags]
+        return processes.start(*command, QUEEN_SERVER=server)
+
+    return start
+
+
+def attempts(command, count):
+    eventually(lambda: len(command.lines()) >= count)
+    return [json.loads(line) for line in command.lines()]
+
+
+def outcomes(command, count):
+    return [attempt["outcome"] for attempt in attempts(command, count)]
+
+
+def count_and_push(request):
+    count = (request.json["state"] or 0) + 1
+    result = {
+        "queue": request.json["queue"] + ".out",
+        "partition": request.json["partition"],
+        "payload": [count, request.json["data"]],
+    }
+    return 200, {"state": count, "push": [result]}, {}
+
+
+def test_a_request_is_signed_with_both_secrets_and_has_no_token(work, broker, queue, tmp_path):
+    keys = [b"old key" * 4, b"new key" * 5]
+    secrets = tmp_path / "secrets"
+    secrets.write_bytes(b"".join(b"whsec_" + base64.b64encode(key) + b"\r\n" for key in keys))
+    data = {"total": 9007199254740993, "text": "\ud800"}
+    pushed = broker.push(queue, [data], transactionId="t")[0]
+    with Endpoint(lambda request: OK) as endpoint:
+        flags = ["--secret-file", secrets, "--header", "X-Team: a:b", "--token", "secret"]
+        attempt = attempts(work(endpoint.url + "/hook/?a=1,2", *flags), 1)[0]
+    (request,) = endpoint.requests
+    identity = {"id": pushed["message_id"], "queue": queue, "partition": queue}
+    assert attempt.pop("tookMs") >= 0
+    assert attempt == {**identity, "deliveryAttempt": 1, "status": 200, "outcome": "completed"}
+    assert request.json == {
+        **identity,
+        "transactionId": "t",
+        "offset": 0,
+        "consumerGroup": "g",
+        "deliveryAttempt": 1,
+        "createdAt": broker.records(queue, queue)[0]["ts"],
+        "traceId": None,
+        "headers": None,
+        "data": data,
+    }
+    headers = request.headers
+    assert (request.path, headers["X-Team"]) == ("/hook/?a=1,2", "a:b")
+    assert (headers["Content-Type"], headers["Authorization"]) == ("application/json", None)
+    assert headers["webhook-id"] == pushed["message_id"]
+    assert abs(int(headers["webhook-timestamp"]) - time.time()) < DEADLINE_S
+    signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + request.body
+    assert headers["webhook-signature"].split(" ") == [
+        "v1," + base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode() for key in keys
+    ]
+
+
+def test_a_step_commits_with_the_ack_and_only_with_steps(work, broker, queue):
+    step = {
+        "push": [{"queue": queue + ".out", "payload": 1}],
+        "kv": [{"op": "incr", "ns": "totals", "key": queue, "delta": 12, "forever": True}],
+        "timers": [{"op": "schedule", "queue": queue, "key": "k", "delayMs": 1e7, "payload": 1}],
+    }
+    with Endpoint(lambda request: (200, step, {})) as endpoint:
+        for flags, written in ([], False), (["--steps"], True):
+            broker.push(queue, [1])
+            command = work(endpoint.url, *flags)
+            assert outcomes(command, 1) == ["completed"]
+            assert broker.value("totals", queue) == (12 if written else None)
+            assert broker.payloads(queue + ".out", "Default") == ([1] if written else [])
+            assert broker.api(f"timers/{queue}/k")["found"] == written
+            command.terminate()
+            assert command.exit_code() == 0
+
+
+def test_state_is_kept_when_absent_and_deleted_by_null(work, broker, queue):
+    broker.push(queue, [{"state": {"a": 1}}, {}, {"state": None}, {"state": None}])
+    broker.push(queue, [{}], "x" * 513)
+    with Endpoint(lambda request: (200, request.json["data"], {})) as endpoint:
+        command = work(endpoint.url, "--state", "orders", "--state-ttl", "1h")
+        assert sorted(outcomes(command, 5)) == ["completed"] * 4 + ["dlq"]
+    assert [r.json["state"] for r in endpoint.requests] == [None, {"a": 1}, {"a": 1}, None]
+    assert "valid state key" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+FAILURES = {
+    "status": ((500, b"\xff" + b"x" * 2000, {}), "HTTP 500: \ufffd" + "x" * 1023),
+    "redirect": ((307, b"", {"Location": "/other"}), "HTTP 307"),
+    "lost connection": (None, "closed without an answer"),
+    "invalid JSON": ((200, b"ok", {}), "not valid JSON"),
+    "unknown field": ((200, {"pushes": []}, {}), '"pushes"'),
+    "state without --state": ((200, {"state": 1}, {}), "needs --state"),
+    "large body": ((200, b" " * (16 * 2**20 + 1), {}), "16 MiB"),
+    "400": ((200, {"kv": [{"op": "nonsense"}]}, {}), "(kv_"),
+    "413": ((200, {"kv": [{"op": "get", "ns": "n", "key": "k" * 600}]}, {}), "too_large"),
+    "rollback": (
+        (200, {"kv": [{"op": "delete", "ns": "n", "key": "absent", "required": True}]}, {}),
+        "kv_precondition",
+    ),
+}
+
+
+@pytest.mark.parametrize("failure", FAILURES)
+def test_a_failure_spends_a_retry_and_says_why(work, broker, queue, failure):
+    response, reason = FAILURES[failure]
+    broker.configure(queue, retryLimit=1)
+    broker.push(queue, [1])
+    with Endpoint(lambda request: response) as endpoint:
+        assert outcomes(work(endpoint.url, "--steps"), 2) == ["failed", "dlq"]
+    assert len(endpoint.requests) == 2
+    error = broker.dead_letters(queue)[0]["errorMessage"]
+    assert reason in error and "x" * 1024 not in error
+
+
+def test_422_is_a_dead_letter_at_once_and_a_timeout_is_a_failure(work, broker, queue):
+    release = threading.Event()
+
+    def respond(request):
+        if request.json["data"] == "slow":
+            release.wait(DEADLINE_S)
+        return 422, b"no", {}
+
+    broker.configure(queue, retryLimit=1, retryDelay=3600_000)
+    broker.push(queue, ["invalid", "slow"])
+    with Endpoint(respond) as endpoint:
+        assert outcomes(work(endpoint.url, "--timeout", "2s"), 2) == ["dlq", "failed"]
+        release.set()
+
+
+def test_429_and_503_wait_as_asked_and_spend_no_retry(processes, work, queue):
+    node = Broker(processes, QUEEN_CLOCK="manual").wait_until_healthy()
+    node.configure(queue, retryLimit=0)
+    date = email.utils.formatdate(time.time() + 1800, usegmt=True)
+    for name, header in {"a": "120", "b": None, "c": "999999", "d": date}.items():
+        node.push(queue, [{"Retry-After": header} if header else {}], name)
+    now = datetime.datetime.fromisoformat(node.records(queue, "a")[0]["ts"])
+    with Endpoint(lambda r: (429 if r.json["data"] else 503, b"", r.json["data"])) as endpoint:
+        assert outcomes(work(endpoint.url, server=node.url), 4) == ["retry"] * 4
+    delays = {
+        row["partition"]: round((datetime.datetime.fromisoformat(row["until"]) - now).seconds)
+        for row in node.waiting(queue, "g")
+    }
+    assert 1800 - DEADLINE_S < delays.pop("d") <= 1800
+    assert delays == {"a": 120, "b": 5, "c": 3600}
+
+
+def test_an_endpoint_that_is_down_is_probed_and_causes_no_dead_letter(work, broker, queue):
+    broker.configure(queue, retryLimit=0)
+    for partition in range(20):
+        broker.push(queue, [1], f"p{partition}")
+    port = free_port()
+    began = time.monotonic()
+    command = work(f"http://127.0.0.1:{port}", "--concurrency", "2")
+    assert set(outcomes(command, 3)) == {"retry"}
+    assert time.monotonic() - began >= 1  # a third attempt can only be a probe
+    with Endpoint(lambda request: OK, port):
+        eventually(lambda: outcomes(command, 1).count("completed") == 20)
+    assert broker.dead_letters(queue) == []
+
+
+def test_changed_state_calls_the_endpoint_again_without_a_retry(work, broker, queue):
+    def respond(request):
+        if request.json["state"] is None:
+            put = {"op": "put", "ns": "orders", "key": queue, "value": 10, "forever": True}
+            broker.api("kv", {"operations": [put]})
+        return count_and_push(request)
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["a"])
+    with Endpoint(respond) as endpoint:
+        assert outcomes(work(endpoint.url, "--state", "orders"), 2) == ["retry", "completed"]
+    assert broker.payloads(queue + ".out", queue) == [[11, "a"]]
+
+
+def test_the_answer_for_a_lost_lease_is_discarded(work, broker, queue):
+    def respond(request):
+        broker.api(f"consumer-groups/g/queues/{queue}/seek", {"toEnd": True})
+        return count_and_push(request)
+
+    broker.push(queue, ["a"])
+    with Endpoint(respond) as endpoint:
+        assert outcomes(work(endpoint.url, "--state", "orders"), 1) == ["lease_lost"]
+    assert broker.value("orders", queue) is None
+
+
+def test_a_commit_without_a_verdict_is_resent_under_its_key(work, broker, queue):
+    troubles = [429, 503, 507, "drop"]
+
+    def proxy(request):
+        if not request.path.endswith("/transaction") or not troubles:
+            return forward(broker, request)
+        if (trouble := troubles.pop(0)) != "drop":
+            return trouble, {}, {"Retry-After": 0}
+        forward(broker, request)
+
+    broker.push(queue, ["a"])
+    with Endpoint(count_and_push) as endpoint, Endpoint(proxy) as front:
+        command = work(endpoint.url, "--state", "orders", "--concurrency", "1", server=front.url)
+        assert outcomes(command, 1) == ["completed"]
+    commits = [r for r in front.requests if r.path.endswith("/transaction")]
+    assert len(commits) == 5
+    assert len({(r.headers["Idempotency-Key"], r.body) for r in commits}) == 1
+    assert all(r.headers["Queen-Worker"] for r in front.requests if "/pop/" in r.path)
+    assert len(endpoint.requests) == 1
+    assert broker.payloads(queue + ".out", queue) == [[1, "a"]]
+
+
+@pytest.mark.parametrize("number, code", [(signal.SIGTERM, 0), (signal.SIGINT, 130)])
+def test_a_signal_under_load_leaves_no_lease(work, broker, queue, number, code):
+    for partition in range(6):
+        broker.push(queue, range(200), f"p{partition}")
+    with Endpoint(lambda request: OK) as endpoint:
+        command = work(endpoint.url)
+        attempts(command, 20)
+        command.send_signal(number)
+        assert command.exit_code() == code
+    assert outcomes(command, 1) == ["completed"] * len(endpoint.requests)
+    assert {row["state"] for row in broker.waiting(queue, "g")} <= {"ready"}
+
+
+def test_counts_are_exact_when_leader_command_and_endpoint_fail(processes, work, queue):
+    """QUEEN_FULL_SIZE=1 runs 20,000 messages with ten failures of each kind."""
+    partitions, each, rounds = (200, 100, 10) if os.environ.get("QUEEN_FULL_SIZE") else (10, 20, 1)
+    cluster = Cluster(processes)
+    leader = cluster.leader()
+    leader.configure(queue, retryLimit=1000)
+    names = [f"p{number}" for number in range(partitions)]
+    for name in names:
+        leader.push(queue, range(each), name)
+    stride = partitions * each // (rounds + 1)
+    slow_request_may_end = threading.Event()
+
+    def respond(request):
+        if request.json["data"] == "slow":
+            slow_request_may_end.wait(DEADLINE_S)
+        elif len(endpoint.requests) % stride == 0:
+            return None
+        return count_and_push(request)
+
+    with Endpoint(respond) as endpoint:
+        flags = [endpoint.url, "--state", "counts", "--timeout", "2m"]
+        copies = [work(*flags, server=cluster.url) for _ in range(2)]
+        for number in range(rounds):
+            eventually(lambda: len(endpoint.requests) > number * stride + 20)
+            cluster.leader().restart()
+            copies[number % 2].kill()
+            copies[number % 2] = work(*flags, server=cluster.url)
+        leader = cluster.leader()
+        # Shortened, so that the test need not wait for the leases of a dead copy.
+        for row in leader.waiting(queue, "g"):
+            if row["state"] == "leased":
+                leader.api(f"lease/{row['leaseId']}/extend", {"seconds": 1})
+        for name in names:
+            eventually(lambda: leader.value("counts", name) == each)
+            assert leader.payloads(queue + ".out", name) == [[n + 1, n] for n in range(each)]
+
+        # A request that spans a leader change is sent once.
+        leader.push(queue, ["slow"], "slow")
+        eventually(lambda: endpoint.requests[-1].json["data"] == "slow")
+        leader.restart()
+        leader = cluster.leader()
+        slow_request_may_end.set()
+        eventually(lambda: leader.value("counts", "slow") == 1)
+    assert [r.json["data"] for r in endpoint.requests].count("slow") == 1
+
+
+@pytest.mark.skipif(not shutil.which("nginx", path="/usr/sbin"), reason="needs nginx")
+def test_a_rate_limit_of_nginx_spends_no_retry(processes, work, broker, queue, tmp_path):
+    broker.configure(queue, retryLimit=0)
+    for partition in range(4):
+        broker.push(queue, [1], f"p{partition}")
+    port = free_port()
+    kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    with Endpoint(lambda request: OK) as endpoint:
+        (tmp_path / "nginx.conf").write_text(
+            "daemon off; master_process off; pid pid; events {} http { access_log off;"
+            + "".join(f"{kind}_temp_path {kind};" for kind in kinds)
+            + "limit_req_zone $server_port zone=all:1m rate=2r/s;"
+            + f"server {{ listen 127.0.0.1:{port}; limit_req zone=all;"
+            + f"add_header Retry-After 1 always; location / {{ proxy_pass {endpoint.url}; }} }} }}"
+        )
+        processes.start("/usr/sbin/nginx", "-p", tmp_path, "-e", "stderr", "-c", "nginx.conf")
+        command = work(f"http://127.0.0.1:{port}")
+        eventually(lambda: outcomes(command, 1).count("completed") == 4)
+    assert 503 in [attempt["status"] for attempt in attempts(command, 4)]
+    assert broker.dead_letters(queue) == []
+
+
+def test_insecure_does_not_apply_to_the_endpoint(work, broker, queue, tmp_path):
+    files = [tmp_path / "certificate", tmp_path / "key"]
+    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=127.0.0.1".split()
+    subprocess.run([*request, "-out", files[0], "-keyout", files[1]], check=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*files)
+    endpoint = Endpoint(lambda request: OK)
+    endpoint.socket = context.wrap_socket(endpoint.socket, server_side=True)
+    broker.push(queue, [1])
+    with endpoint:
+        assert outcomes(work(endpoint.url.replace("http", "https"), "--insecure"), 1)[0] == "retry"
+    assert endpoint.requests == []
+
+
+def test_exit_codes_tell_mistakes_from_refusals_and_outages(processes, work):
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET).wait_until_healthy()
+    url = f"http://127.0.0.1:{free_port()}"
+    assert work(url, server=node.url).exit_code() == 3
+    assert work(url, "--token", token("read-only"), server=node.url).exit_code() == 3
+    assert work(url, server=url).exit_code() == 2
+    assert work("ftp://127.0.0.1").exit_code() == 1
+    for flag in "--concurrency=257 --timeout=2h --header=x --state=A --where=(".split():
+        assert work(url, flag).exit_code() == 1, flag
