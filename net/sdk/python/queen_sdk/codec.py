@@ -2,7 +2,6 @@
 
 import dataclasses
 import json
-import re
 from collections.abc import Iterable, Mapping
 from datetime import date, time
 from decimal import Decimal
@@ -13,11 +12,6 @@ from uuid import UUID
 from .errors import PayloadError
 
 JsonObject: TypeAlias = dict[str, Any]
-
-# Stands in a pop response for a payload that Python's recursive parser cannot read.
-TOO_DEEP = {"\0queen": "too deep"}
-_PAYLOAD_DEPTH = 4
-_STRING_OR_BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*+"|[\[\]{}]')
 
 
 class _ContainsDecimal(Exception):
@@ -102,24 +96,3 @@ def decode(body: bytes, decimals: bool = False) -> Any:
     except ValueError:
         # int() rejects more than 4,300 digits. Malformed JSON raises again here.
         return json.loads(body, parse_float=parse_float, parse_int=lambda text: int(Decimal(text)))
-
-
-def decode_pop(body: bytes, decimals: bool) -> Any:
-    """Decodes a pop response so that one deeply nested payload cannot poison its neighbours."""
-    try:
-        return decode(body, decimals)
-    except RecursionError:
-        pass
-    pieces, depth, deepest, start, copied = [], 0, 0, 0, 0
-    for token in _STRING_OR_BRACKET.finditer(body):
-        if token[0] in (b"[", b"{"):
-            depth += 1
-            if depth == _PAYLOAD_DEPTH:
-                start, deepest = token.start(), depth
-            deepest = max(deepest, depth)
-        elif token[0] in (b"]", b"}"):
-            if depth == _PAYLOAD_DEPTH and deepest > 200:
-                pieces += [body[copied:start], encode(TOO_DEEP)]
-                copied = token.end()
-            depth -= 1
-    return decode(b"".join(pieces) + body[copied:], decimals)

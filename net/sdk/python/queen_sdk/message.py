@@ -4,7 +4,6 @@ from datetime import datetime
 from typing import Generic, TypeVar
 
 from . import codec
-from .errors import PayloadError
 from .queues import Queue
 
 T = TypeVar("T")
@@ -38,8 +37,6 @@ class Message(Generic[T]):
     def data(self) -> T:
         """The payload. Raises `PayloadError` if it does not match the queue's schema."""
         if self._parsed is None:
-            if self.raw["data"] == codec.TOO_DEEP:
-                raise PayloadError("the payload is nested too deeply for Python's JSON parser")
             self._parsed = (self._definition.parse(self.raw["data"]),)
         return self._parsed[0]
 

@@ -96,7 +96,7 @@ class PopSource(Generic[M, T]):
         response = await self.session.transport.send(request, signal=signal)
         if not response.body:
             return PopResult([], None)
-        body = codec.decode_pop(response.body, self.session.decimals)
+        body = self.session.decode(response.body)
         definition: Queue[T] = self.queue or Queue("")
         return PopResult(
             [PoppedMessage(self.session, raw, definition) for raw in body["messages"]],

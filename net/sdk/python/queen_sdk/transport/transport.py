@@ -2,6 +2,7 @@
 
 import logging
 import random
+import re
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -12,6 +13,8 @@ from ..errors import HttpError, NetworkError, QueenError
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .endpoints import Endpoints
 from .retry import RetryPolicy, has_status, is_transient
+
+_MAX_REMEMBERED_WARNINGS = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +41,7 @@ class Transport:
     headers: Mapping[str, str]
     bearer_token: str | Callable[[], str] | None
     logger: logging.Logger
+    _warned: set[str] = field(default_factory=set)
 
     async def send(
         self,
@@ -87,11 +91,20 @@ class Transport:
                 continue
             self.endpoints.record_success(url)
             if ignored := response.headers.get("queen-ignored"):
-                route = request.target.partition("?")[0]
-                self.logger.warning("the broker ignored %s in %s", ignored, route)
+                self._warn_ignored(ignored, request)
             return response
         # A response says more than a network error, and may carry Retry-After.
         raise max(errors, key=lambda error: isinstance(error, HttpError))
+
+    def _warn_ignored(self, ignored: str, request: Request) -> None:
+        """Logs each ignored field once, since a busy worker would repeat it with every commit."""
+        names = {name.strip() for name in re.sub(r"\[\d+\]", "[]", ignored).split(",")}
+        if not names <= self._warned:
+            if len(self._warned) >= _MAX_REMEMBERED_WARNINGS:
+                self._warned.clear()
+            self._warned.update(names)
+            route = request.target.partition("?")[0]
+            self.logger.warning("the broker ignored %s in %s", ignored, route)
 
     async def _exchange(
         self, url: str, request: Request, signal: AbortSignal | None

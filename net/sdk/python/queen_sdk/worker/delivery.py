@@ -5,7 +5,6 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from .. import codec
 from ..errors import QueenError
 from ..keeper import Lease
 from ..message import Message
@@ -22,7 +21,7 @@ from .slots import Slots
 def decode_partitions(context: WorkerContext, body: bytes) -> dict[str, list[Message[Any]]]:
     """Groups the messages of a pop response by partition name."""
     partitions: dict[str, list[Message[Any]]] = {}
-    for raw in codec.decode_pop(body, context.session.decimals)["messages"] if body else ():
+    for raw in context.session.decode(body)["messages"] if body else ():
         partitions.setdefault(raw["partition"], []).append(Message(raw, context.options.queue))
     return partitions
 
@@ -80,7 +79,7 @@ class Delivery:
             if state is not None:
                 keys = list(self._partitions)
                 return await self._context.read_rows(state.ns, keys, self._context.stopping)
-        except (QueenError, RecursionError):
+        except QueenError:
             pass  # Each partition then reads its own row, so the error affects only its cause.
         return {}
 

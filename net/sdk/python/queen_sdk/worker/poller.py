@@ -100,16 +100,18 @@ class Poller:
         }
         request = pop_request(options.queue.name, None, parameters, named=True)
         body = (await context.send(request, UNTIL_ABORTED, context.stopping)).body
-        self._dispatch(body)
+        await self._dispatch(body)
         self.subscribed = True
         context.contacted.set()
 
-    def _dispatch(self, body: bytes) -> None:
+    async def _dispatch(self, body: bytes) -> None:
         context = self._context
         partitions = decode_partitions(context, body)
         for name in [name for name, batch in partitions.items() if has_repeated_id(batch)]:
             # Any ack could complete unprocessed messages, so the lease is left to expire.
-            del partitions[name]
+            lease_id = partitions.pop(name)[0].lease_id
+            if lease_id and not partitions:
+                await self._expire_soon(lease_id)
             self._batch = 1
             context.session.logger.warning(
                 "partition %s of queue %s repeats a transaction id; continuing with batch=1",
@@ -129,6 +131,10 @@ class Poller:
             done = context.runtime.event()
             self.deliveries.add(done)
             context.runtime.spawn(self._deliver(delivery, done))
+
+    async def _expire_soon(self, lease_id: str) -> None:
+        request = Request("POST", wire.path("lease", lease_id, "extend"), b'{"seconds":1}')
+        await self._context.send(request, UNTIL_ABORTED, self._context.stopping)
 
     async def _deliver(self, delivery: Delivery, done: Event) -> None:
         try:

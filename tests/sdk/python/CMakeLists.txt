@@ -1,0 +1,9 @@
+# The Python SDK, with Debian's interpreter and packages, against the broker that was just built.
+if(QUEEN_SANITIZE)
+  return()
+endif()
+add_test(NAME sdk_python_lint
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${CMAKE_CURRENT_BINARY_DIR}/mypy-cache)
+add_test(NAME sdk_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run)
+set_tests_properties(sdk_python_lint sdk_python PROPERTIES LABELS sdk TIMEOUT 1200
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")

@@ -1,0 +1,310 @@
+"""The client's calls, over plain HTTP and over TLS with tokens."""
+
+import base64
+import hmac
+import json
+import ssl
+import subprocess
+import uuid
+from datetime import datetime, timezone
+
+import pytest
+from support import App, done, is_healthy, payloads, wait_until
+
+from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
+from queen_sdk import TransactionError
+from queen_sdk.testing.process import BrokerProcess, free_port
+
+SECRET = "a secret of at least thirty-two bytes"
+
+
+def token(role):
+    def encode(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    claims = json.dumps({"sub": "test", "role": role, "exp": 4102444800}).encode()
+    signed = encode(b'{"alg":"HS256","typ":"JWT"}') + b"." + encode(claims)
+    return (signed + b"." + encode(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
+
+
+@pytest.fixture(scope="module", params=["http", "https"])
+def node(request, tmp_path_factory):
+    environment, options = {}, {}
+    if request.param == "https":
+        cert, key = (str(tmp_path_factory.mktemp("tls") / name) for name in ("cert", "key"))
+        command = "openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=test -addext"
+        arguments = ["subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key]
+        subprocess.run(command.split() + arguments, check=True, capture_output=True)
+        environment = {"QUEEN_TLS_CERT": cert, "QUEEN_TLS_KEY": key}
+        environment.update(JWT_ENABLED="true", JWT_SECRET=SECRET)
+        options = {"ssl_context": ssl.create_default_context(cafile=cert)}
+        options["bearer_token"] = token("admin")
+    process = BrokerProcess(environment)
+    url = f"{request.param}://127.0.0.1:{process.port}"
+    try:
+        with Queen(url, retry_attempts=1, **options) as queen:
+            wait_until(lambda: is_healthy(queen))
+        yield url, options
+    finally:
+        process.remove()
+
+
+@pytest.fixture
+def app(node, connect):
+    return connect(node[0], **node[1])
+
+
+@pytest.fixture
+def name():
+    """A fresh name that needs percent-encoding."""
+    return f"a b/ü?%{uuid.uuid4()}"
+
+
+def reader(app, name):
+    return app.queen.queue(name).group("g").subscription_mode("all").wait(False)
+
+
+def data(messages):
+    return [message.data for message in messages]
+
+
+def test_requests_fail_over_and_failures_raise(node, connect, name):
+    url, options = node
+    dead = f"http://127.0.0.1:{free_port()}"
+    for strategy in ("affinity", "session", "round-robin"):
+        app = connect([dead, url], load_balancing_strategy=strategy, retry_attempts=1, **options)
+        assert [app.push(1, name)[0].status for _ in range(2)] == ["queued"] * 2
+    app = connect([dead, url], enable_failover=False, retry_attempts=1, **options)
+    with pytest.raises(NetworkError):
+        app(app.queen.queue().namespace("n").pop())
+    with pytest.raises(ValueError, match="URL"):
+        Queen([])
+    with pytest.raises(TypeError, match="retries"):
+        Queen(url, retries=1)
+
+
+@pytest.mark.parametrize("node", ["https"], indirect=True)
+def test_a_rejected_token_is_refreshed_once_and_a_forbidden_worker_stops(node, connect, name):
+    url, options = node
+    tokens = iter(["expired", token("admin")])
+    assert connect(url, **{**options, "bearer_token": lambda: next(tokens)}).push(1, name)
+    app = connect(url, **{**options, "bearer_token": token("read-only")})
+    with pytest.raises(HttpError) as raised:
+        app(app.queen.worker(name, group="g")(lambda message, step: None).run())
+    assert raised.value.status == 403
+
+
+def test_queues_are_created_and_deleted(app, name):
+    queue = app.queen.queue(name).namespace("shop").config(retry_limit=7)
+    created = app(queue.create())
+    assert (created["namespace"], created["options"]["retryLimit"]) == ("shop", 7)
+    assert app(queue.delete())["existed"]
+    errors = []
+    assert not app(queue.config(lease_time=-1).create(on_error=errors.append))["success"]
+    assert (errors[0].status, errors[0].code) == (400, "bad_option")
+    with pytest.raises(TypeError, match="leasetime"):
+        queue.config(leasetime=1)
+
+
+def test_push_accepts_every_item_form_and_reports_duplicates(app, name):
+    duplicates = []
+    items = [{"n": 1}, {"data": 2, "transaction_id": "a"}, Item({"data": 3}, headers={"h": "v"})]
+    queue = app.queen.queue(name).partition(7)
+    assert uuid.UUID(app(queue.push(items))[0].transaction_id).version == 7
+    app(queue.push({"payload": 4, "transaction_id": "a"}, on_duplicate=duplicates.extend))
+    assert [result.offset for result in duplicates] == [1]
+    with pytest.raises(PayloadError):
+        app(queue.push(float("nan")))
+    result = app(reader(app, name).pop_result())
+    assert data(result.messages) == [{"n": 1}, 2, {"data": 3}] and result.autopilot
+    assert result.messages[2].headers == {"h": "v"}
+    assert len(app(queue.fetch([7], offsets={7: 1}))["7"]["records"]) == 2
+
+
+def test_buffered_pushes_keep_their_order_and_rejected_batches_are_reported(app, name):
+    queue = app.queen.queue(name).buffer(message_count=3, time_millis=600_000, max_size=3)
+    assert app(queue.push(list(range(10))))[0].status == "buffered"
+    assert app.queen.get_buffer_stats().total_buffered_messages == 1
+    app(app.queen.flush_all_buffers())
+    assert data(app(reader(app, name).pop())) == list(range(10))
+    rejected = []
+    queue.buffer(retry_delay_millis=1, on_buffer_error=lambda error, items: rejected.extend(items))
+    app(queue.push(Item("bad", headers={"Bad Name": ""})))
+    app(queue.flush_buffer())
+    assert [item["payload"] for item in rejected] == ["bad"]
+
+
+def test_pop_options_select_messages(app, name):
+    app.push([1, 2, 3], name)
+    assert data(app(reader(app, name).autopilot(False).commit_on_delivery().pop())) == [1]
+    assert data(app(reader(app, name).group("w").where("data > 1").pop())) == [2, 3]
+    assert data(app(reader(app, name).group("c").conflation().pop())) == [3]
+    assert app(app.queen.queue(name).group("new").timeout_millis(10).pop()) == []
+
+
+def test_acks_renewals_and_dead_letters(app, name):
+    app.push([1, 2, 3], name)
+    first, second, third = app(reader(app, name).pop())
+    assert [renewal.success for renewal in app(app.queen.renew([first, second]))] == [True]
+    result = app(app.queen.ack([first, (second, "dlq", "why")]))
+    assert result.processed == 2 and result.also_completed in (None, 0)
+    assert "lease" in app(app.queen.ack(third, False)).error
+    letters = app(app.queen.queue(name).dlq("g"))
+    assert (letters["total"], letters["messages"][0]["errorMessage"]) == (1, "why")
+    assert app(app.queen.admin.retry_message(second.partition_id, second.transaction_id))["success"]
+    [other, *_] = app(reader(app, name).group("other").pop())
+    with pytest.raises(ValueError, match="one consumer group"):
+        app(app.queen.ack([third, other]))
+
+
+def test_consume_acks_fails_and_hands_back(app, name):
+    seen = []
+
+    async def handler(message):
+        seen.append(message.data)
+        assert await done(message.trace({"seen": True}, trace_name=name))
+        if seen == [1, 2]:
+            raise ValueError("once")
+
+    app.push([1, 2, 3, 4, 5], name)
+    app(reader(app, name).consume(app.adapt(handler), each=True, limit=4, renew_lease=True))
+    assert seen == [1, 2, 2, 3]
+    batches = []
+    app(reader(app, name).wait().consume(batches.append, idle_millis=300, concurrency=2))
+    assert list(map(data, batches)) == [[4, 5]]
+    assert app(app.queen.admin.get_queue_depth(name, "g"))["pending"] == 0
+    assert app(app.queen.admin.get_traces_by_name(name))["total"] == 4
+
+
+def test_an_aborted_consumer_does_not_complete_what_its_handler_left_unacked(app, name):
+    signal = AbortSignal()
+    app.push([1, 2], name)
+    consume = reader(app, name).consume
+    app(consume(lambda message: signal.abort(), each=True, auto_ack=False, signal=signal))
+    assert data(app(reader(app, name).pop())) == [1, 2]
+
+
+def test_a_transaction_commits_whole_or_not_at_all(app, name):
+    def step(message):
+        return (
+            app.queen.transaction()
+            .ack(message)
+            .kv.incr("n", name, forever=True)
+            .queue(name + "out")
+            .partition(1)
+            .push([{"data": "receipt"}])
+            .timer(name)
+            .key("t")
+            .delay("24h")
+            .payload("later")
+            .schedule()
+            .once("once", name, ttl="30d")
+            .commit()
+        )
+
+    app.push([1, 2], name)
+    first, second = app(reader(app, name).pop())
+    assert app(step(first)).success
+    assert app(step(second)).kv_reason == "exists"
+    assert app(app.queen.ack(second))
+    with pytest.raises(TransactionError) as raised:
+        app(step(second))
+    assert raised.value.reason == "rejected_ack"
+    assert app(app.queen.kv.get("n", name)).value == 1
+    assert data(app(reader(app, name + "out").pop())) == ["receipt"]
+    with pytest.raises(ValueError, match="empty"):
+        app(app.queen.transaction().commit())
+
+
+def test_kv_operations(app, name):
+    kv = app.queen.kv
+    written = app(kv.put("ns", name, None, ttl="1h"))
+    assert app(kv.get("ns", name)).found and app(kv.check("ns", name, expect=written.version))
+    assert not app(kv.put_if_absent("ns", name, 1, forever=True)).won
+    assert app(kv.put("ns", name, 1, ttl_seconds=9, expect=0, required=True)).precondition
+    assert [app(kv.once("ns", name + "1", until="2030-01-01T00:00Z")).won for _ in "12"] == [1, 0]
+    assert [app(kv.incr("ns", name + "2", max=1, ttl="1h")).reason for _ in "12"] == [None, "limit"]
+    assert app(kv.get_prefix("ns", name, limit=2))["truncated"]
+    assert len(app(kv.list_all("ns", name))) == 3
+    assert app(app.queen.admin.watch_kv("ns", key=name))["rows"][0]["key"] == name
+    assert app(kv.delete("ns", name)) and app(kv.get_many("ns", [name]))["missing"] == [name]
+    with pytest.raises(ValueError, match="lifetime"):
+        app(kv.put("ns", name, 1))
+
+
+def test_timers(app, name):
+    timer = app.queen.timer(name).key("a/b")
+    assert app(timer.delay("1h").payload({}).txn("x").schedule())["status"] == "scheduled"
+    assert app(timer.peek())["txn"] == "x" and len(app(timer.list())["rows"]) == 1
+    assert [app(timer.cancel())["status"] for _ in "12"] == ["cancelled", "absent"]
+    app(timer.delay_ms(0).payload("text").schedule())
+    assert data(app(reader(app, name).wait().pop())) == ["text"]
+
+
+def test_locks_exclude_renew_and_report_loss(app, name):
+    lost = []
+    lock = app.queen.lock(name, ttl="1h", renew_every="20ms").on_lost(lambda: lost.append(1))
+    rival = app.queen.lock(name, ttl="1h")
+    with pytest.raises(QueenError) as raised:
+        app.queen.transaction().guard(lock)
+    assert raised.value.code == "LOCK_NOT_HELD"
+    assert app(lock.acquire()) and not app(rival.acquire(wait="50ms"))
+    first_token = lock.token
+    wait_until(lambda: lock.token > first_token)
+    assert lock.valid_until > datetime.now(timezone.utc)
+    assert app(app.queen.transaction().guard(lock).kv.put("ns", name, 1, ttl="1h").commit())
+    app(app.queen.kv.delete("queen-locks", f"{name}#0"))
+    wait_until(lambda: lost)
+    assert lock.signal.reason == "lock_lost" and not lock.held
+    assert app(rival.run(lambda: 42)).value == 42 and not app(app.queen.locks.get(name))["held"]
+    permits = [app.queen.semaphore(name, 2, ttl="1h") for _ in range(3)]
+    assert [app(permit.acquire()) for permit in permits] == [True, True, False]
+    locks = app.queen.locks
+    grant = app(locks.acquire(name + "x", ttl="1h"))
+    renewed = app(locks.renew(name + "x", grant["token"], ttl="1h"))
+    assert app(locks.release(name + "x", renewed["token"]))["released"]
+
+
+def test_close_flushes_buffers_and_releases_locks(app, node, kind, name):
+    closing = App(kind, node[0], **node[1])
+    closing(closing.queen.queue(name).buffer(time_millis=600_000).push(1))
+    closing(closing.queen.lock(name, ttl="1h").acquire())
+    closing.close()
+    assert data(app(reader(app, name).pop())) == [1]
+    assert not app(app.queen.locks.get(name))["held"]
+
+
+def test_admin_calls_reach_their_routes(app, name, caplog):
+    admin = app.queen.admin
+    app.push(1, name)
+    [message] = app(reader(app, name).group(name).where("data > 0").pop())
+    identity = (message.partition_id, message.transaction_id)
+    calls = """get_overview get_namespaces get_tasks list_queues get_partitions get_trace_names
+        get_status get_queue_stats get_analytics list_consumer_groups refresh_consumer_stats
+        health metrics get_system_metrics get_worker_metrics"""
+    for call in calls.split():
+        assert app(getattr(admin, call)()), call
+    assert app(admin.get_lagging_consumers(3600)) == []
+    assert app(admin.get_queue_detail(name)) and name in app(admin.get_consumer_group(name))
+    assert payloads(app(admin.list_messages(queue=name))["messages"]) == [1]
+    assert app(admin.get_message(*identity))["data"] == 1
+    assert app(admin.get_traces_for_message(*identity))["traces"] == []
+    app(app.queen.ack(message, "dlq"))
+    assert app(admin.delete_message(*identity))["success"]
+    assert app(admin.pause_consumer_group(name, name))["paused"]
+    assert not app(admin.resume_consumer_group(name, name))["paused"]
+    assert app(admin.seek_consumer_group(name, name, partition="p", offset=0))["success"]
+    assert app(admin.update_consumer_group_where(name, name, "data > 1"))["success"]
+    assert app(app.queen.update_consumer_group_timestamp(name, "2026-01-01T00:00Z"))["success"]
+    assert app(admin.delete_consumer_group_for_queue(name, name))["success"]
+    assert app(app.queen.delete_consumer_group(name))["success"]
+    assert "ignored" not in caplog.text
+    with pytest.raises(TypeError, match="qeue"):
+        app(admin.list_messages(qeue=name))
+
+
+def test_a_write_whose_answer_is_lost_applies_once(broker, connect):
+    app = connect(broker.url, retry_delay_millis=1)
+    broker.lose_next_answer()
+    assert app(app.queen.transaction().kv.incr("ns", "n", forever=True).commit())
+    assert broker.state("ns", "n") == 1
