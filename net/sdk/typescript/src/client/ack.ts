@@ -1,0 +1,132 @@
+import { toError } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
+import { assertOutsideHandler } from '../handler-scope.js'
+import { route } from '../http/path.js'
+import { rejectUnknown } from '../support/options.js'
+import type { ClientContext } from './context.js'
+import { recordAcks } from './deliveries.js'
+
+/** `true` is `completed`, and `false` is `failed`. */
+export type AckStatus = boolean | 'completed' | 'failed' | 'retry' | 'dlq'
+
+/** The fields of a message that an ack needs. `_status` and `_error` override the call's. */
+export interface Ackable {
+  transactionId: string
+  partitionId: string
+  leaseId?: string | null
+  consumerGroup?: string
+  _status?: AckStatus
+  _error?: string | Error
+}
+
+/** Options of an ack. The group defaults to the message's. */
+export interface AckOptions {
+  group?: string
+  consumerGroup?: string
+  error?: string | Error
+  /** With `failed` and `retry`: how long the partition waits. */
+  delayMs?: number
+}
+
+/** The outcome of one ack. */
+export interface AckResult extends Partial<Omit<Schemas['Acked'], 'alsoCompleted'>> {
+  success: boolean
+  /** How many earlier messages the ack completed without naming them. */
+  alsoCompleted?: number
+}
+
+/** The outcome of a list of acks. `processed` counts those that succeeded. */
+export interface BatchAckResult {
+  success: boolean
+  error?: string | null
+  processed: number
+  results: AckResult[]
+}
+
+/** The outcome of a lease renewal. */
+export interface RenewResult {
+  leaseId: string
+  success: boolean
+  newExpiresAt: string | null
+  error?: string
+}
+
+export interface AckOperation extends Pick<
+  Ackable,
+  'transactionId' | 'partitionId' | 'leaseId' | 'consumerGroup'
+> {
+  status: Exclude<AckStatus, boolean>
+  error?: string
+  delayMs?: number
+}
+
+export function toAck(message: Ackable, status: AckStatus, options: AckOptions): AckOperation {
+  rejectUnknown(options, ['group', 'consumerGroup', 'error', 'delayMs'], 'ack()')
+  if (typeof message?.transactionId !== 'string' || typeof message.partitionId !== 'string') {
+    throw new TypeError('ack() needs a message with transactionId and partitionId')
+  }
+  const chosen = message._status ?? status
+  const word = chosen === true ? 'completed' : chosen === false ? 'failed' : chosen
+  if (!['completed', 'failed', 'retry', 'dlq'].includes(word)) {
+    throw new TypeError(`unknown ack status "${word}"; use completed, failed, retry or dlq`)
+  }
+  const error = message._error ?? options.error
+  return {
+    transactionId: message.transactionId,
+    partitionId: message.partitionId,
+    leaseId: message.leaseId ?? undefined,
+    consumerGroup: options.consumerGroup ?? options.group ?? message.consumerGroup,
+    status: word,
+    error: error instanceof Error ? error.message : error,
+    delayMs: options.delayMs,
+  }
+}
+
+export async function sendAcks(
+  context: ClientContext,
+  acks: AckOperation[],
+): Promise<BatchAckResult> {
+  assertOutsideHandler()
+  if (new Set(acks.map((ack) => ack.consumerGroup)).size > 1) {
+    throw new TypeError('the messages of one ack() must belong to one consumer group')
+  }
+  if (acks.length === 0) return { success: true, processed: 0, results: [] }
+  let results: AckResult[]
+  try {
+    results = await context.transport.send({
+      method: 'POST',
+      path: route`/ack/batch`,
+      body: { acknowledgments: acks },
+    })
+  } catch (error) {
+    results = acks.map(({ transactionId }) => ({
+      transactionId,
+      success: false,
+      error: toError(error).message,
+    }))
+  }
+  const accepted = acks.filter((_, index) => results[index]?.success)
+  recordAcks(context.deliveries, accepted)
+  if (
+    results.some((result, index) => result.alsoCompleted && acks[index]?.status !== 'completed')
+  ) {
+    context.transport.log.warnOnce(
+      'a negative ack also completed earlier messages of its batch that had no ack',
+    )
+  }
+  const error = results.find((result) => !result.success)?.error
+  return { success: accepted.length === acks.length, error, processed: accepted.length, results }
+}
+
+export async function renewLease(context: ClientContext, leaseId: string): Promise<RenewResult> {
+  try {
+    const { success, newExpiresAt, error } = await context.transport.send<Schemas['Extended']>({
+      method: 'POST',
+      path: route`/lease/${leaseId}/extend`,
+      body: {},
+    })
+    return { leaseId, success, newExpiresAt, error }
+  } catch (error) {
+    return { leaseId, success: false, newExpiresAt: null, error: toError(error).message }
+  }
+}

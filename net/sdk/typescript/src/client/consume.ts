@@ -1,0 +1,196 @@
+import { isTransient, toError } from '../errors.js'
+import { type QueueDefinition, validate } from '../queue-definition.js'
+import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
+import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
+import { type ClientContext, tracked } from './context.js'
+import { Delivery } from './deliveries.js'
+import { byPartition } from './message.js'
+import { pop, type PopSettings, type TracedMessage } from './pop.js'
+
+export interface ConsumeSettings {
+  each: boolean
+  concurrency: number
+  limit: number
+  idleMillis: number
+  autoAck: boolean
+  renew: boolean
+  renewMillis?: number
+}
+
+export interface Subscription {
+  definition?: QueueDefinition
+  pop: PopSettings
+  consume: ConsumeSettings
+  signal?: AbortSignal
+}
+
+const pollMillis = 100
+const outageMillis = 1000
+/** A third of the shortest lease. */
+const minRenewMillis = 333
+/** Limits the effect of a local clock that is behind the broker's. */
+const maxRenewMillis = 10_000
+
+/** A consumer that starts when it is awaited and resolves when it stops. */
+export class ConsumeOperation<Input> extends Lazy<void> {
+  readonly #stop = sharedController()
+  #onSuccess?: (input: Input, result: unknown) => unknown
+  #onError?: (input: Input, error: Error) => unknown
+
+  /** @internal */
+  constructor(
+    private readonly context: ClientContext,
+    private readonly subscription: Subscription,
+    private readonly handler: (input: Input) => unknown,
+  ) {
+    super()
+  }
+
+  /** Called after the handler returns. Turns automatic acks off. */
+  onSuccess(callback: (input: Input, result: unknown) => unknown): this {
+    this.#onSuccess = callback
+    return this
+  }
+
+  /** Called after the handler throws. Turns automatic acks off, including `failed`. */
+  onError(callback: (input: Input, error: Error) => unknown): this {
+    this.#onError = callback
+    return this
+  }
+
+  protected async execute(): Promise<void> {
+    const links = [this.subscription.signal, this.context.closing].map((signal) =>
+      forwardAbort(signal, this.#stop),
+    )
+    const loops = Array.from({ length: this.subscription.consume.concurrency }, () =>
+      this.#loop().catch((error: unknown) => {
+        this.#stop.abort()
+        throw error
+      }),
+    )
+    await tracked(this.context, Promise.allSettled(loops))
+    for (const unlink of links) unlink()
+    await Promise.all(loops)
+  }
+
+  async #loop(): Promise<void> {
+    const { pop: settings, consume } = this.subscription
+    const { signal } = this.#stop
+    let remaining = consume.limit
+    let idleAt = performance.now() + consume.idleMillis
+    while (remaining > 0 && !signal.aborted) {
+      const timeout = Math.max(1, Math.ceil(Math.min(settings.timeout, idleAt - performance.now())))
+      // Messages that are committed on delivery cannot be handed back, so none may be left over.
+      const wanted =
+        settings.batch ??
+        (settings.autoAck && settings.autopilot && remaining < Infinity ? 200 : undefined)
+      const batch = wanted === undefined ? undefined : Math.min(wanted, remaining)
+      let messages: TracedMessage[]
+      try {
+        messages = (await pop(this.context.transport, { ...settings, timeout, batch }, signal))
+          .messages
+      } catch (error) {
+        if (signal.aborted) return
+        if (!isTransient(error) || performance.now() >= idleAt) throw error
+        this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
+        await sleep(outageMillis, signal)
+        continue
+      }
+      if (messages.length > 0) {
+        remaining -= await this.#process(messages, remaining)
+        idleAt = performance.now() + consume.idleMillis
+      } else if (performance.now() >= idleAt) return
+      else if (!settings.wait) await sleep(pollMillis, signal)
+    }
+  }
+
+  /** Returns the number of messages that the handler received. */
+  async #process(messages: TracedMessage[], limit: number): Promise<number> {
+    const { leaseId } = messages[0]!
+    const delivery = new Delivery(messages)
+    const finished = new AbortController()
+    const started = new Set<TracedMessage>()
+    if (leaseId) this.context.deliveries.set(leaseId, delivery)
+    if (leaseId && this.subscription.consume.renew) void this.#keepLease(leaseId, finished.signal)
+    try {
+      for (const unit of this.subscription.consume.each
+        ? messages.map((message) => [message])
+        : [messages.slice(0, limit)]) {
+        if (leaseId && (this.#stop.signal.aborted || started.size >= limit)) break
+        if (!delivery.isOpen(unit[0]!)) continue
+        for (const message of unit) started.add(message)
+        await this.#handle(unit, delivery)
+      }
+    } finally {
+      // The first open message is named, because an ack would complete the ones before it.
+      const handBack = byPartition(messages.filter((message) => !started.has(message))).flatMap(
+        ([first]) => delivery.firstOpen(first!.partitionId) ?? [],
+      )
+      await this.#ack(
+        handBack.map((message) => toAck(message, 'retry', {})),
+        delivery,
+      )
+      finished.abort()
+      if (leaseId) this.context.deliveries.delete(leaseId)
+    }
+    return started.size
+  }
+
+  async #handle(unit: TracedMessage[], delivery: Delivery<TracedMessage>): Promise<void> {
+    const { definition, consume } = this.subscription
+    const input = (consume.each ? unit[0] : unit) as Input
+    const open = () => unit.filter((message) => delivery.isOpen(message))
+    let result: unknown
+    try {
+      if (definition?.schema)
+        for (const message of unit) message.data = await validate(definition, message.data)
+      result = await this.handler(input)
+    } catch (thrown) {
+      const error = toError(thrown)
+      if (this.#onError) await this.#onError(input, error)
+      else {
+        this.context.transport.log.write(
+          'warn',
+          `handler failed on "${unit[0]!.queue}": ${error.message}`,
+        )
+        const acks = byPartition(open()).flatMap((failed) => {
+          // Earlier messages without an ack must come back, not be completed by this one.
+          const first = delivery.firstOpen(failed[0]!.partitionId)!
+          const earlier = first === failed[0] ? [] : [toAck(first, 'retry', {})]
+          return [...earlier, ...failed.map((message) => toAck(message, 'failed', { error }))]
+        })
+        await this.#ack(acks, delivery)
+      }
+      return
+    }
+    if (this.#onSuccess) await this.#onSuccess(input, result)
+    else if (consume.autoAck && !this.#onError)
+      await this.#ack(
+        open().map((message) => toAck(message, true, {})),
+        delivery,
+      )
+  }
+
+  async #ack(acks: AckOperation[], delivery: Delivery<TracedMessage>): Promise<void> {
+    if (this.subscription.pop.autoAck) return
+    const { results, success, error } = await sendAcks(this.context, acks)
+    if (success) return
+    this.context.transport.log.write('warn', `ack failed: ${error}`)
+    acks.forEach((ack, index) => results[index]?.success || delivery.abandon(ack.partitionId))
+  }
+
+  /** Without an interval, the first renewal comes early and reveals the lease's length. */
+  async #keepLease(leaseId: string, finished: AbortSignal): Promise<void> {
+    const { renewMillis } = this.subscription.consume
+    for (let delay = minRenewMillis; ;) {
+      await sleep(renewMillis ?? delay, finished)
+      if (finished.aborted) return
+      const { newExpiresAt } = await renewLease(this.context, leaseId)
+      if (newExpiresAt)
+        delay = Math.min(
+          maxRenewMillis,
+          Math.max(minRenewMillis, (Date.parse(newExpiresAt) - Date.now()) / 3),
+        )
+    }
+  }
+}

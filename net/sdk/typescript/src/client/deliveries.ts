@@ -1,0 +1,37 @@
+import type { AckOperation } from './ack.js'
+import { byPartition, type Message } from './message.js'
+
+/** Which messages of a pop have been acked. An ack also settles the messages before it. */
+export class Delivery<M extends Message> {
+  readonly #open: Map<string, M[]>
+
+  constructor(messages: readonly M[]) {
+    this.#open = new Map(byPartition(messages).map((list) => [list[0]!.partitionId, list]))
+  }
+
+  isOpen(message: M): boolean {
+    return this.#open.get(message.partitionId)!.includes(message)
+  }
+
+  firstOpen(partitionId: string): M | undefined {
+    return this.#open.get(partitionId)?.[0]
+  }
+
+  record({ partitionId, transactionId, status }: AckOperation): void {
+    const open = this.#open.get(partitionId) ?? []
+    const index = open.findIndex((message) => message.transactionId === transactionId)
+    // Every status but `completed` ends the partition's lease.
+    if (index >= 0) open.splice(0, status === 'completed' ? index + 1 : open.length)
+  }
+
+  abandon(partitionId: string): void {
+    this.#open.set(partitionId, [])
+  }
+}
+
+/** The pops that `consume` is working on, by lease id. */
+export type Deliveries = Map<string, Pick<Delivery<Message>, 'record'>>
+
+export function recordAcks(deliveries: Deliveries, acks: readonly AckOperation[]): void {
+  for (const ack of acks) if (ack.leaseId) deliveries.get(ack.leaseId)?.record(ack)
+}

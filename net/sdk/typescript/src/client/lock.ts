@@ -1,0 +1,277 @@
+import { hostname } from 'node:os'
+import { QueenError, toError } from '../errors.js'
+import { forwardAbort, Mutex, sleep } from '../support/async.js'
+import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { rejectUnknown } from '../support/options.js'
+import { uuidV7 } from '../support/uuid.js'
+import type { ClientContext } from './context.js'
+import { lifetimeSeconds, type LockLifetime, type LockResult, Locks } from './locks.js'
+
+/** Options of a lock or semaphore. */
+export interface LockOptions extends LockLifetime {
+  /** Default: unique to this object. */
+  owner?: string
+  /** Default true. */
+  autoRenew?: boolean
+  /** Default: a third of the lifetime. */
+  renewEvery?: Duration
+}
+
+/** Without `wait`, there is one attempt. `true` waits without a limit. */
+export interface AcquireOptions {
+  wait?: Duration | boolean
+  signal?: AbortSignal
+}
+
+/** The KV check that fences a transaction with a lock. */
+export interface Guard {
+  op: 'check'
+  ns: string
+  key: string
+  expect: number
+  required: true
+}
+
+const maxTimerMillis = 2 ** 31 - 1
+
+/** One permit of a lock or semaphore. */
+export class Lock {
+  /** Identifies this holder to the broker. */
+  readonly owner: string
+  readonly #locks: Locks
+  readonly #ttlSeconds: number
+  readonly #renewMillis: number | undefined
+  readonly #requests = new Mutex()
+  readonly #listeners: ((error: Error) => void)[] = []
+  #grant?: LockResult
+  /** On the monotonic clock; 0 without a permit. */
+  #deadline = 0
+  #tenure = new AbortController()
+  #timers: NodeJS.Timeout[] = []
+  #running = false
+  /** Earlier tokens belong to an earlier permit. */
+  #firstToken = 0
+
+  /** @internal */
+  constructor(
+    private readonly context: ClientContext,
+    readonly name: string,
+    private readonly limit: number,
+    options: LockOptions,
+  ) {
+    rejectUnknown(options, ['ttl', 'ttlSeconds', 'owner', 'autoRenew', 'renewEvery'], 'lock()')
+    this.#locks = new Locks(context.transport)
+    this.#ttlSeconds = lifetimeSeconds(options)
+    this.owner = options.owner ?? `${hostname()}:${process.pid}:${uuidV7()}`
+    const every = options.renewEvery
+      ? toTimerMillis(options.renewEvery, 'renewEvery')
+      : (this.#ttlSeconds * 1000) / 3
+    if (every >= this.#ttlSeconds * 1000)
+      throw new RangeError('renewEvery must be shorter than ttl')
+    this.#renewMillis = options.autoRenew === false ? undefined : every
+    this.#tenure.abort(this.#notHeld())
+  }
+
+  /** Whether the permit is held and has not expired on the local clock. */
+  get held(): boolean {
+    return performance.now() < this.#deadline
+  }
+  /** The fencing token. It rises with every renewal and every holder. */
+  get token(): number | null {
+    return this.held ? this.#grant!.token! : null
+  }
+  /** The semaphore slot. */
+  get slot(): number | null {
+    return this.held ? this.#grant!.slot! : null
+  }
+  /** A local time in epoch milliseconds before which the permit does not expire. */
+  get validUntil(): number | null {
+    return this.held ? Math.floor(Date.now() + this.#deadline - performance.now()) : null
+  }
+  /** The expiry on the broker's clock, if the broker reports it. */
+  get expiresAt(): string | null {
+    return this.held ? (this.#grant!.expiresAt ?? null) : null
+  }
+  /** Aborts when the current permit is lost or released. */
+  get signal(): AbortSignal {
+    return this.#tenure.signal
+  }
+
+  /** Registers a callback for the loss of a permit. */
+  onLost(callback: (error: Error) => void): this {
+    this.#listeners.push(callback)
+    return this
+  }
+
+  /** Takes a permit. Resolves false if none became free or the signal aborted. */
+  acquire(options: AcquireOptions = {}): Promise<boolean> {
+    return this.#poll(options, () => this.#tryAcquire())
+  }
+
+  /** Extends the permit. Resolves false if it is lost. */
+  renew(): Promise<boolean> {
+    return this.#requests.run(async () => {
+      if (!this.held) return this.#lose()
+      const sentAt = performance.now()
+      const result = await this.#locks.renew(this.name, {
+        token: this.#grant!.token!,
+        slot: this.#grant!.slot,
+        owner: this.owner,
+        ttlSeconds: this.#ttlSeconds,
+      })
+      if (!result.renewed || this.signal.aborted) return this.#lose()
+      this.#hold(result, sentAt)
+      return true
+    })
+  }
+
+  /** Returns the permit. Resolves false if it was not held. */
+  release(): Promise<boolean> {
+    return this.#requests.run(async () => {
+      if (this.signal.aborted) return false
+      const { token, slot } = this.#grant!
+      this.#end(this.#notHeld())
+      return (await this.#locks.release(this.name, { token: token!, slot })).released === true
+    })
+  }
+
+  /** Runs `task` with a permit and releases it. Concurrent runs on one object exclude each other. */
+  async run<T>(
+    task: (lock: this) => T | Promise<T>,
+    options: AcquireOptions = {},
+  ): Promise<{ acquired: true; value: T } | { acquired: false; value?: undefined }> {
+    const acquired = await this.#poll(options, async () => {
+      if (this.#running) return false
+      this.#running = true
+      let granted = false
+      try {
+        return (granted = await this.#tryAcquire())
+      } finally {
+        this.#running = granted
+      }
+    })
+    if (!acquired) return { acquired }
+    try {
+      return { acquired, value: await task(this) }
+    } finally {
+      await this.release().catch((error: unknown) => this.#warn('release', error))
+      this.#running = false
+    }
+  }
+
+  /** The check for a transaction. Throws `LOCK_NOT_HELD` without a permit. */
+  guard(): Guard {
+    if (!this.held) throw this.#notHeld()
+    return this.lastGuard()
+  }
+
+  /** @internal The guard of the latest permit. The broker decides whether it still holds. */
+  lastGuard(): Guard {
+    return this.#grant!.guard as Guard
+  }
+
+  /** @internal Whether `token` was replaced by a renewal of the same permit. */
+  renewedSince(token: number): Promise<boolean> {
+    return this.#requests.run(() => this.held && this.token !== token && token >= this.#firstToken)
+  }
+
+  async #poll(options: AcquireOptions, attempt: () => Promise<boolean>): Promise<boolean> {
+    rejectUnknown(options, ['wait', 'signal'], 'acquire()')
+    const { wait = false } = options
+    const deadline =
+      performance.now() + (wait === true ? Infinity : wait === false ? 0 : toMillis(wait, 'wait'))
+    const stop = new AbortController()
+    const links = [options.signal, this.context.closing].map((signal) => forwardAbort(signal, stop))
+    try {
+      for (
+        let delay = 100;
+        !stop.signal.aborted;
+        delay = Math.min(1000, delay * (1.25 + Math.random() / 2))
+      ) {
+        if (await attempt()) return true
+        const left = deadline - performance.now()
+        if (left <= 0) break
+        await sleep(Math.min(delay, left), stop.signal)
+      }
+      return false
+    } finally {
+      for (const unlink of links) unlink()
+    }
+  }
+
+  #tryAcquire(): Promise<boolean> {
+    return this.#requests.run(async () => {
+      if (this.held) return true
+      this.#lose()
+      const lifetime = { ttlSeconds: this.#ttlSeconds, owner: this.owner }
+      const sentAt = performance.now()
+      let result = await this.#locks.acquire(this.name, { ...lifetime, limit: this.limit })
+      // Older brokers do not extend a permit that its owner acquires again.
+      if (result.already)
+        result = await this.#locks.renew(this.name, {
+          ...lifetime,
+          token: result.token!,
+          slot: result.slot,
+        })
+      if (!result.acquired && !result.renewed) return false
+      this.#tenure = new AbortController()
+      this.#firstToken = result.token!
+      this.#hold(result, sentAt)
+      return true
+    })
+  }
+
+  #hold(grant: LockResult, sentAt: number): void {
+    this.#grant = grant
+    this.#deadline = sentAt + this.#ttlSeconds * 1000
+    this.context.heldLocks.add(this)
+    for (const timer of this.#timers.splice(0)) clearTimeout(timer)
+    this.#watchExpiry()
+    if (this.#renewMillis !== undefined) this.#renewAfter(this.#renewMillis)
+  }
+
+  #watchExpiry(): void {
+    this.#after(this.#deadline - performance.now(), () =>
+      this.held ? this.#watchExpiry() : this.#lose(),
+    )
+  }
+
+  #renewAfter(millis: number): void {
+    this.#after(millis, () => {
+      this.renew().catch((error: unknown) => {
+        this.#warn('renew', error)
+        if (this.held) this.#renewAfter(Math.min(1000, millis))
+      })
+    })
+  }
+
+  #after(millis: number, action: () => unknown): void {
+    this.#timers.push(setTimeout(action, Math.min(millis, maxTimerMillis)).unref())
+  }
+
+  #lose(): false {
+    if (this.signal.aborted) return false
+    const error = new QueenError(`lock "${this.name}" was lost`, 'LOCK_LOST')
+    this.#end(error)
+    for (const listener of this.#listeners) listener(error)
+    return false
+  }
+
+  #end(reason: Error): void {
+    this.#deadline = 0
+    for (const timer of this.#timers.splice(0)) clearTimeout(timer)
+    this.context.heldLocks.delete(this)
+    this.#tenure.abort(reason)
+  }
+
+  #notHeld(): QueenError {
+    return new QueenError(`lock "${this.name}" is not held`, 'LOCK_NOT_HELD')
+  }
+
+  #warn(action: string, error: unknown): void {
+    this.context.transport.log.write(
+      'warn',
+      `could not ${action} lock "${this.name}": ${toError(error).message}`,
+    )
+  }
+}

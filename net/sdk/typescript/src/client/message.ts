@@ -1,0 +1,25 @@
+import type { Schemas } from '../generated/openapi.js'
+
+/** Text that travels beside a payload. Names are lowercase. */
+export type Headers = Record<string, string>
+
+/** A partition name or key. Numbers are sent as text. */
+export type Name = string | number | bigint
+
+/** A delivered message. */
+export type Message<T = unknown> = Omit<Schemas['Message'], 'data' | 'replayOf'> & {
+  data: T
+  /** The original of a replayed dead letter. */
+  replayOf?: { messageId: string; transactionId: string; consumerGroup: string } | null
+}
+
+/** Splits a pop's messages by partition and keeps their order. */
+export function byPartition<M extends Message>(messages: readonly M[]): M[][] {
+  const partitions = new Map<string, M[]>()
+  for (const message of messages) {
+    const list = partitions.get(message.partitionId)
+    if (list) list.push(message)
+    else partitions.set(message.partitionId, [message])
+  }
+  return [...partitions.values()]
+}

@@ -1,0 +1,90 @@
+import type { Strategy } from '../http/balancer.js'
+import type { TlsOptions } from '../http/connections.js'
+import type { Retry429 } from '../http/retry.js'
+import type { BearerToken, TransportSettings } from '../http/transport.js'
+import type { Logger } from '../support/log.js'
+import { integerAtLeast, rejectUnknown } from '../support/options.js'
+
+/** Options of `new Queen()`. One of `url` and `urls` is required. */
+export interface QueenOptions {
+  url?: string
+  urls?: readonly string[]
+  /** Per attempt. Default 30000. */
+  timeoutMillis?: number
+  /** Attempts in total after network errors and 5xx responses. Default 3. */
+  retryAttempts?: number
+  /** The first delay between attempts; it doubles. Default 1000. */
+  retryDelayMillis?: number
+  /** Default `affinity`. */
+  loadBalancingStrategy?: Strategy
+  /** Whether a failed request moves to the next URL. Default true. */
+  enableFailover?: boolean
+  /** How long a failed node is avoided. Default 5000. */
+  healthRetryAfterMillis?: number
+  /** Whether SIGTERM and SIGINT close the client. Default true. */
+  handleSignals?: boolean
+  /** Default `{ maxAttempts: 10, baseMs: 500, capMs: 30000 }`. */
+  retry429?: Partial<Retry429>
+  bearerToken?: BearerToken
+  /** Sent with every request. */
+  headers?: Record<string, string>
+  /** Replaces the `Host` header and the TLS server name. */
+  hostHeader?: string
+  tls?: TlsOptions
+  logger?: Logger
+  structuredLogs?: boolean
+  /** Returns integers outside the safe range as `bigint`. Workers always do. Default false. */
+  bigints?: boolean
+}
+
+const names: (keyof QueenOptions)[] = [
+  'url',
+  'urls',
+  'timeoutMillis',
+  'retryAttempts',
+  'retryDelayMillis',
+  'loadBalancingStrategy',
+  'enableFailover',
+  'healthRetryAfterMillis',
+  'handleSignals',
+  'retry429',
+  'bearerToken',
+  'headers',
+  'hostHeader',
+  'tls',
+  'logger',
+  'structuredLogs',
+  'bigints',
+]
+
+export function toTransportSettings(options: QueenOptions): TransportSettings {
+  rejectUnknown(options, names, 'new Queen()')
+  rejectUnknown(options.retry429 ?? {}, ['maxAttempts', 'baseMs', 'capMs'], 'retry429')
+  rejectUnknown(options.tls ?? {}, ['ca', 'cert', 'key'], 'tls')
+  const urls = [...(options.url ? [options.url] : []), ...(options.urls ?? [])]
+  if (urls.length === 0) throw new TypeError('new Queen() needs the URL of a broker')
+  const strategy = options.loadBalancingStrategy ?? 'affinity'
+  if (!['affinity', 'session', 'round-robin'].includes(strategy)) {
+    throw new TypeError(
+      `loadBalancingStrategy must be affinity, session or round-robin, not "${strategy}"`,
+    )
+  }
+  const { maxAttempts = 10, baseMs = 500, capMs = 30_000 } = options.retry429 ?? {}
+  return {
+    urls,
+    timeoutMillis: integerAtLeast(1, options.timeoutMillis ?? 30_000, 'timeoutMillis'),
+    retry: {
+      attempts: integerAtLeast(0, options.retryAttempts ?? 3, 'retryAttempts'),
+      baseMillis: integerAtLeast(0, options.retryDelayMillis ?? 1000, 'retryDelayMillis'),
+      capMillis: 60_000,
+      retry429: { maxAttempts, baseMs, capMs },
+    },
+    strategy,
+    failover: options.enableFailover ?? true,
+    healthRetryAfterMillis: options.healthRetryAfterMillis ?? 5000,
+    headers: options.headers ?? {},
+    hostHeader: options.hostHeader,
+    tls: options.tls,
+    bigints: options.bigints ?? false,
+  }
+}

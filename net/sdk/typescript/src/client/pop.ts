@@ -1,0 +1,98 @@
+import { toError } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
+import { route } from '../http/path.js'
+import type { Transport } from '../http/transport.js'
+import type { Message } from './message.js'
+
+/** A filter: the broker's expression language, or a list of conditions. */
+export type Where = string | readonly { field: string; op: string; value?: unknown }[]
+
+/** An event to record about a message. */
+export interface TraceEvent {
+  data: unknown
+  eventType?: string
+  traceName?: string | string[]
+  traceNames?: string | string[]
+}
+
+/** A message from `pop` or `consume`. `trace` reports a failure in its result and never throws. */
+export type TracedMessage<T = unknown> = Message<T> & {
+  trace(event: TraceEvent): Promise<{ success: boolean; error?: string }>
+}
+
+/** The messages of a pop, and the sizes that the broker chose. */
+export interface PopResult<T = unknown> {
+  messages: TracedMessage<T>[]
+  autopilot: Schemas['Popped']['autopilot'] | null
+}
+
+export interface PopSettings {
+  queue?: string
+  partition?: string
+  namespace?: string
+  task?: string
+  consumerGroup?: string
+  batch?: number
+  partitions?: number
+  autopilot: boolean
+  wait: boolean
+  timeout: number
+  subscriptionMode?: string
+  subscriptionFrom?: string | Date
+  where?: string
+  conflation?: boolean
+  autoAck?: boolean
+}
+
+export async function pop<T>(
+  transport: Transport,
+  settings: PopSettings,
+  signal: AbortSignal,
+): Promise<PopResult<T>> {
+  const { queue, partition = 'Default', namespace, task, ...query } = settings
+  if (queue === undefined && namespace === undefined && task === undefined) {
+    throw new TypeError('a pop needs a queue, a namespace or a task')
+  }
+  if (!query.autopilot) {
+    query.batch ??= 1
+    query.partitions ??= 1
+  }
+  const path =
+    queue === undefined
+      ? route`/pop`
+      : partition === 'Default'
+        ? route`/pop/queue/${queue}`
+        : route`/pop/queue/${queue}/partition/${partition}`
+  const response = await transport.write<Schemas['Popped'] | undefined>({
+    method: 'GET',
+    path,
+    query: queue === undefined ? { ...query, namespace, task } : query,
+    affinity: queue,
+    waitMillis: query.wait ? query.timeout : 0,
+    signal,
+    drainOnAbort: true,
+  })
+  const messages = (response?.messages ?? []).map((message) =>
+    withTrace(transport, message as Message<T>),
+  )
+  return { messages, autopilot: response?.autopilot ?? null }
+}
+
+function withTrace<T>(transport: Transport, message: Message<T>): TracedMessage<T> {
+  const trace = async (event: TraceEvent) => {
+    const { transactionId, partitionId, consumerGroup } = message
+    try {
+      const { traceName, ...fields } = event
+      const body = { transactionId, partitionId, consumerGroup, traceNames: traceName, ...fields }
+      return await transport.send<{ success: boolean }>({
+        method: 'POST',
+        path: route`/traces`,
+        body,
+      })
+    } catch (error) {
+      return { success: false, error: toError(error).message }
+    }
+  }
+  // Not enumerable, so that messages can be cloned and compared.
+  return Object.defineProperty(message, 'trace', { value: trace }) as TracedMessage<T>
+}

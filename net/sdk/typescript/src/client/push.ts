@@ -1,0 +1,143 @@
+import { PushError, toError } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
+import { route } from '../http/path.js'
+import type { Transport } from '../http/transport.js'
+import { Lazy } from '../support/async.js'
+import { encode, encodeWith } from '../support/json.js'
+import { rejectUnknown, toName } from '../support/options.js'
+import { uuidV7 } from '../support/uuid.js'
+import { withTraceHeaders } from '../tracing.js'
+import type { Headers, Name } from './message.js'
+
+interface Envelope {
+  partition?: Name
+  /** The deduplication key. Default: a new UUIDv7. */
+  transactionId?: string
+  traceId?: string
+  headers?: Headers
+}
+
+/** A payload in an envelope, or a bare payload that has no `data` or `payload` property. */
+export type PushItem<T = unknown> = (Envelope & ({ data: T } | { payload: T })) | T
+
+/** The outcome for one pushed item. */
+export type PushResult = Schemas['Pushed']
+
+/** An item as it is sent. */
+export interface OutgoingItem extends Envelope {
+  queue: string
+  partition: string
+  transactionId: string
+  payload: unknown
+}
+
+export function toOutgoing(
+  item: unknown,
+  queue: string,
+  defaultPartition = 'Default',
+): OutgoingItem {
+  const wrapped = typeof item === 'object' && item !== null && ('data' in item || 'payload' in item)
+  const envelope = (wrapped ? item : { data: item }) as Envelope & {
+    data?: unknown
+    payload?: unknown
+  }
+  rejectUnknown(
+    envelope,
+    ['data', 'payload', 'partition', 'transactionId', 'traceId', 'headers'],
+    'a pushed item',
+  )
+  return {
+    queue,
+    partition: toName(envelope.partition ?? defaultPartition, 'partition'),
+    transactionId: envelope.transactionId ?? uuidV7(),
+    traceId: envelope.traceId,
+    headers: withTraceHeaders(envelope.headers),
+    payload: 'data' in envelope ? envelope.data : envelope.payload,
+  }
+}
+
+export const encodeItem = ({ payload, ...fields }: OutgoingItem): string =>
+  encodeWith(fields, 'payload', encode(payload))
+
+/** Retries are safe because every item has its id before the first attempt. */
+export const sendItems = (
+  transport: Transport,
+  queue: string,
+  items: string[],
+): Promise<PushResult[]> =>
+  transport.send({
+    method: 'POST',
+    path: route`/push`,
+    body: `{"items":[${items.join()}]}`,
+    affinity: queue,
+  })
+
+type ItemCallback = (items: OutgoingItem[]) => unknown
+
+/** A push that starts when it is awaited. For a buffered push, only `onError` applies. */
+export class PushOperation<R = PushResult[]> extends Lazy<R> {
+  #onSuccess?: ItemCallback
+  #onDuplicate?: ItemCallback
+  #onError?: (items: OutgoingItem[], error: Error) => unknown
+
+  /** @internal */
+  constructor(
+    private readonly items: OutgoingItem[],
+    private readonly send: () => Promise<R>,
+    private readonly resultOfFailure: (error: Error) => R,
+  ) {
+    super()
+  }
+
+  /** Called with the items that were stored. */
+  onSuccess(callback: ItemCallback): this {
+    this.#onSuccess = callback
+    return this
+  }
+
+  /** Called with the items whose `transactionId` was already known. */
+  onDuplicate(callback: ItemCallback): this {
+    this.#onDuplicate = callback
+    return this
+  }
+
+  /** Called with the items that failed; the push then resolves instead of throwing. */
+  onError(callback: (items: OutgoingItem[], error: Error) => unknown): this {
+    this.#onError = callback
+    return this
+  }
+
+  protected async execute(): Promise<R> {
+    let outcome: R
+    try {
+      outcome = await this.send()
+    } catch (error) {
+      if (!this.#onError) throw error
+      await this.#onError(this.items, toError(error))
+      return this.resultOfFailure(toError(error))
+    }
+    if (Array.isArray(outcome)) await this.#report(outcome as PushResult[])
+    return outcome
+  }
+
+  async #report(results: PushResult[]): Promise<void> {
+    const select = (status: string) =>
+      this.items.filter((_, index) => results[index]?.status === status)
+    const [queued, duplicates, rejected] = [select('queued'), select('duplicate'), select('error')]
+    if (queued.length > 0) await this.#onSuccess?.(queued)
+    if (duplicates.length > 0) await this.#onDuplicate?.(duplicates)
+    if (rejected.length === 0) return
+    if (!this.#onError) throw new PushError(results)
+    await this.#onError(rejected, new PushError(results))
+  }
+}
+
+export const failedResults = (items: OutgoingItem[], error: Error): PushResult[] =>
+  items.map(({ transactionId, queue }, index) => ({
+    index,
+    transactionId,
+    transaction_id: transactionId,
+    queueName: queue,
+    status: 'error',
+    error: error.message,
+  }))

@@ -1,0 +1,220 @@
+import { toError } from '../errors.js'
+import type { Operations } from '../generated/openapi.js'
+import { route } from '../http/path.js'
+import { Transport } from '../http/transport.js'
+import { type QueueRef, toDefinition } from '../queue-definition.js'
+import { sharedController } from '../support/async.js'
+import { Log } from '../support/log.js'
+import { integerAtLeast, toList } from '../support/options.js'
+import { LeaseKeeper } from '../worker/keeper.js'
+import type { WorkerOptions } from '../worker/options.js'
+import type { Handler } from '../worker/step.js'
+import { Worker } from '../worker/worker.js'
+import {
+  type Ackable,
+  type AckOptions,
+  type AckResult,
+  type AckStatus,
+  type BatchAckResult,
+  renewLease,
+  type RenewResult,
+  sendAcks,
+  toAck,
+} from './ack.js'
+import { Admin } from './admin.js'
+import { Buffers, type BufferStats } from './buffer.js'
+import type { ClientContext } from './context.js'
+import { Kv } from './kv.js'
+import { Lock, type LockOptions } from './lock.js'
+import { Locks } from './locks.js'
+import { type QueenOptions, toTransportSettings } from './options.js'
+import { QueueBuilder } from './queue-builder.js'
+import { closeOnSignal, ignoreSignals } from './signals.js'
+import { TimerBuilder } from './timer.js'
+import { Transaction } from './transaction.js'
+
+type Renewable = string | { leaseId?: string | null }
+
+/** A client of one broker or cluster. Create one per process and share it. */
+export class Queen {
+  /** Keys and values. */
+  readonly kv: Kv
+  /** Stateless lock operations. */
+  readonly locks: Locks
+  /** Inspection and administration. */
+  readonly admin: Admin
+  readonly #context: ClientContext
+  readonly #keeper: LeaseKeeper
+  readonly #closing = sharedController()
+  #closed?: Promise<void>
+
+  constructor(target: string | readonly string[] | QueenOptions) {
+    const options = (
+      typeof target === 'string'
+        ? { url: target }
+        : Array.isArray(target)
+          ? { urls: target }
+          : (target ?? {})
+    ) as QueenOptions
+    const log = new Log(options.logger, options.structuredLogs ?? false)
+    const transport = new Transport(toTransportSettings(options), options.bearerToken, log)
+    const closing = this.#closing.signal
+    this.#context = {
+      transport,
+      closing,
+      buffers: new Buffers(transport, closing),
+      deliveries: new Map(),
+      heldLocks: new Set(),
+      tasks: new Set(),
+    }
+    this.#keeper = new LeaseKeeper(transport)
+    this.kv = new Kv(transport)
+    this.locks = new Locks(transport)
+    this.admin = new Admin(transport, closing)
+    if (options.handleSignals ?? true) closeOnSignal(this)
+  }
+
+  /** Creates a worker whose handler's effects commit exactly once with the ack. Start it with `run()`. */
+  worker<T, S = undefined>(
+    queue: QueueRef<T, unknown>,
+    options: WorkerOptions<S>,
+    handler: Handler<T, S>,
+  ): Worker {
+    return new Worker(
+      this.#context,
+      this.#keeper,
+      toDefinition(queue),
+      options,
+      handler as Handler<unknown, unknown>,
+    )
+  }
+
+  /** Starts a call on a queue. Without a queue, pops select by `namespace` and `task`. */
+  queue<Output = unknown, Input = Output>(
+    queue?: QueueRef<Output, Input>,
+  ): QueueBuilder<Output, Input> {
+    return new QueueBuilder(this.#context, queue === undefined ? undefined : toDefinition(queue))
+  }
+
+  /** Starts a transaction. */
+  transaction(): Transaction {
+    return new Transaction(this.#context)
+  }
+
+  /** Starts a timer operation. */
+  timer<Input>(queue: QueueRef<unknown, Input>): TimerBuilder<Input> {
+    return new TimerBuilder(this.#context.transport, toDefinition(queue))
+  }
+
+  /** Creates a handle for a lock. It holds nothing until `acquire` or `run`. */
+  lock(name: string, options: LockOptions): Lock {
+    return this.semaphore(name, 1, options)
+  }
+
+  /** Creates a handle for one of `limit` permits. */
+  semaphore(name: string, limit: number, options: LockOptions): Lock {
+    return new Lock(this.#context, name, integerAtLeast(1, limit, 'limit'), options ?? {})
+  }
+
+  /**
+   * Acks messages. An ack of any status also completes the earlier messages of its batch.
+   * Rejections and network errors resolve with `success: false`.
+   */
+  ack(message: Ackable, status?: AckStatus, options?: AckOptions): Promise<AckResult>
+  ack(
+    messages: readonly Ackable[],
+    status?: AckStatus,
+    options?: AckOptions,
+  ): Promise<BatchAckResult>
+  async ack(
+    messages: Ackable | readonly Ackable[],
+    status: AckStatus = true,
+    options: AckOptions = {},
+  ): Promise<AckResult | BatchAckResult> {
+    const result = await sendAcks(
+      this.#context,
+      toList(messages).map((message) => toAck(message, status, options)),
+    )
+    return Array.isArray(messages) ? result : result.results[0]!
+  }
+
+  /** Extends leases by their queue's `leaseTime`. A list gives one result per distinct lease. */
+  renew(lease: Renewable): Promise<RenewResult>
+  renew(leases: readonly Renewable[]): Promise<RenewResult[]>
+  async renew(leases: Renewable | readonly Renewable[]): Promise<RenewResult | RenewResult[]> {
+    const ids = toList(leases).map((lease) => {
+      const id = typeof lease === 'string' ? lease : lease.leaseId
+      if (!id) throw new TypeError('renew() needs a lease id or a message that has one')
+      return id
+    })
+    const results = await Promise.all([...new Set(ids)].map((id) => renewLease(this.#context, id)))
+    return Array.isArray(leases) ? results : results[0]!
+  }
+
+  /** Sends all buffered messages. */
+  flushAllBuffers(): Promise<void> {
+    return this.#context.buffers.flush()
+  }
+
+  /** Describes the push buffers. */
+  getBufferStats(): BufferStats {
+    return this.#context.buffers.stats()
+  }
+
+  /** Deletes a group in all queues. */
+  deleteConsumerGroup(
+    group: string,
+    deleteMetadata = true,
+  ): Promise<Operations['deleteGroup']['response']> {
+    return this.#context.transport.write({
+      method: 'DELETE',
+      path: route`/consumer-groups/${group}`,
+      query: { deleteMetadata },
+    })
+  }
+
+  /** Sets the time from which a group reads the partitions that it has not read yet. */
+  updateConsumerGroupTimestamp(
+    group: string,
+    subscriptionTimestamp: string | Date,
+  ): Promise<Operations['subscribeGroup']['response']> {
+    return this.#context.transport.write({
+      method: 'POST',
+      path: route`/consumer-groups/${group}/subscription`,
+      body: { subscriptionTimestamp },
+    })
+  }
+
+  /** Makes SIGTERM and SIGINT close this client. This is the default. */
+  enableGracefulShutdown(): this {
+    closeOnSignal(this)
+    return this
+  }
+
+  /** Leaves signals to the application. */
+  disableGracefulShutdown(): this {
+    ignoreSignals(this)
+    return this
+  }
+
+  /** Stops workers and consumers, flushes buffers, releases locks and closes sockets. */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close())
+  }
+
+  async #close(): Promise<void> {
+    const { tasks, buffers, heldLocks, transport } = this.#context
+    this.#closing.abort()
+    await Promise.allSettled(tasks)
+    try {
+      await buffers.flush()
+    } finally {
+      const warn = (error: unknown) =>
+        transport.log.write('warn', `could not release a lock: ${toError(error).message}`)
+      await Promise.all([...heldLocks].map((lock) => lock.release().catch(warn)))
+      await this.#keeper.close()
+      transport.close()
+      ignoreSignals(this)
+    }
+  }
+}

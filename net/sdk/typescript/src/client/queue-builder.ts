@@ -1,0 +1,300 @@
+import { type Operations, queueOptionNames, type Schemas } from '../generated/openapi.js'
+import { assertOutsideHandler } from '../handler-scope.js'
+import { route } from '../http/path.js'
+import { type QueueDefinition, type QueueOptions, validate } from '../queue-definition.js'
+import { encode } from '../support/json.js'
+import { integerAtLeast, rejectUnknown, toList, toName } from '../support/options.js'
+import {
+  type Buffered,
+  type BufferOptions,
+  type BufferSettings,
+  toBufferSettings,
+} from './buffer.js'
+import { ConsumeOperation, type ConsumeSettings } from './consume.js'
+import type { ClientContext } from './context.js'
+import type { Name } from './message.js'
+import { pop, type PopResult, type PopSettings, type TracedMessage, type Where } from './pop.js'
+import {
+  encodeItem,
+  failedResults,
+  type PushItem,
+  PushOperation,
+  type PushResult,
+  sendItems,
+  toOutgoing,
+} from './push.js'
+import { DeadLetterQuery, QueueOperation } from './queue-admin.js'
+
+const defaultOptions: QueueOptions = {
+  leaseTime: 300,
+  retryLimit: 3,
+  encryptionEnabled: false,
+  priority: 0,
+  delayedProcessing: 0,
+  windowBuffer: 0,
+  maxSize: 0,
+  retentionSeconds: 0,
+  completedRetentionSeconds: 0,
+}
+
+/** Options of `fetch`: the first offset by partition (default 0), and a size limit (default 8 MiB). */
+export interface FetchOptions {
+  offsets?: Record<string, number> | Map<string, number>
+  maxBytes?: number
+}
+
+/**
+ * A mutable builder for calls on one queue. `Handled` is what a `consume` handler receives, and
+ * `Pushed` is what `push` resolves with.
+ */
+export class QueueBuilder<
+  Output = unknown,
+  Input = Output,
+  Handled = TracedMessage<Output>[],
+  Pushed = PushResult[],
+> {
+  readonly #pop: PopSettings
+  readonly #consume: ConsumeSettings = {
+    each: false,
+    concurrency: 1,
+    limit: Infinity,
+    idleMillis: Infinity,
+    autoAck: true,
+    renew: false,
+  }
+  #options: QueueOptions = {}
+  #buffer?: BufferSettings
+
+  /** @internal */
+  constructor(
+    private readonly context: ClientContext,
+    private readonly definition?: QueueDefinition<Output, Input>,
+  ) {
+    this.#pop = { queue: definition?.name, autopilot: true, wait: true, timeout: 30_000 }
+  }
+
+  /** Default `Default`, which a pop reads as "any partition". */
+  partition(name: Name): this {
+    return this.#setPop({ partition: toName(name, 'partition') })
+  }
+  /** A label: stored by `create`, and selected by a pop without a queue. */
+  namespace(namespace: string): this {
+    return this.#setPop({ namespace })
+  }
+  /** A label, like `namespace`. */
+  task(task: string): this {
+    return this.#setPop({ task })
+  }
+  /** The consumer group. */
+  group(consumerGroup: string): this {
+    return this.#setPop({ consumerGroup })
+  }
+  /** The most messages per pop. */
+  batch(size: number): this {
+    return this.#setPop({ batch: integerAtLeast(1, size, 'batch') })
+  }
+  /** The most partitions per pop. */
+  partitions(count: number): this {
+    return this.#setPop({ partitions: integerAtLeast(1, count, 'partitions') })
+  }
+  /** Whether the broker chooses the sizes that are not set. Default true; otherwise they are 1. */
+  autopilot(autopilot = true): this {
+    return this.#setPop({ autopilot })
+  }
+  /** Whether a pop waits for messages. Default true. */
+  wait(wait = true): this {
+    return this.#setPop({ wait })
+  }
+  /** How long a pop waits. Default 30000. */
+  timeoutMillis(millis: number): this {
+    return this.#setPop({ timeout: integerAtLeast(0, millis, 'timeoutMillis') })
+  }
+  /** Where a new group starts. */
+  subscriptionMode(subscriptionMode: 'new' | 'all' | 'new-only' | 'from_beginning'): this {
+    return this.#setPop({ subscriptionMode })
+  }
+  /** Starts a new group at a time, or at `'now'`. */
+  subscriptionFrom(subscriptionFrom: string | Date): this {
+    return this.#setPop({ subscriptionFrom })
+  }
+  /** The group's filter. */
+  where(where: Where): this {
+    return this.#setPop({ where: typeof where === 'string' ? where : encode(where) })
+  }
+  /** Delivers only the newest message of each partition. */
+  conflation(conflation = true): this {
+    return this.#setPop({ conflation })
+  }
+  /** Commits at delivery without a lease: at-most-once. */
+  commitOnDelivery(autoAck = true): this {
+    return this.#setPop({ autoAck })
+  }
+  /** Passes single messages to the handler instead of arrays. */
+  each(): QueueBuilder<Output, Input, TracedMessage<Output>, Pushed> {
+    this.#consume.each = true
+    return this as unknown as QueueBuilder<Output, Input, TracedMessage<Output>, Pushed>
+  }
+  /** The number of consume loops. Default 1. */
+  concurrency(loops: number): this {
+    return this.#setConsume({ concurrency: integerAtLeast(1, loops, 'concurrency') })
+  }
+  /** Stops each loop after this many messages. */
+  limit(messages: number): this {
+    return this.#setConsume({ limit: integerAtLeast(1, messages, 'limit') })
+  }
+  /** Stops a loop that has received nothing for this long. */
+  idleMillis(millis: number): this {
+    return this.#setConsume({ idleMillis: integerAtLeast(0, millis, 'idleMillis') })
+  }
+  /** Whether messages are acked when the handler returns. Default true. */
+  autoAck(autoAck = true): this {
+    return this.#setConsume({ autoAck })
+  }
+  /** Renews the lease while the handler runs, by default at a third of its length. */
+  renewLease(renew = true, intervalMillis?: number): this {
+    return this.#setConsume({
+      renew,
+      renewMillis:
+        intervalMillis === undefined
+          ? undefined
+          : integerAtLeast(1, intervalMillis, 'the interval of renewLease'),
+    })
+  }
+
+  /** Sets the options that `create` sends. */
+  config(options: QueueOptions): this {
+    rejectUnknown(options, queueOptionNames, 'config()')
+    this.#options = { ...this.#options, ...options }
+    return this
+  }
+
+  /** Creates the queue or updates its options. */
+  create(): QueueOperation<Operations['configureQueue']['response']> {
+    const { name, options } = this.#queue()
+    const body = {
+      queue: name,
+      namespace: this.#pop.namespace,
+      task: this.#pop.task,
+      options: { ...defaultOptions, ...options, ...this.#options },
+    }
+    return new QueueOperation(() =>
+      this.context.transport.write({ method: 'POST', path: route`/configure`, body }),
+    )
+  }
+
+  /** Deletes the queue with its messages, groups, timers and dead letters. */
+  delete(): QueueOperation<Operations['deleteQueue']['response']> {
+    const path = route`/resources/queues/${this.#queue().name}`
+    return new QueueOperation(() => this.context.transport.write({ method: 'DELETE', path }))
+  }
+
+  /** Makes `push` collect messages in memory and send them in batches. */
+  buffer(options: BufferOptions = {}): QueueBuilder<Output, Input, Handled, Buffered> {
+    this.#buffer = toBufferSettings(options)
+    return this as unknown as QueueBuilder<Output, Input, Handled, Buffered>
+  }
+
+  /** Sends this queue's buffered messages. */
+  flushBuffer(): Promise<void> {
+    return this.context.buffers.flush(this.#queue().name)
+  }
+
+  /** Pushes one item or a list. A duplicate is a result, not an error. */
+  push(items: PushItem<Input> | readonly PushItem<Input>[]): PushOperation<Pushed> {
+    assertOutsideHandler()
+    const queue = this.#queue()
+    const buffer = this.#buffer
+    const outgoing = toList<unknown>(items).map((item) =>
+      toOutgoing(item, queue.name, this.#pop.partition),
+    )
+    const prepare = async () => {
+      if (queue.schema) for (const item of outgoing) await validate(queue, item.payload)
+      return outgoing.map(encodeItem)
+    }
+    const send = async () => {
+      if (!buffer) return sendItems(this.context.transport, queue.name, await prepare())
+      await this.context.buffers.add(queue.name, buffer, prepare)
+      return { buffered: true, count: outgoing.length }
+    }
+    const failed = (error: Error) =>
+      buffer ? { buffered: false, count: 0 } : failedResults(outgoing, error)
+    return new PushOperation(outgoing, send, failed) as PushOperation<Pushed>
+  }
+
+  /** Leases messages. A failure throws; it never looks like an empty queue. */
+  async pop(): Promise<TracedMessage<Output>[]> {
+    return (await this.popResult()).messages
+  }
+
+  /** Like `pop`, with the sizes that the broker chose. */
+  async popResult(): Promise<PopResult<Output>> {
+    const result = await pop<Output>(this.context.transport, this.#pop, this.context.closing)
+    if (this.definition?.schema)
+      for (const message of result.messages)
+        message.data = await validate(this.definition, message.data)
+    return result
+  }
+
+  /** Pops and handles messages at least once, until a limit, the signal or `close()` stops it. */
+  consume(
+    handler: (input: Handled) => unknown,
+    options: { signal?: AbortSignal } = {},
+  ): ConsumeOperation<Handled> {
+    rejectUnknown(options, ['signal'], 'consume()')
+    const subscription = {
+      definition: this.definition,
+      pop: { ...this.#pop },
+      consume: { ...this.#consume },
+      signal: options.signal,
+    }
+    return new ConsumeOperation(this.context, subscription, handler)
+  }
+
+  /** Starts a query for the queue's dead letters. */
+  dlq(group = this.#pop.consumerGroup): DeadLetterQuery {
+    const partition = this.#pop.partition === 'Default' ? undefined : this.#pop.partition
+    return new DeadLetterQuery(this.context.transport, {
+      queue: this.#queue().name,
+      consumerGroup: group,
+      partition,
+    })
+  }
+
+  /** Reads partitions by offset without consuming them. */
+  async fetch(
+    partitions: Name | readonly Name[],
+    options: FetchOptions = {},
+  ): Promise<Map<string, Schemas['FetchedPartition']>> {
+    rejectUnknown(options, ['offsets', 'maxBytes'], 'fetch()')
+    const { maxBytes = 8 << 20 } = options
+    const offsets =
+      options.offsets instanceof Map
+        ? options.offsets
+        : new Map(Object.entries(options.offsets ?? {}))
+    const entries = toList(partitions).map((name) => {
+      const partition = toName(name, 'partition')
+      return { queue: this.#queue().name, partition, offset: offsets.get(partition) ?? 0, maxBytes }
+    })
+    const response = await this.context.transport.send<Operations['fetch']['response']>({
+      method: 'POST',
+      path: route`/fetch`,
+      body: { entries },
+    })
+    return new Map(response.entries.map((entry) => [entry.partition, entry]))
+  }
+
+  #queue(): QueueDefinition<Output, Input> {
+    if (!this.definition) throw new TypeError('this call needs a queue name: queen.queue(name)')
+    return this.definition
+  }
+
+  #setPop(settings: Partial<PopSettings>): this {
+    Object.assign(this.#pop, settings)
+    return this
+  }
+
+  #setConsume(settings: Partial<ConsumeSettings>): this {
+    Object.assign(this.#consume, settings)
+    return this
+  }
+}

@@ -1,0 +1,178 @@
+import { TransactionError } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
+import { route } from '../http/path.js'
+import {
+  PendingChecks,
+  type QueueDefinition,
+  type QueueRef,
+  toDefinition,
+} from '../queue-definition.js'
+import { encode } from '../support/json.js'
+import { toList, toName } from '../support/options.js'
+import { type Ackable, type AckOperation, type AckOptions, type AckStatus, toAck } from './ack.js'
+import type { ClientContext } from './context.js'
+import { recordAcks } from './deliveries.js'
+import { KvWrites, type OnceOptions } from './kv-operations.js'
+import type { Lock } from './lock.js'
+import type { Name } from './message.js'
+import { encodeItem, type PushItem, toOutgoing } from './push.js'
+import { encodeTimer, type TimerOperation } from './timer-operation.js'
+import { TimerFields } from './timer.js'
+
+/** The broker's verdict. `success` is false only when a KV precondition lost. */
+export type TransactionResult = Schemas['Verdict']
+
+/** The pushes of a transaction to one queue. */
+export interface TransactionQueue<Input> {
+  partition(name: Name): TransactionQueue<Input>
+  push(items: PushItem<Input> | readonly PushItem<Input>[]): Transaction
+}
+
+/** The KV operations of a transaction. Reads see the state after the commit. */
+export class TransactionKv extends KvWrites<Transaction> {
+  /** @internal */
+  constructor(protected readonly submit: (operation: string) => Transaction) {
+    super()
+  }
+
+  /** Adds a read of one key to the results. */
+  get(ns: string, key: string): Transaction {
+    return this.submit(encode({ op: 'get', ns, key }))
+  }
+
+  /** Adds a read of several keys to the results. */
+  getMany(ns: string, keys: readonly string[]): Transaction {
+    return this.submit(encode({ op: 'getMany', ns, keys }))
+  }
+
+  /** Always throws: a transaction cannot scan. */
+  getPrefix(): never {
+    throw new TypeError('kv.getPrefix() is not allowed in a transaction; call queen.kv.getPrefix()')
+  }
+}
+
+/** A timer of a transaction. */
+export class TransactionTimer<Input> extends TimerFields<Input, Transaction> {
+  /** @internal */
+  constructor(
+    queue: QueueDefinition<unknown, Input>,
+    protected readonly submit: (operation: TimerOperation, payload: unknown) => Transaction,
+  ) {
+    super(queue)
+  }
+}
+
+/** How often a commit is resent because a guarding lock was renewed meanwhile. */
+export const maxGuardResends = 10
+
+/** Acks, pushes, KV operations and timers that commit together or not at all. */
+export class Transaction {
+  readonly #operations: string[] = []
+  readonly #acks: AckOperation[] = []
+  readonly #kv: string[] = []
+  readonly #timers: string[] = []
+  readonly #guards: Lock[] = []
+  readonly #checks = new PendingChecks()
+
+  /** Adds KV operations. */
+  readonly kv: TransactionKv = new TransactionKv((operation) => {
+    this.#kv.push(operation)
+    return this
+  })
+
+  /** @internal */
+  constructor(private readonly context: ClientContext) {}
+
+  /** Adds acks. Their leases fence the whole transaction. */
+  ack(
+    messages: Ackable | readonly Ackable[],
+    status: AckStatus = 'completed',
+    options: AckOptions = {},
+  ): this {
+    for (const message of toList(messages)) {
+      const ack = toAck(message, status, options)
+      this.#acks.push(ack)
+      this.#operations.push(JSON.stringify({ type: 'ack', ...ack }))
+    }
+    return this
+  }
+
+  /** Starts a push. */
+  queue<Input>(queue: QueueRef<unknown, Input>): TransactionQueue<Input> {
+    const definition = toDefinition(queue)
+    let partition: string | undefined
+    const builder: TransactionQueue<Input> = {
+      partition: (name) => {
+        partition = toName(name, 'partition')
+        return builder
+      },
+      push: (items) => {
+        for (const item of toList<unknown>(items)) {
+          const outgoing = toOutgoing(item, definition.name, partition)
+          this.#checks.validate(definition, outgoing.payload)
+          this.#operations.push(`{"type":"push","items":[${encodeItem(outgoing)}]}`)
+        }
+        return this
+      },
+    }
+    return builder
+  }
+
+  /** Starts a timer operation. */
+  timer<Input>(queue: QueueRef<unknown, Input>): TransactionTimer<Input> {
+    const definition = toDefinition(queue)
+    return new TransactionTimer(definition, (operation, payload) => {
+      if (operation.op !== 'cancel') this.#checks.validate(definition, payload)
+      this.#timers.push(encodeTimer(operation))
+      return this
+    })
+  }
+
+  /** Commits only if this marker does not exist yet, and creates it. */
+  once(
+    ns: string,
+    key: string,
+    { value = true, required = true, ...expiry }: OnceOptions,
+  ): Transaction {
+    return this.kv.putIfAbsent(ns, key, value, { ...expiry, required })
+  }
+
+  /** Commits only while the lock is held. Throws `LOCK_NOT_HELD` if it is not held now. */
+  guard(lock: Lock): this {
+    lock.guard()
+    this.#guards.push(lock)
+    return this
+  }
+
+  /** Resolves on success and on a lost KV precondition. Any other rollback throws. */
+  async commit(): Promise<TransactionResult> {
+    if (
+      this.#operations.length + this.#kv.length + this.#timers.length + this.#guards.length ===
+      0
+    ) {
+      throw new TypeError('the transaction is empty')
+    }
+    await this.#checks.finish()
+    for (let resends = 0; ; resends++) {
+      const guards = this.#guards.map((lock) => lock.lastGuard())
+      const result = await this.#send(guards.map(encode))
+      if (result.success) {
+        recordAcks(this.context.deliveries, this.#acks)
+        return result
+      }
+      if (result.reason !== 'kv_precondition') throw new TransactionError(result)
+      const index = result.failedIndex! - this.#operations.length - this.#kv.length
+      if (
+        resends === maxGuardResends ||
+        !(await this.#guards[index]?.renewedSince(guards[index]!.expect))
+      )
+        return result
+    }
+  }
+
+  #send(guards: string[]): Promise<TransactionResult> {
+    const leases = encode([...new Set(this.#acks.flatMap((ack) => ack.leaseId ?? []))])
+    const body = `{"operations":[${this.#operations.join()}],"requiredLeases":${leases},"kv":[${[...this.#kv, ...guards].join()}],"timers":[${this.#timers.join()}]}`
+    return this.context.transport.writeOnce({ method: 'POST', path: route`/transaction`, body })
+  }
+}

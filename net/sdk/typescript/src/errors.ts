@@ -1,0 +1,105 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { inspect } from 'node:util'
+import type { Schemas } from './generated/openapi.js'
+import { type Duration, toMillis } from './support/duration.js'
+
+/** The base of the SDK's errors. Branch on `code`, never on the message. */
+export class QueenError extends Error {
+  constructor(
+    message: string,
+    readonly code: string,
+    options?: ErrorOptions,
+  ) {
+    super(message, options)
+    this.name = new.target.name
+  }
+}
+
+/** No response arrived, so the outcome of a write is unknown. */
+export class NetworkError extends QueenError {}
+
+/** The broker responded with an error status. */
+export class HttpError extends QueenError {
+  /** The detailed code that transaction, KV, timer and lock routes add. */
+  readonly reason: string | undefined
+
+  constructor(
+    readonly status: number,
+    /** The response body. */
+    readonly result: { error?: string; code?: string; reason?: string; detail?: string },
+    readonly retryAfterSeconds?: number,
+  ) {
+    super(
+      `HTTP ${status}: ${result.detail ?? result.error ?? result.reason ?? 'no details'}`,
+      result.code ?? (result.detail ? result.error : undefined) ?? `http_${status}`,
+    )
+    this.reason = result.reason
+  }
+}
+
+/** A transaction rolled back and wrote nothing. */
+export class TransactionError extends QueenError {
+  readonly reason: string
+
+  constructor(readonly result: Schemas['Verdict']) {
+    super(result.error ?? `transaction rolled back: ${result.reason}`, result.reason ?? 'internal')
+    this.reason = this.code
+  }
+}
+
+/** The broker rejected items of a push. The other items are stored. */
+export class PushError extends QueenError {
+  constructor(readonly results: Schemas['Pushed'][]) {
+    super(`push rejected: ${results.find((r) => r.status === 'error')?.error}`, 'PUSH_REJECTED')
+  }
+}
+
+/** Thrown by a handler to dead-letter its message without retries. */
+export class NonRetryable extends QueenError {
+  constructor(message: string, options?: ErrorOptions) {
+    super(message, 'NON_RETRYABLE', options)
+  }
+}
+
+/** A payload does not match its queue's schema. In a handler it dead-letters the message. */
+export class SchemaError extends QueenError {
+  constructor(
+    queue: string,
+    readonly issues: readonly StandardSchemaV1.Issue[],
+  ) {
+    const details = issues.map(({ path = [], message }) => {
+      const keys = path.map((part) => String(typeof part === 'object' ? part.key : part))
+      return `${['data', ...keys].join('.')}: ${message}`
+    })
+    super(`invalid payload for queue "${queue}": ${details.join('; ')}`, 'INVALID_PAYLOAD')
+  }
+}
+
+/** The longest redelivery delay that the broker accepts. */
+export const maxDelayMillis = 7 * 86_400_000
+
+/** Thrown by a handler to receive its message again after a delay, without spending a retry. */
+export class RetryAfter extends QueenError {
+  readonly delayMillis: number
+
+  constructor(delay: Duration) {
+    super(`retry after ${delay}`, 'RETRY_AFTER')
+    this.delayMillis = toMillis(delay, 'the delay of RetryAfter')
+    if (this.delayMillis > maxDelayMillis)
+      throw new RangeError("the delay of RetryAfter must be at most '7d'")
+  }
+}
+
+export function toError(thrown: unknown): Error {
+  if (thrown instanceof Error) return thrown
+  return new Error(typeof thrown === 'string' ? thrown : inspect(thrown), { cause: thrown })
+}
+
+export const hasCode = (error: unknown, code: string): boolean =>
+  error instanceof HttpError && (error.code === code || error.reason === code)
+
+/** Whether the same request may succeed later. */
+export const isTransient = (error: unknown): boolean =>
+  error instanceof NetworkError ||
+  (error instanceof HttpError &&
+    (error.status >= 500 || error.status === 429 || error.status === 408))

@@ -1,0 +1,126 @@
+import * as http from 'node:http'
+import * as https from 'node:https'
+import { isIP } from 'node:net'
+import { urlToHttpOptions } from 'node:url'
+import { NetworkError, toError } from '../errors.js'
+
+/** PEM material for `https` URLs. */
+export interface TlsOptions {
+  ca?: string | Buffer
+  cert?: string | Buffer
+  key?: string | Buffer
+}
+
+export interface Exchange {
+  method: string
+  path: string
+  headers: Record<string, string>
+  body?: string
+  timeoutMillis: number
+  signal?: AbortSignal
+  /**
+   * On abort, close only the sending side and keep reading. A pop response that is already on its
+   * way then still arrives, and its lease can be handed back.
+   */
+  drainOnAbort?: boolean
+}
+
+export interface RawResponse {
+  status: number
+  headers: http.IncomingHttpHeaders
+  text: string
+}
+
+const drainMillis = 2000
+/** Below the broker's idle timeout of 75 seconds. */
+const idleMillis = 60_000
+
+/** The keep-alive connections to one node. */
+export class Connections {
+  readonly origin: string
+  readonly #module: typeof http | typeof https
+  readonly #agent: http.Agent
+  readonly #target: http.RequestOptions
+  readonly #basePath: string
+
+  constructor(address: string, tls: TlsOptions | undefined, hostHeader: string | undefined) {
+    if (!/^https?:\/\//i.test(address))
+      throw new TypeError(`"${address}" is not an http or https URL`)
+    const url = new URL(address)
+    const { hostname, port } = urlToHttpOptions(url)
+    const name = hostHeader?.replace(/:\d+$/, '')
+    const pool = { keepAlive: true, timeout: idleMillis }
+    this.origin = url.origin
+    this.#module = url.protocol === 'https:' ? https : http
+    this.#agent =
+      url.protocol === 'https:'
+        ? new https.Agent({ ...pool, ...tls, ...(name && !isIP(name) && { servername: name }) })
+        : new http.Agent(pool)
+    this.#target = { hostname, port, agent: this.#agent }
+    this.#basePath = url.pathname.replace(/\/+$/, '')
+  }
+
+  /** Sends one request once. Rejects with a `NetworkError` if no complete response arrives. */
+  send({
+    method,
+    path,
+    headers,
+    body,
+    timeoutMillis,
+    signal,
+    drainOnAbort,
+  }: Exchange): Promise<RawResponse> {
+    return new Promise((resolve, reject) => {
+      const request = this.#module.request({
+        ...this.#target,
+        method,
+        path: this.#basePath + path,
+        headers,
+      })
+      const expire = () =>
+        request.destroy(Object.assign(new Error('request timed out'), { code: 'ETIMEDOUT' }))
+      let timer = setTimeout(expire, timeoutMillis)
+      const abort = () => {
+        if (!drainOnAbort || !request.socket || request.socket.connecting) {
+          request.destroy(new Error('request aborted'))
+          return
+        }
+        request.socket.end()
+        clearTimeout(timer)
+        timer = setTimeout(expire, drainMillis)
+      }
+      const finish = () => {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', abort)
+      }
+      const fail = (cause: NodeJS.ErrnoException) => {
+        finish()
+        reject(
+          new NetworkError(`${this.origin}: ${toError(cause).message}`, cause.code ?? 'NETWORK', {
+            cause,
+          }),
+        )
+      }
+      signal?.addEventListener('abort', abort)
+      request.on('error', fail)
+      request.on('response', (response) => {
+        const chunks: Buffer[] = []
+        response.on('data', (chunk: Buffer) => chunks.push(chunk))
+        response.on('error', fail)
+        response.on('end', () => {
+          finish()
+          resolve({
+            status: response.statusCode!,
+            headers: response.headers,
+            text: Buffer.concat(chunks).toString(),
+          })
+        })
+      })
+      request.end(body)
+    })
+  }
+
+  close(): void {
+    this.#agent.destroy()
+  }
+}

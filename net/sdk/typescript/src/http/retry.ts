@@ -1,0 +1,57 @@
+/** Retries of 429 responses, which have their own budget. */
+export interface Retry429 {
+  maxAttempts: number
+  baseMs: number
+  capMs: number
+}
+
+export interface RetryPolicy {
+  attempts: number
+  baseMillis: number
+  capMillis: number
+  retry429: Retry429
+}
+
+/** For the worker, whose requests end by success, rejection or abort. */
+export const persistent: RetryPolicy = {
+  attempts: Infinity,
+  baseMillis: 100,
+  capMillis: 2000,
+  retry429: { maxAttempts: Infinity, baseMs: 100, capMs: 2000 },
+}
+
+export interface FailedAttempt {
+  throttled: boolean
+  /** Failures of this kind so far, including this one. */
+  count: number
+  retryAfterSeconds?: number
+}
+
+/** Doubles `base` per failure up to `cap`, less up to a fifth of jitter. `random` is in [0, 1). */
+export const backoffMillis = (
+  base: number,
+  cap: number,
+  failures: number,
+  random: number,
+): number => Math.round(Math.min(cap, base * 2 ** Math.min(failures - 1, 40)) * (1 - random / 5))
+
+/** The delay before the next attempt, or undefined to give up. Each of `nodes` is tried at least once. */
+export function retryDelay(
+  policy: RetryPolicy,
+  failure: FailedAttempt,
+  nodes: number,
+  random: number,
+): number | undefined {
+  const requested = (failure.retryAfterSeconds ?? 0) * 1000 * (1 + random / 5)
+  if (failure.throttled) {
+    const { maxAttempts, baseMs, capMs } = policy.retry429
+    if (failure.count >= maxAttempts) return undefined
+    return Math.max(requested, backoffMillis(baseMs, capMs, failure.count, random))
+  }
+  if (failure.count >= Math.max(policy.attempts, nodes)) return undefined
+  if (failure.count < nodes) return requested
+  return Math.max(
+    requested,
+    backoffMillis(policy.baseMillis, policy.capMillis, failure.count - nodes + 1, random),
+  )
+}

@@ -1,0 +1,54 @@
+export { Queen } from './client/queen.js'
+export {
+  HttpError,
+  NetworkError,
+  NonRetryable,
+  PushError,
+  QueenError,
+  RetryAfter,
+  SchemaError,
+  TransactionError,
+} from './errors.js'
+export { defineQueue } from './queue-definition.js'
+
+export type {
+  Ackable,
+  AckOptions,
+  AckResult,
+  AckStatus,
+  BatchAckResult,
+  RenewResult,
+} from './client/ack.js'
+export type { Admin, ReplayTarget } from './client/admin.js'
+export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
+export type { ConsumeOperation } from './client/consume.js'
+export type { Condition, Expiry, IncrOptions, OnceOptions } from './client/kv-operations.js'
+export type { Kv, KvGetResult, KvRow, KvWriteResult, PrefixOptions } from './client/kv.js'
+export type { AcquireOptions, Guard, Lock, LockOptions } from './client/lock.js'
+export type { LockResult, Locks } from './client/locks.js'
+export type { Headers, Message, Name } from './client/message.js'
+export type { QueenOptions } from './client/options.js'
+export type { PopResult, TracedMessage, TraceEvent, Where } from './client/pop.js'
+export type { OutgoingItem, PushItem, PushOperation, PushResult } from './client/push.js'
+export type { DeadLetterQuery, QueueOperation } from './client/queue-admin.js'
+export type { FetchOptions, QueueBuilder } from './client/queue-builder.js'
+export type { PeekedTimer } from './client/timer-operation.js'
+export type { TimerBuilder, TimerResult } from './client/timer.js'
+export type { Transaction, TransactionResult } from './client/transaction.js'
+export type { Operations, Schemas } from './generated/openapi.js'
+export type { TlsOptions } from './http/connections.js'
+export type { BearerToken } from './http/transport.js'
+export type { QueueDefinition, QueueOptions, QueueRef } from './queue-definition.js'
+export type { Duration } from './support/duration.js'
+export type { Logger } from './support/log.js'
+export type { WorkerEvent } from './worker/events.js'
+export type { StateOptions, WorkerOptions } from './worker/options.js'
+export type {
+  CancelReason,
+  Handler,
+  Step,
+  StepKv,
+  StepPushOptions,
+  StepScheduleOptions,
+} from './worker/step.js'
+export type { Worker } from './worker/worker.js'

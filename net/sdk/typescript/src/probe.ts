@@ -1,0 +1,24 @@
+// The connection between `queen-sdk/testing` and the clients of a test broker in this process.
+import type { Message } from './client/message.js'
+
+export interface ObservedWorker {
+  readonly queue: string
+  readonly group: string
+  /** Pop parameters that select the worker's messages. */
+  readonly subscription: Record<string, string | undefined>
+  /** Increases with every batch that the worker receives. */
+  batches(): number
+  /** Describes the work in progress; empty when the worker is idle. */
+  busyWith(): string[]
+  stop(): Promise<void>
+}
+
+export interface Probe {
+  readonly workers: Set<ObservedWorker>
+  /** Called with the first message of each commit before it is sent. */
+  beforeCommit(message: Message<unknown>): Promise<void>
+  dropsResponse(path: string): boolean
+}
+
+/** By the origin of the broker's URL. */
+export const probes = new Map<string, Probe>()

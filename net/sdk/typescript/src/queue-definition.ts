@@ -1,0 +1,67 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { SchemaError } from './errors.js'
+import { queueOptionNames, type Schemas } from './generated/openapi.js'
+import { rejectUnknown } from './support/options.js'
+
+/** Queue options as the broker names them. `null` resets one. */
+export type QueueOptions = {
+  [K in keyof Schemas['QueueOptions']]?: Schemas['QueueOptions'][K] | null
+}
+
+/** A queue with its payload type: handlers receive `Output`, and producers send `Input`. */
+export interface QueueDefinition<Output = unknown, Input = Output> {
+  readonly name: string
+  readonly options: QueueOptions
+  readonly schema?: StandardSchemaV1<Input, Output>
+}
+
+/** A queue's name or definition. */
+export type QueueRef<Output = unknown, Input = Output> = string | QueueDefinition<Output, Input>
+
+/** Describes a queue. The optional `schema` (any Standard Schema) runs on push and on delivery. */
+export function defineQueue<Output = unknown, Input = Output>(
+  name: string,
+  settings: QueueOptions & { schema?: StandardSchemaV1<Input, Output> } = {},
+): QueueDefinition<Output, Input> {
+  rejectUnknown(settings, ['schema', ...queueOptionNames], 'defineQueue()')
+  const { schema, ...options } = settings
+  return { name, options, schema }
+}
+
+export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I> {
+  if (typeof queue === 'string') return { name: queue, options: {} }
+  if (typeof queue?.name === 'string') return queue
+  throw new TypeError('a queue must be a name or the result of defineQueue()')
+}
+
+/** Returns the schema's output. It is a promise only if the schema is asynchronous. */
+export function validate<O>(queue: QueueDefinition<O, unknown>, data: unknown): O | Promise<O> {
+  if (!queue.schema) return data as O
+  const unwrap = (result: StandardSchemaV1.Result<O>): O => {
+    if (result.issues) throw new SchemaError(queue.name, result.issues)
+    return result.value
+  }
+  const result = queue.schema['~standard'].validate(data)
+  return result instanceof Promise ? result.then(unwrap) : unwrap(result)
+}
+
+/** Validates the payloads of synchronous calls, and collects the results of asynchronous schemas. */
+export class PendingChecks {
+  readonly #pending: Promise<unknown>[] = []
+
+  validate(queue: QueueDefinition, data: unknown): void {
+    const result = validate(queue, data)
+    if (result instanceof Promise) void this.add(result)
+  }
+
+  add<T>(check: Promise<T>): Promise<T> {
+    check.catch(() => undefined) // Reported by finish().
+    this.#pending.push(check)
+    return check
+  }
+
+  /** Rejects with the first failure. */
+  async finish(): Promise<void> {
+    for (const check of this.#pending) await check
+  }
+}

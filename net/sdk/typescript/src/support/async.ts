@@ -1,0 +1,63 @@
+import { setMaxListeners } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+
+/** Resolves after `millis`, or as soon as `signal` aborts. */
+export async function sleep(millis: number, signal?: AbortSignal): Promise<void> {
+  try {
+    await delay(millis, undefined, { signal })
+  } catch (error) {
+    if (!signal?.aborted) throw error
+  }
+}
+
+/** A controller whose signal any number of requests may listen to. */
+export function sharedController(): AbortController {
+  const controller = new AbortController()
+  setMaxListeners(0, controller.signal)
+  return controller
+}
+
+/** Aborts `controller` when `signal` aborts, until the returned function is called. */
+export function forwardAbort(
+  signal: AbortSignal | undefined,
+  controller: AbortController,
+): () => void {
+  const abort = () => controller.abort(signal?.reason)
+  if (signal?.aborted) abort()
+  signal?.addEventListener('abort', abort, { once: true })
+  return () => signal?.removeEventListener('abort', abort)
+}
+
+/** Runs asynchronous tasks one at a time, in order. */
+export class Mutex {
+  #tail: Promise<unknown> = Promise.resolve()
+
+  run<T>(task: () => T | Promise<T>): Promise<T> {
+    const result = this.#tail.then(task)
+    this.#tail = result.catch(() => undefined)
+    return result
+  }
+}
+
+/** A promise that starts its work when it is first awaited, and only once. */
+export abstract class Lazy<T> implements Promise<T> {
+  readonly [Symbol.toStringTag] = 'Promise'
+  #result?: Promise<T>
+
+  protected abstract execute(): Promise<T>
+
+  then<A = T, B = never>(
+    onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    return (this.#result ??= this.execute()).then(onFulfilled, onRejected)
+  }
+
+  catch<B = never>(onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
+    return this.then(undefined, onRejected)
+  }
+
+  finally(onFinally?: (() => void) | null): Promise<T> {
+    return this.then().finally(onFinally)
+  }
+}

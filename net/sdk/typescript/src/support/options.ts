@@ -1,0 +1,27 @@
+/** Throws if `options` has a property that is not in `known`. */
+export function rejectUnknown(options: object, known: readonly string[], call: string): void {
+  for (const name of Object.keys(options)) {
+    if (!known.includes(name)) {
+      throw new TypeError(
+        `unknown option "${name}" in ${call}; the options are ${known.join(', ')}`,
+      )
+    }
+  }
+}
+
+export function integerAtLeast(minimum: number, value: number, option: string): number {
+  if (!Number.isSafeInteger(value) || value < minimum) {
+    throw new RangeError(`${option} must be an integer of at least ${minimum}, not ${value}`)
+  }
+  return value
+}
+
+/** Numbers become text, because the broker accepts only strings as names. */
+export function toName(value: string | number | bigint, option: string): string {
+  if (typeof value === 'string') return value
+  if (typeof value === 'bigint' || Number.isFinite(value)) return String(value)
+  throw new TypeError(`${option} must be a string or a number, not ${String(value)}`)
+}
+
+export const toList = <T>(value: T | readonly T[]): readonly T[] =>
+  Array.isArray(value) ? (value as T[]) : [value as T]

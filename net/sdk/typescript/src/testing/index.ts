@@ -1,0 +1,238 @@
+// `queen-sdk/testing`: a real broker on a manual clock.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { toAck } from '../client/ack.js'
+import type { Message } from '../client/message.js'
+import { type QueenOptions, toTransportSettings } from '../client/options.js'
+import { Queen } from '../client/queen.js'
+import type { Operations, Schemas } from '../generated/openapi.js'
+import { type Query, route } from '../http/path.js'
+import { Transport } from '../http/transport.js'
+import { type ObservedWorker, probes } from '../probe.js'
+import { type QueueRef, toDefinition } from '../queue-definition.js'
+import { sleep } from '../support/async.js'
+import { type Duration, toMillis } from '../support/duration.js'
+import { Log } from '../support/log.js'
+import { rejectUnknown } from '../support/options.js'
+import { BrokerProcess, freePort } from './broker-process.js'
+
+/** Options of `startBroker`. */
+export interface BrokerOptions {
+  /** Default: `QUEEND`, or `queend` on the path. */
+  program?: string
+  /** Broker settings. */
+  env?: Record<string, string>
+  /** Client options that the broker's settings require, such as `tls` and `bearerToken`. */
+  client?: QueenOptions
+  /** How long `settle` waits. Default `'10s'`. */
+  settleTimeout?: Duration
+}
+
+/** A stored message or dead letter with a typed payload. */
+export type Stored<Row, T> = Omit<Row, 'data'> & { data: T }
+
+type Clock = Operations['moveClock']['response']
+
+/** A broker for one test. It observes all workers of this process that use its `url`. */
+export class TestBroker {
+  /** A client that is closed with the broker. */
+  readonly queen: Queen
+  readonly #transport: Transport
+  readonly #clients: Queen[] = []
+  readonly #workers = new Set<ObservedWorker>()
+  readonly #faults = { answers: 0, leases: 0 }
+
+  /** @internal */
+  constructor(
+    readonly url: string,
+    private readonly options: BrokerOptions,
+    private readonly cleanUp: () => Promise<void>,
+  ) {
+    const settings = toTransportSettings({ ...options.client, url, bigints: true })
+    this.#transport = new Transport(
+      settings,
+      options.client?.bearerToken,
+      new Log(undefined, false),
+    )
+    this.queen = this.client()
+    const take = (fault: 'answers' | 'leases') =>
+      this.#faults[fault] > 0 && this.#faults[fault]-- > 0
+    probes.set(url, {
+      workers: this.#workers,
+      dropsResponse: (path) => path === route`/transaction` && take('answers'),
+      beforeCommit: async (message: Message) => {
+        if (take('leases'))
+          await this.#transport.send({
+            method: 'POST',
+            path: route`/ack`,
+            body: toAck(message, 'retry', {}),
+          })
+      },
+    })
+  }
+
+  /** Creates another client that is closed with the broker. */
+  client(options: QueenOptions = {}): Queen {
+    const queen = new Queen({
+      handleSignals: false,
+      ...this.options.client,
+      url: this.url,
+      ...options,
+    })
+    this.#clients.push(queen)
+    return queen
+  }
+
+  /** Resolves when all workers are idle and none has a message that is ready or leased. */
+  async settle(): Promise<void> {
+    const deadline =
+      performance.now() + toMillis(this.options.settleTimeout ?? '10s', 'settleTimeout')
+    const batches = () => [...this.#workers].map((worker) => worker.batches()).join()
+    for (;;) {
+      const before = batches()
+      let busy = this.#describe((worker) => worker.busyWith())
+      if (busy.length === 0) busy = await this.#backlog()
+      if (busy.length === 0 && batches() === before) return
+      if (performance.now() > deadline)
+        throw new Error(
+          `the workers did not settle: ${busy.join('; ') || 'messages keep arriving'}`,
+        )
+      await sleep(5)
+    }
+  }
+
+  /** Moves the clock from one due time to the next, and settles at each. */
+  async advance(duration: Duration): Promise<void> {
+    let left = toMillis(duration, 'the argument of advance()')
+    await this.settle()
+    while (left > 0) {
+      const { now, next } = await this.#clock({ advanceMs: 0 })
+      const untilNext = next ? Math.max(1, Date.parse(next.at) - Date.parse(now)) : left
+      left -= (await this.#clock({ advanceMs: Math.min(untilNext, left) })).advancedMs
+      await this.settle()
+    }
+  }
+
+  /** The queue's messages, oldest first. It consumes nothing. */
+  async messages<T>(queue: QueueRef<unknown, T>): Promise<Stored<Schemas['SeenMessage'], T>[]> {
+    const rows = await this.#list<Stored<Schemas['SeenMessage'], T>>(route`/messages`, {
+      queue: toDefinition(queue).name,
+      from: new Date(0),
+    })
+    return rows.sort(
+      (a, b) =>
+        Date.parse(a.createdAt) - Date.parse(b.createdAt) ||
+        Number(a.partitionId) - Number(b.partitionId) ||
+        a.offset - b.offset,
+    )
+  }
+
+  /** The queue's dead letters, oldest first. */
+  async deadLetters<T>(queue: QueueRef<unknown, T>): Promise<Stored<Schemas['DeadLetter'], T>[]> {
+    return (
+      await this.#list<Stored<Schemas['DeadLetter'], T>>(route`/dlq`, {
+        queue: toDefinition(queue).name,
+      })
+    ).reverse()
+  }
+
+  /** The value of a key, or undefined if it is absent. */
+  async state<T = unknown>(ns: string, key: string): Promise<T | undefined> {
+    const { found, value } = await this.#transport.send<{ found: boolean; value: T }>({
+      method: 'GET',
+      path: route`/kv/${ns}/${key}`,
+    })
+    return found ? value : undefined
+  }
+
+  /** The next transaction reaches the broker, but its response is lost. */
+  loseNextAnswer(): void {
+    this.#faults.answers++
+  }
+
+  /** A worker's next commit finds its lease gone, so its handlers run again. */
+  loseNextLease(): void {
+    this.#faults.leases++
+  }
+
+  /** Stops the workers, the clients and the broker, and removes its data. */
+  async stop(): Promise<void> {
+    try {
+      await Promise.all([...this.#workers].map((worker) => worker.stop()))
+      await Promise.all(this.#clients.map((client) => client.close()))
+    } finally {
+      probes.delete(this.url)
+      this.#transport.close()
+      await this.cleanUp()
+    }
+  }
+
+  #describe(details: (worker: ObservedWorker, index: number) => string[]): string[] {
+    return [...this.#workers].flatMap((worker, index) =>
+      details(worker, index).map(
+        (detail) => `group "${worker.group}" on "${worker.queue}": ${detail}`,
+      ),
+    )
+  }
+
+  async #backlog(): Promise<string[]> {
+    // Fires the timers that are due now.
+    if (this.options.env?.QUEEN_CLOCK !== 'system') await this.#clock({ advanceMs: 0 })
+    const explained = await Promise.all(
+      [...this.#workers].map(({ queue, subscription }) =>
+        this.#transport.send<Schemas['Popped']>({
+          method: 'GET',
+          path: route`/pop/queue/${queue}`,
+          query: { ...subscription, explain: true },
+        }),
+      ),
+    )
+    return this.#describe((_, index) =>
+      (explained[index]?.partitions ?? [])
+        .filter(({ state }) => state === 'ready' || state === 'leased')
+        .map(({ partition, state }) => `partition "${partition}" is ${state}`),
+    )
+  }
+
+  #clock(body: { advanceMs: number }): Promise<Clock> {
+    return this.#transport.send({ method: 'POST', path: route`/admin/clock`, body })
+  }
+
+  async #list<Row>(path: string, query: Query): Promise<Row[]> {
+    const rows: Row[] = []
+    for (;;) {
+      const { messages } = await this.#transport.send<{ messages: Row[] }>({
+        method: 'GET',
+        path,
+        query: { ...query, limit: 1000, offset: rows.length },
+      })
+      if (messages.length === 0) return rows
+      rows.push(...messages)
+    }
+  }
+}
+
+/** Starts `queend` on loopback with a temporary directory and `QUEEN_CLOCK=manual`. */
+export async function startBroker(options: BrokerOptions = {}): Promise<TestBroker> {
+  rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout'], 'startBroker()')
+  const directory = await mkdtemp(join(tmpdir(), 'queen-test-'))
+  const port = await freePort()
+  const env = { QUEEN_CLOCK: 'manual', ...options.env, QUEEN_RAFT_DIR: directory }
+  const broker = new BrokerProcess(options.program ?? process.env.QUEEND ?? 'queend', port, env)
+  const cleanUp = async () => {
+    await broker.kill()
+    await rm(directory, { recursive: true, force: true })
+  }
+  try {
+    await broker.listening()
+    return new TestBroker(
+      `${options.env?.QUEEN_TLS_CERT ? 'https' : 'http'}://127.0.0.1:${port}`,
+      options,
+      cleanUp,
+    )
+  } catch (error) {
+    await cleanUp()
+    throw error
+  }
+}

@@ -1,0 +1,206 @@
+// Turns finished steps into transactions within the broker's limits. Pure functions.
+import type { Lock } from '../client/lock.js'
+import type { Message } from '../client/message.js'
+import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
+import { encode, encodeWith } from '../support/json.js'
+import {
+  collapseTimers,
+  collapseWrites,
+  type Effects,
+  isBounded,
+  type KeyId,
+  splitKeyId,
+  timerId,
+  type Write,
+} from './effects.js'
+
+export type Outcome =
+  | { status: 'completed' }
+  /** Without an error, the message is handed back unprocessed. */
+  | { status: 'failed' | 'retry' | 'dlq'; error?: Error; delayMs?: number }
+
+export interface FinishedStep {
+  message: Message
+  outcome: Outcome
+  effects: Effects
+}
+
+/** The version of a key that the partition has read, or undefined if it has not read it. */
+export type VersionOf = (id: KeyId) => number | undefined
+
+/** One partition's share of a transaction. */
+export interface Part {
+  steps: FinishedStep[]
+  acks: string[]
+  pushes: string[]
+  kv: { id: KeyId; op: string; json: string }[]
+  guards: Lock[]
+  timers: TimerOperation[]
+  bytes: number
+}
+
+const limits = { kv: 64, timers: 256, bytes: 4 << 20 }
+
+function exceededLimit(kv: number, timers: number, bytes: number): string | undefined {
+  if (kv > limits.kv) return `${kv} KV operations exceed the limit of ${limits.kv}`
+  if (timers > limits.timers) return `${timers} timers exceed the limit of ${limits.timers}`
+  return bytes > limits.bytes ? `${bytes} bytes exceed the limit of ${limits.bytes}` : undefined
+}
+
+export const exceededBy = (part: Part): string | undefined =>
+  exceededLimit(part.kv.length + part.guards.length, part.timers.length, part.bytes)
+
+function kvOperations(id: KeyId, write: Write | undefined, expect: number | undefined): Part['kv'] {
+  const target = splitKeyId(id)
+  const operation = (op: string, fields: object) => ({
+    id,
+    op,
+    json: encode({ op, ...target, ...fields }),
+  })
+  const check = () => (expect === undefined ? [] : [operation('check', { expect, required: true })])
+  switch (write?.op) {
+    case undefined:
+      return check()
+    case 'put':
+      return [
+        {
+          id,
+          op: 'put',
+          json: encodeWith(
+            { op: 'put', ...target, ...write.expiry, expect, required: true },
+            'value',
+            write.json,
+          ),
+        },
+      ]
+    case 'delete':
+      // A required delete of an absent key would roll back.
+      return expect === 0
+        ? check()
+        : [operation('delete', { expect, required: expect !== undefined })]
+    case 'incr':
+      return [
+        ...check(),
+        operation('incr', {
+          delta: write.delta,
+          min: write.min,
+          max: write.max,
+          ...write.expiry,
+          required: true,
+        }),
+      ]
+  }
+}
+
+/** An ack completes the messages before it, so only the last success and a failure are named. */
+function acksOf(steps: FinishedStep[]): string[] {
+  return steps
+    .slice(steps.at(-1)!.outcome.status === 'completed' ? -1 : -2)
+    .map(({ message, outcome }) => {
+      const { transactionId, partitionId, leaseId, consumerGroup } = message
+      const details =
+        outcome.status === 'completed'
+          ? {}
+          : {
+              error: outcome.error && String(outcome.error.message).slice(0, 16_384),
+              delayMs: outcome.delayMs,
+            }
+      return JSON.stringify({
+        type: 'ack',
+        transactionId,
+        partitionId,
+        leaseId,
+        consumerGroup,
+        status: outcome.status,
+        ...details,
+      })
+    })
+}
+
+/** Merges steps. Returns undefined if their writes to one key cannot collapse. */
+function merge(steps: FinishedStep[], versionOf: VersionOf): Part | undefined {
+  const keys = new Map<KeyId, Write | undefined>()
+  const timers = new Map<string, TimerOperation>()
+  for (const { effects } of steps) {
+    for (const [id, write] of effects.keys) {
+      try {
+        keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))
+      } catch {
+        return undefined
+      }
+    }
+    for (const [id, timer] of effects.timers) timers.set(id, collapseTimers(timers.get(id), timer))
+  }
+  const pushes = steps.flatMap(({ effects }) => effects.pushes)
+  const kv = [...keys].flatMap(([id, write]) => kvOperations(id, write, versionOf(id)))
+  const texts = [
+    ...pushes,
+    ...kv.map(({ json }) => json),
+    ...[...timers.values()].map(({ json = '' }) => json),
+  ]
+  return {
+    steps,
+    acks: acksOf(steps),
+    pushes,
+    kv,
+    guards: [...new Set(steps.flatMap(({ effects }) => effects.guards))],
+    timers: [...timers.values()],
+    bytes: texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0),
+  }
+}
+
+export const endsBatch = ({ outcome, effects }: FinishedStep): boolean =>
+  outcome.status !== 'completed' || [...effects.keys.values()].some(isBounded)
+
+/** The longest prefix of `steps` that fits in one transaction, or the first step if none does. */
+export function planPart(steps: FinishedStep[], versionOf: VersionOf): Part {
+  const whole = merge(steps, versionOf)
+  if (whole && (steps.length === 1 || !exceededBy(whole))) return whole
+  let best = merge(steps.slice(0, 1), versionOf)!
+  for (let tooMany = steps.length; tooMany - best.steps.length > 1;) {
+    const count = (best.steps.length + tooMany) >> 1
+    const part = merge(steps.slice(0, count), versionOf)
+    if (part && !exceededBy(part)) best = part
+    else tooMany = count
+  }
+  return best
+}
+
+/** Groups parts into transactions whose parts share no key, timer or lock. */
+export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
+  const bins: { entries: T[]; used: Set<string>; kv: number; timers: number; bytes: number }[] = []
+  for (const entry of entries) {
+    const { kv, guards, timers, bytes } = entry.part
+    const resources = [
+      ...kv.map(({ id }) => id),
+      ...timers.map(timerId),
+      ...guards.map(({ name }) => `#${name}`),
+    ]
+    const operations = kv.length + guards.length
+    let bin = bins.find(
+      (bin) =>
+        !exceededLimit(bin.kv + operations, bin.timers + timers.length, bin.bytes + bytes) &&
+        !resources.some((id) => bin.used.has(id)),
+    )
+    if (!bin) bins.push((bin = { entries: [], used: new Set(), kv: 0, timers: 0, bytes: 0 }))
+    bin.entries.push(entry)
+    for (const id of resources) bin.used.add(id)
+    bin.kv += operations
+    bin.timers += timers.length
+    bin.bytes += bytes
+  }
+  return bins.map((bin) => bin.entries)
+}
+
+/** Results come in the order acks, pushes, KV operations, guards, timers. */
+export function encodeTransaction(
+  parts: Part[],
+  guards: object[],
+  timers: TimerOperation[],
+): string {
+  const pushes = parts.flatMap((part) => part.pushes)
+  const operations = parts.flatMap((part) => part.acks)
+  if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
+  const kv = [...parts.flatMap((part) => part.kv.map(({ json }) => json)), ...guards.map(encode)]
+  return `{"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]}`
+}

@@ -1,0 +1,97 @@
+// What a step stages, and how staged writes to one key or timer collapse. Pure functions.
+import type { WireExpiry } from '../client/kv-operations.js'
+import type { Lock } from '../client/lock.js'
+import { sameRule, type TimerOperation } from '../client/timer-operation.js'
+import { decode, encode } from '../support/json.js'
+
+type Numeric = number | bigint
+
+export type Write =
+  | { op: 'put'; json: string; expiry: WireExpiry }
+  | { op: 'delete' }
+  | { op: 'incr'; delta: Numeric; expiry: WireExpiry; min?: Numeric; max?: Numeric }
+
+/** `<ns>/<key>`. A namespace contains no slash. */
+export type KeyId = string
+
+export function keyId(ns: string, key: string): KeyId {
+  if (typeof ns !== 'string' || ns.includes('/') || typeof key !== 'string') {
+    throw new TypeError('a namespace must be a string without "/", and a key must be a string')
+  }
+  return `${ns}/${key}`
+}
+
+export const splitKeyId = (id: KeyId) => ({
+  ns: id.slice(0, id.indexOf('/')),
+  key: id.slice(id.indexOf('/') + 1),
+})
+
+export interface Effects {
+  /** Encoded items. */
+  pushes: string[]
+  /** The keys that the step read or wrote. A key that it only read maps to undefined. */
+  keys: Map<KeyId, Write | undefined>
+  timers: Map<string, TimerOperation>
+  guards: Lock[]
+}
+
+export const noEffects = (): Effects => ({
+  pushes: [],
+  keys: new Map(),
+  timers: new Map(),
+  guards: [],
+})
+
+/** Keeps the reads, because the decision to fail or skip a message depends on them too. */
+export const readsOnly = ({ keys }: Effects): Effects => ({
+  ...noEffects(),
+  keys: new Map([...keys.keys()].map((id) => [id, undefined])),
+})
+
+export const isBounded = (write: Write | undefined): boolean =>
+  write?.op === 'incr' && (write.min !== undefined || write.max !== undefined)
+
+function add(a: Numeric, b: Numeric): Numeric {
+  const whole = (value: Numeric) => typeof value === 'bigint' || Number.isSafeInteger(value)
+  if (!whole(a) || !whole(b)) return Number(a) + Number(b)
+  const sum = BigInt(a) + BigInt(b)
+  return Number.isSafeInteger(Number(sum)) ? Number(sum) : sum
+}
+
+/** The JSON text of a key after `write`. Undefined means absent. Throws where the broker would reject an `incr`. */
+export function applyWrite(json: string | undefined, write: Write): string | undefined {
+  if (write.op !== 'incr') return write.op === 'put' ? write.json : undefined
+  const current = json === undefined ? 0 : decode(json, true)
+  if (typeof current !== 'number' && typeof current !== 'bigint')
+    throw new TypeError('kv.incr() of a value that is not a number')
+  const sum = add(current, write.delta)
+  if (sum < (write.min ?? -Infinity) || sum > (write.max ?? Infinity))
+    throw new RangeError('kv.incr() would exceed its bounds')
+  return encode(sum)
+}
+
+/** One write with the effect of both. Throws if there is none. */
+export function collapseWrites(first: Write | undefined, second: Write): Write {
+  if (!first) return second
+  if (isBounded(first))
+    throw new TypeError('a kv.incr() with bounds must be the last write to its key in a step')
+  if (second.op !== 'incr') return second
+  if (first.op === 'incr')
+    return { ...second, delta: add(first.delta, second.delta), expiry: first.expiry }
+  // An increment keeps the lifetime of an existing key.
+  const expiry = first.op === 'put' ? first.expiry : second.expiry
+  return { op: 'put', json: applyWrite(applyWrite(undefined, first), second)!, expiry }
+}
+
+export const timerId = ({ queue, timerKey }: TimerOperation): string =>
+  JSON.stringify([queue, timerKey])
+
+/** The later operation wins, but an `ensure` must not keep a run that the earlier one replaced. */
+export function collapseTimers(
+  first: TimerOperation | undefined,
+  second: TimerOperation,
+): TimerOperation {
+  const restarts =
+    first && second.op === 'ensure' && !(first.op === 'ensure' && sameRule(first, second))
+  return restarts ? { ...second, op: 'schedule' } : second
+}

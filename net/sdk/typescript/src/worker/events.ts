@@ -1,0 +1,33 @@
+import type { Message } from '../client/message.js'
+
+/** What a worker reports to `onEvent`. */
+export type WorkerEvent =
+  /** The steps of these messages committed in one transaction. */
+  | { type: 'committed'; messages: Message[] }
+  | { type: 'retried'; message: Message; error: Error; delayMillis: number }
+  | { type: 'deadLettered'; message: Message; error: Error }
+  /** These messages will be delivered again. */
+  | { type: 'leaseLost'; messages: Message[]; reason: string }
+  /** The event loop did not run for this long. */
+  | { type: 'blocked'; millis: number }
+  | { type: 'connection'; state: 'lost' | 'restored'; error?: Error }
+
+const name = (message: Message) => `message ${message.id} of partition "${message.partition}"`
+
+/** The default log line. Commits have none. */
+export function describeEvent(event: WorkerEvent): string | undefined {
+  switch (event.type) {
+    case 'committed':
+      return undefined
+    case 'retried':
+      return `${name(event.message)} will be retried in ${event.delayMillis} ms: ${event.error.message}`
+    case 'deadLettered':
+      return `${name(event.message)} was dead-lettered: ${event.error.message}`
+    case 'leaseLost':
+      return `lost the lease on ${name(event.messages[0]!)}: ${event.reason}`
+    case 'blocked':
+      return `the event loop was blocked for ${event.millis} ms`
+    case 'connection':
+      return `connection ${event.state}${event.error ? `: ${event.error.message}` : ''}`
+  }
+}

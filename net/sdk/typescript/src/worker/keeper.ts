@@ -1,0 +1,79 @@
+import { join } from 'node:path'
+import { Worker as Thread } from 'node:worker_threads'
+import { toError } from '../errors.js'
+import type { Transport } from '../http/transport.js'
+import type { KeeperCommand, KeeperReport } from './keeper-protocol.js'
+
+export interface LeaseHolder {
+  lost(reason: string): void
+  /** The keeper's thread has crashed. */
+  failed(error: Error): void
+}
+
+/** Renews the leases of a client's workers from a thread of its own. */
+export class LeaseKeeper {
+  readonly #holders = new Map<string, LeaseHolder>()
+  #thread?: Thread
+  #ready?: Promise<void>
+  #token?: string
+  #failure?: Error
+
+  constructor(private readonly transport: Transport) {}
+
+  start(): Promise<void> {
+    return (this.#ready ??= new Promise((resolve, reject) => {
+      const thread = new Thread(join(__dirname, 'keeper-thread.js'), {
+        workerData: this.transport.settings,
+        execArgv: [],
+      })
+      this.#thread = thread
+      thread.on('error', (error) => {
+        this.#failure = error
+        reject(error)
+        for (const holder of this.#holders.values()) holder.failed(error)
+      })
+      thread.on('message', (report: KeeperReport) => {
+        if (report.type === 'lost') this.#holders.get(report.leaseId)?.lost(report.reason)
+        else if (report.type === 'unauthorized') void this.#refreshToken()
+        else {
+          thread.unref()
+          resolve()
+        }
+      })
+    }))
+  }
+
+  keep(leaseId: string, seconds: number, deadlines: BigInt64Array, holder: LeaseHolder): void {
+    if (this.#failure) return holder.failed(this.#failure)
+    this.#holders.set(leaseId, holder)
+    this.#shareToken()
+    this.#post({ type: 'keep', leaseId, seconds, deadlines })
+  }
+
+  drop(leaseId: string): void {
+    if (this.#holders.delete(leaseId)) this.#post({ type: 'drop', leaseId })
+  }
+
+  async close(): Promise<void> {
+    await this.#thread?.terminate()
+  }
+
+  async #refreshToken(): Promise<void> {
+    try {
+      await this.transport.resolveToken(true)
+      this.#shareToken()
+    } catch (error) {
+      this.transport.log.write('warn', toError(error).message)
+    }
+  }
+
+  #shareToken(): void {
+    if (this.#token === this.transport.token) return
+    this.#token = this.transport.token
+    this.#post({ type: 'token', token: this.#token })
+  }
+
+  #post(command: KeeperCommand): void {
+    this.#thread!.postMessage(command)
+  }
+}

@@ -1,0 +1,122 @@
+import { type Expiry, expiryNames, toExpiry, type WireExpiry } from '../client/kv-operations.js'
+import type { Where } from '../client/pop.js'
+import { maxDelayMillis } from '../errors.js'
+import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { encode } from '../support/json.js'
+import { integerAtLeast, rejectUnknown } from '../support/options.js'
+import type { WorkerEvent } from './events.js'
+
+/** Per-partition state: the KV row in `ns` whose key is the partition name. Needs `ttl` or `forever`. */
+export interface StateOptions<S> extends Omit<Expiry, 'until'> {
+  ns: string
+  initial: S
+}
+
+/** Options of `queen.worker()`. */
+export interface WorkerOptions<S = undefined> {
+  /** The consumer group. */
+  group: string
+  /** Where a new group starts. Default `all`. */
+  from?: 'all' | 'new' | Date
+  /** Partitions in progress at once. Default 8. */
+  concurrency?: number
+  /** Messages per pop. Default 50. */
+  batch?: number
+  /** Default `'30s'`. It is renewed at a third of its length. */
+  lease?: Duration
+  /** Per handler call. Default `'5m'`. */
+  timeout?: Duration
+  /** How long `stop()` waits for running handlers. Default `'25s'`. */
+  grace?: Duration
+  /** The delay after a failure, which doubles up to `max`. Default `'1s'` to `'5m'`. */
+  backoff?: Duration | { initial?: Duration; max?: Duration }
+  where?: Where
+  state?: StateOptions<S>
+  /** Replaces the default logging. */
+  onEvent?: (event: WorkerEvent) => void
+}
+
+export interface WorkerSettings {
+  group: string
+  subscription: Record<string, string | undefined>
+  concurrency: number
+  batch: number
+  leaseSeconds: number
+  timeoutMillis: number
+  graceMillis: number
+  backoff: { initialMillis: number; maxMillis: number }
+  state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry }
+}
+
+export function toSettings(options: WorkerOptions<unknown>): WorkerSettings {
+  rejectUnknown(
+    options,
+    [
+      'group',
+      'from',
+      'concurrency',
+      'batch',
+      'lease',
+      'timeout',
+      'grace',
+      'backoff',
+      'where',
+      'state',
+      'onEvent',
+    ],
+    'worker()',
+  )
+  const { group, from = 'all', where, state } = options
+  if (typeof group !== 'string' || group === '') throw new TypeError('worker() needs a group')
+  if (from !== 'all' && from !== 'new' && !(from instanceof Date))
+    throw new TypeError("from must be 'all', 'new' or a Date")
+  const backoff =
+    typeof options.backoff === 'string' ? { initial: options.backoff } : (options.backoff ?? {})
+  rejectUnknown(backoff, ['initial', 'max'], 'backoff')
+  const initialMillis = toMillis(backoff.initial ?? '1s', 'backoff')
+  const maxMillis = backoff.max
+    ? toMillis(backoff.max, 'backoff.max')
+    : Math.max(initialMillis, 300_000)
+  if (maxMillis > maxDelayMillis) throw new RangeError("backoff must be at most '7d'")
+  if (state) {
+    rejectUnknown(
+      state,
+      ['ns', 'initial', ...expiryNames.filter((name) => name !== 'until')],
+      'state',
+    )
+    if (!/^[a-z0-9][a-z0-9._-]{0,63}$/.test(state.ns ?? '')) {
+      throw new TypeError(
+        'state.ns must be 1 to 64 of a-z, 0-9, ".", "_" and "-", starting with a letter or digit',
+      )
+    }
+  }
+  return {
+    group,
+    subscription: {
+      consumerGroup: group,
+      ...(from instanceof Date
+        ? { subscriptionFrom: from.toISOString() }
+        : { subscriptionMode: from }),
+      where: typeof where === 'object' ? encode(where) : where,
+    },
+    concurrency: integerAtLeast(1, options.concurrency ?? 8, 'concurrency'),
+    batch: integerAtLeast(1, options.batch ?? 50, 'batch'),
+    leaseSeconds: integerAtLeast(
+      1,
+      Math.ceil(toTimerMillis(options.lease ?? '30s', 'lease') / 1000),
+      'lease in seconds',
+    ),
+    timeoutMillis: integerAtLeast(
+      1,
+      toTimerMillis(options.timeout ?? '5m', 'timeout'),
+      'timeout in milliseconds',
+    ),
+    graceMillis: toTimerMillis(options.grace ?? '25s', 'grace'),
+    backoff: { initialMillis, maxMillis },
+    state: state && {
+      ns: state.ns,
+      initialJson: state.initial === undefined ? undefined : encode(state.initial),
+      expiry: toExpiry(state),
+    },
+  }
+}

@@ -1,0 +1,293 @@
+import { type Expiry, expiryNames, type IncrOptions, toExpiry } from '../client/kv-operations.js'
+import type { Lock } from '../client/lock.js'
+import type { Headers, Message, Name } from '../client/message.js'
+import type { TimerOperation } from '../client/timer-operation.js'
+import { QueenError } from '../errors.js'
+import { handlerScope } from '../handler-scope.js'
+import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
+import { Lazy } from '../support/async.js'
+import { type Duration, toMillis } from '../support/duration.js'
+import { decode, encode, encodeWith } from '../support/json.js'
+import { rejectUnknown, toName } from '../support/options.js'
+import { withTraceHeaders } from '../tracing.js'
+import {
+  applyWrite,
+  collapseTimers,
+  collapseWrites,
+  type Effects,
+  type KeyId,
+  keyId,
+  noEffects,
+  readsOnly,
+  timerId,
+  type Write,
+} from './effects.js'
+import type { WorkerSettings } from './options.js'
+
+/** Handles one message. It may run more than once; what it stages commits once. */
+export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
+
+/** The reason of an aborted `step.signal`. */
+export type CancelReason = 'lease_lost' | 'timeout' | 'shutdown'
+
+/** Options of a staged message. `partition` defaults to that of the input. */
+export interface StepPushOptions {
+  partition?: Name
+  headers?: Headers
+}
+
+/** Options of a staged timer. It needs `delay`, `every` or `cron`. */
+export interface StepScheduleOptions
+  extends
+    StepPushOptions,
+    Pick<TimerOperation, 'cron' | 'timeZone' | 'until' | 'count' | 'catchUp'> {
+  delay?: Duration
+  every?: Duration
+}
+
+/** Keys other than the state. Reads see staged writes and are checked by version at commit. */
+export interface StepKv {
+  /** Resolves with the value, or undefined if the key is absent. */
+  get<T = unknown>(ns: string, key: string): Promise<T | undefined>
+  put(ns: string, key: string, value: unknown, expiry: Expiry): void
+  delete(ns: string, key: string): void
+  /** The message fails if the result is outside `min` and `max`. */
+  incr(
+    ns: string,
+    key: string,
+    delta: number | bigint,
+    options: Omit<IncrOptions, 'required'>,
+  ): void
+}
+
+/** Stages the effects that commit with the message's ack. */
+export interface Step<S = undefined> {
+  /** The partition's state. Change it in place or assign to it; `undefined` deletes it. */
+  get state(): S
+  set state(value: S | undefined)
+  readonly kv: StepKv
+  /** An idempotency key for other systems: the same on every redelivery and replay. */
+  readonly key: string
+  /** Aborts with a `CancelReason`. */
+  readonly signal: AbortSignal
+  /** Stages a message. */
+  push<I>(queue: QueueRef<unknown, I>, data: NoInfer<I>, options?: StepPushOptions): void
+  /** Stages a timer. A recurring one keeps its next run if its rule is unchanged. */
+  schedule<I>(
+    queue: QueueRef<unknown, I>,
+    key: Name,
+    data: NoInfer<I>,
+    options: StepScheduleOptions,
+  ): void
+  /** Stages the removal of a timer. */
+  cancel(queue: QueueRef, key: Name): void
+  /** Marks a fact for this group. If it is marked already, resolves false and the step stages nothing. */
+  once(key: Name, expiry: Expiry): Promise<boolean>
+  /** Commits only while the lock is held. */
+  guard(lock: Lock): void
+  /** Allows `task` to write through the client. Such writes repeat when the handler runs again. */
+  outside<R>(task: () => R): R
+}
+
+const onceNamespace = 'queen-once'
+
+export class StagedStep implements Step<unknown> {
+  readonly #effects = noEffects()
+  readonly #checks = new PendingChecks()
+  readonly #cancellation = new AbortController()
+  readonly #stateId: KeyId | undefined
+  readonly #stateJson: string | undefined
+  #state: unknown
+  #markers?: Map<KeyId, Promise<boolean>>
+  #ended = false
+  #repeatedFact = false
+
+  constructor(
+    private readonly message: Message,
+    private readonly settings: WorkerSettings,
+    storedState: string | undefined,
+    /** Reads a key as the partition's earlier steps left it. */
+    private readonly read: (id: KeyId) => Promise<string | undefined>,
+  ) {
+    if (!settings.state) return
+    this.#stateId = keyId(settings.state.ns, message.partition)
+    this.#stateJson = storedState ?? settings.state.initialJson
+    this.#state = this.#stateJson === undefined ? undefined : decode(this.#stateJson, true)
+    this.#effects.keys.set(this.#stateId, undefined)
+  }
+
+  get state(): unknown {
+    return this.#state
+  }
+  set state(value: unknown) {
+    this.#assertRunning()
+    if (!this.#stateId) throw new TypeError('step.state needs the worker option "state"')
+    this.#state = value
+  }
+  get key(): string {
+    return `${this.settings.group}:${this.message.replayOf?.messageId ?? this.message.id}`
+  }
+  get signal(): AbortSignal {
+    return this.#cancellation.signal
+  }
+
+  readonly kv: StepKv = {
+    get: <T>(ns: string, key: string) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
+    put: (ns, key, value, expiry = {}) => {
+      rejectUnknown(expiry, expiryNames, 'step.kv.put()')
+      this.#write(keyId(ns, key), { op: 'put', json: encode(value), expiry: toExpiry(expiry) })
+    },
+    delete: (ns, key) => this.#write(keyId(ns, key), { op: 'delete' }),
+    incr: (ns, key, delta, options = {}) => {
+      rejectUnknown(options, [...expiryNames, 'min', 'max'], 'step.kv.incr()')
+      const { min, max } = options
+      if (
+        [delta, min ?? 0, max ?? 0].some(
+          (value) => typeof value !== 'bigint' && !Number.isFinite(value),
+        )
+      ) {
+        throw new RangeError('the delta and bounds of step.kv.incr() must be finite numbers')
+      }
+      this.#write(keyId(ns, key), { op: 'incr', delta, min, max, expiry: toExpiry(options) })
+    },
+  }
+
+  push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): void {
+    rejectUnknown(options, ['partition', 'headers'], 'step.push()')
+    this.#effects.pushes.push(
+      encodeWith(this.#address(queue, data, options), 'payload', encode(data)),
+    )
+  }
+
+  schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
+    rejectUnknown(
+      options ?? {},
+      ['delay', 'every', 'cron', 'timeZone', 'until', 'count', 'catchUp', 'partition', 'headers'],
+      'step.schedule()',
+    )
+    const { delay, every, ...rule } = options ?? {}
+    if (!delay && !every && !rule.cron)
+      throw new TypeError('step.schedule() needs delay, every or cron')
+    this.#stageTimer({
+      ...rule,
+      ...this.#address(queue, data, options),
+      op: every || rule.cron ? 'ensure' : 'schedule',
+      timerKey: toName(key, 'key'),
+      delayMs: delay ? toMillis(delay, 'delay') : undefined,
+      every: every ? toMillis(every, 'every') : undefined,
+      json: encode(data),
+    })
+  }
+
+  cancel(queue: QueueRef, key: Name): void {
+    this.#assertRunning()
+    this.#stageTimer({
+      op: 'cancel',
+      queue: toDefinition(queue).name,
+      timerKey: toName(key, 'key'),
+    })
+  }
+
+  once(key: Name, options: Expiry = {}): Promise<boolean> {
+    this.#assertRunning()
+    rejectUnknown(options, expiryNames, 'step.once()')
+    const expiry = toExpiry(options)
+    const id = keyId(
+      onceNamespace,
+      `${encodeURIComponent(this.settings.group)}/${toName(key, 'key')}`,
+    )
+    const mark = async () => {
+      const first = (await this.read(id)) === undefined
+      this.#effects.keys.set(id, first ? { op: 'put', json: 'true', expiry } : undefined)
+      this.#repeatedFact ||= !first
+      return first
+    }
+    this.#markers ??= new Map()
+    if (!this.#markers.has(id)) this.#markers.set(id, this.#checks.add(mark()))
+    return this.#markers.get(id)!
+  }
+
+  guard(lock: Lock): void {
+    this.#assertRunning()
+    lock.guard()
+    this.#effects.guards.push(lock)
+  }
+
+  outside<R>(task: () => R): R {
+    // A lazy client call starts when it is resolved, so that must happen out here too.
+    return handlerScope.run(undefined, () => {
+      const result = task()
+      return result instanceof Lazy ? (result.then() as R) : result
+    })
+  }
+
+  abort(reason: CancelReason): void {
+    this.#ended = true
+    this.#cancellation.abort(reason)
+  }
+
+  /** Ends staging. `failure` holds the handler's error, if any. */
+  async finish(failure?: {
+    error: unknown
+  }): Promise<{ effects: Effects; failure?: { error: unknown } }> {
+    this.#ended = true
+    try {
+      await this.#checks.finish()
+      if (!failure && !this.#repeatedFact) this.#stageState()
+    } catch (error) {
+      failure ??= { error }
+    }
+    if (this.#repeatedFact) return { effects: readsOnly(this.#effects) }
+    return { effects: failure ? readsOnly(this.#effects) : this.#effects, failure }
+  }
+
+  #stageState(): void {
+    if (!this.#stateId) return
+    const json = this.#state === undefined ? undefined : encode(this.#state)
+    if (json === this.#stateJson) return
+    this.#effects.keys.set(
+      this.#stateId,
+      json === undefined
+        ? { op: 'delete' }
+        : { op: 'put', json, expiry: this.settings.state!.expiry },
+    )
+  }
+
+  async #get(id: KeyId): Promise<unknown> {
+    this.#assertRunning()
+    if (id === this.#stateId) return structuredClone(this.#state)
+    const staged = this.#effects.keys.get(id)
+    this.#effects.keys.set(id, staged)
+    const stored = await this.read(id)
+    const json = staged ? applyWrite(stored, staged) : stored
+    return json === undefined ? undefined : decode(json, true)
+  }
+
+  #write(id: KeyId, write: Write): void {
+    this.#assertRunning()
+    if (id === this.#stateId)
+      throw new TypeError("this key is the partition's state; change step.state instead")
+    this.#effects.keys.set(id, collapseWrites(this.#effects.keys.get(id), write))
+  }
+
+  #address<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions) {
+    this.#assertRunning()
+    const definition = toDefinition(queue)
+    this.#checks.validate(definition, data)
+    return {
+      queue: definition.name,
+      partition: toName(options.partition ?? this.message.partition, 'partition'),
+      headers: withTraceHeaders(options.headers),
+    }
+  }
+
+  #stageTimer(timer: TimerOperation): void {
+    const id = timerId(timer)
+    this.#effects.timers.set(id, collapseTimers(this.#effects.timers.get(id), timer))
+  }
+
+  #assertRunning(): void {
+    if (this.#ended)
+      throw new QueenError('this step has ended; await all work inside the handler', 'STEP_ENDED')
+  }
+}

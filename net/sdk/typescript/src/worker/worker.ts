@@ -1,0 +1,310 @@
+import { hostname } from 'node:os'
+import { type ClientContext, tracked } from '../client/context.js'
+import { byPartition, type Message } from '../client/message.js'
+import { HttpError, RetryAfter, toError } from '../errors.js'
+import type { Operations } from '../generated/openapi.js'
+import { handlerScope } from '../handler-scope.js'
+import { route } from '../http/path.js'
+import { backoffMillis } from '../http/retry.js'
+import type { ObservedWorker } from '../probe.js'
+import type { QueueDefinition } from '../queue-definition.js'
+import { forwardAbort, sharedController, sleep } from '../support/async.js'
+import type { Outcome } from './commit-plan.js'
+import { Committer } from './committer.js'
+import { describeEvent, type WorkerEvent } from './events.js'
+import { FailureCounts, outcomeOfError } from './failures.js'
+import type { LeaseKeeper } from './keeper.js'
+import { toSettings, type WorkerOptions, type WorkerSettings } from './options.js'
+import { PartitionRun, type RunContext } from './partition-run.js'
+import { Session, type StoredKey } from './session.js'
+import type { Handler } from './step.js'
+
+const maxPartitionsPerPop = 64
+const longPollMillis = 30_000
+/** After the grace period, the time for handing messages back. */
+const handBackMillis = 3000
+const blockedCheckMillis = 250
+const blockedThresholdMillis = 1000
+/** How long pops take single messages after a batch with a repeated id. */
+const singlePopMillis = 60_000
+
+/** An ack names a message by its id, so it cannot tell two messages with the same id apart. */
+const repeatsId = (messages: Message[]) =>
+  new Set(messages.map(({ transactionId }) => transactionId)).size < messages.length
+
+/** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
+export class Worker {
+  readonly #settings: WorkerSettings
+  readonly #context: RunContext
+  readonly #onEvent: WorkerOptions['onEvent']
+  readonly #stopping = sharedController()
+  readonly #halted = sharedController()
+  readonly #failures = new FailureCounts()
+  /** The partitions that occupy a slot. */
+  readonly #runs = new Set<PartitionRun>()
+  readonly #polls = new Set<Promise<void>>()
+  #reservedSlots = 0
+  #batches = 0
+  #subscribed = false
+  #singlePopsUntil = 0
+  #running?: Promise<void>
+  #fatal?: Error
+
+  /** @internal */
+  constructor(
+    private readonly client: ClientContext,
+    private readonly keeper: LeaseKeeper,
+    queue: QueueDefinition,
+    options: WorkerOptions<unknown>,
+    handler: Handler<unknown, unknown>,
+  ) {
+    if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
+    this.#settings = toSettings(options)
+    this.#onEvent = options.onEvent
+    const emit = (event: WorkerEvent) => this.#emit(event)
+    const session = new Session(client.transport, queue.name, emit)
+    const committer = new Committer(session, this.#halted.signal, (error) => this.#fail(error))
+    const outcomeOf = (message: Message, error: Error) => this.#outcomeOf(message, error)
+    this.#context = {
+      queue,
+      settings: this.#settings,
+      handler,
+      session,
+      committer,
+      stopping: this.#stopping.signal,
+      emit,
+      outcomeOf,
+    }
+  }
+
+  /** Runs until `stop()`, `close()` or a signal. Rejects only for faults of configuration. */
+  run(): Promise<void> {
+    return (this.#running ??= handlerScope.run(undefined, () => tracked(this.client, this.#run())))
+  }
+
+  /** Stops polling, hands back unstarted messages and lets running handlers commit within `grace`. */
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await Promise.allSettled([this.#running])
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping
+    const unlink = forwardAbort(this.client.closing, this.#stopping)
+    const observed = this.#observed()
+    const { probe } = this.client.transport
+    const watchdog = this.#watchEventLoop()
+    probe?.workers.add(observed)
+    try {
+      if (!signal.aborted) await Promise.all([this.keeper.start(), this.#configureQueue()])
+      this.#fillSlots()
+    } catch (error) {
+      if (!signal.aborted) this.#fail(toError(error))
+    }
+    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    await this.#drain()
+    clearInterval(watchdog)
+    probe?.workers.delete(observed)
+    unlink()
+    if (this.#fatal) throw this.#fatal
+  }
+
+  async #configureQueue(): Promise<void> {
+    const { queue, session } = this.#context
+    const body = { queue: queue.name, mode: 'merge', options: queue.options }
+    const { options } = await session.send<Operations['configureQueue']['response']>({
+      method: 'POST',
+      path: route`/configure`,
+      body,
+      signal: this.#stopping.signal,
+    })
+    const warn = (text: string) => session.transport.log.warnOnce(`queue "${queue.name}" ${text}`)
+    if (options.deliveryLimit === 0)
+      warn('has no deliveryLimit: a message that crashes its worker is redelivered forever')
+    if (!options.deadLetterQueue && !options.dlqAfterMaxRetries)
+      warn('keeps no dead letters: a message that exhausts its retries is dropped')
+  }
+
+  /** Starts pops for all free slots. A pop reserves the slots that it may fill. */
+  #fillSlots(): void {
+    const { concurrency } = this.#settings
+    const batch = performance.now() < this.#singlePopsUntil ? 1 : this.#settings.batch
+    while (!this.#stopping.signal.aborted) {
+      const slots = Math.min(
+        concurrency - this.#runs.size - this.#reservedSlots,
+        batch,
+        maxPartitionsPerPop,
+      )
+      if (slots <= 0) return
+      this.#reservedSlots += slots
+      const poll: Promise<void> = this.#poll(slots, batch)
+        .catch((error: unknown) => {
+          if (!this.#stopping.signal.aborted) this.#fail(toError(error))
+        })
+        .finally(() => this.#polls.delete(poll))
+      this.#polls.add(poll)
+    }
+  }
+
+  async #poll(slots: number, batch: number): Promise<void> {
+    const { queue, session } = this.#context
+    const { subscription, leaseSeconds } = this.#settings
+    const response = await session.send<{ messages: Message[] } | undefined>({
+      method: 'GET',
+      path: route`/pop/queue/${queue.name}`,
+      query: {
+        ...subscription,
+        batch,
+        partitions: slots,
+        leaseSeconds,
+        wait: this.#subscribed,
+        timeout: longPollMillis,
+      },
+      headers: { 'queen-worker': `${hostname().slice(0, 100)}:${process.pid}` },
+      waitMillis: longPollMillis,
+      signal: this.#stopping.signal,
+      drainOnAbort: true,
+    })
+    this.#subscribed = true
+    const processing = response?.messages.length ? this.#process(response.messages) : undefined
+    this.#reservedSlots -= slots
+    this.#fillSlots()
+    await processing
+  }
+
+  async #process(messages: Message[]): Promise<void> {
+    const { leaseSeconds, timeoutMillis } = this.#settings
+    const leaseId = messages[0]!.leaseId!
+    const leased = byPartition(messages)
+    const partitions = leased.filter((partition) => !repeatsId(partition))
+    if (partitions.length < leased.length)
+      this.#singlePopsUntil = performance.now() + singlePopMillis
+    const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
+    const timeoutNanos = BigInt(timeoutMillis) * 1_000_000n
+    const runs = partitions.map(
+      (partition, index) =>
+        new PartitionRun(this.#context, partition, (running) =>
+          Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
+        ),
+    )
+    this.#batches++
+    for (const run of runs) this.#runs.add(run)
+    const lost = (reason: string) => runs.forEach((run) => run.loseLease(reason))
+    this.keeper.keep(leaseId, leaseSeconds, deadlines, {
+      lost,
+      failed: (error) => this.#fail(error),
+    })
+    try {
+      const states = await this.#loadStates(partitions)
+      await Promise.all(
+        runs.map((run, index) => run.run(states[index]).then(() => void this.#freeSlot(run))),
+      )
+    } finally {
+      this.keeper.drop(leaseId)
+    }
+    if (partitions.length < leased.length) await this.#expireSoon(leaseId)
+  }
+
+  /** Without a result here, each partition loads its own state and reports its own error. */
+  async #loadStates(partitions: Message[][]): Promise<StoredKey[]> {
+    const { state } = this.#settings
+    if (!state || partitions.length === 0) return []
+    try {
+      return await this.#context.session.read(
+        state.ns,
+        partitions.map(([first]) => first!.partition),
+        this.#stopping.signal,
+      )
+    } catch (error) {
+      if (error instanceof HttpError && (error.status === 401 || error.status === 403))
+        this.#fail(error)
+      return []
+    }
+  }
+
+  /** Gives up partitions that no ack can address. They come back one message at a time. */
+  async #expireSoon(leaseId: string): Promise<void> {
+    this.client.transport.log.warnOnce(
+      `a batch of queue "${this.#context.queue.name}" repeats a transactionId; popping single messages for a minute`,
+    )
+    this.#singlePopsUntil = performance.now() + singlePopMillis
+    await this.#context.session.send({
+      method: 'POST',
+      path: route`/lease/${leaseId}/extend`,
+      body: { seconds: 1 },
+      signal: this.#halted.signal,
+    })
+  }
+
+  /** A cancelled handler keeps its slot until it returns. */
+  async #freeSlot(run: PartitionRun): Promise<void> {
+    await run.handlerReturned
+    this.#runs.delete(run)
+    // Slots that one commit frees are refilled by one pop.
+    setImmediate(() => this.#fillSlots())
+  }
+
+  async #drain(): Promise<void> {
+    const drained = new AbortController()
+    void Promise.all(this.#polls).then(() => drained.abort())
+    await sleep(this.#settings.graceMillis, drained.signal)
+    for (const run of this.#runs) run.shutDown()
+    await sleep(handBackMillis, drained.signal)
+    this.#halted.abort(new Error('the worker stopped'))
+    await Promise.all(this.#polls)
+  }
+
+  #outcomeOf(message: Message, error: Error): Outcome {
+    const { initialMillis, maxMillis } = this.#settings.backoff
+    const failures = this.#failures.record(
+      message,
+      error instanceof RetryAfter ? 'retry' : 'failed',
+    )
+    return outcomeOfError(error, () =>
+      backoffMillis(initialMillis, maxMillis, failures, Math.random()),
+    )
+  }
+
+  #watchEventLoop(): NodeJS.Timeout {
+    let checkedAt = performance.now()
+    return setInterval(() => {
+      const millis = Math.round(performance.now() - checkedAt - blockedCheckMillis)
+      checkedAt = performance.now()
+      if (millis >= blockedThresholdMillis) this.#emit({ type: 'blocked', millis })
+    }, blockedCheckMillis)
+  }
+
+  #fail(error: Error): void {
+    this.#fatal ??= error
+    this.#stopping.abort()
+  }
+
+  #emit(event: WorkerEvent): void {
+    const { log } = this.client.transport
+    const fields = {
+      event: event.type,
+      queue: this.#context.queue.name,
+      group: this.#settings.group,
+    }
+    try {
+      const line = this.#onEvent ? void this.#onEvent(event) : describeEvent(event)
+      if (line) log.write('warn', `worker ${fields.group} on "${fields.queue}": ${line}`, fields)
+    } catch (error) {
+      log.write('error', `onEvent threw: ${toError(error).message}`, fields)
+    }
+  }
+
+  #observed(): ObservedWorker {
+    return {
+      queue: this.#context.queue.name,
+      group: this.#settings.group,
+      subscription: this.#settings.subscription,
+      batches: () => this.#batches,
+      busyWith: () =>
+        this.#subscribed
+          ? [...this.#runs].map((run) => `partition "${run.messages[0]!.partition}"`)
+          : ['starting'],
+      stop: () => this.stop(),
+    }
+  }
+}

@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { packParts, planPart } from '../dist/worker/commit-plan.js'
+import { collapseTimers, collapseWrites, noEffects } from '../dist/worker/effects.js'
+import { range } from './support/helpers.mjs'
+
+const expiry = { forever: true }
+const incr = (delta, bounds) => ({ op: 'incr', delta, expiry, ...bounds })
+const put = (json) => ({ op: 'put', json, expiry })
+const step = (id, keys = {}, status = 'completed') => ({
+  message: { transactionId: id },
+  outcome: { status },
+  effects: { ...noEffects(), keys: new Map(Object.entries(keys)) },
+})
+const unread = () => undefined
+
+test('writes to one key collapse into one with the same effect', () => {
+  assert.deepEqual(collapseWrites(incr(2), incr(3, { max: 9 })), incr(5, { max: 9 }))
+  assert.deepEqual(collapseWrites(put('9007199254740991'), incr(2)), put('9007199254740993'))
+  assert.deepEqual(collapseWrites({ op: 'delete' }, incr(2)), put('2'))
+  assert.throws(() => collapseWrites(put('"text"'), incr(1)), /not a number/)
+  assert.throws(() => collapseWrites(incr(1, { max: 1 }), put('0')), /last write/)
+})
+
+test('an ensure after a cancel restarts the timer', () => {
+  const ensure = { op: 'ensure', every: 1000 }
+  assert.equal(collapseTimers({ op: 'cancel' }, ensure).op, 'schedule')
+  assert.equal(collapseTimers(ensure, ensure).op, 'ensure')
+})
+
+test('a part names the last success and the failure', () => {
+  const { acks } = planPart([step('a'), step('b'), step('c', {}, 'failed')], unread)
+  assert.deepEqual(
+    acks.map((ack) => JSON.parse(ack).transactionId),
+    ['b', 'c'],
+  )
+})
+
+test('a part ends before a limit or a write that cannot collapse', () => {
+  assert.equal(
+    planPart(
+      range(100).map((n) => step(n, { [`ns/${n}`]: put('1') })),
+      unread,
+    ).steps.length,
+    64,
+  )
+  assert.equal(
+    planPart([step('a', { 'ns/k': put('"text"') }), step('b', { 'ns/k': incr(1) })], unread).steps
+      .length,
+    1,
+  )
+})
+
+test('only parts without a common key share a transaction', () => {
+  const entries = ['a', 'b', 'a'].map((key) => ({
+    part: planPart([step(key, { [`ns/${key}`]: incr(1) })], unread),
+  }))
+  assert.deepEqual(packParts(entries), [entries.slice(0, 2), entries.slice(2)])
+})

@@ -1,0 +1,87 @@
+import { execFileSync, fork } from 'node:child_process'
+import { createHmac } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { startBroker } from 'queen-sdk/testing'
+
+export const fullSize = Boolean(process.env.QUEEN_TEST_FULL)
+export const quiet = { warn() {}, error() {} }
+export const range = (count) => Array.from({ length: count }, (_, index) => index)
+export const dataOf = (messages) => messages.map((message) => message.data)
+
+/** Polls until `condition` returns something truthy, and returns that. */
+export async function eventually(condition, millis = 60_000) {
+  for (const deadline = Date.now() + millis; Date.now() < deadline; await sleep(20)) {
+    const value = await condition()
+    if (value) return value
+  }
+  throw new Error(`never became true: ${condition}`)
+}
+
+export function gate() {
+  let open
+  return Object.assign(new Promise((resolve) => (open = resolve)), { open })
+}
+
+export function temporaryDirectory() {
+  const directory = mkdtempSync(join(tmpdir(), 'queen-sdk-'))
+  process.on('exit', () => rmSync(directory, { recursive: true, force: true }))
+  return directory
+}
+
+export const testBroker = ({ env, client } = {}) =>
+  startBroker({
+    env: { QUEEN_RAFT_DISK_HIGH_PCT: '100', ...env },
+    client: { logger: quiet, retryDelayMillis: 20, ...client },
+    settleTimeout: '60s',
+  })
+
+const secret = 'a secret for the tests of the TypeScript SDK'
+
+export function token(role) {
+  const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url')
+  const text = `${part({ alg: 'HS256', typ: 'JWT' })}.${part({ sub: 'tester', role, exp: Math.floor(Date.now() / 1000) + 30 * 86400 })}`
+  return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`
+}
+
+/** The settings of a broker with TLS and tokens, and of its client. */
+export function secured() {
+  const directory = temporaryDirectory()
+  const [cert, key] = [join(directory, 'cert.pem'), join(directory, 'key.pem')]
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=queen -addext subjectAltName=IP:127.0.0.1'
+  execFileSync('openssl', [...request.split(' '), '-keyout', key, '-out', cert], { stdio: 'pipe' })
+  return {
+    env: { QUEEN_TLS_CERT: cert, QUEEN_TLS_KEY: key, JWT_ENABLED: 'true', JWT_SECRET: secret },
+    client: { tls: { ca: readFileSync(cert) }, bearerToken: token('admin') },
+  }
+}
+
+/** An HTTP server whose `respond(request, count)` returns `[status, body, headers]`. */
+export async function scriptedServer(t, respond) {
+  const requests = []
+  const server = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString()
+    requests.push({ url: request.url, headers: request.headers, body })
+    const [status, result, headers] = respond(requests.at(-1), requests.length)
+    response.writeHead(status, headers).end(JSON.stringify(result))
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.after(() => server.close().closeAllConnections())
+  return { url: `http://127.0.0.1:${server.address().port}`, requests }
+}
+
+/** Runs fixtures/worker-process.mjs and collects what it reports. */
+export function workerProcess(t, settings) {
+  const child = fork(new URL('../fixtures/worker-process.mjs', import.meta.url), [
+    JSON.stringify(settings),
+  ])
+  const reports = []
+  child.on('message', (report) => reports.push(report))
+  t.after(() => child.kill('SIGKILL'))
+  return { child, reports, exited: once(child, 'exit') }
+}

@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { context, propagation, SpanKind, trace } from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { W3CTraceContextPropagator } from '@opentelemetry/core'
+import {
+  BasicTracerProvider,
+  InMemorySpanExporter,
+  SimpleSpanProcessor,
+} from '@opentelemetry/sdk-trace-base'
+import { testBroker } from './support/helpers.mjs'
+
+test('one trace spans a push, a step and a timer', async (t) => {
+  const exporter = new InMemorySpanExporter()
+  trace.setGlobalTracerProvider(
+    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+  )
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+  propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  void broker.queen
+    .worker('traced', { group: 'g' }, ({ data }, step) => {
+      if (data === 'pushed') step.schedule('traced', 'k', 'fired', { delay: '1h' })
+    })
+    .run()
+  await trace.getTracer('test').startActiveSpan('request', async (span) => {
+    await broker.queen.queue('traced').push('pushed')
+    span.end()
+  })
+  await broker.advance('1h')
+  const spans = exporter.getFinishedSpans()
+  const steps = spans.filter((span) => span.kind === SpanKind.CONSUMER)
+  assert.equal(new Set(spans.map((span) => span.spanContext().traceId)).size, 1)
+  assert.deepEqual(
+    steps.map((span) => span.attributes['queen.outcome']),
+    ['committed', 'committed'],
+  )
+  assert.equal(steps[1].parentSpanContext.spanId, steps[0].spanContext().spanId)
+})

@@ -1,0 +1,111 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { NonRetryable, Queen } from 'queen-sdk'
+import { startBroker } from 'queen-sdk/testing'
+import { dataOf, gate, quiet, range, scriptedServer, testBroker } from './support/helpers.mjs'
+
+function client(t, options) {
+  const queen = new Queen({ handleSignals: false, retryDelayMillis: 1, ...options })
+  t.after(() => queen.close())
+  return queen
+}
+
+test('a missing URL and an unknown option are errors', () => {
+  assert.throws(() => new Queen(), /URL/)
+  assert.throws(() => new Queen({ url: 'http://127.0.0.1', timeout: 1 }), /"timeout"/)
+})
+
+test('a write fails over with the same bytes and key, and the failed node is then avoided', async (t) => {
+  const down = await scriptedServer(t, () => [503, { code: 'no_leader' }])
+  const up = await scriptedServer(t, () => [200, { results: [{ applied: true }] }])
+  const queen = client(t, {
+    urls: [down.url, up.url],
+    loadBalancingStrategy: 'round-robin',
+    healthRetryAfterMillis: 600_000,
+  })
+  for (const n of range(3)) await queen.kv.put('ns', 'k', n, { forever: true })
+  const identity = ({ body, headers }) => [body, headers['idempotency-key']]
+  assert.deepEqual(down.requests.map(identity), [identity(up.requests[0])])
+  assert.equal(new Set(up.requests.map(({ headers }) => headers['idempotency-key'])).size, 3)
+})
+
+test('5xx and 429 have separate budgets, and the error carries the details', async (t) => {
+  const server = await scriptedServer(t, ({ url }) => [
+    url === '/health' ? 503 : 429,
+    { code: 'busy' },
+    { 'retry-after': '0' },
+  ])
+  const queen = client(t, { url: server.url, retry429: { maxAttempts: 5, baseMs: 1 } })
+  await assert.rejects(queen.admin.health(), { status: 503, code: 'busy', retryAfterSeconds: 0 })
+  assert.equal(server.requests.length, 3)
+  await assert.rejects(queen.admin.metrics(), { status: 429 })
+  assert.equal(server.requests.length, 8)
+})
+
+test('a 401 refreshes the token once, and ignored fields and warnings are logged once', async (t) => {
+  const server = await scriptedServer(t, ({ headers }) =>
+    headers.authorization === 'Bearer new'
+      ? [200, { warnings: ['maxSize has no effect'] }, { 'queen-ignored': 'colour' }]
+      : [401, {}],
+  )
+  const lines = []
+  const logger = { warn: (_, message) => lines.push(message) }
+  const bearerToken = ({ refresh }) => (refresh ? 'new' : 'old')
+  const queen = client(t, {
+    url: server.url,
+    bearerToken,
+    logger,
+    structuredLogs: true,
+    hostHeader: 'queen.test',
+    headers: { 'x-a': 'b' },
+  })
+  await queen.admin.health()
+  await queen.admin.health()
+  assert.deepEqual(lines, ['the broker ignored colour in GET /health', 'maxSize has no effect'])
+  assert.deepEqual(
+    [server.requests[0].headers.host, server.requests[0].headers['x-a']],
+    ['queen.test', 'b'],
+  )
+  await assert.rejects(client(t, { url: server.url, bearerToken: () => 'old' }).admin.health(), {
+    status: 401,
+  })
+})
+
+test('at a format level without idempotency keys, the client drops the key and the worker rejects', async (t) => {
+  const broker = await testBroker({ env: { QUEEN_FORMAT_HOLD: '1' } })
+  t.after(() => broker.stop())
+  assert.equal((await broker.queen.kv.put('ns', 'k', 1, { forever: true })).applied, true)
+  await broker.queen.queue('held').push(1)
+  await assert.rejects(broker.queen.worker('held', { group: 'g' }, () => {}).run(), {
+    code: 'cluster_version',
+  })
+})
+
+test('recurring timers and replays work at format level 6', async (t) => {
+  const broker = await testBroker({ env: { QUEEN_FORMAT_HOLD: '6' } })
+  t.after(() => broker.stop())
+  const { queen } = broker
+  let calls = 0
+  void queen
+    .worker('held', { group: 'g' }, (_, step) => {
+      if (++calls === 1) throw new NonRetryable('not yet')
+      step.schedule('pulses', 'k', 'text', { every: '1h' })
+    })
+    .run()
+  await queen.queue('held').push(range(2))
+  await broker.advance('40m')
+  assert.equal((await queen.admin.replayDeadLetters({ queue: 'held' })).moved, 1)
+  await broker.advance('20m')
+  assert.deepEqual([calls, dataOf(await broker.messages('pulses'))], [3, ['text']])
+})
+
+test('settle names the partition that is still busy', async (t) => {
+  const broker = await startBroker({ settleTimeout: '100ms', client: { logger: quiet } })
+  t.after(() => broker.stop())
+  const [started, release] = [gate(), gate()]
+  await broker.queen.queue('stuck').partition('p').push(1)
+  void broker.queen.worker('stuck', { group: 'g' }, () => (started.open(), release)).run()
+  await started
+  await assert.rejects(broker.settle(), /group "g" on "stuck": partition "p"/)
+  release.open()
+})

@@ -1,0 +1,27 @@
+# The TypeScript SDK, its examples and its benchmark. They are built in a copy
+# under the build directory, so that the sources stay clean.
+find_program(QUEEN_NPM npm)
+find_program(QUEEN_NODE NAMES node nodejs)
+if(NOT QUEEN_NPM OR NOT QUEEN_NODE OR QUEEN_SANITIZE)
+  message(STATUS "The TypeScript SDK is not tested: that needs npm, node and a build without sanitizers")
+  return()
+endif()
+execute_process(COMMAND ${QUEEN_NODE} --version OUTPUT_VARIABLE node_version
+  OUTPUT_STRIP_TRAILING_WHITESPACE)
+string(REGEX REPLACE "^v" "" node_version "${node_version}")
+if(node_version VERSION_LESS 20.19)
+  message(STATUS "The TypeScript SDK is not tested: its tools need Node 20.19, not ${node_version}")
+  return()
+endif()
+
+set(run ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_CURRENT_BINARY_DIR}/tree)
+add_test(NAME sdk_typescript_build COMMAND ${run} build)
+add_test(NAME sdk_typescript_lint COMMAND ${run} lint)
+add_test(NAME sdk_typescript COMMAND ${run} test)
+set_tests_properties(sdk_typescript_build PROPERTIES LABELS sdk TIMEOUT 900
+  FIXTURES_SETUP sdk_typescript_tree)
+set_tests_properties(sdk_typescript_lint PROPERTIES LABELS sdk TIMEOUT 900
+  FIXTURES_REQUIRED sdk_typescript_tree)
+set_tests_properties(sdk_typescript PROPERTIES LABELS sdk TIMEOUT 1800
+  PROCESSORS 2 FIXTURES_REQUIRED sdk_typescript_tree
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
