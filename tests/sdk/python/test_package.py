@@ -11,7 +11,8 @@ from support import ROOT
 
 README = (ROOT / "net/sdk/python/README.md").read_text()
 TYPED = """
-from queen_sdk import AsyncQueen, Message, Queen, Queue, Step
+from typing import Any
+from queen_sdk import AsyncQueen, AsyncStep, Message, Queen, Queue, Step
 counts: Queue[int] = Queue("counts")
 def handler(message: Message[int], step: Step[int]) -> None:
     step.push(counts, message.data)
@@ -19,6 +20,11 @@ def handler(message: Message[int], step: Step[int]) -> None:
     step.state = "text"  # wrong
 found: bool = Queen("").kv.get("ns", "key").found
 Queen("").queue(counts).push("text")  # wrong
+Queen("").queue("untyped").push("text")
+Queen("").transaction().timer("untyped").payload(1).schedule().queue(counts).push([1]).commit()
+@AsyncQueen("").worker("untyped", group="g")
+async def untyped(message: Message[Any], step: AsyncStep[Any]) -> None:
+    step.push("untyped", await step.once("key", ttl="1d"))
 async def main() -> bool:
     AsyncQueen("").kv.get("ns", "key").found  # wrong
     return (await AsyncQueen("").kv.get("ns", "key")).found

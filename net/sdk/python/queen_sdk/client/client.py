@@ -7,7 +7,7 @@ import ssl
 import weakref
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, TypeVar, overload
 
 from .. import signals, wire
 from ..durations import Duration, Instant, to_datetime, to_millis, to_whole_seconds
@@ -132,6 +132,14 @@ class Client(SessionBound[M]):
         )
         return lambda handler: Worker(self._session, options, handler)
 
+    @overload
+    def queue(self, queue: Queue[T]) -> QueueBuilder[M, T]:
+        ...
+
+    @overload
+    def queue(self, queue: str | None = None) -> QueueBuilder[M, Any]:
+        ...
+
     def queue(self, queue: Queue[T] | str | None = None) -> QueueBuilder[M, T]:
         """Returns a builder for a queue. Without a name, it pops by namespace or task."""
         definition = None if queue is None else as_queue(queue)
@@ -140,6 +148,14 @@ class Client(SessionBound[M]):
     def transaction(self) -> Transaction[M]:
         """Begins a transaction."""
         return Transaction(self._session)
+
+    @overload
+    def timer(self, queue: Queue[T]) -> Timer[M, T]:
+        ...
+
+    @overload
+    def timer(self, queue: str) -> Timer[M, Any]:
+        ...
 
     def timer(self, queue: Queue[T] | str) -> Timer[M, T]:
         """Returns a builder for a timer that delivers to the queue."""

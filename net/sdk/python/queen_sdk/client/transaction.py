@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NoReturn, TypeVar
+from typing import Any, Generic, NoReturn, TypeVar, overload
 
 from .. import codec, wire
 from ..codec import JsonObject
@@ -64,9 +64,25 @@ class Transaction(SessionBound[M]):
         self._results_before_kv += len(acks)
         return self
 
+    @overload
+    def queue(self, queue: Queue[T]) -> "TransactionQueue[M, T]":
+        ...
+
+    @overload
+    def queue(self, queue: str) -> "TransactionQueue[M, Any]":
+        ...
+
     def queue(self, queue: Queue[T] | str) -> "TransactionQueue[M, T]":
         """Begins a push."""
         return TransactionQueue(self, as_queue(queue))
+
+    @overload
+    def timer(self, queue: Queue[T]) -> "TransactionTimer[M, T]":
+        ...
+
+    @overload
+    def timer(self, queue: str) -> "TransactionTimer[M, Any]":
+        ...
 
     def timer(self, queue: Queue[T] | str) -> "TransactionTimer[M, T]":
         """Begins a timer operation."""
