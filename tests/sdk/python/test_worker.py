@@ -334,22 +334,32 @@ def test_a_recurring_timer_keeps_its_next_run_when_it_is_declared_again(connect,
 
 
 @pytest.mark.parametrize("environment", [{}, {"QUEEN_FORMAT_HOLD": "6"}])
-def test_a_replayed_dead_letter_keeps_its_step_key_if_the_broker_names_it(connect, environment):
-    runs = []
+def test_a_replay_keeps_its_step_key_and_group_from_format_level_7(connect, environment):
+    keys, bystander = [], []
 
     async def handler(message, step):
-        runs.append((step.key, message.replay_of))
-        if len(runs) == 1:
-            raise NonRetryable("not yet")
+        keys.append(step.key)
+        raise NonRetryable("not yet")
+
+    async def observe(message, step):
+        bystander.append(message.data)
 
     with Broker(environment, settle_timeout="60s") as broker:
         app = connect(broker.url)
+        admin = app.queen.admin
         app.push(1)
         app.start(handler)
+        app.start(observe, group="other")
+        for replay in (
+            lambda row: admin.replay_dead_letters("in"),
+            lambda row: admin.replay_dead_letter(row["id"]),
+            lambda row: admin.retry_message(row["partitionId"], row["transactionId"]),
+        ):
+            broker.settle()
+            assert app(replay(broker.dead_letters("in")[0]))["success"]
         broker.settle()
-        assert app(app.queen.admin.replay_dead_letters("in"))["moved"] == 1
-        broker.settle()
-        assert (runs[1][0] == runs[0][0]) == (runs[1][1] is not None)
+        expected = 1 if app(admin.health())["raft"]["clusterVersion"] >= 7 else 4
+        assert (len(keys), len(set(keys)), len(bystander)) == (4, expected, expected)
 
 
 def test_repeated_transaction_ids_in_a_batch_lose_no_message(app, broker):

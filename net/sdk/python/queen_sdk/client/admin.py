@@ -28,9 +28,14 @@ class Admin(SessionBound[M]):
     async def _get(self, path: str, given: dict[str, Any], allowed: str) -> Any:
         return await self._session.get(path, _fields(given, allowed))
 
-    async def _replay(self, path: str, body: codec.JsonObject, deliver_to: DeliverTo | None) -> Any:
+    async def _replay(
+        self, path: str, body: codec.JsonObject | None, deliver_to: DeliverTo | None
+    ) -> Any:
+        audience = {"deliverTo": deliver_to or "group"}
         try:
-            return await self._session.write(path, {**body, "deliverTo": deliver_to or "group"})
+            if body is None:  # The route that has no body takes the option in its query.
+                return await self._session.write(with_query(path, audience))
+            return await self._session.write(path, {**body, **audience})
         except HttpError as error:
             if error.code != "cluster_version" or deliver_to is not None:
                 raise
@@ -97,7 +102,7 @@ class Admin(SessionBound[M]):
     ) -> Any:
         """Replays a message's newest dead letter."""
         path = wire.path("messages", partition_id, transaction_id, "retry")
-        return await self._replay(path, {}, deliver_to)
+        return await self._replay(path, None, deliver_to)
 
     @operation
     async def replay_dead_letter(
