@@ -4,10 +4,12 @@
 #include "net/clock_mover.hpp"
 #include "net/cores.hpp"
 #include "net/edge.hpp"
+#include "net/failure_policy.hpp"
 #include "net/http/metrics/numbers.hpp"
 #include "net/logging.hpp"
 #include "net/peer/peer_network.hpp"
 #include "net/service_manager.hpp"
+#include "net/storage_monitor.hpp"
 #include "net/system_environment.hpp"
 #include "net/wiring.hpp"
 #include "persistence/posix_disk.hpp"
@@ -33,6 +35,9 @@ namespace {
 std::shared_ptr<history> open_history(const std::string& directory) {
   auto shared = persistence::make_shared_resources(2 << 20, 4 << 20, 64);
   auto opened = persistence::open_rocks_store(directory, shared);
+  if (opened)
+    if (auto sound = (*opened)->verify(); !sound)
+      opened = sound.reason();
   if (!opened) {
     spdlog::warn("the numbers of the past are lost: {}",
                  opened.reason().detail);
@@ -43,9 +48,48 @@ std::shared_ptr<history> open_history(const std::string& directory) {
   return opened ? std::make_shared<history>(std::move(*opened)) : nullptr;
 }
 
+/// Whether a repair is in progress.
+result<bool> resume_repair(persistence::repair& repair,
+                           const std::string& directory, bool has_peers) {
+  if (!std::filesystem::is_directory(directory))
+    return false;
+  auto folder = repair.resume();
+  if (!folder)
+    return folder.reason();
+  if (!*folder)
+    return false;
+  if (!has_peers)
+    return error{errc::damaged, "the corrupt data of this node was moved to " +
+                                  **folder +
+                                  ", and it has no peers to copy from. Restore "
+                                  "a backup (docs/backups.md)"};
+  spdlog::warn("repair in progress: corrupt data was moved to {}; waiting for "
+               "the data of the other members",
+               **folder);
+  return true;
+}
+
+storage_monitor::parts monitored(actors::node& node,
+                                 const config::settings& settings,
+                                 persistence::repair* repair) {
+  storage_monitor::parts out;
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    out.stores.push_back(
+      &dynamic_cast<const persistence::scrubbable&>(node.store(group)));
+  out.scrub_interval = std::chrono::seconds{settings.scrub_interval_s};
+  out.repair = repair;
+  out.caught_up = [&node] {
+    for (uint32_t group = 0; group < node.groups(); ++group)
+      if (!node.status(group).caught_up)
+        return false;
+    return true;
+  };
+  return out;
+}
+
 numbers::parts numbers_of(const config::settings& settings,
                           caf::actor_system& system, actors::node& node,
-                          actors::environment& env, asio::io_context& io,
+                          actors::environment& env,
                           std::shared_ptr<const peer_traffic> traffic) {
   numbers::parts out{system, node, env, settings.directory};
   out.hostname = asio::ip::host_name();
@@ -57,7 +101,6 @@ numbers::parts numbers_of(const config::settings& settings,
   out.lanes = [&workers = static_cast<worker_pool&>(system.scheduler())] {
     return workers.busy();
   };
-  out.post = [&io](auto what) { asio::post(io, std::move(what)); };
   return out;
 }
 
@@ -99,6 +142,13 @@ int run_broker(const config::settings& settings, const std::string& manager) {
   if (!payload_key)
     return refuse(payload_key.reason());
   persistence::posix_disk disk;
+  persistence::repair repair{disk, settings.directory};
+  const bool repairable =
+    settings.auto_repair && place->peers.size() > 1 && !settings.raft_recover;
+  auto repairing =
+    resume_repair(repair, settings.directory, place->peers.size() > 1);
+  if (!repairing)
+    return refuse(repairing.reason());
   actors::node* running = nullptr;
   auto links = peer_options_of(settings, *place);
   links.alive = [&running] { return running->announce(); };
@@ -130,7 +180,9 @@ int run_broker(const config::settings& settings, const std::string& manager) {
     auto opened = persistence::open_rocks_store(directory, shared);
     if (!opened)
       return opened;
-    if (auto opens = opens_payloads(**opened, *payload_key); !opens)
+    if (auto opens = persistence::catch_read_failure(
+          [&] { return opens_payloads(**opened, *payload_key); });
+        !opens)
       return opens.reason();
     auto store = std::make_unique<persistence::write_behind>(
       std::move(*opened), rows_waiting_bytes, rows_cached_bytes,
@@ -139,17 +191,19 @@ int run_broker(const config::settings& settings, const std::string& manager) {
     return std::unique_ptr<persistence::store>{std::move(store)};
   };
   parts.notice = [](const std::string& what) { spdlog::info("{}", what); };
-  parts.fatal = [](const error& why) {
-    refuse(why);
-    // Nothing in memory may be trusted now; the log has what was answered.
-    std::_Exit(1);
+  parts.fatal = stop_process;
+  parts.store_failed = [&repair, repairable](const error& reason) {
+    on_storage_failure(reason, repairable ? &repair : nullptr);
   };
   if (clustered)
     parts.link_to = [&](raft::node_id to, const raft::member& where) {
       return peers.link_to(system, to, where);
     };
-  auto node =
-    actors::node::boot(system, node_settings_of(settings, *place, env), parts);
+  auto node_settings = node_settings_of(settings, *place, env);
+  node_settings.repairing = *repairing;
+  auto node = actors::node::boot(system, node_settings, parts);
+  if (!node && node.reason().code == errc::damaged)
+    parts.store_failed(node.reason());
   if (!node)
     return refuse(node.reason());
   running = node->get();
@@ -195,10 +249,12 @@ int run_broker(const config::settings& settings, const std::string& manager) {
     gate = gate_parts{std::move(*keys), gate_settings_of(settings)};
   }
   {
+    const storage_monitor monitor{
+      monitored(**node, settings, *repairing ? &repair : nullptr)};
     std::optional<clock_mover> clock;
     if (by_hand)
       clock.emplace(workers, **node, env);
-    numbers counted{numbers_of(settings, system, **node, env, io, traffic)};
+    numbers counted{numbers_of(settings, system, **node, env, traffic)};
     edge http{io,
               http_threads_for(cores),
               workers,

@@ -64,6 +64,7 @@ actors::node_settings node_settings_of(const config::settings& from,
   out.limits.answer_window_us =
     static_cast<int64_t>(from.idempotency_window_s) * 1000000;
   out.limits.retry_delay_ms = static_cast<uint32_t>(from.retry_delay_ms);
+  out.reset_clock = from.raft_clock_reset;
   out.limits.clock_skew_us =
     static_cast<int64_t>(from.max_clock_skew_ms) * 1000;
   out.self = place.self;
@@ -126,18 +127,16 @@ payload_key_of(const config::settings& from) {
 result<void> opens_payloads(const persistence::store& of,
                             const persistence::payload_key_ptr& key) {
   auto row = of.get(domain::key::meta(actors::payload_key_row));
-  if (!row || (key && key->open(*row)))
-    return {};
-  return error{errc::bad_setting,
-               key ? "QUEEN_ENCRYPTION_KEY is not the key of this data"
-                   : "QUEEN_ENCRYPTION_KEY is not set, and this data has "
-                     "payloads that only its key opens"};
+  return row ? persistence::check_key(key, *row) : result<void>{};
 }
 
 gate_settings gate_settings_of(const config::settings& from) {
   gate_settings out;
   auto& rules = out.rules;
-  rules.algorithm = from.jwt_algorithm;
+  // Without a secret the default could verify nothing, so the keys decide.
+  rules.algorithm = from.jwt_algorithm == "HS256" && from.jwt_secret.empty()
+                      ? "auto"
+                      : from.jwt_algorithm;
   rules.issuer = from.jwt_issuer;
   rules.audience = from.jwt_audience;
   rules.skew_s = static_cast<int64_t>(from.jwt_skew_s);

@@ -110,4 +110,13 @@ std::optional<std::string> opened(const payload_key_ptr& key,
   return key ? key->open(payload) : std::nullopt;
 }
 
+result<void> check_key(const payload_key_ptr& key, std::string_view proof) {
+  if (key && key->open(proof))
+    return {};
+  return error{errc::bad_setting,
+               key ? "QUEEN_ENCRYPTION_KEY is not the key of this data"
+                   : "QUEEN_ENCRYPTION_KEY is not set, and this data has "
+                     "payloads that only its key opens"};
+}
+
 } // namespace queen::persistence

@@ -37,6 +37,10 @@ private:
 };
 using payload_key_ptr = std::shared_ptr<const payload_key>;
 
+/// Whether `key`, which may be null, is the one that sealed `proof`. Errors:
+/// bad_setting.
+result<void> check_key(const payload_key_ptr& key, std::string_view proof);
+
 /// As it was pushed, sealed or not; none: it cannot be read here.
 std::optional<std::string> opened(const payload_key_ptr& key,
                                   std::string_view payload);

@@ -3,7 +3,9 @@
 #include "config/ensure.hpp"
 #include "persistence/posix_disk.hpp"
 #include "persistence/range_sizes.hpp"
+#include "persistence/read_cancellation.hpp"
 #include "persistence/rocks_database.hpp"
+#include "persistence/rocks_scrub.hpp"
 
 #include <rocksdb/db.h>
 #include <rocksdb/perf_level.h>
@@ -75,6 +77,7 @@ public:
   void next() override { iterator_->Next(); }
   void prev() override { iterator_->Prev(); }
   bool valid() const override {
+    read_cancellation::check();
     if (iterator_->Valid())
       return true;
     if (const auto status = iterator_->status(); !status.ok())
@@ -116,7 +119,7 @@ std::map<uint64_t, std::string> generations_of(const std::string& name) {
   return found;
 }
 
-class rocks_store final : public store, public range_sizes {
+class rocks_store final : public store, public range_sizes, public scrubbable {
 public:
   rocks_store(std::shared_ptr<rocks_database> now, std::string name,
               uint64_t generation, shared_resources shared)
@@ -149,7 +152,7 @@ public:
     const auto db = now();
     auto written = db->outcome((*db)->Write(write_options_, &native));
     batch.clear();
-    return written;
+    return reported(std::move(written));
   }
 
   std::optional<std::string> get(std::string_view key) const override {
@@ -195,12 +198,25 @@ public:
     // to cut the raft log and wants the flush now.
     options.allow_write_stall = true;
     const auto db = now();
-    return db->outcome((*db)->Flush(options));
+    return reported(db->outcome((*db)->Flush(options)));
   }
 
   result<void> verify() override {
     const auto db = now();
-    return db->outcome((*db)->VerifyFileChecksums(rocksdb::ReadOptions{}));
+    return reported(
+      db->outcome((*db)->VerifyFileChecksums(rocksdb::ReadOptions{})));
+  }
+
+  result<void> scrub(const pacer& pace) const override {
+    const auto db = now();
+    // A store that a snapshot has replaced should not be kept open for this.
+    return reported(scrub_files(
+      *db->get(), [&](size_t bytes) { return pace(bytes) && now() == db; }));
+  }
+
+  void on_read_failure(read_failure_handler handler) override {
+    on_corruption_ = handler;
+    store::on_read_failure(std::move(handler));
   }
 
   result<void> checkpoint(const std::string& directory) override {
@@ -251,6 +267,13 @@ public:
   }
 
 private:
+  /// Corruption that a compaction read shows as an error of the next write.
+  result<void> reported(result<void> outcome) const {
+    if (!outcome && outcome.reason().code == errc::damaged && on_corruption_)
+      on_corruption_(outcome.reason());
+    return outcome;
+  }
+
   std::shared_ptr<rocks_database> now() const {
     const std::lock_guard lock{guard_};
     return now_;
@@ -270,6 +293,7 @@ private:
 
   const std::string name_;
   const shared_resources shared_;
+  read_failure_handler on_corruption_;
   rocksdb::WriteOptions write_options_;
   uint64_t generation_; // the writer's
   mutable std::mutex guard_;

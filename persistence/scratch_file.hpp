@@ -26,12 +26,15 @@ public:
     room(const room&) = delete;
     room& operator=(const room&) = delete;
 
-    /// Errors: io_failed.
+    /// Errors: io_failed, and damaged if the bytes changed on the disk.
     result<void> read(uint64_t at, std::span<char> into) const;
 
   private:
+    friend class scratch_file;
     std::shared_ptr<scratch_file> of_;
     uint64_t position_, size_;
+    uint64_t used_ = 0;               // of `size_`
+    std::vector<uint32_t> checksums_; // one per page of what is used
   };
 
   /// Null when the disk has no room or the process no file to spare.

@@ -1,5 +1,7 @@
 #include "persistence/write_behind.hpp"
 
+#include "persistence/read_cancellation.hpp"
+
 #include "persistence/recorded_batch.hpp"
 
 #include <algorithm>
@@ -148,6 +150,7 @@ const write_behind::row* write_behind::newest(std::string_view key) const {
 }
 
 std::optional<std::string> write_behind::get(std::string_view key) const {
+  read_cancellation::check();
   uint64_t sendings = 0;
   {
     const std::lock_guard lock{guard_};
@@ -198,6 +201,11 @@ uint64_t write_behind::estimate(std::string_view lower,
                                 std::string_view upper) const {
   auto below = dynamic_cast<const range_sizes*>(below_.get());
   return below ? below->estimate(lower, upper) : 0;
+}
+
+result<void> write_behind::scrub(const pacer& pace) const {
+  auto below = dynamic_cast<const scrubbable*>(below_.get());
+  return below ? below->scrub(pace) : result<void>{};
 }
 
 bool write_behind::unsettled() const {

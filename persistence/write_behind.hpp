@@ -15,6 +15,7 @@
 #include "persistence/range_sizes.hpp"
 #include "persistence/recent_rows.hpp"
 #include "persistence/row_cache.hpp"
+#include "persistence/scrubbable.hpp"
 #include "persistence/short_lived_keys.hpp"
 #include "persistence/store.hpp"
 
@@ -22,7 +23,7 @@
 
 namespace queen::persistence {
 
-class write_behind final : public store, public range_sizes {
+class write_behind final : public store, public range_sizes, public scrubbable {
 public:
   /// Past `waiting_bytes` it asks to be settled. Past some times as many a
   /// write does that by itself, so that memory is bounded.
@@ -44,6 +45,7 @@ public:
   /// Without what waits, which is little.
   uint64_t estimate(std::string_view lower,
                     std::string_view upper) const override;
+  result<void> scrub(const pacer& pace) const override;
   bool unsettled() const override;
   result<void> settle() override { return send_down(); }
   result<void> flush() override;

@@ -71,7 +71,9 @@ incoming_copy::check(const store_opener& open, persistence::store& held) {
     return opened.reason();
   if (auto sound = (*opened)->verify(); !sound)
     return sound.reason();
-  if (auto same = check_same_cluster(held, **opened); !same)
+  if (auto same = persistence::catch_read_failure(
+        [&] { return check_same_cluster(held, **opened); });
+      !same)
     return same.reason();
   applier_state holds{**opened};
   if (auto loaded = holds.load(); !loaded)

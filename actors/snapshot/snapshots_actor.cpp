@@ -41,6 +41,7 @@ private:
     send_snapshot order;                 // the last one for that node
     std::unique_ptr<outgoing_copy> copy; // null: given up, and not told yet
     snapshot_sender state;
+    bool sent_data = false;
   };
   struct receiving {
     receiving(persistence::disk& on, std::string directory, unsigned full)
@@ -145,9 +146,15 @@ void office::progress(sending& out, const snapshot_progress& word) {
     if (!chunk)
       return give_up(out, chunk.reason().detail);
     post(out.order.link, out.order.group, std::move(*chunk));
+    out.sent_data = true;
   }
-  if (out.state.stands() == snapshot_sender::standing::refused)
-    return give_up(out, "it refused");
+  if (out.state.stands() == snapshot_sender::standing::refused) {
+    // The receiver checks what it got, so this node's files may be corrupt. If
+    // they are, the store's failure handler starts a repair.
+    const auto sound =
+      out.sent_data ? groups_[out.order.group].store->verify() : result<void>{};
+    return give_up(out, sound ? "it refused" : sound.reason().detail);
+  }
   if (out.state.stands() == snapshot_sender::standing::open)
     return;
   const auto order = out.order;

@@ -5,7 +5,7 @@ target_link_libraries(process_parts PUBLIC test_broker sim_checkers)
 # One binary a subject, so that ctest runs them side by side.
 foreach(subject step crash pipeline conflict damage edge scale docs bad_input
     retention cluster groups released growing format binary
-    encryption access backup inspection operators)
+    encryption repair access backup inspection operators)
   queen_test(process_${subject} SOURCES ${subject}_test.cpp
     LIBS process_parts LABELS process)
 endforeach()

@@ -46,17 +46,13 @@ ALL_STORES("a shared row is written and read like any other") {
     REQUIRE(a->flush());
   const auto row = a->read("k");
   REQUIRE(row);
-  REQUIRE(*row);
-  for (auto missing : {"gone", "never"}) {
-    const auto none = a->read(missing);
-    REQUIRE(none);
-    CHECK_FALSE(*none);
-  }
+  for (auto missing : {"gone", "never"})
+    CHECK_FALSE(a->read(missing));
   // What is held stays as it was, whatever becomes of the row and the store.
   put(*a, "k", "new");
-  CHECK((*row)->bytes == std::string(length, 'x'));
+  CHECK(row->bytes == std::string(length, 'x'));
   a.reset();
-  CHECK((*row)->bytes == std::string(length, 'x'));
+  CHECK(row->bytes == std::string(length, 'x'));
 }
 
 ALL_STORES("a cleared batch writes nothing of what it held") {
@@ -163,7 +159,6 @@ ALL_STORES("a cursor stays in its bounds wherever it is sent") {
   CHECK_FALSE(at->valid());
   at->seek_for_prev("a");
   CHECK_FALSE(at->valid());
-  CHECK(at->status());
 }
 
 ALL_STORES("bounds between the keys hide what lies outside") {
@@ -339,7 +334,6 @@ ALL_STORES("a cursor keeps its view of a store that a copy replaces") {
   std::string seen;
   for (at->seek(""); at->valid(); at->next())
     seen.append(at->key()).append("=").append(at->value()).append(" ");
-  CHECK(at->status());
   CHECK(seen == "a=old b=old ");
   CHECK(rows(*a) == "a=new ");
 }

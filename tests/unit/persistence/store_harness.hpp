@@ -127,9 +127,7 @@ inline void put(store& into, std::string_view key, std::string_view value) {
 }
 
 inline std::string get(const store& from, std::string_view key) {
-  auto found = from.get(key);
-  REQUIRE(found);
-  return found->value_or("(none)");
+  return from.get(key).value_or("(none)");
 }
 
 /// Every visible row as "key=value ", first to last.
@@ -139,7 +137,6 @@ inline std::string rows(const store& from, std::string_view lower = "",
   auto at = from.scan(lower, upper);
   for (at->seek(lower); at->valid(); at->next())
     all.append(at->key()).append("=").append(at->value()).append(" ");
-  REQUIRE(at->status());
   return all;
 }
 

@@ -37,7 +37,6 @@ std::string all_the_same(const store& in) {
       value = at->value();
     CHECK(value == at->value());
   }
-  CHECK(at->status());
   CHECK(count == keys);
   return value;
 }
@@ -95,7 +94,7 @@ TEST_CASE("readers in other threads go on while a store is replaced") {
         wrong += at->value() != first;
       }
       auto one = a->get("key100");
-      wrong += count != keys || !one || !*one;
+      wrong += count != keys || !one;
       ++reads;
     }
   };

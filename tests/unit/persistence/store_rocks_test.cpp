@@ -2,6 +2,7 @@
 // its own damage.
 
 #include "background_work.hpp"
+#include "persistence/scrubbable.hpp"
 #include "store_harness.hpp"
 
 #include <chrono>
@@ -105,13 +106,36 @@ TEST_CASE("a read that meets a damaged block is an error, not a wrong value") {
   fill(w);
   flip(only(w.directory("a"), ".*[.]sst"), 20); // in the first data block
   auto a = w.open("a");
-  auto found = a->get("key100");
-  REQUIRE_FALSE(found);
-  CHECK(found.reason().code == errc::damaged);
+  std::vector<errc> reported;
+  a->on_read_failure(
+    [&](const error& reason) { reported.push_back(reason.code); });
+  CHECK_THROWS_AS(a->get("key100"), read_failure);
+  CHECK_THROWS_AS(a->read("key100"), read_failure);
   auto at = a->scan("", "");
   at->seek("");
-  CHECK_FALSE(at->valid());
-  CHECK_FALSE(at->status());
+  CHECK_THROWS_AS(at->valid(), read_failure);
+  CHECK(reported == std::vector<errc>(3, errc::damaged));
+}
+
+TEST_CASE("a scrub names a file that became corrupt after the store opened") {
+  rocks_world w;
+  fill(w);
+  const auto table = only(w.directory("a"), ".*[.]sst");
+  auto a = w.open("a");
+  std::string reported;
+  a->on_read_failure([&](const error& reason) { reported = reason.detail; });
+  const auto& files = dynamic_cast<const scrubbable&>(*a);
+  size_t scrubbed = 0;
+  const auto count = [&](size_t bytes) {
+    scrubbed += bytes;
+    return true;
+  };
+  CHECK(files.scrub(count));
+  CHECK(scrubbed >= fs::file_size(table));
+  flip(table, 20);
+  CHECK(files.scrub([](size_t) { return false; })); // cancelled
+  CHECK_FALSE(files.scrub(count));
+  CHECK(reported.find(table.filename().string()) != std::string::npos);
 }
 
 TEST_CASE("a missing table is found when the store is opened or verified") {

@@ -1,0 +1,199 @@
+// Corruption on a cluster member is repaired without an operator, and no client
+// sees a wrong result meanwhile. A node with the wrong encryption key stops.
+
+#include "tests/support/broker.hpp"
+#include "tests/support/cluster.hpp"
+
+#include <catch2/catch.hpp>
+
+#include <filesystem>
+#include <fstream>
+#include <random>
+
+#include <sys/wait.h>
+
+using namespace queen::test;
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr int key_count = 20;
+
+/// Large and incompressible, so that it is stored in a blob file.
+std::string value_of(int key) {
+  std::mt19937 random{static_cast<unsigned>(key)};
+  std::string text(3000, ' ');
+  for (auto& letter : text)
+    letter = static_cast<char>('a' + random() % 26);
+  return text;
+}
+
+std::string path_of(int key) {
+  return "/api/v1/kv/paid/" + std::to_string(key);
+}
+
+void write_keys(broker& node) {
+  auto api = node.connect();
+  for (int key = 0; key < key_count; ++key)
+    REQUIRE(api
+              .insist("PUT", path_of(key),
+                      R"({"forever":true,"value":")" + value_of(key) + R"("})")
+              .status == 200);
+}
+
+void check_keys(broker& node) {
+  auto api = node.connect();
+  for (int key = 0; key < key_count; ++key) {
+    const auto response = api.insist("GET", path_of(key));
+    REQUIRE(response.status == 200);
+    REQUIRE(response.body.find(value_of(key)) != std::string::npos);
+  }
+}
+
+/// Flips a bit in every 2 KB of the first 100 KB of the files of one kind.
+void corrupt(const broker& node, const std::string& extension) {
+  int files = 0;
+  for (const auto& entry :
+       fs::recursive_directory_iterator{node.directory() + "/data"}) {
+    if (entry.path().extension() != extension ||
+        entry.path().parent_path().filename() == "history")
+      continue;
+    ++files;
+    std::fstream file{entry.path(),
+                      std::ios::in | std::ios::out | std::ios::binary};
+    const auto end = std::min<uintmax_t>(entry.file_size(), 100000);
+    for (std::streamoff at = 100; at < static_cast<std::streamoff>(end);
+         at += 2000) {
+      const auto byte = file.seekg(at).get();
+      file.seekp(at).put(static_cast<char>(byte ^ 1));
+    }
+  }
+  REQUIRE(files > 0);
+}
+
+void wait_until_repaired(broker& node) {
+  const auto data = node.directory() + "/data";
+  REQUIRE(eventually([&] {
+    return fs::exists(data + "/corrupt-1/group-0") &&
+           !fs::exists(data + "/REPAIR");
+  }));
+  node.wait_until_healthy();
+}
+
+/// Leaves the process for `broker` to collect.
+bool has_exited(const broker& node) {
+  siginfo_t info{};
+  ::waitid(P_PID, static_cast<id_t>(node.pid()), &info,
+           WEXITED | WNOHANG | WNOWAIT);
+  return info.si_pid != 0;
+}
+
+/// Afterwards the keys are in the store's files, and in no cache.
+void restart_all(cluster& nodes) {
+  for (int id = 1; id <= nodes.size(); ++id) {
+    REQUIRE(nodes.node(id).terminate() == 0);
+    nodes.node(id).start();
+  }
+}
+
+/// Makes node 1 the only one that can supply the keys.
+void check_repaired_copy(cluster& nodes) {
+  nodes.node(2).kill();
+  nodes.node(3).kill();
+  nodes.node(1).kill();
+  nodes.node(1).change(nodes.alone(1));
+  nodes.node(1).start();
+  check_keys(nodes.node(1));
+}
+
+} // namespace
+
+TEST_CASE("a member that finds corruption at boot repairs itself") {
+  cluster nodes{3};
+  write_keys(nodes.node(1));
+  auto& member = nodes.node(1);
+  REQUIRE(member.terminate() == 0);
+  corrupt(member, GENERATE(".sst", ".blob", ".log"));
+  member.launch();
+  wait_until_repaired(member);
+  check_repaired_copy(nodes);
+}
+
+TEST_CASE("a leader that reads a corrupt row repairs itself and never reports "
+          "it as absent") {
+  cluster nodes{3};
+  write_keys(nodes.node(1));
+  restart_all(nodes);
+  REQUIRE(eventually([&] { return nodes.leader() == 1; })); // the preferred one
+  corrupt(nodes.node(1), ".blob");
+  check_keys(nodes.node(2));
+  wait_until_repaired(nodes.node(1));
+  check_repaired_copy(nodes);
+}
+
+TEST_CASE("the scrub finds corruption that no request reads") {
+  cluster nodes{3, {{"QUEEN_STORE_SCRUB_S", "1"}}};
+  write_keys(nodes.node(1));
+  restart_all(nodes);
+  corrupt(nodes.node(3), ".blob");
+  wait_until_repaired(nodes.node(3));
+  check_keys(nodes.node(3));
+}
+
+TEST_CASE("members that are all corrupt do not found an empty cluster") {
+  cluster nodes{3};
+  write_keys(nodes.node(1));
+  restart_all(nodes);
+  for (int id = 1; id <= 3; ++id) {
+    nodes.node(id).kill();
+    corrupt(nodes.node(id), ".sst");
+  }
+  for (int id = 1; id <= 3; ++id)
+    nodes.node(id).launch();
+  CHECK(eventually([&] {
+    return has_exited(nodes.node(1)) || has_exited(nodes.node(2)) ||
+           has_exited(nodes.node(3));
+  }));
+  for (int id = 1; id <= 3; ++id) {
+    CHECK(nodes.node(id).connect().get("/health").status != 200);
+    CHECK(fs::exists(nodes.node(id).directory() + "/data/corrupt-1/group-0"));
+  }
+}
+
+TEST_CASE("a single node that reads a corrupt row stops and keeps its files") {
+  broker node;
+  write_keys(node);
+  REQUIRE(node.terminate() == 0);
+  node.start();
+  corrupt(node, ".blob");
+  CHECK(node.connect().get(path_of(0)).status == 0);
+  REQUIRE(eventually([&] { return has_exited(node); }));
+  node.kill();
+  const auto [status, output] = node.start_refused();
+  CHECK(status == 1);
+  CHECK(output.find(".blob") != std::string::npos);
+  CHECK(output.find("backup") != std::string::npos);
+  CHECK_FALSE(fs::exists(node.directory() + "/data/corrupt-1"));
+}
+
+TEST_CASE("a node stops when the log proves its encryption key wrong") {
+  const std::string variable = "QUEEN_ENCRYPTION_KEY";
+  broker node{{{variable, std::string(64, 'a')}}};
+  auto api = node.connect();
+  REQUIRE(api
+            .post("/api/v1/configure",
+                  R"({"queue":"q","options":{"encryptionEnabled":true}})")
+            .status == 200);
+  REQUIRE(
+    api.post("/api/v1/push", R"({"items":[{"queue":"q","payload":"secret"}]})")
+      .status == 201);
+  node.kill(); // the proof is in the log, and not yet in the store
+  for (const auto& wrong : {std::string{}, std::string(64, 'b')}) {
+    const auto [status, output] = node.start_refused({{variable, wrong}});
+    CHECK(status == 1);
+    CHECK(output.find(variable) != std::string::npos);
+  }
+  node.start();
+  CHECK(node.connect().get("/api/v1/pop/queue/q").body.find("secret") !=
+        std::string::npos);
+}
