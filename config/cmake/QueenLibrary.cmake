@@ -85,6 +85,10 @@ function(queen_test name)
     # reads of nothing.
     target_compile_options(${name} PRIVATE -Wno-maybe-uninitialized)
   endif()
+  # Optimizing Catch2's macros would take longer than running the tests.
+  if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
+    target_compile_options(${name} PRIVATE -O0)
+  endif()
   add_test(NAME ${name} COMMAND ${name})
   set(seconds_max 400) # the slowest takes 90
   if(QUEEN_SANITIZE)

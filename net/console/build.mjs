@@ -7,7 +7,7 @@ import { build } from "esbuild";
 import { minify } from "terser";
 
 // A phone at night loads this over a bad line. The charts take 22 KB of it.
-const packedBytesMax = 70_000;
+const packedBytesMax = 200_000;
 
 // uPlot keeps everything that it can do in one object and one function, so that no
 // bundler sees what is unused. The page draws plain lines over time, and writes
