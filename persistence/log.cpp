@@ -122,15 +122,20 @@ result<void> log::write(std::span<const log_append> records) {
         return done;
       continue;
     }
-    if (auto done = write_batch(records.subspan(0, count)); !done)
+    // The missing marker is the evidence of a cut until all records are there.
+    bool marked = !cut_tail_ || count == records.size();
+    if (auto done = write_batch(records.subspan(0, count), marked); !done)
       return done;
     records = records.subspan(count);
+    if (marked)
+      cut_tail_.reset();
   }
   return {};
 }
 
-result<void> log::write_batch(std::span<const log_append> records) {
-  auto bytes = begun_block_.size() + unbuffered_block;
+result<void> log::write_batch(std::span<const log_append> records,
+                              bool marked) {
+  auto bytes = begun_block_.size() + unbuffered_block + sizeof chain_;
   for (auto& r : records)
     bytes += record_bytes(r.payload ? r.payload->size() : 0);
   const auto lead = clear_aligned(buffer_, bytes);
@@ -138,7 +143,7 @@ result<void> log::write_batch(std::span<const log_append> records) {
   ++batch_;
   for (auto& r : records) {
     chain_ = encode_record(
-      r, {incarnation_, chain_, batch_, &r == &records.back()}, buffer_);
+      r, {incarnation_, chain_, batch_, &r == &records.back(), true}, buffer_);
     if (r.kind != record_kind::seal)
       note(r);
   }
@@ -146,7 +151,9 @@ result<void> log::write_batch(std::span<const log_append> records) {
   auto size = buffer_.size() - lead;
   auto whole = size - size % unbuffered_block;
   begun_block_.assign(buffer_, lead + whole);
-  if (size > whole)
+  if (marked) // it fits: room for a seal is always left
+    buffer_ += end_marker(chain_);
+  if (buffer_.size() > lead + whole)
     buffer_.resize(lead + whole + unbuffered_block, '\0');
   const auto blocks = std::string_view{buffer_}.substr(lead);
   if (auto done = current_->write_at(start, blocks); !done)
@@ -169,7 +176,7 @@ result<void> log::continue_at(uint64_t position) {
 result<void> log::seal() {
   log_append end;
   end.kind = record_kind::seal;
-  return write_batch({&end, 1});
+  return write_batch({&end, 1}, false);
 }
 
 result<void> log::find_next(uint64_t at_least) {
@@ -211,11 +218,15 @@ result<void> log::next_segment() {
   header.incarnation = new_incarnation();
   header.capacity = next.capacity;
   header.batch = batch_ + 1;
+  header.marks_end = true;
   // Under its own name only when all of it is there: a crash before leaves a
   // file that nobody reads.
-  auto first_block = encode(header);
-  first_block.resize(segment_header_bytes, '\0');
-  if (auto done = next.what->write_at(0, first_block); !done)
+  auto first_blocks = encode(header);
+  first_blocks.resize(segment_header_bytes, '\0');
+  if (!cut_tail_)
+    first_blocks += end_marker(header.incarnation);
+  first_blocks.resize(segment_header_bytes + unbuffered_block, '\0');
+  if (auto done = next.what->write_at(0, first_blocks); !done)
     return done;
   if (auto done = next.what->sync(); !done)
     return done;

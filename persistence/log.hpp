@@ -9,7 +9,7 @@
 // the batch that each record names: a batch is written only after the one
 // before it was synced, so a hole with a later batch behind it is damage. What
 // cannot be told apart: the very last batch, torn, from the very last batch,
-// synced and then damaged; both are cut.
+// synced and then damaged; both are cut, and `cut_tail` reports it.
 //
 // One thread at a time.
 
@@ -52,6 +52,11 @@ public:
   /// open are in use or the disk is full: the same records may be tried again.
   bool good() const { return !failed_; }
 
+  /// Where recovery found the end of the log torn or corrupt: records that were
+  /// reported durable may be lost. Every opening reports it again until an
+  /// `append` has succeeded, so the caller's first append must record it.
+  const std::optional<std::string>& cut_tail() const { return cut_tail_; }
+
   /// The group needs no entry up to and with `index`. Frees segments that
   /// nobody needs; the newest hard state of every group stays.
   result<void> release(uint32_t group, uint64_t index);
@@ -84,7 +89,7 @@ private:
   result<void> begin_segment();
   void note(const log_append& what);
   result<void> write(std::span<const log_append> records);
-  result<void> write_batch(std::span<const log_append> records);
+  result<void> write_batch(std::span<const log_append> records, bool marked);
   result<void> continue_at(uint64_t position);
   result<void> seal();
   /// Has a file for the next segment ready. After an error all is as before.
@@ -123,6 +128,7 @@ private:
   // begun by what the block at the position held before.
   std::string buffer_;
   std::string begun_block_;
+  std::optional<std::string> cut_tail_;
   std::optional<error> failed_;
 };
 

@@ -75,6 +75,9 @@ result<void> log::recover_segment(uint64_t sequence, bool last,
   batch_ = std::max({batch_, scan->last_batch, scan->survivor_batch});
   if (!last)
     return {};
+  // A sealed last segment counts too: its successor may have been removed.
+  if (!scan->intact_end)
+    cut_tail_ = fmt::format("{} at byte {}", name, scan->end);
   auto reopened = disk_.open(name, buffering::none);
   if (!reopened)
     return reopened.reason();

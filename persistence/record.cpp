@@ -11,6 +11,7 @@ namespace queen::persistence {
 namespace {
 
 constexpr uint8_t last_flag = 1;
+constexpr uint8_t marks_end_flag = 2;
 
 template <class Number>
 void put(char* at, Number value) {
@@ -42,7 +43,8 @@ uint64_t encode_record(const log_append& what, const record_place& where,
   put(head + 36, static_cast<uint8_t>(what.kind));
   put(head + 37, record_version);
   put(head + 38, what.tag);
-  put(head + 39, static_cast<uint8_t>(where.last_of_batch ? last_flag : 0));
+  put(head + 39, static_cast<uint8_t>((where.last_of_batch ? last_flag : 0) |
+                                      (where.marks_end ? marks_end_flag : 0)));
   put(head + 40, what.group);
   put(head + 44, uint32_t{0});
   put(head + 48, what.term);
@@ -71,6 +73,7 @@ parsed_record parse_record(std::string_view bytes, uint64_t incarnation) {
   out.where.chain = get<uint64_t>(head + 16);
   out.where.batch = get<uint64_t>(head + 24);
   out.where.last_of_batch = (get<uint8_t>(head + 39) & last_flag) != 0;
+  out.where.marks_end = (get<uint8_t>(head + 39) & marks_end_flag) != 0;
   auto kind = get<uint8_t>(head + 36);
   out.what.kind = static_cast<record_kind>(kind);
   out.what.tag = get<uint8_t>(head + 38);

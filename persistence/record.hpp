@@ -10,6 +10,7 @@
 //   37  version       1   of this layout
 //   38  tag           1   the writer's own mark
 //   39  flags         1   bit 0: the last record of its batch
+//                         bit 1: its writer puts an end marker after a batch
 //   40  group         4
 //   44  zero          4
 //   48  term          8
@@ -64,6 +65,7 @@ struct record_place {
   uint64_t chain = 0;
   uint64_t batch = 0;
   bool last_of_batch = false;
+  bool marks_end = false; // see segment.hpp
 };
 
 /// Appends the record's bytes to `out`; returns its checksum, the next one's

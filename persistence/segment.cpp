@@ -47,12 +47,31 @@ void look_behind(std::string_view bytes, uint64_t from, segment_scan& scan) {
   }
 }
 
+// Without a marker to expect, only the remains of a record header show a loss.
+bool ends_intact(std::string_view bytes, const segment_scan& scan,
+                 bool marker_expected) {
+  if (scan.survivor || !scan.batch_complete)
+    return false;
+  auto rest = bytes.substr(scan.end);
+  if (marker_expected)
+    return rest.starts_with(end_marker(scan.chain));
+  return rest.size() < record_header_bytes ||
+         (get(rest, 8, 8) != scan.header.incarnation &&
+          get(rest, 16, 8) != scan.chain);
+}
+
 } // namespace
+
+std::string end_marker(uint64_t chain) {
+  std::string out;
+  put(out, ~chain, 8);
+  return out;
+}
 
 std::string encode(const segment_header& header) {
   std::string out{magic};
   put(out, segment_version, 4);
-  put(out, 0, 4);
+  put(out, header.marks_end ? 1 : 0, 4);
   put(out, header.sequence, 8);
   put(out, header.incarnation, 8);
   put(out, header.capacity, 8);
@@ -73,7 +92,7 @@ result<segment_header> decode_segment_header(std::string_view bytes,
     return error{errc::format_newer,
                  name + " was written by a newer version of the broker"};
   return segment_header{get(bytes, 16, 8), get(bytes, 24, 8), get(bytes, 32, 8),
-                        get(bytes, 40, 8)};
+                        get(bytes, 40, 8), (get(bytes, 12, 4) & 1) != 0};
 }
 
 std::string segment_name(uint64_t sequence) {
@@ -114,6 +133,7 @@ scan_segment(file& from, const std::string& name,
   scan.header = *header;
   scan.chain = header->incarnation;
   std::string_view bytes{all};
+  bool marker_expected = header->marks_end;
   while (!scan.sealed) {
     auto record = parse_record(bytes.substr(scan.end), scan.header.incarnation);
     if (record.state == record_state::newer)
@@ -134,9 +154,12 @@ scan_segment(file& from, const std::string& name,
     scan.chain = record.checksum;
     scan.last_batch = record.where.batch;
     scan.batch_complete = record.where.last_of_batch;
+    marker_expected = record.where.marks_end;
   }
-  if (!scan.sealed)
-    look_behind(bytes, scan.end, scan);
+  if (scan.sealed)
+    return scan;
+  look_behind(bytes, scan.end, scan);
+  scan.intact_end = ends_intact(bytes, scan, marker_expected);
   return scan;
 }
 

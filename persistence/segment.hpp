@@ -2,7 +2,7 @@
 //
 //    0  "QUEENLOG"   8
 //    8  version      4
-//   12  zero         4
+//   12  flags        4   bit 0: an end marker follows the header
 //   16  sequence     8   position of the segment in the log
 //   24  incarnation  8   differs each time that a file is used
 //   32  capacity     8   of the file, header included
@@ -12,6 +12,11 @@
 // Records begin at byte 4096. The file is written to its whole length before
 // it is used, because here an overwrite syncs in half the time of an append
 // that grows the file (MEASURED.md, 6).
+//
+// Each write ends with an end marker of 8 bytes, which the next write
+// overwrites. A log that ends without it has lost records, even if they were
+// replaced by zeros. Versions that do not know the marker and its flags ignore
+// both.
 
 #pragma once
 
@@ -30,7 +35,11 @@ struct segment_header {
   uint64_t incarnation = 0;
   uint64_t capacity = 0;
   uint64_t batch = 0;
+  bool marks_end = false;
 };
+
+/// The bytes that follow the last record, whose checksum is `chain`.
+std::string end_marker(uint64_t chain);
 
 std::string encode(const segment_header& header);
 /// Errors: damaged, format_newer; `name` is for their text.
@@ -52,6 +61,8 @@ struct segment_scan {
   /// Behind `end` lies at least one good record of this incarnation.
   bool survivor = false;
   uint64_t survivor_batch = 0;
+  /// Nothing was written after `end`. False for a sealed segment.
+  bool intact_end = false;
 };
 
 /// Reads all records, in order, and hands over each but the seal. Errors:

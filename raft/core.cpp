@@ -29,6 +29,7 @@ core::core(options given, restored from)
   bool alone = membership_.lasting() &&
                membership_.voters() == std::set<node_id>{options_.self};
   if (alone) {
+    founder_ = log_.last() == 0;
     campaign(election::vote);
     return;
   }
@@ -36,6 +37,11 @@ core::core(options given, restored from)
     state_.vote = forgotten_vote;
   recovers_ = state_.vote == forgotten_vote;
   mute_until_ = now_ + options_.election_ticks * 3 / 2;
+  restored_term_ = state_.term;
+  founder_ = !recovers_ && log_.last() == 0;
+  // The only voter has nobody to wait for.
+  if (recovers_ && membership_.voters() == std::set<node_id>{options_.self})
+    recovered(options_.self);
 }
 
 void core::tick(uint32_t count) {
@@ -48,8 +54,11 @@ void core::tick(uint32_t count) {
       return become_follower(state_.term);
     // Section 3.10: a target that does not take over within an election
     // timeout is given up, and proposals are taken again.
-    if (transfer_to_ != 0 && now_ >= transfer_until_)
+    if (transfer_to_ != 0 && now_ >= transfer_until_) {
+      if (is_demoted())
+        return become_follower(state_.term);
       transfer_to_ = 0;
+    }
     // What is committed is applied here once it is durable here, so a disk that
     // stands still holds everybody up. Somebody with a better one should lead.
     if (transfer_to_ == 0 && !writes_.empty() &&
@@ -81,6 +90,8 @@ void core::step(const message& m) {
     return;
   if (ask) {
     heard_candidate(m.from, *ask);
+    if (ask->pre_vote && ask->transfer)
+      return on_log_report(m.from);
     if ((recovers_ && m.from != source_) || m.from == stranger_.id)
       return;
   }

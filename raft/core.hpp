@@ -14,7 +14,7 @@
 //   core_leader.cpp      sending the log, committing
 //   core_reads.cpp       reads without a log write
 //   core_membership.cpp  changes of the group, handing over
-//   core_recovery.cpp    a node that found nothing on its disk
+//   core_recovery.cpp    a node that lost its disk or the tail of its log
 //   core_history.cpp     a leader whose group is another one
 
 #pragma once
@@ -45,6 +45,9 @@ struct options {
   uint32_t retain_factor_shipping = 8;
   uint32_t retain_ticks = 300;
   uint64_t seed = 1;
+  /// False: the group is known to have had data, so voters that all have none
+  /// do not start it again.
+  bool may_found = true;
 };
 
 /// What the node finds on its disk.
@@ -171,11 +174,15 @@ public:
   /// The highest index that a leader said is committed, also before this log
   /// reaches it.
   index_t leader_commit() const { return std::max(leader_commit_, commit_); }
-  /// It found nothing on its disk, and neither votes nor counts for a majority
-  /// yet.
+  /// It may have lost what it acknowledged, and neither votes nor counts for a
+  /// majority yet.
   bool recovers() const { return recovers_; }
+  /// Since it started, this node has known that the group had no entry yet.
+  bool is_founder() const { return founder_; }
   /// The voters that such a node waits for, when there is no leader.
   std::set<node_id> unheard() const;
+  /// No voter has any data, and this node may not found the group.
+  bool data_lost() const { return data_lost_; }
   /// In force: the newest in the log, committed or not.
   const queen::raft::members& members() const { return membership_.now(); }
   /// Of a leader; empty elsewhere.
@@ -201,6 +208,7 @@ private:
   };
   enum class election : uint8_t { pre_vote, vote, transfer };
   struct voter_log { // as its last request for votes had it
+    // `some`: it will not stand for election, and its term is unknown.
     enum class part : uint8_t { nothing, some, all } holds = part::nothing;
     term_t term = 0; // of the voter
     term_t last_term = 0;
@@ -232,7 +240,9 @@ private:
   void become_leader();
   void stop_leading();
 
-  // -- nothing was on the disk --
+  // -- lost data --
+  vote_request log_report() const;
+  void on_log_report(node_id from);
   void say_recovering();
   void heard_candidate(node_id from, const vote_request& m);
   void find_source();
@@ -266,6 +276,7 @@ private:
   node_id successor() const;
   index_t match(node_id id) const { return followers_.at(id).match(); }
   void finish_transfer();
+  bool is_demoted() const;
 
   options options_;
   hard_state state_;
@@ -292,8 +303,12 @@ private:
   uint64_t campaign_at_ = 0;
   uint64_t answered_at_ = 0; // a leader, before the disk was done
 
-  // Of a node that found nothing.
+  bool founder_ = false;
+
+  // Of a node that may have lost data.
+  term_t restored_term_ = 0;
   bool recovers_ = false;
+  bool data_lost_ = false;
   uint64_t mute_until_ = 0;            // answers no leader before
   uint64_t say_recovering_at_ = 0;     // next time
   std::map<node_id, voter_log> heard_; // since there was a leader

@@ -125,13 +125,10 @@ void core::advance_commit() {
     return;
   commit_ = agreed;
   // Section 4.2.2: a leader that is no voter any more leads until that is
-  // committed.
-  if (commit_ < membership_.since() || membership_.is_voter(options_.self))
-    return;
-  // Who has the whole log can take over at once, as in section 3.10.
-  if (auto to = successor(); to != 0 && match(to) == log_.last())
-    send_now(to, timeout_now{state_.term});
-  become_follower(state_.term);
+  // committed. Then it hands over as in section 3.10: under load no follower
+  // has the whole log yet, and the group would wait for an election timeout.
+  if (is_demoted() && transfer_to_ == 0 && !transfer())
+    become_follower(state_.term);
 }
 
 } // namespace queen::raft

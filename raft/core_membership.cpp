@@ -105,6 +105,12 @@ void core::finish_transfer() {
   // and a message that is late may have them do so long after.
   lease_over_ = true;
   send_now(transfer_to_, timeout_now{state_.term});
+  if (is_demoted())
+    become_follower(state_.term);
+}
+
+bool core::is_demoted() const {
+  return commit_ >= membership_.since() && !membership_.is_voter(options_.self);
 }
 
 } // namespace queen::raft

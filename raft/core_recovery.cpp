@@ -1,39 +1,58 @@
-// A node that found nothing on its disk may be new. Or it belonged to the group
-// before and has forgotten which entries it said it had and whom it voted for;
-// then majorities that counted on it are none any more. So it neither leads nor
-// votes, and says of no entry that it has it, until one of these is true:
+// A node that found nothing on its disk may be new. Or it has lost its disk, or
+// the tail of its log, and with it entries that it acknowledged and votes that
+// it cast; majorities that counted on it are none any more (Alagappan et al.,
+// "Protocol-Aware Recovery for Consensus-Based Storage"). So it neither leads
+// nor votes, and acknowledges no entry, until one of these is true:
 //
-// - It has heard of all other voters that they have nothing either. Then there
+// - All other voters have reported empty logs, and its own is empty. Then there
 //   was nothing to forget, and the group begins.
 // - It has all that a leader has committed which has a majority without it.
+// - It has heard all other voters, and its own log is the newest.
 //
-// And once it has heard of all other voters, and some have data, it votes for
-// the one with the newest log and for nobody else, and takes its data. Where
-// fewer than a majority have lost theirs, no majority was ever without the
-// rest, so that log has all that was committed. Else what only the lost had is
-// gone, or there never was any: the group grows out of a single node.
+// If it has heard all other voters and another log is the newest, it votes for
+// that node, the source, and for nobody else. While fewer than a majority have
+// lost acknowledged data, the newest log has all that was committed. A torn
+// write was never acknowledged, so this also restarts a group in which every
+// node lost power in the middle of a write. If a majority has lost data, what
+// only they had is gone, or there never was any: the group grows out of a
+// single node.
 //
-// A node that recovers and hears no leader tells the others so by a pre-vote
-// request for term 1, which nobody grants who has been in a term.
+// Without a leader, sound voters report their logs by their pre-votes, and
+// recovering ones by `log_report`.
 
 #include "raft/core.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace queen::raft {
+
+// A node that cannot become the source sends a pre-vote request for term 1,
+// which nobody grants who has been in a term.
+vote_request core::log_report() const {
+  vote_request report;
+  report.last_index = log_.last();
+  report.last_term = log_.last_term();
+  report.pre_vote = true;
+  report.transfer = log_.last() != 0 && may_lead();
+  report.term = report.transfer ? state_.term + 1 : 1;
+  return report;
+}
 
 void core::say_recovering() {
   if (has_quorum() || now_ < say_recovering_at_)
     return;
   say_recovering_at_ = now_ + options_.heartbeat_ticks;
-  vote_request mine;
-  mine.term = 1;
-  mine.last_index = log_.last();
-  mine.last_term = log_.last_term();
-  mine.pre_vote = true;
   for (auto id : membership_.voters())
     if (id != options_.self)
-      send_now(id, mine);
+      send_now(id, log_report());
+}
+
+// A voter whose own log does not say so yet sends no pre-votes, and the sender
+// would wait for it for ever.
+void core::on_log_report(node_id from) {
+  if (!may_lead() && !has_quorum())
+    send_now(from, log_report());
 }
 
 std::set<node_id> core::unheard() const {
@@ -46,8 +65,10 @@ std::set<node_id> core::unheard() const {
 }
 
 void core::heard_candidate(node_id from, const vote_request& m) {
-  if (!recovers_ || installing_ || has_quorum() ||
-      !membership_.is_voter(options_.self) || !membership_.is_voter(from))
+  if (!recovers_ || installing_ || has_quorum() || !may_lead())
+    return;
+  // The lost tail may have made the sender a voter.
+  if (!membership_.is_voter(from) && log_.last() == 0)
     return;
   using part = voter_log::part;
   heard_[from] = {m.last_index == 0           ? part::nothing
@@ -57,38 +78,55 @@ void core::heard_candidate(node_id from, const vote_request& m) {
   if (!unheard().empty())
     return;
   find_source();
-  bool begins =
+  const bool all_empty =
     log_.last() == 0 && std::all_of(heard_.begin(), heard_.end(), [](auto& h) {
       return h.second.holds == part::nothing;
     });
-  if (begins) {
-    recovered(0);
-    // Meanwhile the others hear of this node what it has heard of them.
-    campaign_at_ = now_ + uint64_t{2} * options_.heartbeat_ticks + draw();
+  data_lost_ = founder_ && !options_.may_found;
+  if (data_lost_) {
+    founder_ = false;
+    return;
   }
-  if (begins || source_ != 0)
+  founder_ = all_empty && options_.may_found;
+  data_lost_ = all_empty && !options_.may_found;
+  if (founder_ || source_ != 0)
     silent_until_ = now_; // no leader counts on this node
+  if (!founder_ && source_ != options_.self)
+    return;
+  // It may have voted in any term that has been reached, unless it is new.
+  bool is_new = founder_ && restored_term_ == 0;
+  if (!is_new)
+    for (auto& [id, log] : heard_)
+      state_.term = std::max(state_.term, log.term);
+  recovered(is_new ? 0 : options_.self);
+  source_ = 0;
+  // Meanwhile the others hear of this node what it has heard of them.
+  campaign_at_ = now_ + uint64_t{2} * options_.heartbeat_ticks + draw();
 }
 
+// Of equal logs the lowest id wins, so that all nodes choose the same one.
 void core::find_source() {
-  std::vector<node_id> whole;
-  for (auto& [id, log] : heard_)
-    if (log.holds == voter_log::part::all)
-      whole.push_back(id);
+  auto logs = heard_;
+  if (log_.last() != 0)
+    logs[options_.self] = {voter_log::part::all, restored_term_,
+                           log_.last_term(), log_.last()};
   source_ = 0;
   others_term_ = 0;
-  if (whole.empty())
+  voter_log newest;
+  for (auto& [id, log] : logs)
+    if (log.holds == voter_log::part::all &&
+        std::tie(log.last_term, log.last_index) >
+          std::tie(newest.last_term, newest.last_index)) {
+      source_ = id;
+      newest = log;
+    }
+  if (source_ == 0)
     return;
-  auto newer = [&](node_id a, node_id b) {
-    auto &x = heard_.at(a), &y = heard_.at(b);
-    return std::pair{x.last_term, x.last_index} <
-           std::pair{y.last_term, y.last_index};
-  };
-  source_ = *std::max_element(whole.begin(), whole.end(), newer);
-  source_last_ = heard_.at(source_).last_index;
-  for (auto id : whole)
-    if (id != source_)
-      others_term_ = std::max(others_term_, heard_.at(id).term);
+  source_last_ = newest.last_index;
+  others_term_ = restored_term_;
+  for (auto& [id, log] : logs)
+    if (id != source_ && log.holds == voter_log::part::all)
+      others_term_ = std::max(others_term_, log.term);
   if (others_term_ > state_.term)
     become_follower(others_term_); // so that the source hears of it
 }

@@ -39,9 +39,9 @@ struct hard_state {
   bool operator==(const hard_state&) const = default;
 };
 
-/// In the place of a vote: the node has lost its disk and does not know whom it
-/// voted for, so that it votes for nobody. It stays so over restarts, until the
-/// node has caught up.
+/// In the place of a vote: the node has lost its disk, or the tail of its log,
+/// and does not know whom it voted for, so that it votes for nobody. It stays
+/// so over restarts, until the node has caught up.
 inline constexpr node_id forgotten_vote = UINT64_MAX;
 
 std::string encode(const hard_state& state);

@@ -88,6 +88,16 @@ result<void> group_replay::add_entry(persistence::log_append record) {
   return {};
 }
 
+persistence::log_append group_replay::mark_tail_lost(uint32_t group) {
+  state_.vote = raft::forgotten_vote;
+  return {record_kind::hard_state,
+          0,
+          group,
+          state_.term,
+          0,
+          std::make_shared<const std::string>(raft::encode(state_))};
+}
+
 raft::restored group_replay::take() {
   if (last() < store_.index)
     begin_at(store_);

@@ -27,6 +27,11 @@ public:
   /// format_newer.
   result<void> add(persistence::log_append record);
 
+  /// The tail of the log was cut, and with it perhaps votes and acknowledged
+  /// entries of this group. Returns the record that keeps this known over
+  /// restarts; it must be appended before any other.
+  persistence::log_append mark_tail_lost(uint32_t group);
+
   /// The log must be told that it begins anew after the store.
   bool begins_anew() const { return strays_; }
   /// All but the members, which are not in the log alone.

@@ -166,8 +166,8 @@ TEST_CASE(
 }
 
 TEST_CASE(
-  "a leader that removed itself is none once that is committed, even if "
-  "nobody can take over yet") {
+  "a leader that removed itself takes no proposal once that is committed, and "
+  "steps down even if nobody can take over") {
   cluster c(3);
   c.start_all();
   c.elect(1);
@@ -177,6 +177,8 @@ TEST_CASE(
   for (node_id id : {2, 3})
     c.raft(1).step({id, 1, append_answer{1, true, *change, 0, 0, 0}});
   CHECK(c.raft(1).commit_index() == *change);
+  CHECK_FALSE(c.raft(1).propose(bytes("too late")));
+  c.raft(1).tick(c.given.election_ticks);
   CHECK(c.raft(1).role() == role::follower);
 }
 
