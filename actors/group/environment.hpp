@@ -37,26 +37,4 @@ public:
   }
 };
 
-/// A leader's clock: where the one before it was, never below the last stamp
-/// applied, advanced by the steady clock. Only a node that has not heard of
-/// any leader since it started begins at its wall clock, so that jumps of wall
-/// clocks change nothing (docs/design/time.md).
-class leader_clock {
-public:
-  /// `ahead`: by how much the last leader's clock was ahead of this node's
-  /// steady clock; 0: unknown. Returns the same of this leader.
-  int64_t start(environment& env, domain::time_us last_stamp, int64_t ahead) {
-    auto steady = env.broker_us();
-    auto now = ahead != 0 ? steady + ahead : env.wall_us();
-    ahead_ = std::max(now, last_stamp) - steady;
-    return ahead_;
-  }
-  domain::time_us now(environment& env) const {
-    return env.broker_us() + ahead_;
-  }
-
-private:
-  int64_t ahead_ = 0;
-};
-
 } // namespace queen::actors

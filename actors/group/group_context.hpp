@@ -8,6 +8,7 @@
 #include "actors/group/format_agreement.hpp"
 #include "actors/group/group_status.hpp"
 #include "actors/group/lanes.hpp"
+#include "actors/group/slew.hpp"
 #include "actors/group/vote_messages.hpp"
 #include "actors/group/wake.hpp"
 #include "persistence/store.hpp"
@@ -129,19 +130,21 @@ struct group_context {
   // -- of one leadership ------------------------------------------------------
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;
-  leader_clock clock;
 
   /// Whether another node may have taken over without this one knowing.
   bool clustered() const { return links != nullptr; }
 
-  domain::time_us now() const { return clock.now(*env); }
+  domain::time_us now() const { return status->clock.now(*env); }
+  /// For `padded`, which every duration that must not end early goes through.
+  int64_t clock_lag_us() const { return status->clock.lag_us(); }
 
   /// At which the group writes. What no call asks for begins with its level.
   format_level level() const {
     return status->level.load(std::memory_order_relaxed);
   }
   /// Errors: cluster_version, when a member could not read what the call
-  /// writes. If all can, its entry raises the group's level.
+  /// writes; timeout, while that is not known. If all can, its entry raises the
+  /// group's level.
   result<void> readable(const domain::command& what) const;
   /// Whether every member can read what is written at this level.
   bool can_write(format_level level) const;
@@ -149,16 +152,17 @@ struct group_context {
 using context_ptr = std::shared_ptr<group_context>;
 
 /// Sends `wake` to the actor when the group's clock says `at`. One that asks
-/// again while it waits may hear of the earlier time, too.
+/// again while it waits may hear of the earlier time, too. While the clock is
+/// being slowed down, the message may come before `at`.
 template <class Self>
 void wake_at(Self* self, const group_context& context, domain::time_us at) {
   auto wait = std::max<domain::time_us>(at - context.now(), 0);
   auto by_hand = context.env->moved();
   if (!by_hand)
-    return self->delayed_send(self, std::chrono::microseconds(wait), wake{});
-  auto ring = [who = caf::actor_cast<caf::weak_actor_ptr>(self->ctrl())] {
+    return self->delayed_send(self, std::chrono::microseconds(wait), wake{at});
+  auto ring = [who = caf::actor_cast<caf::weak_actor_ptr>(self->ctrl()), at] {
     if (auto there = who.lock())
-      caf::anon_send(caf::actor_cast<caf::actor>(there), wake{});
+      caf::anon_send(caf::actor_cast<caf::actor>(there), wake{at});
   };
   by_hand->at(by_hand->now_us() + wait, self->id(), std::move(ring));
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/participants.hpp"
+#include "actors/group/cluster_clock.hpp"
 #include "persistence/format_level.hpp"
 
 #include <atomic>
@@ -33,6 +34,7 @@ struct group_status {
   /// By how much the leader's clock is ahead of this node's steady clock, in
   /// microseconds; 0: no leader was heard of yet.
   std::atomic<int64_t> clock_ahead{0};
+  cluster_clock clock{clock_ahead};
 };
 
 } // namespace queen::actors

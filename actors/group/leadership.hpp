@@ -17,6 +17,7 @@ struct leading {
   domain::time_us last_stamp = 0;
   domain::queue_id next_queue = 1;
   domain::partition_id next_partition = 1;
+  int64_t clock_lag_us = 0; // as last recorded in the log
 };
 
 /// Another node leads, or none (0): what was planned up to and in this epoch is

@@ -4,9 +4,14 @@
 
 #include <caf/allowed_unsafe_message_type.hpp>
 
+#include <cstdint>
+
 namespace queen::actors {
 
-struct wake {};
+struct wake {
+  int64_t at = 0; // the time that was asked for
+};
+
 /// Time to leave memory.
 struct passivate {};
 

@@ -124,10 +124,18 @@ std::string report_other_history(uint32_t group,
 std::string report_beginning(uint32_t group,
                              const std::set<raft::node_id>& unheard) {
   return fmt::format(
-    "group {}: this node has no data, and begins with the others when all "
-    "have been heard, since one that is missing may have some: node {} has "
-    "not been heard",
+    "group {}: this node has no data or has cut the tail of its log, and votes "
+    "when all voters have been heard, since a missing one may have more: node "
+    "{} has not been heard",
     group, fmt::join(unheard, ", "));
+}
+
+error report_data_lost(uint32_t group) {
+  return {errc::damaged,
+          fmt::format("group {}: the corrupt data of this node was set aside, "
+                      "and no other member has the data. Restore a backup "
+                      "(docs/backups.md)",
+                      group)};
 }
 
 std::string report_leader(uint32_t group, raft::node_id self,

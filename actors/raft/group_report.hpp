@@ -51,6 +51,7 @@ private:
 /// end.
 std::string report_other_history(uint32_t group,
                                  const raft::other_history& found);
+error report_data_lost(uint32_t group);
 /// `unheard`: not empty.
 std::string report_beginning(uint32_t group,
                              const std::set<raft::node_id>& unheard);

@@ -56,9 +56,10 @@ result<plan> add_learner(const domain::change_members& wanted,
 result<plan> promote(raft::node_id id, const members_facts& facts) {
   auto f = facts.followers.find(id);
   if (facts.older.count(id) == 1)
-    return error{errc::cluster_version,
-                 node(id) + " has not said that it can read what this group "
-                            "writes: does it run an older version?"};
+    return error{
+      errc::cluster_version,
+      node(id) +
+        " cannot read what this group writes: it runs an older version"};
   if (f == facts.followers.end() || !is_near(f->second, facts))
     return error{errc::learner_behind,
                  node(id) + " is not within 1,000 entries of the leader"};

@@ -2,8 +2,10 @@
 
 #include "actors/raft/entry_levels.hpp"
 #include "actors/raft/group_report.hpp"
+#include "actors/raft/leader_entries.hpp"
 #include "actors/raft/members_plan.hpp"
 #include "actors/raft/proposals.hpp"
+#include "actors/raft/raft_outbox.hpp"
 #include "config/ensure.hpp"
 
 #include <caf/send.hpp>
@@ -29,8 +31,8 @@ class running_raft {
 public:
   running_raft(raft_actor::pointer self, raft_wiring wiring)
     : self_(self), me_(std::move(wiring)), core_(*me_.core),
-      levels_(me_.group, me_.status, me_.formats),
-      shown_(me_.self, core_, me_.reached, *me_.status) {}
+      levels_(me_.group, me_.status, me_.formats), own_entries_(me_, levels_),
+      outbox_(self, me_), shown_(me_.self, core_, me_.reached, *me_.status) {}
 
   const shown_raft& shows() const { return shown_; }
   void start(start_raft everybody);
@@ -64,9 +66,6 @@ private:
   void write(const raft::output& out);
   void write(write_records what, unsynced next);
   void drop_lost();
-  bool reads(raft::node_id who, format_level level) const;
-  void post(raft::message m);
-  void post_all(std::vector<raft::message> all);
   void know(const raft::members& all);
   raft::members members() const {
     return with_addresses(core_.members(), me_.reached);
@@ -85,6 +84,8 @@ private:
   raft_wiring me_;
   raft::core& core_;
   entry_levels levels_;
+  leader_entries own_entries_;
+  raft_outbox outbox_;
   shown_raft shown_;
   std::optional<start_raft> others_;
   proposals proposals_;
@@ -104,7 +105,8 @@ private:
   // several when the leader's actors had to be loaded anew.
   uint64_t epoch_ = 0;
   raft::term_t epoch_term_ = 0;
-  bool plans_void_ = false; // since a proposal of this epoch was refused
+  raft::index_t serves_from_ = 0; // once this entry of that term is applied
+  bool plans_void_ = false;       // since a proposal of this epoch was refused
   bool leads_told_ = false;
   known_leader leader_told_;
   // The members' change that is under way, and the entry that it waits for.
@@ -141,6 +143,8 @@ void running_raft::catch_up() {
 
 void running_raft::tick() {
   catch_up();
+  if (core_.data_lost())
+    return me_.fatal(report_data_lost(me_.group));
   // Nobody took over yet: the next try is this node's, with nothing planned.
   if (std::exchange(plans_void_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
@@ -220,6 +224,7 @@ void running_raft::propose(queen::actors::propose& what) {
     return begin_barrier(++epoch_, nullptr);
   if (!what.entry)
     return begin_barrier(0, std::move(what.waiting));
+  own_entries_.propose_due();
   auto bytes = levels_.encode(*what.entry, *me_.env);
   if (auto index = bytes ? core_.propose(*bytes) : bytes.reason()) {
     proposals_.add(proposals::entry{*index, core_.term(), std::move(what.entry),
@@ -265,7 +270,8 @@ void running_raft::go_on_changing() {
   members_facts facts{me_.self, members(), core_.followers(),
                       core_.last_index(), core_.members()};
   for (auto& [id, member] : facts.now)
-    if (!reads(id, me_.status->level.load()))
+    if (auto read = outbox_.reads(id, me_.status->level.load());
+        !read && read.reason().code == errc::cluster_version)
       facts.older.insert(id);
   auto next = next_members(*changing_->what, facts);
   if (next && *next) {
@@ -294,7 +300,9 @@ void running_raft::run() {
     epoch_term_ = core_.term();
     ++epoch_;
     leads_since_ = ticks_;
+    serves_from_ = own_entries_.begin_term();
   }
+  own_entries_.propose_due();
   if (me_.log_members && core_.leads() &&
       core_.propose_members(core_.members()))
     me_.log_members = false;
@@ -307,7 +315,7 @@ void running_raft::run() {
     know(*out.members);
   if (out.differs)
     meet_stranger(*out.differs);
-  post_all(std::move(out.appends));
+  outbox_.post(std::move(out.appends));
   for (auto to : out.lacking)
     self_->send(others_->snapshots,
                 send_snapshot{me_.group, to, me_.links->to(to), core_.term(),
@@ -315,7 +323,7 @@ void running_raft::run() {
   write(out);
   // They speak of what must be durable first, here or in an earlier turn.
   if (unsynced_.empty())
-    post_all(std::move(out.messages));
+    outbox_.post(std::move(out.messages));
   else
     std::move(out.messages.begin(), out.messages.end(),
               std::back_inserter(unsynced_.back().messages));
@@ -376,7 +384,7 @@ void running_raft::on_written(uint64_t token) {
       core_.persisted_state();
     if (done.index != 0)
       core_.persisted(done.term, done.index);
-    post_all(std::move(done.messages));
+    outbox_.post(std::move(done.messages));
   }
   run();
 }
@@ -394,10 +402,10 @@ committed_entry running_raft::dress(raft::entry& e) {
     out.members = std::move(e.payload);
     break;
   case raft::entry_kind::noop:
-    if (core_.is_leader() && e.term == core_.term())
-      out.leads = epoch_;
     break;
   }
+  if (core_.is_leader() && e.term == core_.term() && e.index == serves_from_)
+    out.leads = epoch_;
   if (auto ours = proposals_.take(e.index, e.term)) {
     out.entry = std::move(ours->what);
     out.waiting = std::move(ours->waiting);
@@ -443,6 +451,7 @@ void running_raft::on_checkpointed(uint64_t index) {
 void running_raft::know(const raft::members& all) {
   alone_ = !me_.links || (all.size() == 1 && all.count(me_.self) == 1);
   me_.status->others.store(all.size() > 1);
+  me_.status->clock.set_voters(raft::voters_of(all));
   if (me_.formats)
     me_.formats->know(me_.group, all);
   if (me_.links)
@@ -463,41 +472,20 @@ void running_raft::meet_stranger(const raft::other_history& found) {
     me_.notice(what);
 }
 
-void running_raft::post(raft::message m) {
-  auto link = me_.links ? me_.links->to(m.to) : peer_link_actor{};
-  if (!link)
-    return;
-  auto append = std::get_if<raft::append_request>(&m.what);
-  if (append && !reads(m.to, highest_level(append->entries)))
-    append->entries.clear();
-  auto ahead = me_.status->clock_ahead.load(std::memory_order_relaxed);
-  auto clock = ahead != 0 ? me_.env->broker_us() + ahead : 0;
-  self_->send(
-    link, queen::actors::post{{me_.group, raft_message{std::move(m), clock}}});
-}
-
-// An older version takes what it cannot read for damage, so it gets nothing of
-// that until it has been upgraded and says so.
-bool running_raft::reads(raft::node_id who, format_level level) const {
-  return level == first_level || !me_.formats ||
-         me_.formats->read_by(who, level);
-}
-
-void running_raft::post_all(std::vector<raft::message> all) {
-  for (auto& m : all)
-    post(std::move(m));
-}
-
 void running_raft::arrived(const raft_message& peer_message) {
   catch_up();
   if (auto readable = check_levels(peer_message.what); !readable)
     return me_.fatal(readable.reason());
-  auto& ahead = me_.status->clock_ahead;
-  core_.step(peer_message.what);
-  // The leader's clock, or anybody's before a leader has been heard.
-  bool leaders = !core_.is_leader() && core_.leader() == peer_message.what.from;
-  if (peer_message.clock != 0 && (leaders || ahead.load() == 0))
-    ahead.store(peer_message.clock - me_.env->broker_us());
+  auto& m = peer_message.what;
+  core_.step(m);
+  // A late message of an earlier term may show a clock that is not this one.
+  auto append = std::get_if<raft::append_request>(&m.what);
+  bool leaders =
+    append && core_.leader() == m.from && append->term == core_.term();
+  if (auto clock = peer_message.clock; clock != 0 && leaders)
+    me_.status->clock.heard_leader(*me_.env, m.from, append->term, clock);
+  else if (clock != 0)
+    me_.status->clock.heard_peer(*me_.env, clock);
   arm();
 }
 

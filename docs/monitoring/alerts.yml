@@ -129,3 +129,15 @@ groups:
       description: >-
         Every write waits for a sync on most nodes. An SSD takes 1 to 10 ms, and at 100 ms clients
         notice. The disk is worn out, shared with somebody, or throttled by the provider.
+
+  - alert: QueenClusterClockOffset
+    expr: max by (job, group) (abs(queen_cluster_clock_offset_seconds)) > 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.job }}: the cluster clock is {{ $value | humanizeDuration }} from the median wall clock"
+      description: >-
+        Timestamps and cron runs are off by this much. The leader slews the offset away at 2% when the
+        clock is behind and 5% when it is ahead, so five minutes remove at least six seconds. Check NTP
+        on every node; if their clocks are right, wait.

@@ -51,3 +51,14 @@ tests:
     exp_samples:
     - {labels: '{alertname="QueenNoLeader"}', value: 1}
     - {labels: '{alertname="QueenNodeDown"}', value: 2}
+
+- name: a clock offset that is slewed away in time alerts nobody, a lasting one does
+  interval: 1m
+  input_series:
+  - {series: 'queen_cluster_clock_offset_seconds{job="queen", instance="a", group="0"}', values: '-3 -1.8 -0.6 0x10'}
+  - {series: 'queen_cluster_clock_offset_seconds{job="queen", instance="a", group="1"}', values: '-600+1.2x12'}
+  promql_expr_test:
+  - expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+    eval_time: 7m
+    exp_samples:
+    - {labels: '{alertname="QueenClusterClockOffset", group="1"}', value: 1}

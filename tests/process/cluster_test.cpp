@@ -476,3 +476,36 @@ TEST_CASE("one node goes on alone when the others are lost for good") {
     alone.erase("QUEEN_RAFT_RECOVER"); // its log says so from now on
   }
 }
+
+TEST_CASE("a forced recovery issues no version twice and resets watches") {
+  cluster nodes{3};
+  auto put = [](broker& node, const std::string& key) {
+    auto written = node.connect().insist("PUT", "/api/v1/kv/flags/" + key,
+                                         R"({"value":1,"forever":true})");
+    REQUIRE(written.status == 200);
+    return written.json()["version"].GetUint64();
+  };
+  auto watch = [](broker& node, uint64_t after) {
+    return node.connect()
+      .insist("POST", "/api/v1/kv/watch",
+              R"({"ns":"flags","prefix":"","timeoutMs":100,"after":)" +
+                std::to_string(after) + "}")
+      .json();
+  };
+  // The survivor knows the tenant and its watch, or neither.
+  if (GENERATE(true, false)) {
+    put(nodes.node(3), "a");
+    watch(nodes.node(3), 0);
+  }
+  nodes.node(3).terminate();
+  put(nodes.node(1), "b");
+  const auto lost = put(nodes.node(1), "c");
+  nodes.node(1).kill();
+  nodes.node(2).kill();
+  auto alone = nodes.alone(3);
+  alone["QUEEN_RAFT_RECOVER"] = "true";
+  nodes.node(3).change(alone);
+  nodes.node(3).start();
+  CHECK(put(nodes.node(3), "d") > lost);
+  CHECK(watch(nodes.node(3), lost)["reset"].GetBool());
+}

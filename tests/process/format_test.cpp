@@ -1,6 +1,7 @@
 // The format level of a running cluster: it rises when every node reads the
 // next one, stays when one node holds it, and never falls.
 
+#include "persistence/format_level.hpp"
 #include "tests/support/cluster.hpp"
 #include "tests/support/released.hpp"
 
@@ -35,6 +36,24 @@ std::string first_line(const broker& node) {
 
 } // namespace
 
+TEST_CASE("a new node starts at the newest level, or at the one that is held") {
+  broker fresh;
+  CHECK(level_of(fresh) == queen::newest_level);
+  broker held{{{"QUEEN_FORMAT_HOLD", "3"}}};
+  CHECK(level_of(held) == 3);
+  held.terminate();
+  held.change({});
+  held.start();
+  CHECK(level_of(held) == 3);
+}
+
+TEST_CASE("a new cluster starts at the newest level") {
+  cluster nodes{3};
+  for (int id = 1; id <= 3; ++id)
+    CHECK(eventually(
+      [&] { return level_of(nodes.node(id)) == queen::newest_level; }));
+}
+
 TEST_CASE("a node rises when it is asked to, and stays there") {
   broker node{{{"QUEEN_FORMAT_HOLD", "1"}}};
   CHECK(level_of(node) == 1);
@@ -62,10 +81,10 @@ TEST_CASE("a cluster rises when its last node reads the level, not before") {
   auto released = released_program(first_release);
   if (!released)
     return;
-  cluster nodes{3};
-  nodes.node(3).terminate();
-  nodes.node(3).run(*released);
-  nodes.node(3).start();
+  cluster nodes{3, {}, broker::built_program(), [&](int id, broker& node) {
+                  if (id == 3)
+                    node.run(*released);
+                }};
   for (int id : {1, 2}) {
     auto refused = raise(nodes.node(id));
     INFO(refused.body);

@@ -82,7 +82,11 @@ TEST_CASE("events outlive the node, and it tells that it started again") {
 }
 
 TEST_CASE("an event names the subject of the token, a lease its worker's") {
-  broker node{{{"JWT_ENABLED", "true"}, {"JWT_SECRET", secret}}};
+  // As after an upgrade: a new node would start at the newest level.
+  broker node{{{"QUEEN_FORMAT_HOLD", "1"}}};
+  node.terminate();
+  node.change({{"JWT_ENABLED", "true"}, {"JWT_SECRET", secret}});
+  node.start();
   auto ask = node.connect();
   auto header = "Authorization: Bearer " +
                 signer{secret}.sign(R"({"sub":"ci","role":"admin"})") + "\r\n";
