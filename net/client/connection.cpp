@@ -30,10 +30,8 @@ public:
   interruption(const std::atomic<bool>* stop, milliseconds grace)
     : stop_(stop), grace_(grace) {}
 
-  bool requested() const { return stop_ && *stop_; }
-
   bool due() {
-    if (!requested())
+    if (!stop_ || !*stop_)
       return false;
     auto now = clock::now();
     ends_ = std::min(ends_, now + grace_);
@@ -53,7 +51,6 @@ struct connection::sockets {
   std::optional<asio::ssl::stream<tcp::socket>> stream;
   boost::beast::flat_buffer read;
   bool tls = false;
-  bool half_close_on_stop = false; // while a response is awaited
 
   tcp::socket& socket() { return stream->next_layer(); }
 
@@ -78,11 +75,6 @@ struct connection::sockets {
       auto left = std::chrono::duration_cast<milliseconds>(
         std::max(deadline - clock::now(), clock::duration{0}));
       io.run_one_for(std::min(left, milliseconds{100}) + milliseconds{1});
-      if (!ended && half_close_on_stop && user.requested()) {
-        half_close_on_stop = false;
-        error_code ignored;
-        socket().shutdown(tcp::socket::shutdown_send, ignored);
-      }
       if (ended || late || (!user.due() && clock::now() < deadline))
         continue;
       late = true;
@@ -207,7 +199,6 @@ response connection::send(const request& what) {
   });
   // Who refuses a large body answers before it has read it, and closes.
   auto written = ec;
-  s.half_close_on_stop = what.half_close_on_stop;
   do {
     auto& in = parser.emplace();
     in.body_limit(what.response_bytes_max.value_or(answer_bytes_max));
@@ -227,8 +218,6 @@ response connection::send(const request& what) {
       });
   } while (!ec && parser->get().result_int() / 100 == 1); // interim responses
   auto& in = *parser;
-  bool half_closed = what.half_close_on_stop && !s.half_close_on_stop;
-  s.half_close_on_stop = false;
   bool too_large = what.response_bytes_max && ec == http::error::body_limit;
   if (ec && !too_large) {
     auto why = user.due()                         ? "interrupted"
@@ -249,7 +238,7 @@ response connection::send(const request& what) {
   }
   got.body = std::move(in.get().body());
   got.too_large = too_large;
-  if (written || too_large || half_closed || !in.get().keep_alive())
+  if (written || too_large || !in.get().keep_alive())
     sockets_.reset();
   return got;
 }

@@ -29,9 +29,7 @@ struct request {
   milliseconds grace{0};
   /// Replaces the connection's stop flag for this request.
   const std::atomic<bool>* stop = nullptr;
-  /// A stop closes the sending side, which ends a long poll, and `grace` is the
-  /// time to read a response that was already on its way.
-  bool half_close_on_stop = false;
+
   /// With a limit, a larger body sets `too_large` and the status is reported.
   std::optional<uint64_t> response_bytes_max = {};
 };

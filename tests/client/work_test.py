@@ -18,6 +18,7 @@ import pytest
 from endpoints import Endpoint, forward
 from processes import DEADLINE_S, JWT_SECRET, Broker, Cluster, eventually, free_port, token
 
+NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 OK = (200, b"", {})
 
 
@@ -294,7 +295,7 @@ def test_counts_are_exact_when_leader_command_and_endpoint_fail(processes, work,
     assert [r.json["data"] for r in endpoint.requests].count("slow") == 1
 
 
-@pytest.mark.skipif(not shutil.which("nginx", path="/usr/sbin"), reason="needs nginx")
+@pytest.mark.skipif(not NGINX, reason="needs nginx")
 def test_a_rate_limit_of_nginx_spends_no_retry(processes, work, broker, queue, tmp_path):
     broker.configure(queue, retryLimit=0)
     for partition in range(4):
@@ -309,7 +310,7 @@ def test_a_rate_limit_of_nginx_spends_no_retry(processes, work, broker, queue, t
             + f"server {{ listen 127.0.0.1:{port}; limit_req zone=all;"
             + f"add_header Retry-After 1 always; location / {{ proxy_pass {endpoint.url}; }} }} }}"
         )
-        processes.start("/usr/sbin/nginx", "-p", tmp_path, "-e", "stderr", "-c", "nginx.conf")
+        processes.start(NGINX, "-p", tmp_path, "-e", "stderr", "-c", "nginx.conf")
         command = work(f"http://127.0.0.1:{port}")
         eventually(lambda: outcomes(command, 1).count("completed") == 4)
     assert 503 in [attempt["status"] for attempt in attempts(command, 4)]

@@ -114,7 +114,8 @@ settings_file parse_settings_file(const std::string& bytes) {
         value = value.substr(1, value.size() - 2);
       else
         report(state::wrong,
-               "the value of " + name + " does not end with its closing quote",
+               fmt::format(
+                 "the value of {} does not end with its closing quote", name),
                "Close the quote, and put comments on lines of their own.");
     } else if (value.find(" #") != value.npos ||
                value.find("\t#") != value.npos) {

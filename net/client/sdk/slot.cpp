@@ -52,10 +52,9 @@ std::vector<message> slot::pop() {
                                       .where = options.where});
   request.headers["Queen-Worker"] = name;
   // A response that is already on its way holds a lease, which must be handed
-  // back. So a stop ends the poll by a half-close, and reads what comes.
+  // back. So a stop waits briefly for it before it closes the connection.
   request.stop = &worker_.stopping;
-  request.half_close_on_stop = true;
-  request.grace = std::chrono::seconds{2};
+  request.grace = std::chrono::seconds{1};
   auto response = worker_.send(link_, std::move(request),
                                [this] { return !worker_.stopping; });
   return is_transient(response) ? std::vector<message>{}
