@@ -8,7 +8,7 @@ import { Queen } from 'queen-sdk'
 import { startCluster, Supervised } from './cluster.js'
 import { lossyProxy } from './lossy-proxy.js'
 
-const [messages = 100_000, accountCount = 1000] = process.argv.slice(2).map(Number)
+const [messages = 20_000, accountCount = 200] = process.argv.slice(2).map(Number)
 const perAccount = messages / accountCount
 assert.ok(
   Number.isInteger(perAccount) && perAccount >= 4,
