@@ -115,10 +115,18 @@ def hold(state, cursor, options, acks):
                 cursor.held_since = None if "delayMs" in ack.request else state.now
 
 
+def count_unnamed(lease, begin, end, acks):
+    """Each ack reports the completed messages between the previous named one and its own."""
+    for ack in sorted(acks, key=lambda each: each.message.offset):
+        until = min(ack.message.offset, end)
+        ack.result["alsoCompleted"] = sum(begin <= each.offset < until for each in lease.messages)
+        begin = ack.message.offset + 1
+
+
 def settle(state, partition, group, acks):
     """The cursor passes what is settled and stops at the lowest message that is to return."""
     cursor, options = partition.cursors[group], partition.queue.options
-    gravest = {}
+    gravest, begin = {}, cursor.offset
     for ack in sorted(acks, key=lambda each: -SEVERITY.index(each.request["status"])):
         gravest.setdefault(ack.message.offset, ack)
     for offset, ack in sorted(gravest.items()):
@@ -138,6 +146,8 @@ def settle(state, partition, group, acks):
                 each.result["dlq"] |= each.message.offset == offset
     if lease := cursor.lease:
         lease.acked = True
+        if all(each.message in lease.messages for each in acks):
+            count_unnamed(lease, begin, cursor.offset, acks)
         all_completed = all(each.request["status"] == "completed" for each in acks)
         if not all_completed or cursor.offset > lease.messages[-1].offset:
             last = max(acks, key=lambda each: each.message.offset)

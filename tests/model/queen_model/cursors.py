@@ -35,6 +35,12 @@ def pending(partition, group, subscription):
     return [each for each in rest if filters.accepts(subscription, group, partition, each)]
 
 
+def has_foreign_copy(partition, group, subscription):
+    """Until the group passes a copy for another group, the broker counts it as waiting."""
+    rest = partition.messages[position(partition, group, subscription) :]
+    return any(each.only_for not in (None, group) for each in rest)
+
+
 def ensure_cursor(partition, group):
     return partition.cursors.setdefault(group, Cursor(partition.start))
 

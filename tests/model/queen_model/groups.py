@@ -4,7 +4,7 @@ from copy import deepcopy
 
 from . import filters
 from .core import SECOND, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group, ensure_cursor, pending, subscription_of
+from .cursors import any_group, ensure_cursor, has_foreign_copy, pending, subscription_of
 from .queues import any_partition, any_queue, existing
 from .state import QUEUE_MODE, Cursor
 
@@ -141,6 +141,8 @@ def lag(context, step):
     messages = [message for each in waiting.values() for message in each]
     if subscription.conflation and any(each.replay_of for each in messages):
         raise Skip  # When a conflating group drops an outdated copy is the broker's choice.
+    if any(has_foreign_copy(each, group, subscription) for each in queue.partitions.values()):
+        raise Skip
     depth = context.call("GET", f"/resources/queues/{queue.name}/depth?group={group}")
     actual = {each["partition"]: each["pending"] for each in depth["partitions"]}
     expect("depth", {name: len(each) for name, each in waiting.items()}, actual)

@@ -58,8 +58,10 @@ def offer(state, partition, group, subscription):
     messages = [each for each in messages if not young(each, "delayedProcessing")]
     if messages and subscription.conflation:
         messages = conflate(messages)
-        # The group may already have had a newer message than this copy.
-        result.optional |= messages[0].replay_of is not None
+        if messages[0].replay_of:
+            # A copy may be dropped if the partition has or had a newer message.
+            age = original_of(messages[0]).sequence
+            result.optional |= any(original_of(each).sequence > age for each in partition.messages)
     result.messages = messages
     result.isolated = bool(messages) and messages[0].offset < cursor.isolated_until
     return result

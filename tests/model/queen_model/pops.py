@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from . import dead_letters, filters
 from .core import SECOND, Exactly, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group, ensure_cursor, subscription_of
+from .cursors import any_group, ensure_cursor, has_foreign_copy, subscription_of
 from .node import TOKEN_SUBJECT
 from .offers import legal_sizes, offer, original_of
 from .queues import NAMES, any_partition, any_queue, check_id, existing
@@ -201,6 +201,25 @@ def pop(context, step):
     if exhausted:
         # A partition gives up a message when a pop visits it. An empty pop has visited all.
         dead_letters.follow_give_ups(context, group, exhausted, served or list(exhausted))
+
+
+@step_kind("core", 2, lambda random, _: {"queue": any_queue(random), "group": any_group(random)})
+def explain(context, step):
+    """`explain` calls a partition ready exactly when a pop could have messages from it."""
+    state, group = context.state, step["group"]
+    queue = existing(state, step["queue"])
+    subscription = subscription_of(state, queue, group)
+    if not subscription:
+        raise Skip
+    response = context.call("GET", f"/pop/queue/{queue.name}?consumerGroup={group}&explain=true")
+    states = {each["partition"]: each["state"] for each in response["partitions"]}
+    for name, partition in queue.partitions.items():
+        offered = offer(state, partition, group, subscription)
+        vague = offered.optional or has_foreign_copy(partition, group, subscription)
+        if not vague and not offered.exhausted:
+            ready = states.get(name) == "ready"
+            detail = f"{name} is {states.get(name)}, with {len(offered.messages)} to deliver"
+            require(ready == bool(offered.messages), "explain", detail)
 
 
 def generate_drain(random, context):

@@ -74,6 +74,8 @@ def generate_operation(random, context):
     if random.random() < 0.15:
         operation["data"] = random.choice(["text", operation.pop("payload")])
     operation |= sometimes(random, 0.3, op="ensure")
+    # No run is late on the manual clock, so every policy delivers every run.
+    operation |= sometimes(random, 0.3, catchUp=random.choice(["one", "all", "none"]))
     if random.random() < 0.5:
         zone = random.choice(["UTC", "Europe/Berlin", "Europe/Berlin"])
         return operation | {"cron": random.choice(cron.EXAMPLES), "timeZone": zone}
