@@ -7,15 +7,17 @@
 
 namespace queen::actors {
 
-bool peer_calls::begin(uint64_t number, command_ptr what) {
+bool peer_calls::begin(uint64_t number, command_ptr what, uint64_t epoch) {
   std::lock_guard lock{mutex_};
   auto [i, fresh] = calls_.try_emplace(sending::call_of(number));
   auto& call = i->second;
   call.number = number;
-  if (fresh)
+  if (fresh) {
     call.what = std::move(what);
-  else
+    call.epoch = epoch;
+  } else {
     call.came_again = call.given_up;
+  }
   return fresh;
 }
 
@@ -42,6 +44,7 @@ std::vector<peer_calls::command_ptr> peer_calls::disconnected() {
 
 void peer_calls::deliver(uint64_t number, domain::reply answer) {
   command_ptr unseen;
+  uint64_t only_in_epoch = 0;
   {
     std::lock_guard lock{mutex_};
     auto i = calls_.find(sending::call_of(number));
@@ -52,6 +55,8 @@ void peer_calls::deliver(uint64_t number, domain::reply answer) {
       bool batch = is_batch(answer);
       if ((nobody || call.gone) && batch && leaves_lease(*call.what)) {
         unseen = call.what; // open until it is free again
+        // Its client may still wait, and get this batch from the next leader.
+        only_in_epoch = call.gone ? 0 : call.epoch;
       } else {
         if (call.given_up && !call.gone && !batch)
           answer = error{errc::retry, "its wait ended with a connection"};
@@ -62,7 +67,7 @@ void peer_calls::deliver(uint64_t number, domain::reply answer) {
     }
   }
   if (unseen)
-    unseen_(std::move(unseen), {shared_from_this(), number});
+    unseen_(std::move(unseen), {shared_from_this(), number}, only_in_epoch);
   else
     send(number, std::move(answer));
 }

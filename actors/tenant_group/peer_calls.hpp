@@ -20,13 +20,16 @@ public:
   using command_ptr = std::shared_ptr<const domain::command>;
 
   /// `link` gives the way back as it is then. `unseen` frees what a pop took,
-  /// and answers when that is done; it is called from any thread.
-  peer_calls(uint32_t group, std::function<peer_link_actor()> link,
-             std::function<void(command_ptr, domain::reply_to done)> unseen)
+  /// and answers when that is done; it is called from any thread. With an epoch
+  /// other than 0 it must do nothing once that leadership has ended.
+  peer_calls(
+    uint32_t group, std::function<peer_link_actor()> link,
+    std::function<void(command_ptr, domain::reply_to done, uint64_t epoch)>
+      unseen)
     : group_(group), link_(std::move(link)), unseen_(std::move(unseen)) {}
 
   /// False when the call is in flight here already: its answer will do.
-  bool begin(uint64_t number, command_ptr what);
+  bool begin(uint64_t number, command_ptr what, uint64_t epoch = 0);
   /// The client has gone. What was asked; null when it is answered.
   command_ptr forget(uint64_t number);
   /// The connection has ended. Returns the pops: nobody waits for them.
@@ -42,13 +45,14 @@ private:
   struct open {
     uint64_t number = 0; // of the last sending
     command_ptr what;
+    uint64_t epoch = 0;      // of the leadership that judges it
     bool gone = false;       // the client
     bool given_up = false;   // the connection was lost
     bool came_again = false; // since then
   };
   uint32_t group_;
   std::function<peer_link_actor()> link_;
-  std::function<void(command_ptr, domain::reply_to)> unseen_;
+  std::function<void(command_ptr, domain::reply_to, uint64_t)> unseen_;
   mutable std::mutex mutex_;
   std::map<uint64_t, open> calls_;
 };

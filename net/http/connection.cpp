@@ -1,12 +1,11 @@
 #include "net/http/connection.hpp"
 
+#include "config/loopback.hpp"
+
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/error.hpp>
 
 #include <bit>
-
-#include <linux/sockios.h>
-#include <sys/ioctl.h>
 
 namespace queen::net {
 
@@ -27,18 +26,13 @@ constexpr size_t pressed_rate = 64;
 // Answers that a client does not read stop the reading of its requests.
 constexpr size_t unread_bytes_max = 1 << 20;
 constexpr size_t kept_capacity = 4096;
+// A half-closed client that neither acknowledges nor resets gets its response.
+constexpr std::chrono::milliseconds probe_interval{2}, probe_timeout{1000};
+constexpr size_t tls_record_bytes_max = 16384;
 
 /// A string that is assigned an empty one keeps its memory.
 void release(std::string& buffer) {
   std::string{}.swap(buffer);
-}
-
-/// Also as a socket for both versions has it: ::ffff:127.0.0.1.
-bool is_loopback(const asio::ip::address& where) {
-  if (where.is_v6() && where.to_v6().is_v4_mapped())
-    return asio::ip::make_address_v4(asio::ip::v4_mapped, where.to_v6())
-      .is_loopback();
-  return where.is_loopback();
 }
 
 } // namespace
@@ -47,15 +41,11 @@ connection::connection(tcp::socket socket, http_server& server)
   : socket_(std::move(socket)), server_(server), outbox_(server.outbox_),
     since_(std::chrono::steady_clock::now()) {}
 
-connection::~connection() {
-  if (!deliveries_.empty())
-    settle_deliveries();
-}
-
 void connection::start(std::list<std::shared_ptr<connection>>::iterator self) {
   self_ = self;
   boost::system::error_code ec;
-  from_here_ = is_loopback(socket_.remote_endpoint(ec).address());
+  from_here_ =
+    config::is_loopback_host(socket_.remote_endpoint(ec).address().to_string());
   socket_.set_option(tcp::no_delay(true), ec);
   socket_.set_option(asio::socket_base::keep_alive(true), ec);
   socket_.non_blocking(true, ec);
@@ -80,7 +70,7 @@ void connection::enter(phase next) {
 }
 
 bool connection::full() const {
-  return slots_.size() >= server_.options_.pipelined_max ||
+  return paused_ || slots_.size() >= server_.options_.pipelined_max ||
          ready_.size() + writing_.size() - sent_ > unread_bytes_max;
 }
 
@@ -132,12 +122,6 @@ void connection::readable() {
   in_.moved(count);
   if (last_request_ || phase_ == phase::lingering)
     return wait_readable(); // what follows the last request is none
-  if (!deliveries_.empty() && writing_.empty()) {
-    // It goes on, so it has what it was given.
-    for (auto& each : deliveries_)
-      each.what.arrived();
-    deliveries_.clear();
-  }
   std::string_view bytes{scratch.data(), count};
   if (pending_.empty()) {
     while (!bytes.empty() && !full() && parse(bytes)) {
@@ -171,11 +155,25 @@ void connection::input_ended() {
   if (slots_.empty() && ready_.empty() && writing_.empty())
     return close();
   watch_for_reset();
-  if (ready_.empty() && writing_.empty()) {
-    begun_ = true;
-    ready_ = answer_begin;
-    start_write();
-  }
+  send_probe();
+}
+
+// Bytes that are on their way already serve as the probe.
+void connection::send_probe() {
+  if (begun_ || !ready_.empty() || !writing_.empty())
+    return;
+  begun_ = true;
+  ready_ = answer_begin;
+  start_write();
+}
+
+void connection::pause_reading(bool paused) {
+  paused_ = paused;
+  if (paused || closed_)
+    return;
+  if (!pending_.empty())
+    take_bytes();
+  wait_readable();
 }
 
 void connection::watch_for_reset() {
@@ -333,12 +331,41 @@ void connection::count_as(uint64_t id, uint16_t route) {
   slots_[id - first_slot_].begun = std::chrono::steady_clock::now();
 }
 
+// A lease stays with the client from the first byte of its response. A client
+// that stopped sending may be gone, so its response waits for the probe.
+bool connection::may_send_lease() {
+  if (probe_ == probe::none && peer_stopped_sending(socket_.native_handle())) {
+    probe_ = probe::running;
+    await_probe(std::chrono::steady_clock::now() + probe_timeout);
+  }
+  return probe_ != probe::running;
+}
+
+void connection::await_probe(time_point deadline) {
+  auto timer = std::make_shared<asio::steady_timer>(socket_.get_executor(),
+                                                    probe_interval);
+  timer->async_wait([self = shared_from_this(), timer, deadline](auto) {
+    if (self->closed_)
+      return;
+    const auto outcome = check_probe(self->socket_.native_handle());
+    if (outcome == probe_result::reset)
+      return self->close();
+    if (outcome == probe_result::pending &&
+        std::chrono::steady_clock::now() < deadline)
+      return self->await_probe(deadline);
+    self->probe_ = probe::finished;
+    self->flush();
+  });
+}
+
 void connection::flush() {
   if (closed_ || close_after_)
     return;
   size_t count = 0;
   for (; count < slots_.size() && slots_[count].answer; ++count) {
     auto& [answer, gone, shape, route, begun] = slots_[count];
+    if (answer->gives && !may_send_lease())
+      break;
     bool last = slots_.size() == count + 1;
     shape.close = shape.close || (last && (server_.draining_ || input_over_));
     shape.begun = std::exchange(begun_, false);
@@ -346,14 +373,19 @@ void connection::flush() {
     auto kind = answer->status / 100;
     if (kind < 6)
       ++server_.counters_.answers[kind];
-    append_response(ready_, *answer, shape);
     if (answer->gives)
-      deliveries_.push_back(
-        {written_bytes_ + writing_.size() - sent_ + ready_.size(),
-         std::move(answer->gives)});
+      leases_.add(written_bytes_ + writing_.size() - sent_ + ready_.size(),
+                  std::move(answer->gives));
+    append_response(ready_, *answer, shape);
   }
-  if (count == 0)
+  if (count == 0) {
+    if (probe_ == probe::running)
+      send_probe();
     return;
+  }
+  // Before the responses give up their reservations.
+  if (ready_.size() > actors::request_room::small_response_bytes)
+    count_unread();
   last_request_ = last_request_ || close_after_;
   slots_.erase(slots_.begin(), slots_.begin() + static_cast<long>(count));
   first_slot_ += count;
@@ -381,6 +413,9 @@ void connection::write_some() {
     written_bytes_ += count;
     out_.moved(count);
   }
+  // OpenSSL keeps a record that it could not write, and may finish it later.
+  const bool record_pending = tls_ && ec == asio::error::would_block;
+  leases_.sent(written_bytes_ + (record_pending ? tls_record_bytes_max : 0));
   if (ec && ec != asio::error::would_block)
     return close();
   if (sent_ == writing_.size())
@@ -399,7 +434,7 @@ void connection::write_some() {
 void connection::count_unread() {
   if (server_.options_.room)
     actors::request_room::keep(server_.options_.room, unread_,
-                               writing_.size() - sent_);
+                               writing_.size() + ready_.size());
 }
 
 void connection::written() {
@@ -419,8 +454,7 @@ void connection::written() {
 }
 
 void connection::linger() {
-  // Whoever has gone resets the connection, and gives back what it was given.
-  if (input_over_ && deliveries_.empty())
+  if (input_over_)
     return close();
   boost::system::error_code ec;
   if (tls_)
@@ -448,7 +482,7 @@ void connection::check(time_point now) {
       socket_.available(ec) == 0)
     return close();
   // It does not read its answers, or so slowly that others get none for it.
-  bool pressed = limits.room && limits.room->answers_wait();
+  bool pressed = limits.room && limits.room->responses_pressed();
   if (!writing_.empty() &&
       (out_.stalls(now, last_call ? last_pace : limits.idle_timeout) ||
        (pressed && out_.slower_than(now, pressed_span, pressed_rate))))
@@ -484,28 +518,19 @@ void connection::check(time_point now) {
   }
 }
 
-// What of its answers the client's machine has not confirmed is given back.
-// What that machine has, the client may have read before it went.
-void connection::settle_deliveries() {
-  int unread = 0;
-  if (::ioctl(socket_.native_handle(), SIOCOUTQ, &unread) != 0)
-    unread = 0;
-  auto there = written_bytes_ - static_cast<uint64_t>(std::max(unread, 0));
-  for (auto& [end, what] : deliveries_)
-    if (end <= there)
-      what.arrived();
-  deliveries_.clear();
-}
-
 void connection::close() {
   if (closed_)
     return;
   closed_ = true;
   auto self = shared_from_this(); // the server's list may hold the last one
-  if (!deliveries_.empty())
-    settle_deliveries();
   boost::system::error_code ec;
   socket_.close(ec);
+  leases_.release_unsent();
+  // A responder may keep this object alive for long.
+  release(ready_);
+  release(writing_);
+  sent_ = 0;
+  unread_.release();
   parser_.reset(); // and its room
   auto left = std::move(slots_);
   slots_.clear();

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/http/client_tls.hpp"
+#include "net/http/lease_guard.hpp"
 #include "net/http/pace.hpp"
 #include "net/http/response.hpp"
 #include "net/http/server.hpp"
@@ -15,7 +16,6 @@ public:
   using time_point = std::chrono::steady_clock::time_point;
 
   connection(asio::ip::tcp::socket socket, http_server& server);
-  ~connection();
 
   void start(std::list<std::shared_ptr<connection>>::iterator self);
   /// There are too many: it gets that answer before it has asked anything.
@@ -29,6 +29,8 @@ public:
   void flush();
   /// There may be room for the body that waits for it.
   void look_for_room();
+  /// While paused, no further request is parsed.
+  void pause_reading(bool paused);
   /// Closes what has taken too long.
   void check(time_point now);
   void close();
@@ -44,11 +46,8 @@ private:
     uint16_t route = UINT16_MAX;
     time_point begun{};
   };
+  enum class probe : uint8_t { none, running, finished };
   // no_room: the body on its way is larger than what is free in memory.
-  struct given {
-    uint64_t end; // of its answer, in all that was written
-    delivery what;
-  };
   enum class phase : uint8_t { idle, head, body, no_room, refused, lingering };
 
   void wait_readable();
@@ -66,7 +65,9 @@ private:
   void written();
   void watch_for_reset();
   void count_unread();
-  void settle_deliveries();
+  bool may_send_lease();
+  void send_probe();
+  void await_probe(time_point deadline);
   bool full() const;
   void enter(phase next);
 
@@ -85,12 +86,14 @@ private:
   std::string ready_;   // serialised, to be written next
   std::string writing_; // on its way to the kernel, which has `sent_` of it
   size_t sent_ = 0;
-  uint64_t written_bytes_ = 0;    // by the kernel's account, since the start
-  std::vector<given> deliveries_; // that the client may not have yet
-  time_point since_;              // when the phase began
+  uint64_t written_bytes_ = 0; // by the kernel's account, since the start
+  lease_guard leases_;
+  time_point since_; // when the phase began
   pace in_, out_;
   actors::request_room::share unread_; // of answers that do not leave at once
   phase phase_ = phase::idle;
+  probe probe_ = probe::none;
+  bool paused_ = false;
   bool from_here_ = false; // the client has a loopback address
   bool waiting_ = false;
   bool last_request_ = false; // no further request is read

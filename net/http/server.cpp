@@ -68,6 +68,10 @@ void responder::count_as(uint16_t route) const {
   to_->count_as(slot_, route);
 }
 
+void responder::pause_reading(bool paused) const {
+  to_->pause_reading(paused);
+}
+
 http_server::http_server(asio::io_context& io, server_options options,
                          handler handle)
   : io_(io), options_(std::move(options)), handle_(std::move(handle)),

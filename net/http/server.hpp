@@ -91,6 +91,9 @@ public:
   void allow(std::string origin) const;
   /// From the io thread, before the answer: under which route it counts.
   void count_as(uint16_t route) const;
+  /// From the io thread: keeps later requests of the connection behind this
+  /// one.
+  void pause_reading(bool paused) const;
 
 private:
   std::shared_ptr<connection> to_;

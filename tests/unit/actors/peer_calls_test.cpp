@@ -10,15 +10,19 @@ namespace {
 // A node whose connection has just ended while one of its pops was in flight.
 struct lost_node {
   std::vector<domain::reply_to> returned; // batches that are on their way back
+  std::vector<uint64_t> epochs;
   std::shared_ptr<peer_calls> calls = std::make_shared<peer_calls>(
     0, [] { return peer_link_actor{}; },
-    [this](auto, auto done) { returned.push_back(std::move(done)); });
+    [this](auto, auto done, uint64_t epoch) {
+      returned.push_back(std::move(done));
+      epochs.push_back(epoch);
+    });
   std::shared_ptr<const domain::command> pop =
     std::make_shared<const domain::command>(domain::pop{});
   static constexpr uint64_t number = 256;
 
   lost_node() {
-    CHECK(calls->begin(number, pop));
+    CHECK(calls->begin(number, pop, 7));
     CHECK(calls->disconnected() == std::vector{pop});
   }
   // Asking ends it, as a client that goes.
@@ -49,6 +53,16 @@ TEST_CASE("what such a pop took all the same goes back before it comes again") {
   f.returned[0](domain::extend_reply{});
   CHECK_FALSE(f.open());
   CHECK(f.calls->begin(lost_node::number + 2, f.pop));
+}
+
+TEST_CASE("after a lost link only the same leadership releases the lease") {
+  lost_node f;
+  const bool client_left = GENERATE(false, true);
+  if (client_left)
+    f.calls->forget(lost_node::number);
+  f.calls->deliver(lost_node::number, batch());
+  CHECK(f.epochs == std::vector<uint64_t>{client_left ? 0U : 7U});
+  f.returned.at(0)(domain::extend_reply{});
 }
 
 TEST_CASE("a node that is back in time gets the batch") {

@@ -122,15 +122,6 @@ TEST_CASE("a request that ends too early is refused") {
   CHECK(begins(client.read_all(), "HTTP/1.1 400 "));
 }
 
-TEST_CASE("a client that is gone before its answer gives back what it took") {
-  edge at;
-  at.taken_bytes = 64 << 20; // more than fits on the way
-  http_client client{at.port};
-  client.send_raw("GET /take HTTP/1.1\r\n\r\n");
-  client.close();
-  CHECK(eventually([&] { return at.given_back == 1; }));
-}
-
 TEST_CASE("a client that has its answer keeps what it took") {
   edge at;
   http_client client{at.port};
