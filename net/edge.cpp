@@ -21,40 +21,29 @@ constexpr int ticks_between_looks = 10;
 constexpr auto hand_over_max = std::chrono::milliseconds(500);
 // So many long lists are made at once.
 constexpr size_t readers = 4;
-
-node_services with_readers(node_services of, asio::thread_pool& by) {
-  of.read = [&by](auto what) {
-    asio::post(by, [what = std::move(what)] {
-      try {
-        what();
-      } catch (const std::exception& why) { // it fails alone
-        spdlog::error("a list was not made: {}", why.what());
-      }
-    });
-  };
-  return of;
-}
+// Further read-only queries are rejected with 429.
+constexpr size_t queued_reads_max = 1024;
 
 } // namespace
 
 edge::edge(asio::io_context& io, size_t threads, worker_pool& workers,
            const node_services& of, const gateway_settings& bounds,
            std::shared_ptr<client_tls> tls, std::optional<gate_parts> gate)
-  : io_(io), readers_(readers),
-    first_(io, workers, with_readers(of, readers_), bounds, tls, gate, nullptr,
-           threads == 1),
+  : io_(io), readers_(readers, queued_reads_max),
+    first_(io, workers, of, readers_, bounds, tls, gate, nullptr, threads == 1),
     services_(first_.gateway().services()), tls_(std::move(tls)),
     gate_(std::move(gate)), timer_(io), handed_over_(io),
-    signals_(io, SIGTERM, SIGINT), events_(services_) {
+    signals_(io, SIGTERM, SIGINT), hangups_(io, SIGHUP), events_(services_) {
   std::vector<http_server*> servers;
   while (others_.size() + 1 < threads) {
     auto more = std::make_unique<further_worker>();
-    more->serves = std::make_unique<http_worker>(more->io, workers, of, bounds,
-                                                 tls_, gate_, &first_, false);
+    more->serves = std::make_unique<http_worker>(
+      more->io, workers, of, readers_, bounds, tls_, gate_, &first_, false);
     servers.push_back(&more->serves->server());
     others_.push_back(std::move(more));
   }
   first_.server().share_with(std::move(servers));
+  services_.numbers.run_with(services_.read, services_.post);
   services_.numbers.tick();
   services_.node.answer_others([&of = services_](auto what, auto say) {
     of.post([&of, what = std::move(what), say = std::move(say)] {
@@ -67,7 +56,6 @@ edge::~edge() {
   services_.node.answer_others({});
   join();
   readers_.stop();
-  readers_.join();
 }
 
 void edge::move_time_by(clock_mover& clock) {
@@ -91,11 +79,31 @@ result<uint16_t> edge::start() {
     }};
   }
   tick();
+  await_hangup();
   signals_.async_wait([this](auto failed, int) {
     if (!failed)
       stop();
   });
   return port;
+}
+
+void edge::await_hangup() {
+  hangups_.async_wait([this](auto failed, int) {
+    if (failed)
+      return;
+    spdlog::info("SIGHUP: reloading the certificate and token keys");
+    if (gate_)
+      gate_->keys->reload(std::chrono::steady_clock::now());
+    reload_certificate();
+    await_hangup();
+  });
+}
+
+void edge::reload_certificate() {
+  if (tls_)
+    if (auto read = tls_->look_again(); !read)
+      spdlog::warn("{}; the certificate from before goes on",
+                   read.reason().detail);
 }
 
 void edge::tell_all(const std::function<void(http_worker&)>& what) {
@@ -158,10 +166,7 @@ void edge::look_around() {
   events_.look();
   if (gate_)
     gate_->keys->tick(std::chrono::steady_clock::now());
-  if (tls_)
-    if (auto read = tls_->look_again(); !read)
-      spdlog::warn("{}; the certificate from before goes on",
-                   read.reason().detail);
+  reload_certificate();
 }
 
 void edge::tick() {

@@ -8,7 +8,6 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/signal_set.hpp>
-#include <boost/asio/thread_pool.hpp>
 
 #include <thread>
 
@@ -42,6 +41,8 @@ private:
   };
   /// On the thread of each.
   void tell_all(const std::function<void(http_worker&)>& what);
+  void await_hangup();
+  void reload_certificate();
   void stop();
   void end_all(std::function<void()> then);
   void join();
@@ -50,7 +51,7 @@ private:
   void tick();
 
   asio::io_context& io_;
-  asio::thread_pool readers_;
+  read_executor readers_;
   http_worker first_;
   std::vector<std::unique_ptr<further_worker>> others_;
   const node_services& services_;
@@ -58,7 +59,7 @@ private:
   std::optional<gate_parts> gate_;
   asio::steady_timer timer_;
   look_out handed_over_;
-  asio::signal_set signals_;
+  asio::signal_set signals_, hangups_;
   unsigned disk_used_ = 0;
   int ticks_ = 0;
   size_t still_end_ = 0;

@@ -1,5 +1,6 @@
 #include "net/http_worker.hpp"
 
+#include "config/loopback.hpp"
 #include "net/http/metrics/numbers.hpp"
 #include "net/wiring.hpp"
 
@@ -36,14 +37,17 @@ bool about_itself(std::string_view path) {
 } // namespace
 
 http_worker::http_worker(asio::io_context& io, worker_pool& workers,
-                         const node_services& of, gateway_settings bounds,
+                         const node_services& of, read_executor& reads,
+                         gateway_settings bounds,
                          std::shared_ptr<client_tls> tls,
                          const std::optional<gate_parts>& gate,
                          http_worker* first, bool alone)
   : engine_(workers), inline_(alone), first_(first),
-    origins_(of.settings.cors_origins),
-    gateway_(std::make_shared<class gateway>(
-      io, of, std::move(bounds), first ? first->gateway_.get() : nullptr)),
+    origins_(of.settings.cors_origins,
+             !gate && config::is_loopback_host(of.settings.bind_address)),
+    gateway_(
+      std::make_shared<class gateway>(io, of, reads, std::move(bounds),
+                                      first ? first->gateway_.get() : nullptr)),
     settled_(io) {
   if (gate)
     gate_.emplace(io, gate->keys, gate->settings);
@@ -88,7 +92,7 @@ void http_worker::end(std::function<void()> done) {
 
 void http_worker::handle(http_request&& request, responder client) {
   if (auto why = origins_.problem(request); !why.empty())
-    return client.send(refuse_access(why));
+    return client.send(plain_error(errc::origin_denied, why));
   if (auto page = origins_.named_for(request); !page.empty()) {
     client.allow(std::string{page});
     if (is_preflight(request))
@@ -142,7 +146,7 @@ void http_worker::serve(const std::shared_ptr<http_request>& kept,
     return std::nullopt;
   };
   call.tokens = gate_.has_value();
-  call.from_here = kept->from_here;
+  call.from_here = kept->from_here && !is_forwarded(*kept);
   if (who)
     call.producer_sub = who->subject;
   call.who = std::move(who);

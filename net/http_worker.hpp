@@ -30,8 +30,8 @@ public:
   /// plainly; no gate: everybody may do everything. `alone`: the node has no
   /// other.
   http_worker(asio::io_context& io, worker_pool& workers,
-              const node_services& of, gateway_settings bounds,
-              std::shared_ptr<client_tls> tls,
+              const node_services& of, read_executor& reads,
+              gateway_settings bounds, std::shared_ptr<client_tls> tls,
               const std::optional<gate_parts>& gate, http_worker* first,
               bool alone);
   ~http_worker();

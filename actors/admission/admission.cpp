@@ -92,6 +92,12 @@ std::unique_ptr<admission::call> admission::answered(uint64_t id) {
   return out;
 }
 
+const admission::call* admission::awaited(uint64_t id) const {
+  auto at = calls_.find(id);
+  return at != calls_.end() && at->second->at == state::asked ? at->second.get()
+                                                              : nullptr;
+}
+
 void admission::leave(calls::iterator at, const error* why) {
   auto& it = *at->second;
   if (it.at == state::left)

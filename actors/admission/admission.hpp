@@ -64,6 +64,8 @@ public:
   /// The engine has answered. Null: there is no such call. One in state `left`
   /// has no client any more, and what the answer gives must be given back.
   std::unique_ptr<call> answered(uint64_t id);
+  /// The call, if it is with the engine and its client still waits for it.
+  const call* awaited(uint64_t id) const;
   /// The client has gone.
   void gone(uint64_t id);
   /// The client went after `answered`, and has not seen the answer.

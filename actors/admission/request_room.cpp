@@ -27,7 +27,32 @@ void request_room::share::release() {
 
 bool request_room::answers_wait() const {
   std::lock_guard lock{mutex_};
-  return bytes(stage::unread) >= most_;
+  return bytes(stage::unread) >= most_ || bytes(stage::deferred) >= most_;
+}
+
+bool request_room::responses_pressed() const {
+  const std::lock_guard lock{mutex_};
+  return bytes(stage::unread) >= most_ || bytes(stage::deferred) > 0;
+}
+
+bool request_room::reserve_response(const std::shared_ptr<request_room>& room,
+                                    share& of, uint64_t bytes) {
+  if (bytes <= small_response_bytes)
+    return true;
+  const std::lock_guard lock{room->mutex_};
+  const auto own = of.at_ == stage::unread ? of.bytes_ : 0;
+  const auto others = room->bytes(stage::unread) - own;
+  const auto limit = room->most_ / 4 * 3;
+  if (bytes > own && others > limit / 4 && others + bytes > limit)
+    return false;
+  room->move(room, of, stage::unread, bytes);
+  return true;
+}
+
+void request_room::defer_response(const std::shared_ptr<request_room>& room,
+                                  share& of, uint64_t bytes) {
+  const std::lock_guard lock{room->mutex_};
+  room->move(room, of, stage::deferred, std::max<uint64_t>(bytes, 1));
 }
 
 uint64_t request_room::used() const {
@@ -76,6 +101,17 @@ bool request_room::enter(const std::shared_ptr<request_room>& room, share& of,
   }
   room->move(room, of, stage::entered, bytes);
   return true;
+}
+
+void request_room::shrink(share& of, uint64_t bytes) {
+  if (of.bytes_ <= bytes)
+    return;
+  const auto room = of.of_;
+  const std::lock_guard lock{room->mutex_};
+  room->move(room, of, of.at_, bytes);
+  if (std::exchange(room->missed_, false))
+    for (auto& [whom, tell] : room->tell_)
+      tell();
 }
 
 void request_room::keep(const std::shared_ptr<request_room>& room, share& of,

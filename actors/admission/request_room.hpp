@@ -17,7 +17,7 @@
 namespace queen::actors {
 
 class request_room {
-  enum class stage : uint8_t { arriving, entered, unread };
+  enum class stage : uint8_t { arriving, entered, unread, deferred };
 
 public:
   /// What one request or answer takes. It gives that back when it ends.
@@ -52,6 +52,22 @@ public:
   static void keep(const std::shared_ptr<request_room>& room, share& of,
                    uint64_t bytes);
 
+  /// Lowers the share to `bytes`, if it is larger.
+  static void shrink(share& of, uint64_t bytes);
+
+  /// Responses up to this size need no reservation.
+  static constexpr uint64_t small_response_bytes = 64 << 10;
+  /// Reserves memory for a response that is about to be built. Reservations
+  /// leave a quarter of the budget to small responses, but a nearly empty
+  /// budget admits any size. False: `of` is unchanged.
+  static bool reserve_response(const std::shared_ptr<request_room>& room,
+                               share& of, uint64_t bytes);
+  /// A response waits for its reservation and holds `bytes` meanwhile.
+  static void defer_response(const std::shared_ptr<request_room>& room,
+                             share& of, uint64_t bytes);
+  /// Responses wait for memory, so slow readers should be disconnected.
+  bool responses_pressed() const;
+
   /// Clients read so slowly that no further answers should be made.
   bool answers_wait() const;
   uint64_t used() const;
@@ -69,7 +85,7 @@ private:
 
   const uint64_t most_;
   mutable std::mutex mutex_;
-  uint64_t bytes_[3] = {}; // by stage
+  uint64_t bytes_[4] = {}; // by stage
   bool missed_ = false;
   std::map<const void*, std::function<void()>> tell_;
 };

@@ -88,10 +88,14 @@ static std::optional<std::string> from_short_frame(std::string_view packed,
   return out;
 }
 
-std::variant<std::string, unpack_error> from_zstd(std::string_view packed,
-                                                  size_t bytes_max) {
-  if (auto whole = from_short_frame(packed, bytes_max))
+std::variant<std::string, unpack_error>
+from_zstd(std::string_view packed, size_t bytes_max,
+          const output_guard& may_grow) {
+  if (auto whole = from_short_frame(packed, bytes_max)) {
+    if (may_grow && !may_grow(whole->size()))
+      return unpack_error::too_large;
     return std::move(*whole);
+  }
   const zstd_context context{ZSTD_createDCtx(), ZSTD_freeDCtx};
   // The window is memory as well. Encoders declare up to 2 GiB (`--long`) even
   // for short texts, and only what is written to it is ever taken.
@@ -105,7 +109,8 @@ std::variant<std::string, unpack_error> from_zstd(std::string_view packed,
     left = ZSTD_decompressStream(context.get(), &piece, &in);
     if (ZSTD_isError(left))
       return unpack_error::damaged;
-    if (out.size() + piece.pos > bytes_max)
+    if (out.size() + piece.pos > bytes_max ||
+        (may_grow && !may_grow(out.size() + piece.pos)))
       return unpack_error::too_large;
     out.append(chunk.data(), piece.pos);
     bool drained = piece.pos < piece.size;

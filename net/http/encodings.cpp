@@ -23,7 +23,8 @@ error too_large(uint64_t bytes_max) {
 }
 
 // One or more members, as `gzip -c a b` writes them.
-result<body_text> from_gzip(std::string_view packed, uint64_t bytes_max) {
+result<body_text> from_gzip(std::string_view packed, uint64_t bytes_max,
+                            const output_guard& may_grow) {
   z_stream in{};
   constexpr int gzip_only = 16 + MAX_WBITS;
   if (inflateInit2(&in, gzip_only) != Z_OK)
@@ -43,15 +44,18 @@ result<body_text> from_gzip(std::string_view packed, uint64_t bytes_max) {
     if (said != Z_OK && said != Z_STREAM_END)
       return error{errc::bad_body, "the body is damaged or no gzip, whatever "
                                    "its Content-Encoding says"};
-    out.append(piece, sizeof piece - in.avail_out);
-    if (out.size() > bytes_max)
+    const size_t produced = sizeof piece - in.avail_out;
+    if (out.size() + produced > bytes_max ||
+        (may_grow && !may_grow(out.size() + produced)))
       return too_large(bytes_max);
+    out.append(piece, produced);
   } while (in.avail_in > 0 || said != Z_STREAM_END);
   return std::make_shared<const std::string>(std::move(out));
 }
 
-result<body_text> from_zstd_body(std::string_view packed, uint64_t bytes_max) {
-  auto read = from_zstd(packed, bytes_max);
+result<body_text> from_zstd_body(std::string_view packed, uint64_t bytes_max,
+                                 const output_guard& may_grow) {
+  auto read = from_zstd(packed, bytes_max, may_grow);
   if (auto text = std::get_if<std::string>(&read))
     return std::make_shared<const std::string>(std::move(*text));
   if (std::get<unpack_error>(read) == unpack_error::too_large)
@@ -86,7 +90,7 @@ bool is_form(std::string_view text) {
 } // namespace
 
 result<body_text> unpacked(std::string_view encoding, const body_text& body,
-                           uint64_t bytes_max) {
+                           uint64_t bytes_max, const output_guard& may_grow) {
   std::string word{encoding};
   std::transform(word.begin(), word.end(), word.begin(), [](char c) {
     return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
@@ -94,9 +98,9 @@ result<body_text> unpacked(std::string_view encoding, const body_text& body,
   if (word.empty() || word == "identity" || !body || body->empty())
     return body;
   if (word == "gzip" || word == "x-gzip")
-    return from_gzip(*body, bytes_max);
+    return from_gzip(*body, bytes_max, may_grow);
   if (word == "zstd")
-    return from_zstd_body(*body, bytes_max);
+    return from_zstd_body(*body, bytes_max, may_grow);
   return error{errc::bad_body, "Content-Encoding: " + word +
                                  " is not read here; send gzip, zstd, or the "
                                  "body as it is"};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "config/error.hpp"
+#include "net/http/base64.hpp"
 
 #include <memory>
 #include <string>
@@ -14,9 +15,11 @@ namespace queen::net {
 using body_text = std::shared_ptr<const std::string>;
 
 /// By `Content-Encoding`: gzip, zstd, identity. Errors: bad_body,
-/// payload_too_large when more than `bytes_max` would come out.
+/// payload_too_large when more than `bytes_max` would come out or `may_grow`
+/// refuses.
 result<body_text> unpacked(std::string_view encoding, const body_text& body,
-                           uint64_t bytes_max);
+                           uint64_t bytes_max,
+                           const output_guard& may_grow = nullptr);
 
 /// By `Accept-Encoding`.
 bool takes_gzip(std::string_view accepted);

@@ -4,14 +4,12 @@
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/group/events.hpp"
-#include "config/version.hpp"
 #include "net/http/api/answer_board.hpp"
 #include "net/http/api/caller.hpp"
 #include "net/http/api/idempotency.hpp"
-#include "net/http/api/service.hpp"
+#include "net/http/api/names.hpp"
 #include "net/http/encodings.hpp"
 #include "net/http/gathering.hpp"
-#include "net/http/json/json_writer.hpp"
 #include "net/http/metrics/numbers.hpp"
 
 #include <boost/asio/dispatch.hpp>
@@ -34,13 +32,20 @@ constexpr size_t handed_over_at_once = 8;
 constexpr size_t answered_at_once = 8;
 // Room for more than so many came with a burst.
 constexpr size_t answers_kept_room = 256;
+// A question to the node waits for silent peers before it reads anything.
+constexpr auto peer_grace = 5s;
+// Like a plain body that arrives in one read, it never waits for slow uploads.
+constexpr uint64_t small_body_bytes = 64 << 10;
 
-/// The lowest at which a group writes.
-format_level format_level_of(const actors::node& node) {
-  auto lowest = newest_level;
-  for (uint32_t g = 0; g < node.groups(); ++g)
-    lowest = std::min(lowest, node.status(g).level.load());
-  return lowest;
+uint64_t payload_bytes(const domain::command& command) {
+  uint64_t bytes = 0;
+  if (auto step = std::get_if<domain::transaction>(&command)) {
+    for (const auto& push : step->pushes)
+      bytes += push.payload.view.size();
+    for (const auto& timer : step->timers)
+      bytes += timer.payload.view.size();
+  }
+  return bytes;
 }
 
 const domain::uuid& tenant_of(const domain::command& what) {
@@ -61,12 +66,14 @@ void add_ignored(rendered& answer, std::string names) {
 } // namespace
 
 gateway::gateway(asio::io_context& io, const node_services& of,
-                 gateway_settings settings, gateway* first)
+                 read_executor& reads, gateway_settings settings,
+                 gateway* first)
   : io_(io), services_(first ? first->services_ : of), node_(of.node),
     env_(of.env), ids_(of.env), settings_(std::move(settings)),
     calls_(settings_.admission, *this, first ? first->room() : nullptr),
-    readiness_(of.node.groups(), settings_.ready_lag / 1us),
-    turn_(of.node.groups()), first_(first) {
+    health_(of.node, of.env, settings_.ready_lag), turn_(of.node.groups()),
+    port_(std::make_shared<io_port>(io)), queries_(port_, reads, room()),
+    budget_(room()), first_(first) {
   if (first) {
     first->others_.push_back(this);
     return;
@@ -86,7 +93,8 @@ gateway::gateway(asio::io_context& io, const node_services& of,
     }
     return sum;
   };
-  services_.post = [&io](auto what) { asio::post(io, std::move(what)); };
+  services_.post = [port = port_](auto work) { port->post(std::move(work)); };
+  services_.read = [&reads](auto work) { reads.submit({std::move(work)}); };
   constexpr int64_t second_us = 1'000'000;
   services_.needs =
     std::make_shared<answer_board>(2 * second_us, 600 * second_us);
@@ -133,31 +141,117 @@ void gateway::handle(const route& to, http_call call,
     return client.send(refuse(to, tenant.reason()));
   call.tenant = *tenant;
   call.now = now(group_of(*tenant));
-  if (auto packed = call.header("content-encoding")) {
-    auto plain = unpacked(*packed, call.body, settings_.bounds.body_bytes_max);
-    if (!plain)
-      return client.send(refuse(to, plain.reason()));
-    call.body = std::move(*plain);
-  }
+  const auto needed = dispatch(to, call, room, client);
+  if (needed == 0)
+    return;
+  struct waiting_request {
+    http_call call;
+    actors::request_room::share room;
+    uint64_t needed;
+  };
+  auto request = std::make_shared<waiting_request>(
+    waiting_request{std::move(call), std::move(room), needed});
+  const auto deadline =
+    std::chrono::steady_clock::now() + settings_.admission.hold_us * 1us;
+  client.pause_reading(true);
+  waiting_.add([this, &to, request, client, deadline] {
+    if (actors::request_room::arrive(this->room(), request->room,
+                                     request->needed)) {
+      ids_.begin_request();
+      request->needed = dispatch(to, request->call, request->room, client);
+    }
+    if (request->needed > 0 && now_ < deadline)
+      return false;
+    if (request->needed > 0) {
+      ++refused_;
+      client.send(
+        refuse(to, {errc::overloaded, "too many bytes are in flight already"}));
+    }
+    client.pause_reading(false);
+    return true;
+  });
+}
+
+result<uint64_t> gateway::decompress(http_call& call,
+                                     actors::request_room::share& room) const {
+  auto encoding = call.header("content-encoding");
+  if (!encoding || !call.body)
+    return uint64_t{0};
+  const uint64_t compressed = call.body->size();
+  uint64_t needed = 0;
+  auto may_grow = [&](size_t bytes) {
+    if (bytes > small_body_bytes && compressed + bytes > room.bytes() &&
+        !actors::request_room::arrive(this->room(), room, compressed + bytes))
+      needed = compressed + bytes;
+    return needed == 0;
+  };
+  auto plain =
+    unpacked(*encoding, call.body, settings_.bounds.body_bytes_max, may_grow);
+  if (needed > 0)
+    return needed;
+  if (!plain)
+    return plain.reason();
+  call.body = std::move(*plain);
+  return uint64_t{0};
+}
+
+uint64_t gateway::dispatch(const route& to, http_call& call,
+                           actors::request_room::share& room,
+                           const responder& client) {
+  const auto received = call.body;
+  auto respond = [&](rendered response) -> uint64_t {
+    client.send(std::move(response));
+    return 0;
+  };
+  // A request that waits holds neither decompressed bytes nor their share.
+  auto wait_for = [&](uint64_t bytes) {
+    call.body = received;
+    call.document.reset();
+    actors::request_room::shrink(room, received->size());
+    return bytes;
+  };
+  auto needed = decompress(call, room);
+  if (!needed)
+    return respond(refuse(to, needed.reason()));
+  if (*needed > 0)
+    return wait_for(*needed);
   auto asked = to.parse(call, settings_.bounds, ids_);
   // A refusal may have ended the reading, so it says nothing of what is left.
   if (auto answer = std::get_if<rendered>(&asked))
-    return client.send(std::move(*answer));
-  if (auto step = std::get_if<clock_step>(&asked))
-    return move_time(*step, std::move(client));
-  auto ignored = ignored_in(call);
-  auto manner_of_looks = [&]() -> manner {
-    return {std::move(ignored),
-            takes_gzip(call.header("accept-encoding").value_or(""))};
-  };
-  if (auto question = std::get_if<look>(&asked))
-    return run(std::move(*question), call.tenant, std::move(client),
-               manner_of_looks());
-  if (auto question = std::get_if<node_call>(&asked))
-    return run(*question, std::move(client), manner_of_looks());
+    return respond(std::move(*answer));
+  if (auto problem =
+        check_path_names(to.method, to.pattern, call.path, settings_.bounds);
+      !problem.empty())
+    return respond(refuse(to, {errc::bad_request, std::move(problem)}));
+  auto command = std::get_if<command_ptr>(&asked);
+  if (!command) {
+    response_options options{
+      ignored_in(call),
+      takes_gzip(call.header("accept-encoding").value_or(""))};
+    if (auto step = std::get_if<clock_step>(&asked))
+      move_time(*step, client);
+    else if (auto question = std::get_if<look>(&asked))
+      run(std::move(*question), call.tenant, client, std::move(options));
+    else
+      run(to, std::get<node_call>(asked), client, std::move(options));
+    return 0;
+  }
+  // Binary bodies and timers may carry payloads that the parser decompressed.
+  const uint64_t body_bytes = call.body ? call.body->size() : 0;
+  const auto bytes = std::max(body_bytes, payload_bytes(**command));
+  if (received &&
+      bytes > std::max({body_bytes, room.bytes(), small_body_bytes}) &&
+      !actors::request_room::arrive(this->room(), room, bytes))
+    return wait_for(bytes);
+  admit(to, call, std::move(*command), bytes, std::move(room), client);
+  return 0;
+}
+
+void gateway::admit(const route& to, const http_call& call, command_ptr command,
+                    uint64_t bytes, actors::request_room::share room,
+                    const responder& client) {
   auto one = std::make_unique<client_call>();
-  auto named =
-    with_idempotency_key(call, std::get<command_ptr>(std::move(asked)));
+  auto named = with_idempotency_key(call, std::move(command));
   if (!named)
     return client.send(refuse(to, named.reason()));
   one->group = group_of(tenant_of(**named));
@@ -169,13 +263,13 @@ void gateway::handle(const route& to, http_call call,
       to, {errc::storage_full, "the disk is over QUEEN_RAFT_DISK_HIGH_PCT"}));
   auto step = std::get_if<domain::transaction>(one->what.get());
   services_.numbers.asked(step ? step->pushes.size() : 0);
-  one->bytes = call.body ? call.body->size() : 0;
+  one->bytes = bytes;
   one->room = std::move(room);
   one->to = &to;
   one->render = call.answer_as ? call.answer_as : to.render;
   one->client = client;
   one->begun_us = env_.steady_us();
-  one->ignored = std::move(ignored);
+  one->ignored = ignored_in(call);
   auto id = calls_.ask(std::move(one));
   client.on_closed([weak = weak_from_this(), id] {
     if (auto self = weak.lock())
@@ -192,60 +286,41 @@ domain::time_us gateway::now(uint32_t group) const {
 void gateway::move_time(const clock_step& by, responder client) {
   if (!mover_)
     return client.send(render_error({errc::clock_not_manual, {}}));
-  mover_(by, [client = std::move(client)](const clock_state& now) mutable {
-    client.send(render_clock(now));
+  auto query = queries_.open(std::move(client), {}, time_point::max());
+  mover_(by, [answer = std::move(query.answer)](const clock_state& now) {
+    answer(render_clock(now));
   });
 }
 
-// Called where the answer was made, so that the io thread packs nothing.
-void gateway::manner::dress(rendered& answer) const {
-  add_ignored(answer, ignored);
-  auto has = [&](std::string_view name) {
-    return std::any_of(answer.headers.begin(), answer.headers.end(),
-                       [&](auto& header) { return header.first == name; });
-  };
-  constexpr size_t packed_from = 1024;
-  // A tag names the bytes that it came with.
-  if (!gzip || answer.body.size() <= packed_from || has("Content-Encoding") ||
-      has("ETag"))
-    return;
-  answer.body = to_gzip(answer.body);
-  answer.headers.emplace_back("Content-Encoding", "gzip");
-  answer.headers.emplace_back("Vary", "Accept-Encoding");
-}
-
-// A long list must hold up neither clients nor actors.
 void gateway::run(look question, const domain::uuid& tenant, responder client,
-                  manner how) {
+                  response_options options) {
   auto group = group_of(tenant);
-  ++*looking_;
-  services_.read([question = std::move(question), client = std::move(client),
-                  how = std::move(how), looking = looking_,
-                  &rows = node_.store(group), now = now(group)] {
-    rendered out;
-    try {
-      out = question(rows, now);
-    } catch (const std::exception& why) { // no memory for it, most likely
-      out = render_error({errc::internal, why.what()});
-    }
-    how.dress(out);
-    client.send(std::move(out));
-    --*looking;
-  });
+  queries_.run([question = std::move(question), rows = node_.rows(group),
+                now = now(group)] { return question(*rows, now); },
+               std::move(client), std::move(options),
+               std::chrono::steady_clock::now() +
+                 settings_.admission.answer_us * 1us);
 }
 
-void gateway::run(const node_call& question, responder client, manner how) {
-  ++*looking_;
-  auto answer = [client = std::move(client), how = std::move(how),
-                 looking = looking_](rendered out) {
-    how.dress(out);
-    client.send(std::move(out));
-    --*looking;
+void gateway::run(const route& to, const node_call& question, responder client,
+                  response_options options) {
+  // A change, such as a backup, takes as long as it takes.
+  const auto deadline = to.method == "GET"
+                          ? std::chrono::steady_clock::now() +
+                              settings_.admission.answer_us * 1us + peer_grace
+                          : time_point::max();
+  auto query = queries_.open(std::move(client), std::move(options), deadline);
+  auto services = std::make_shared<node_services>(services_);
+  services->unbound = first_ ? &first_->services_ : &services_;
+  services->read = std::move(query.read);
+  // Handlers may refer to the services for as long as they hold the port.
+  auto answer = [services, send = std::move(query.answer)](rendered response) {
+    send(std::move(response));
   };
   if (!first_)
-    return question(services_, std::move(answer));
-  services_.post([this, question, answer = std::move(answer)] {
-    question(first_->services_, answer);
+    return question(*services, std::move(answer));
+  services_.post([services, question, answer = std::move(answer)] {
+    question(*services, answer);
   });
 }
 
@@ -264,7 +339,8 @@ void gateway::submit(std::shared_ptr<const domain::command> what,
 // -- what admission decides ---------------------------------------------------
 
 void gateway::hand_over(uint64_t id, const actors::admission::call& call) {
-  domain::reply_to answer{shared_from_this(), id};
+  domain::reply_to answer{
+    shared_from_this(), reply_budget::ticket(id, memory_policy_of(*call.what))};
   auto ask_all = [&](const std::shared_ptr<domain::reply_port>& gathers) {
     for (uint32_t g = 0; g < turn_.size(); ++g)
       turn_[g].push_back({call.what, {gathers, g}});
@@ -324,22 +400,58 @@ void gateway::hand_over(uint32_t group, caf::execution_unit* here) {
     ->enqueue(std::move(mail), here);
 }
 
-void gateway::deliver(uint64_t request, domain::reply answer) {
-  bool first = false;
-  {
-    std::lock_guard lock{mutex_};
-    if (closed_)
-      return;
-    first = arrived_.empty();
-    arrived_.emplace_back(request, std::move(answer));
-  }
+void gateway::deliver(uint64_t ticket, domain::reply answer) {
+  const auto request = reply_budget::id_of(ticket);
+  const auto bytes = response_bytes(answer);
+  if (auto memory = budget_.reserve(ticket, bytes))
+    return arrive({request, std::move(answer), std::move(*memory)});
+  std::optional<domain::reply> held;
+  if (reply_budget::policy_of(ticket) == when_memory_is_short::hold)
+    held = std::move(answer);
+  port_->post([this, request, bytes, held = std::move(held)] {
+    wait_for_memory(request, bytes, held);
+  });
+}
+
+void gateway::arrive(arrival reply) {
+  const std::lock_guard lock{mutex_};
+  if (closed_)
+    return;
   // One wake-up of the io thread serves all that arrives until it looks.
-  if (first)
+  if (arrived_.empty())
     answer_later();
+  arrived_.push_back(std::move(reply));
+}
+
+// The call stays open, so admission enforces its deadline and releases its
+// lease if the client leaves.
+void gateway::wait_for_memory(uint64_t request, uint64_t bytes,
+                              std::optional<domain::reply> held) {
+  auto memory = std::make_shared<actors::request_room::share>();
+  actors::request_room::defer_response(room(), *memory, held ? bytes : 0);
+  waiting_.add([this, request, bytes, memory, held = std::move(held)] {
+    const auto* call = calls_.awaited(request);
+    if (!call) {
+      calls_.answered(request);
+      return true;
+    }
+    if (!actors::request_room::reserve_response(room(), *memory, bytes))
+      return false;
+    if (held) {
+      arrive({request, *held, std::move(*memory)});
+    } else {
+      budget_.set_aside(request, std::move(*memory));
+      hand_over(request, *call);
+    }
+    return true;
+  });
 }
 
 void gateway::close() {
-  std::lock_guard lock{mutex_};
+  port_->close();
+  queries_.clear();
+  waiting_.clear();
+  const std::lock_guard lock{mutex_};
   closed_ = true;
 }
 
@@ -358,9 +470,9 @@ void gateway::send_answers(size_t most) {
   some = some.first(std::min(most, some.size()));
   // Consumers first: their work begins with the answer, the others' ends.
   for (bool pops : {true, false})
-    for (auto& [request, reply] : some)
-      if (std::holds_alternative<domain::pop_reply>(reply) == pops)
-        finish(request, domain::reply{std::move(reply)});
+    for (auto& each : some)
+      if (std::holds_alternative<domain::pop_reply>(each.reply) == pops)
+        finish(std::move(each));
   left_ += some.size();
   if (left_ == leaving_.size()) {
     leaving_.clear();
@@ -376,8 +488,9 @@ void gateway::send_answers(size_t most) {
     answer_later();
 }
 
-void gateway::finish(uint64_t request, const domain::reply& answer) {
-  auto done = calls_.answered(request);
+void gateway::finish(arrival reply) {
+  const auto& answer = reply.reply;
+  auto done = calls_.answered(reply.request);
   if (done && done->at != actors::admission::call::state::left) {
     auto& call = static_cast<client_call&>(*done);
     if (call.told)
@@ -393,6 +506,7 @@ void gateway::finish(uint64_t request, const domain::reply& answer) {
     if (first)
       out.headers.emplace_back("Idempotent-Replay", "true");
     add_ignored(out, std::move(call.ignored));
+    out.memory = std::move(reply.memory);
     if (takes_a_lease(answer) && !closed)
       out.gives = delivery{
         [self = weak_from_this(), what = call.what, group = call.group] {
@@ -421,129 +535,16 @@ void gateway::drain() {
   calls_.drain();
 }
 
-// -- health -------------------------------------------------------------------
-
-// Committed first: read after it, applied can only be nearer.
-static uint64_t committed_in(const actors::group_status& s) {
-  return std::max(s.commit.load(), s.leader_commit.load());
-}
-
-void gateway::look_at_groups() {
-  for (uint32_t g = 0; g < node_.groups(); ++g) {
-    auto& s = node_.status(g);
-    bool own = s.leader.load() == node_.self();
-    auto committed = committed_in(s);
-    readiness_.look(g,
-                    {s.quorum.load() && (!own || s.leads.load()),
-                     s.caught_up.load(), committed, s.applied.load()},
-                    now_.time_since_epoch() / 1us);
-  }
-}
-
 void gateway::tick(time_point now, unsigned disk_used_percent) {
   now_ = now;
   disk_full_ = disk_used_percent >= settings_.disk_high_percent;
   node_.set_storage_full(disk_full_);
-  look_at_groups();
+  health_.observe(now);
   calls_.tick(now.time_since_epoch() / 1us);
+  waiting_.retry();
+  queries_.tick(now);
   note_load();
   flush();
-}
-
-static const char* role_of(const actors::group_status& s, uint64_t self) {
-  if (s.leads.load())
-    return "leader";
-  auto leader = s.leader.load();
-  return leader == 0 || leader == self ? "candidate" : "follower";
-}
-
-gateway::raft_numbers gateway::all_groups() const {
-  raft_numbers all;
-  for (uint32_t g = 0; g < node_.groups(); ++g) {
-    auto& s = node_.status(g);
-    uint64_t agreed = committed_in(s), done = s.applied.load();
-    all.term = std::max(all.term, s.term.load());
-    all.applied += done;
-    all.commit += agreed;
-    all.lag = std::max(all.lag, agreed > done ? agreed - done : 0);
-  }
-  return all;
-}
-
-uint64_t gateway::quorum_silent_ms() const {
-  int64_t worst = 0;
-  for (uint32_t g = 0; g < node_.groups(); ++g)
-    worst =
-      std::max(worst, env_.steady_us() - node_.pulse(g).quorum_at_us.load());
-  return static_cast<uint64_t>(worst / 1000);
-}
-
-rendered gateway::metrics() {
-  look_at_groups();
-  auto all = all_groups();
-  process_numbers out;
-  auto& used = services_.numbers.machine();
-  out.uptime_s = services_.numbers.uptime_s();
-  out.requests = services_.numbers.edge().requests;
-  out.resident_bytes = used.resident_bytes;
-  out.user_s = static_cast<double>(used.user_us) / 1e6;
-  out.system_s = static_cast<double>(used.system_us) / 1e6;
-  out.messages = services_.numbers.pushes();
-  out.role = role_of(node_.status(0), node_.self());
-  out.leader = readiness_.led();
-  out.term = all.term;
-  out.applied = all.applied;
-  out.commit = all.commit;
-  out.quorum_ack_ms = quorum_silent_ms();
-  return show_metrics(out);
-}
-
-rendered gateway::health() {
-  look_at_groups();
-  auto missing =
-    draining_ ? "this node is shutting down" : readiness_.missing();
-  json_writer out{512};
-  auto all = all_groups();
-  auto self = node_.self();
-  out.begin_object()
-    .text("status", missing.empty() ? "healthy" : "unhealthy")
-    .text("engine", "raft")
-    .text("version", version)
-    .text("clock", env_.moved() ? "manual" : "system");
-  if (!missing.empty())
-    out.text("reason", missing);
-  out.key("raft").begin_object();
-  out.number("node", self)
-    .text("role", role_of(node_.status(0), self))
-    .boolean("leader", readiness_.led())
-    .number("leaderId", node_.status(0).leader.load())
-    .number("term", all.term)
-    .number("applied", all.applied)
-    .number("commit", all.commit)
-    .number("lag", all.lag)
-    .number("lagMs", static_cast<uint64_t>(readiness_.lag_us() / 1000))
-    .number("quorumAckMs", quorum_silent_ms())
-    .boolean("storageReady", !disk_full_)
-    .number("clusterVersion", format_level_of(node_))
-    .number("kinds", std::variant_size_v<domain::effect>);
-  // No entry is ever skipped, and a node that cannot apply one ends.
-  out.key("apply").begin_object().null("failure");
-  out.key("skipped").begin_array().end_array().end_object();
-  out.key("groups").begin_array();
-  for (uint32_t g = 0; g < node_.groups(); ++g) {
-    auto& s = node_.status(g);
-    out.begin_object()
-      .number("group", g)
-      .text("role", role_of(s, self))
-      .number("leader", s.leader.load())
-      .number("term", s.term.load())
-      .number("applied", s.applied.load())
-      .number("commit", s.commit.load())
-      .number("restarts", s.restarts.load())
-      .end_object();
-  }
-  out.end_array().end_object().end_object();
-  return {missing.empty() ? 200u : 503u, out.take(), {}};
 }
 
 } // namespace queen::net

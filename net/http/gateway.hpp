@@ -7,8 +7,10 @@
 #pragma once
 
 #include "actors/admission/admission.hpp"
-#include "actors/admission/readiness.hpp"
 #include "actors/node/node.hpp"
+#include "net/http/node_health.hpp"
+#include "net/http/open_queries.hpp"
+#include "net/http/reply_budget.hpp"
 #include "net/http/routes.hpp"
 #include "net/http/server.hpp"
 
@@ -36,7 +38,7 @@ public:
 
   /// All must outlive the io context's run. `first`: the one that answers for
   /// the node; null: this one.
-  gateway(asio::io_context& io, const node_services& of,
+  gateway(asio::io_context& io, const node_services& of, read_executor& reads,
           gateway_settings settings, gateway* first = nullptr);
 
   /// What the server calls for each request; the path has been routed. `room`
@@ -59,8 +61,8 @@ public:
   /// Every 100 ms: deadlines and admission. `disk_used_percent` of the data
   /// directory's file system.
   void tick(time_point now, unsigned disk_used_percent);
-  rendered health();
-  rendered metrics();
+  rendered health() { return health_.health(now_, draining_, disk_full_); }
+  rendered metrics() { return health_.metrics(now_, services_.numbers); }
   /// From any thread; not quite up to date there.
   call_load load() const;
   /// For what runs beside the calls of clients.
@@ -68,7 +70,7 @@ public:
   /// Answers what is parked, and parks nothing any more.
   void drain();
   /// The engine has said its last word on every call.
-  bool settled() const { return calls_.settled() && *looking_ == 0; }
+  bool settled() const { return calls_.settled() && queries_.empty(); }
   /// Only where the clock is moved by hand.
   void move_time_by(mover what) { mover_ = std::move(what); }
   /// For bodies that arrive.
@@ -76,7 +78,7 @@ public:
     return calls_.room();
   }
 
-  void deliver(uint64_t request, domain::reply answer) override;
+  void deliver(uint64_t ticket, domain::reply answer) override;
   /// The io context ends; answers that come later are dropped.
   void close();
 
@@ -110,16 +112,19 @@ private:
 
   uint32_t group_of(const domain::uuid& tenant) const;
   void hand_over(uint32_t group, caf::execution_unit* here = nullptr);
-  /// How an answer is sent that only shows something.
-  struct manner {
-    std::string ignored; // parameters
-    bool gzip = false;   // the client takes it
-
-    void dress(rendered& answer) const;
-  };
+  /// Decompresses the body. Returns the bytes to wait for if they are not free.
+  result<uint64_t> decompress(http_call& call,
+                              actors::request_room::share& room) const;
+  /// Returns 0 when the request is dealt with, else the bytes that it needs.
+  uint64_t dispatch(const route& to, http_call& call,
+                    actors::request_room::share& room, const responder& client);
+  void admit(const route& to, const http_call& call, command_ptr command,
+             uint64_t bytes, actors::request_room::share room,
+             const responder& client);
   void run(look question, const domain::uuid& tenant, responder client,
-           manner how);
-  void run(const node_call& question, responder client, manner how);
+           response_options options);
+  void run(const route& to, const node_call& question, responder client,
+           response_options options);
   void submit(std::shared_ptr<const domain::command> what,
               std::chrono::milliseconds wait,
               std::function<void(const domain::reply&)> told);
@@ -127,15 +132,17 @@ private:
   domain::time_us now(uint32_t group) const;
   void answer_later();
   void unseen(std::shared_ptr<const domain::command> what, uint32_t group);
-  void finish(uint64_t request, const domain::reply& answer);
-  void note_load();
-  void look_at_groups();
-  struct raft_numbers { // the highest term and lag, sums of the indexes
-    uint64_t term = 0, applied = 0, commit = 0, lag = 0;
+  /// A reply with the memory that was reserved for its response.
+  struct arrival {
+    uint64_t request;
+    domain::reply reply;
+    actors::request_room::share memory;
   };
-  raft_numbers all_groups() const;
-  /// Since a majority last answered the leader, in the worst group.
-  uint64_t quorum_silent_ms() const;
+  void arrive(arrival reply);
+  void wait_for_memory(uint64_t request, uint64_t bytes,
+                       std::optional<domain::reply> held);
+  void finish(arrival reply);
+  void note_load();
 
   asio::io_context& io_;
   node_services services_;
@@ -144,12 +151,13 @@ private:
   minting ids_;
   gateway_settings settings_;
   actors::admission calls_;
-  actors::readiness readiness_;
+  node_health health_;
   std::vector<std::vector<actors::request>> turn_; // by group
   size_t unsent_ = 0, gathers_ = 0;
-  // Questions to the rows or the node that are not answered yet.
-  std::shared_ptr<std::atomic<size_t>> looking_ =
-    std::make_shared<std::atomic<size_t>>(0);
+  std::shared_ptr<io_port> port_;
+  open_queries queries_;
+  reply_budget budget_;
+  memory_queue waiting_;
   mover mover_;
   gateway* const first_;
   std::vector<const gateway*> others_; // the first one knows them
@@ -162,11 +170,11 @@ private:
   bool draining_ = false;
 
   // Taken out of `arrived_`, and how many of them are sent.
-  std::vector<std::pair<uint64_t, domain::reply>> leaving_;
+  std::vector<arrival> leaving_;
   size_t left_ = 0;
 
   std::mutex mutex_;
-  std::vector<std::pair<uint64_t, domain::reply>> arrived_;
+  std::vector<arrival> arrived_;
   bool closed_ = false;
 };
 

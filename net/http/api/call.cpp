@@ -159,14 +159,4 @@ std::optional<domain::time_us> query_reader::time(std::string_view name) {
   return std::nullopt;
 }
 
-std::string path_problem(std::string_view what, std::string_view name,
-                         const limits& bounds) {
-  if (!is_utf8(name))
-    return std::string{what} + " is not UTF-8";
-  if (name.size() > bounds.name_bytes_max)
-    return std::string{what} + " is longer than " +
-           std::to_string(bounds.name_bytes_max) + " bytes";
-  return {};
-}
-
 } // namespace queen::net

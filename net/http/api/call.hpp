@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include "actors/admission/request_room.hpp"
 #include "actors/domain/ids.hpp"
 #include "actors/domain/replies.hpp"
 #include "config/error.hpp"
@@ -105,6 +106,7 @@ struct rendered {
   std::string body;
   std::vector<std::pair<std::string, std::string>> headers;
   delivery gives = {};
+  actors::request_room::share memory = {}; // reserved for the body
 };
 
 /// A command for the engine, or the answer already.

@@ -1,5 +1,6 @@
 #include "net/http/api/needs.hpp"
 
+#include "config/loopback.hpp"
 #include "net/http/api/answer_board.hpp"
 #include "net/http/api/ask_nodes.hpp"
 #include "net/http/api/gather_history.hpp"
@@ -105,12 +106,6 @@ void add_nodes(const node_services& of, const std::vector<raft_view>& own,
       if (auto f = view.followers.find(node.id); f != view.followers.end())
         node.behind = std::max(
           node.behind, view.last - std::min(view.last, f->second.match));
-}
-
-bool reached_by_others(const std::string& address) {
-  boost::system::error_code wrong;
-  auto at = boost::asio::ip::make_address(address, wrong);
-  return !wrong && !at.is_loopback();
 }
 
 // -- the answer ---------------------------------------------------------------
@@ -256,14 +251,16 @@ struct gathering_facts {
   static void judge_rows(const gathering_facts& all);
 };
 
-// Rows take a while: on a thread of their own, that no other call waits for.
 void gathering_facts::judge_rows(const gathering_facts& all) {
   auto& rows = all.of.node.store(all.known.own_group);
   auto read = [&env = all.of.env, &rows, tenant = all.tenant, known = all.known,
-               lately = all.lately,
-               answer = all.answer](caf::event_based_actor*) mutable {
+               lately = all.lately, answer = all.answer]() mutable {
     auto begun = env.steady_us();
-    needs::read_rows(rows, tenant, {}, known);
+    try {
+      needs::read_rows(rows, tenant, {}, known);
+    } catch (const persistence::read_failure& failure) {
+      return answer(render_error({errc::internal, failure.what()}), 0);
+    }
     for (auto& group : known.groups)
       if (lately) { // who is not there did nothing
         group.lately = (*lately)[{tenant, group.queue, group.group}];
@@ -274,7 +271,7 @@ void gathering_facts::judge_rows(const gathering_facts& all) {
     auto list = write_needs(known);
     answer({200, std::move(list), {}}, env.steady_us() - begun);
   };
-  all.of.system.spawn<caf::detached>(std::move(read));
+  all.of.read(std::move(read));
 }
 
 void gather(const node_services& of, const domain::uuid& tenant,
@@ -299,8 +296,8 @@ void gather(const node_services& of, const domain::uuid& tenant,
                  });
   if (!cluster)
     return;
-  known.open_to_all =
-    !of.settings.jwt_enabled && reached_by_others(of.settings.bind_address);
+  known.open_to_all = !of.settings.jwt_enabled &&
+                      !config::is_loopback_host(of.settings.bind_address);
   known.clock_by_hand = of.env.moved() != nullptr;
   history_request machines;
   machines.machine = true;
@@ -329,11 +326,12 @@ node_call show_needs(const http_call& call) {
   return
     [tenant = call.tenant](const node_services& of, const answer_port& answer) {
       of.needs->ask(tenant, of.env, answer, [&](const auto& put) {
-        gather(of, tenant, [post = of.post, put](auto& made, auto worked_us) {
-          post([put, body = made.body, worked_us] {
-            put({200, body, {}}, worked_us);
-          });
-        });
+        gather(of.shared(), tenant,
+               [post = of.post, put](auto& made, auto worked_us) {
+                 post([put, status = made.status, body = made.body, worked_us] {
+                   put({status, body, {}}, worked_us);
+                 });
+               });
       });
     };
 }

@@ -37,12 +37,17 @@ struct node_services {
   /// Where a tenant's data is.
   std::function<uint32_t(const domain::uuid& tenant)> group_of = {};
   std::function<call_load()> load = {};
-  /// Runs what reads many rows on a thread where it holds up nobody else.
+  /// Runs what reads many rows on a thread where it holds up nobody else. The
+  /// work is cancelled when the request times out or its client disconnects.
   std::function<void(std::function<void()>)> read = {};
   /// Runs something on the io thread, from any other one.
   std::function<void(std::function<void()>)> post = {};
   // Answers that pages ask for all the time.
   std::shared_ptr<answer_board> needs = {}, queue_lists = {};
+  const node_services* unbound = nullptr;
+
+  /// For work that several requests wait for: no request can cancel it.
+  const node_services& shared() const { return unbound ? *unbound : *this; }
 };
 
 /// Takes the answer, once, from any thread.

@@ -3,9 +3,11 @@
 
 #include "net/http/api/actor_counts.hpp"
 #include "net/http/api/ask_nodes.hpp"
+#include "net/http/api/names.hpp"
 #include "net/http/api/node_metrics.hpp"
 #include "net/http/metrics/numbers.hpp"
 #include "net/http/routes.hpp"
+#include "persistence/repair.hpp"
 
 #include <algorithm>
 
@@ -62,6 +64,9 @@ private:
       all_.push_back({name, help, type, {}});
     auto& out = all_.back().metric.emplace_back();
     out.label = std::move(of);
+    // Prometheus rejects the whole scrape for one label that is not UTF-8.
+    for (auto& label : out.label)
+      label.value = printable_name(label.value);
     return out;
   }
 
@@ -312,6 +317,16 @@ void add_raft(families& out, const node_services& of, const views& groups) {
       out.gauge("queen_raft_group_index", "Indexes of a group's log",
                 number(view.*which),
                 {{"group", std::to_string(view.group)}, {"kind", kind}});
+  for (uint32_t g = 0; g < of.node.groups(); ++g)
+    out.gauge("queen_cluster_clock_offset_seconds",
+              "Cluster clock minus the median wall clock of the voters",
+              static_cast<double>(of.node.status(g).clock.offset_us()) / 1e6,
+              {{"group", std::to_string(g)}});
+  if (auto folders =
+        persistence::repair{of.disk, of.settings.directory}.quarantines())
+    out.gauge("queen_corrupt_data_folders",
+              "Folders of corrupt data that repairs have set aside",
+              number(*folders));
   out.gauge("queen_raft_storage_full", "1: writes that grow answer 507",
             of.node.status(0).storage_full.load());
   auto& traffic = of.numbers.traffic();

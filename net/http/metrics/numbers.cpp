@@ -263,14 +263,16 @@ void numbers::begin_census() {
     return;
   next_census_us_ = now_us + of_.census_every / 1us;
   *counting_ = true;
-  // The node may end meanwhile.
   auto look = [this, led = std::move(led), counting = counting_,
-               post = of_.post, &env = of_.env,
-               now_us](caf::event_based_actor*) {
+               post = io_thread_, &env = of_.env, now_us] {
     std::map<uint32_t, std::shared_ptr<const census>> found;
-    for (auto& one : led)
-      found[one.group] = std::make_shared<const census>(
-        take_census(*one.rows, one.now, one.before.get()));
+    try {
+      for (auto& one : led)
+        found[one.group] = std::make_shared<const census>(
+          take_census(*one.rows, one.now, one.before.get()));
+    } catch (const persistence::read_failure& failure) {
+      spdlog::error("queue depths were not counted: {}", failure.what());
+    }
     auto took = env.steady_us() - now_us;
     post([this, found = std::move(found), took, counting] {
       seen_ = found;
@@ -283,12 +285,12 @@ void numbers::begin_census() {
       *counting = false;
     });
   };
-  of_.system.spawn<caf::detached>(std::move(look));
+  background_(std::move(look));
 }
 
 // -- the past -----------------------------------------------------------------
 
-void numbers::read(const history_request& asked,
+void numbers::read(const history_request& asked, const executor& reader,
                    std::function<void(node_history)> told) const {
   node_history out;
   out.hostname = of_.hostname;
@@ -314,12 +316,11 @@ void numbers::read(const history_request& asked,
     out.periods = only.take();
     return told(std::move(out));
   }
-  of_.system.spawn<caf::detached>(
-    [past = of_.past, asked, running = std::move(running), out = std::move(out),
-     told = std::move(told)](caf::event_based_actor*) mutable {
-      out.periods = past->read(asked, running);
-      told(std::move(out));
-    });
+  reader([past = of_.past, asked, running = std::move(running),
+          out = std::move(out), told = std::move(told)]() mutable {
+    out.periods = past->read(asked, running);
+    told(std::move(out));
+  });
 }
 
 } // namespace queen::net

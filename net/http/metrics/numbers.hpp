@@ -41,13 +41,19 @@ public:
     /// What each lane of actors took so far of the processors, and behind them
     /// who writes the log; in seconds.
     std::function<std::vector<double>()> lanes = {};
-    /// Runs something on the io thread.
-    std::function<void(std::function<void()>)> post = {};
   };
   explicit numbers(parts of);
   ~numbers();
   numbers(const numbers&) = delete;
   numbers& operator=(const numbers&) = delete;
+
+  using executor = std::function<void(std::function<void()>)>;
+  /// Before the first tick. `background` must finish its work before this
+  /// object is destroyed; `io_thread` drops work that comes after shutdown.
+  void run_with(executor background, executor io_thread) {
+    background_ = std::move(background);
+    io_thread_ = std::move(io_thread);
+  }
 
   /// A server's own counters, which outlive the run of the io context.
   void watch(const server_counters& edge) { edges_.push_back(&edge); }
@@ -119,8 +125,8 @@ public:
   const actor_counts& actors() const { return actors_; }
   void see_actors(actor_counts now) { actors_ = std::move(now); }
 
-  /// Reads the history on another thread; `told` is called there.
-  void read(const history_request& asked,
+  /// Reads the history on `reader`; `told` is called there.
+  void read(const history_request& asked, const executor& reader,
             std::function<void(node_history)> told) const;
   /// The minute that runs, by the machine's clock.
   int64_t minute() const;
@@ -132,6 +138,7 @@ private:
   void begin_census();
 
   parts of_;
+  executor background_, io_thread_;
   const int64_t started_us_;
   machine_numbers machine_;
   rates rates_;

@@ -35,12 +35,17 @@ const std::string& partition_names::of(domain::partition_id id,
   static const std::string unknown;
   if (auto i = names_.find(id); i != names_.end())
     return *i->second;
-  auto queue = domain::read_row<uint64_t>(rows, domain::key::owner(id));
-  if (!queue || *queue == 0)
+  try {
+    auto queue = domain::read_row<uint64_t>(rows, domain::key::owner(id));
+    if (!queue || *queue == 0)
+      return unknown;
+    if (auto address = domain::read_row<domain::queue_address>(
+          rows, domain::key::queue_by_id(*queue)))
+      learn(id, address->name);
+  } catch (const persistence::read_failure&) {
+    // The store has reported it; the call that is counted here has succeeded.
     return unknown;
-  if (auto address = domain::read_row<domain::queue_address>(
-        rows, domain::key::queue_by_id(*queue)))
-    learn(id, address->name);
+  }
   auto i = names_.find(id);
   return i == names_.end() ? unknown : *i->second;
 }
