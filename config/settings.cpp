@@ -1,4 +1,5 @@
 #include "config/settings.hpp"
+#include "config/loopback.hpp"
 #include "config/version.hpp"
 
 #include <algorithm>
@@ -160,7 +161,9 @@ struct reading {
   // Each of these is made of letters, digits and signs, whatever its form.
   bool operator()(const form& f) const {
     into.*f.at = value;
-    return oddity(value).empty();
+    const bool pem =
+      f.at == &settings::jwt_public_key && value.starts_with("-----BEGIN");
+    return pem || oddity(value).empty();
   }
   bool operator()(const secret& t) const {
     into.*t.at = value;
@@ -255,10 +258,6 @@ bool is_ip_address(const std::string& text) {
          ::inet_pton(AF_INET6, without_zone.c_str(), &out) == 1;
 }
 
-bool is_loopback(const std::string& address) {
-  return address.rfind("127.", 0) == 0 || address == "::1";
-}
-
 std::string conflict(const settings& s) {
   if (s.directory.empty())
     return "QUEEN_RAFT_DIR=: must be a path";
@@ -267,7 +266,7 @@ std::string conflict(const settings& s) {
     return fmt::format("QUEEN_BIND_ADDR={}: must be {}", s.bind_address,
                        accepted_by("QUEEN_BIND_ADDR"));
   bool alone = s.raft_peers.empty() && !s.raft_join;
-  if (s.clock == "manual" && (!alone || !is_loopback(s.bind_address)))
+  if (s.clock == "manual" && (!alone || !is_loopback_host(s.bind_address)))
     return "QUEEN_CLOCK=manual is for tests: it needs a cluster of one, and a "
            "loopback address in QUEEN_BIND_ADDR, like 127.0.0.1";
   bool by_token = s.jwt_enabled && !s.jwt_tenant_claim.empty();
@@ -349,7 +348,7 @@ result<settings> read_settings(const environment& from) {
       out.warnings.push_back(
         fmt::format("{} is no setting and is ignored; the nearest is {}", name,
                     nearest(name)));
-  if (!is_loopback(out.bind_address) && !out.jwt_enabled)
+  if (!is_loopback_host(out.bind_address) && !out.jwt_enabled)
     out.warnings.push_back(
       fmt::format("listening on {} without authentication: whoever reaches "
                   "this port may read and write everything",

@@ -1,5 +1,7 @@
 #include "net/wiring.hpp"
 
+#include "config/loopback.hpp"
+
 #include <charconv>
 
 #include <fmt/format.h>
@@ -34,9 +36,8 @@ bool is_address(std::string_view text) {
          read_number(text.substr(colon + 1), port);
 }
 
-bool is_loopback(std::string_view address) {
-  auto host = address.substr(0, address.rfind(':'));
-  return host == "localhost" || host == "[::1]" || host.substr(0, 4) == "127.";
+bool is_local_endpoint(std::string_view address) {
+  return config::is_loopback_host(address.substr(0, address.rfind(':')));
 }
 
 // `<id>=<host>:<raft port>/<host>:<http port>,...`
@@ -72,9 +73,9 @@ result<void> guarded(const config::settings& from, const cluster_place& place) {
                "belong together: set all three or none");
   if (cert || !from.raft_token.empty())
     return {};
-  auto open = is_loopback(place.listen) ? std::string{} : place.listen;
+  auto open = is_local_endpoint(place.listen) ? std::string{} : place.listen;
   for (auto& [id, member] : place.peers)
-    if (!is_loopback(member.raft))
+    if (!is_local_endpoint(member.raft))
       open = member.raft;
   if (open.empty())
     return {};

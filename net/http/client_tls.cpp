@@ -1,5 +1,7 @@
 #include "net/http/client_tls.hpp"
 
+#include "net/http/file_content.hpp"
+
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
@@ -80,13 +82,6 @@ static result<std::shared_ptr<SSL_CTX>> read_files(const std::string& cert,
   return out;
 }
 
-std::pair<std::filesystem::file_time_type, std::filesystem::file_time_type>
-client_tls::times() const {
-  std::error_code none;
-  return {std::filesystem::last_write_time(cert_, none),
-          std::filesystem::last_write_time(key_, none)};
-}
-
 result<std::shared_ptr<client_tls>> client_tls::open(std::string cert,
                                                      std::string key) {
   std::shared_ptr<client_tls> out{new client_tls};
@@ -98,8 +93,9 @@ result<std::shared_ptr<client_tls>> client_tls::open(std::string cert,
 }
 
 result<void> client_tls::look_again() {
-  auto now = times();
-  if (context_ && now == read_at_)
+  const auto hash = std::hash<std::string>{}(file_content(cert_).value_or("") +
+                                             file_content(key_).value_or(""));
+  if (context_ && hash == loaded_hash_)
     return {};
   auto read = read_files(cert_, key_);
   // One of two new files may still be on its way.
@@ -107,7 +103,7 @@ result<void> client_tls::look_again() {
     return read.reason();
   std::lock_guard lock{mutex_};
   context_ = std::move(*read);
-  read_at_ = now;
+  loaded_hash_ = hash;
   return {};
 }
 

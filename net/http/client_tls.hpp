@@ -8,7 +8,6 @@
 
 #include <boost/system/error_code.hpp>
 
-#include <filesystem>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -51,14 +50,11 @@ public:
 
 private:
   client_tls() = default;
-  std::pair<std::filesystem::file_time_type, std::filesystem::file_time_type>
-  times() const;
 
   std::string cert_, key_;
   mutable std::mutex mutex_; // of the context
   std::shared_ptr<SSL_CTX> context_;
-  std::pair<std::filesystem::file_time_type, std::filesystem::file_time_type>
-    read_at_;
+  size_t loaded_hash_ = 0; // of both files
 };
 
 } // namespace queen::net

@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <csignal>
 #include <cstdlib>
 #include <fstream>
 #include <thread>
@@ -131,7 +132,8 @@ TEST_CASE("each route takes the roles of its level, and no others") {
       CHECK((got.status != 403) == may(role, route.level));
       CHECK(got.status != 401);
       if (got.status == 403)
-        CHECK(got.body == R"({"error":"Insufficient permissions"})");
+        CHECK(got.body ==
+              R"({"error":"Insufficient permissions","code":"forbidden"})");
     }
   }
   for (auto& route : routes)
@@ -248,4 +250,28 @@ TEST_CASE("clients speak TLS with the node's certificate") {
   CHECK(std::system(("bash '" + file + "' >/dev/null").c_str()) == 0);
   for (auto end : {".tls.key", ".tls.crt", ".sh"})
     std::remove((node.directory() + end).c_str());
+}
+
+TEST_CASE(
+  "a PEM key alone sets the algorithm, and only listed paths are open") {
+  const signer key{signer::kind::p256};
+  broker node{{{"JWT_ENABLED", "true"},
+               {"JWT_PUBLIC_KEY", key.public_pem()},
+               {"JWT_SKIP_PATHS", "/health"}}};
+  auto api = node.connect();
+  const auto token = bearing(key.sign(R"({"role":"read-only"})"));
+  for (const auto* path : {"/metrics", "/metrics/prometheus"}) {
+    CHECK(api.get(path).body ==
+          R"({"error":"Authentication required","code":"auth_required"})");
+    CHECK(api.call("GET", path, "", bearing("x")).body ==
+          R"({"error":"Bad token header","code":"invalid_token"})");
+    CHECK(api.call("GET", path, "", token).status == 200);
+  }
+}
+
+TEST_CASE("SIGHUP does not stop a node") {
+  broker node;
+  REQUIRE(::kill(node.pid(), SIGHUP) == 0);
+  CHECK(node.connect().get("/health").status == 200);
+  CHECK(node.terminate() == 0);
 }

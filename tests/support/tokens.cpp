@@ -5,9 +5,11 @@
 #include <openssl/bio.h>
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
+#include <openssl/ec.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 
 namespace queen::test {
 
@@ -15,6 +17,22 @@ namespace {
 
 const uint8_t* bytes_of(const std::string& text) {
   return reinterpret_cast<const uint8_t*>(text.data());
+}
+
+std::string padded(const BIGNUM* value, int size) {
+  std::string bytes(static_cast<size_t>(size), '\0');
+  BN_bn2binpad(value, reinterpret_cast<uint8_t*>(bytes.data()), size);
+  return bytes;
+}
+
+/// r and s of an ECDSA signature, side by side.
+std::string from_der(const std::string& der, int size) {
+  const auto* from = bytes_of(der);
+  auto* pair = d2i_ECDSA_SIG(nullptr, &from, static_cast<long>(der.size()));
+  auto out =
+    padded(ECDSA_SIG_get0_r(pair), size) + padded(ECDSA_SIG_get0_s(pair), size);
+  ECDSA_SIG_free(pair);
+  return out;
 }
 
 } // namespace
@@ -34,11 +52,19 @@ std::string base64url(const std::string& bytes) {
 signer::signer(std::string secret)
   : secret_(std::move(secret)), algorithm_("HS256") {}
 
-signer::signer(kind what, std::string id)
-  : id_(std::move(id)), algorithm_(what == kind::rsa ? "RS256" : "EdDSA"),
-    key_(what == kind::rsa ? EVP_RSA_gen(2048)
-                           : EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"),
-         EVP_PKEY_free) {}
+signer::signer(kind what, std::string id) : id_(std::move(id)) {
+  constexpr const char* names[] = {"RS256", "EdDSA", "PS256", "ES256", "ES384"};
+  algorithm_ = names[static_cast<size_t>(what)];
+  EVP_PKEY* key = nullptr;
+  if (what == kind::ed25519)
+    key = EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
+  else if (what == kind::p256 || what == kind::p384)
+    key = EVP_PKEY_Q_keygen(nullptr, nullptr, "EC",
+                            what == kind::p256 ? "P-256" : "P-384");
+  else
+    key = EVP_RSA_gen(2048);
+  key_.reset(key, EVP_PKEY_free);
+}
 
 std::string signer::sign(const std::string& claims) const {
   return sign(claims, R"({"typ":"JWT","alg":")" + algorithm_ + '"' +
@@ -58,13 +84,21 @@ std::string signer::sign(const std::string& claims,
     size = written;
   } else {
     auto context = EVP_MD_CTX_new();
-    EVP_DigestSignInit(context, nullptr,
-                       algorithm_ == "RS256" ? EVP_sha256() : nullptr, nullptr,
+    const auto* digest = algorithm_ == "ES384" ? EVP_sha384() : EVP_sha256();
+    EVP_PKEY_CTX* options = nullptr;
+    EVP_DigestSignInit(context, &options,
+                       algorithm_ == "EdDSA" ? nullptr : digest, nullptr,
                        key_.get());
+    if (algorithm_ == "PS256") {
+      EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING);
+      EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST);
+    }
     EVP_DigestSign(context, into, &size, bytes_of(text), text.size());
     EVP_MD_CTX_free(context);
   }
   signature.resize(size);
+  if (algorithm_.starts_with("ES"))
+    signature = from_der(signature, EVP_PKEY_get_bits(key_.get()) / 8);
   return text + "." + base64url(signature);
 }
 
@@ -87,14 +121,19 @@ std::string signer::jwk() const {
     return R"({"kty":"OKP","crv":"Ed25519","kid":")" + id_ + R"(","x":")" +
            base64url(raw) + R"("})";
   }
-  auto number = [&](const char* name) {
+  auto number = [&](const char* name, int size = 0) {
     BIGNUM* value = nullptr;
     EVP_PKEY_get_bn_param(key_.get(), name, &value);
-    std::string bytes(static_cast<size_t>(BN_num_bytes(value)), '\0');
-    BN_bn2bin(value, reinterpret_cast<uint8_t*>(bytes.data()));
+    const auto bytes = padded(value, size > 0 ? size : BN_num_bytes(value));
     BN_free(value);
     return base64url(bytes);
   };
+  if (algorithm_.starts_with("ES")) {
+    const int bits = EVP_PKEY_get_bits(key_.get());
+    return R"({"kty":"EC","crv":"P-)" + std::to_string(bits) + R"(","kid":")" +
+           id_ + R"(","x":")" + number(OSSL_PKEY_PARAM_EC_PUB_X, bits / 8) +
+           R"(","y":")" + number(OSSL_PKEY_PARAM_EC_PUB_Y, bits / 8) + R"("})";
+  }
   return R"({"kty":"RSA","use":"sig","kid":")" + id_ + R"(","n":")" +
          number(OSSL_PKEY_PARAM_RSA_N) + R"(","e":")" +
          number(OSSL_PKEY_PARAM_RSA_E) + R"("})";

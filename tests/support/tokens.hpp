@@ -15,8 +15,8 @@ class signer {
 public:
   /// HS256, with a secret.
   explicit signer(std::string secret);
-  /// RS256 or EdDSA, with a fresh pair of keys.
-  enum class kind { rsa, ed25519 };
+  /// RS256, EdDSA, PS256, ES256 or ES384, with a fresh pair of keys.
+  enum class kind { rsa, ed25519, rsa_pss, p256, p384 };
   explicit signer(kind what, std::string id = "");
 
   /// `claims` is a JSON object.

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "net/http/access/key_source.hpp"
-#include "net/http/access/token.hpp"
+#include "net/http/access/token_cache.hpp"
 #include "net/http/request.hpp"
 
 namespace queen::net {
@@ -36,15 +36,14 @@ public:
 
 private:
   bool is_open(std::string_view path) const;
-  verdict decide(std::string_view token, access_level needed,
-                 int64_t now_s) const;
+  verdict decide(const std::string& token, access_level needed, int64_t now_s);
 
   boost::asio::io_context& io_;
   std::shared_ptr<key_source> keys_;
   gate_settings settings_;
+  token_cache verified_;
 };
 
-/// `{"error":"…"}` and nothing more.
 rendered refuse_access(const denial& why);
 
 } // namespace queen::net

@@ -1,5 +1,7 @@
 #include "net/http/access/key_fetch.hpp"
 
+#include "config/version.hpp"
+
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ssl.hpp>
 #include <boost/beast/core.hpp>
@@ -16,25 +18,42 @@ namespace http = beast::http;
 using asio::ip::tcp;
 
 constexpr uint64_t answer_bytes_max = 1 << 20;
+constexpr uint32_t response_header_bytes_max = 64 << 10;
+constexpr int redirects_max = 5;
+
+/// Without the brackets of an IPv6 address.
+std::string bare_host(const std::string& host) {
+  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+}
+
+std::string authority_of(const key_set_address& address) {
+  return address.port == (address.tls ? "443" : "80")
+           ? address.host
+           : address.host + ":" + address.port;
+}
 
 class fetching : public std::enable_shared_from_this<fetching> {
 public:
   fetching(asio::io_context& io, key_set_address from,
-           std::function<void(result<std::string>)> done)
-    : from_(std::move(from)), done_(std::move(done)), resolver_(io),
+           std::function<void(result<std::string>)> done, int redirects = 0)
+    : io_(io), redirects_(redirects), from_(std::move(from)),
+      done_(std::move(done)), resolver_(io),
       tls_(asio::ssl::context::tls_client), stream_(io, tls_) {
     parser_.body_limit(answer_bytes_max);
+    parser_.header_limit(response_header_bytes_max);
   }
 
-  void start(std::chrono::milliseconds patience) {
+  void start(std::chrono::steady_clock::time_point deadline) {
+    deadline_ = deadline;
     beast::error_code ec;
     tls_.set_default_verify_paths(ec);
     stream_.set_verify_mode(asio::ssl::verify_peer);
-    stream_.set_verify_callback(asio::ssl::host_name_verification{from_.host});
-    lowest().expires_after(patience);
+    stream_.set_verify_callback(
+      asio::ssl::host_name_verification{bare_host(from_.host)});
+    lowest().expires_at(deadline);
     SSL_set_tlsext_host_name(stream_.native_handle(), from_.host.c_str());
     resolver_.async_resolve(
-      from_.host, from_.port,
+      bare_host(from_.host), from_.port,
       [self = shared_from_this()](auto failed, const auto& found) {
         if (failed)
           return self->end(failed);
@@ -62,8 +81,10 @@ private:
   template <class Stream>
   void ask(Stream& over) {
     request_ = {http::verb::get, from_.path, 11};
-    request_.set(http::field::host, from_.host);
-    request_.set(http::field::accept, "application/json");
+    request_.set(http::field::host, authority_of(from_));
+    request_.set(http::field::user_agent, "queen/" + std::string{version});
+    request_.set(http::field::accept,
+                 "application/jwk-set+json, application/json");
     http::async_write(over, request_,
                       [self = shared_from_this(), &over](auto failed, size_t) {
                         if (failed)
@@ -83,12 +104,29 @@ private:
     if (failed)
       return done_(error{errc::io_failed, failed.message()});
     auto answer = parser_.release();
+    const auto location = answer[http::field::location];
+    if (answer.result_int() / 100 == 3 && !location.empty())
+      return follow({location.data(), location.size()});
     if (answer.result() != http::status::ok)
       return done_(error{errc::io_failed,
                          "status " + std::to_string(answer.result_int())});
     done_(std::move(answer.body()));
   }
 
+  void follow(std::string_view location) {
+    auto target = redirect_target(from_, location);
+    if (!target || redirects_ == redirects_max)
+      return done_(
+        error{errc::io_failed,
+              "too many redirects, or one that is malformed or leaves https"});
+    std::make_shared<fetching>(io_, std::move(*target), std::move(done_),
+                               redirects_ + 1)
+      ->start(deadline_);
+  }
+
+  asio::io_context& io_;
+  const int redirects_;
+  std::chrono::steady_clock::time_point deadline_;
   const key_set_address from_;
   std::function<void(result<std::string>)> done_;
   tcp::resolver resolver_;
@@ -123,10 +161,27 @@ std::optional<key_set_address> read_address(std::string_view url) {
   return std::nullopt;
 }
 
+std::optional<key_set_address> redirect_target(const key_set_address& from,
+                                               std::string_view location) {
+  const std::string scheme = from.tls ? "https:" : "http:";
+  const auto site = scheme + "//" + authority_of(from);
+  std::string url{location};
+  if (location.starts_with("//"))
+    url.insert(0, scheme);
+  else if (location.starts_with('/'))
+    url.insert(0, site);
+  else if (location.find("://") == location.npos)
+    url.insert(0, site + from.path.substr(
+                           0, from.path.rfind('/', from.path.find('?')) + 1));
+  auto target = read_address(url);
+  return target && from.tls && !target->tls ? std::nullopt : target;
+}
+
 void fetch(asio::io_context& io, const key_set_address& from,
            std::chrono::milliseconds patience,
            std::function<void(result<std::string>)> done) {
-  std::make_shared<fetching>(io, from, std::move(done))->start(patience);
+  std::make_shared<fetching>(io, from, std::move(done))
+    ->start(std::chrono::steady_clock::now() + patience);
 }
 
 } // namespace queen::net

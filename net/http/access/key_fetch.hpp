@@ -20,7 +20,12 @@ struct key_set_address {
 /// None: it is no http or https URL.
 std::optional<key_set_address> read_address(std::string_view url);
 
-/// `done` is called once, on the io thread. Errors: io_failed.
+/// Resolves a Location header. None: it is malformed, or leaves https.
+std::optional<key_set_address> redirect_target(const key_set_address& from,
+                                               std::string_view location);
+
+/// Follows up to five redirects. `done` is called once, on the io thread.
+/// Errors: io_failed.
 void fetch(boost::asio::io_context& io, const key_set_address& from,
            std::chrono::milliseconds patience,
            std::function<void(result<std::string>)> done);

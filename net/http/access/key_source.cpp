@@ -1,10 +1,9 @@
 #include "net/http/access/key_source.hpp"
 
+#include "net/http/file_content.hpp"
+
 #include <boost/asio/dispatch.hpp>
 #include <spdlog/spdlog.h>
-
-#include <fstream>
-#include <iterator>
 
 namespace queen::net {
 
@@ -32,7 +31,7 @@ key_source::open(boost::asio::io_context& io, key_places places) {
     from.file.clear();
     from.url.clear();
   }
-  out->know({});
+  out->publish();
   if (!from.url.empty()) {
     out->address_ = read_address(from.url);
     if (!out->address_)
@@ -54,30 +53,36 @@ key_source::key_list key_source::keys() const {
   return keys_;
 }
 
-/// Those of the settings count always.
-void key_source::know(const std::vector<token_key>& found) {
+void key_source::publish() {
   auto all = fixed_;
-  all.insert(all.end(), found.begin(), found.end());
+  all.insert(all.end(), from_file_.begin(), from_file_.end());
+  all.insert(all.end(), from_url_.begin(), from_url_.end());
   std::lock_guard lock{mutex_};
   keys_ = std::make_shared<const std::vector<token_key>>(std::move(all));
 }
 
 result<void> key_source::read_file() {
-  std::error_code failed;
-  auto time = std::filesystem::last_write_time(places_.file, failed);
-  std::ifstream in{places_.file, std::ios::binary};
-  if (failed || !in)
+  auto text = file_content(places_.file);
+  if (!text)
     return error{errc::bad_setting,
                  "JWT_JWKS_FILE: " + places_.file + " cannot be read"};
-  if (time == file_time_)
+  if (text == file_text_)
     return {};
-  auto set = read_key_set({std::istreambuf_iterator<char>{in}, {}});
-  if (!set || set->empty())
-    return error{errc::bad_setting, "JWT_JWKS_FILE: " + places_.file +
-                                      " has no RSA or Ed25519 key"};
-  file_time_ = time;
-  know(*set);
+  auto set = read_key_set(*text);
+  // An empty set withdraws all keys, but at boot it is a mistake.
+  if (!set || (set->empty() && !file_text_))
+    return error{errc::bad_setting,
+                 "JWT_JWKS_FILE: " + places_.file +
+                   " has no RSA, P-256, P-384 or Ed25519 key"};
+  file_text_ = std::move(text);
+  from_file_ = std::move(*set);
+  publish();
   return {};
+}
+
+void key_source::reload(time_point now) {
+  asked_ = {};
+  tick(now);
 }
 
 void key_source::tick(time_point now) {
@@ -120,12 +125,13 @@ void key_source::take(result<std::string> set) {
   asking_ = false;
   auto read =
     set ? read_key_set(*set) : result<std::vector<token_key>>{set.reason()};
-  if (read && !read->empty()) {
-    know(*read);
-  } else {
+  if (!read || read->empty())
     spdlog::warn("no keys from JWT_JWKS_URL: {}",
-                 read ? "the set has no RSA or Ed25519 key"
-                      : read.reason().detail);
+                 read ? "the set has no usable key" : read.reason().detail);
+  // A failed fetch keeps the keys; a valid set replaces them, even if empty.
+  if (read) {
+    from_url_ = std::move(*read);
+    publish();
   }
   for (auto& then : std::exchange(waiting_, {}))
     then(true);

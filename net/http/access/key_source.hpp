@@ -7,7 +7,6 @@
 #include "net/http/access/key_fetch.hpp"
 #include "net/http/access/token_keys.hpp"
 
-#include <filesystem>
 #include <mutex>
 
 namespace queen::net {
@@ -32,6 +31,8 @@ public:
   key_list keys() const;
   /// Now and then: a file may have changed, or a set be old.
   void tick(time_point now);
+  /// Reads the file and fetches the key set now.
+  void reload(time_point now);
   /// For a token whose key is not among them. `then` is called on this source's
   /// thread: with false when it has been tried just now or there is nowhere to
   /// look, else when it is done.
@@ -40,7 +41,7 @@ public:
 private:
   key_source(boost::asio::io_context& io, key_places places);
   result<void> read_file();
-  void know(const std::vector<token_key>& found);
+  void publish();
   void take(result<std::string> set);
   void ask(time_point now);
 
@@ -49,7 +50,8 @@ private:
   std::vector<token_key> fixed_;
   mutable std::mutex mutex_; // of the keys
   key_list keys_;
-  std::filesystem::file_time_type file_time_{};
+  std::optional<std::string> file_text_; // that `from_file_` was read from
+  std::vector<token_key> from_file_, from_url_;
   std::optional<key_set_address> address_;
   time_point asked_{}, asked_for_unknown_{};
   bool asking_ = false;

@@ -1,7 +1,6 @@
 #include "net/http/access/origins.hpp"
 
-#include "net/http/json/json_writer.hpp"
-
+#include <boost/asio/ip/address.hpp>
 #include <boost/beast/core/string.hpp>
 
 #include <algorithm>
@@ -20,6 +19,39 @@ std::string_view host_of(std::string_view origin) {
   return scheme == origin.npos ? std::string_view{} : origin.substr(scheme + 3);
 }
 
+/// `https://a.example/page?x` has the origin `https://a.example`. Empty for
+/// what is no absolute URL, which no browser sends.
+std::string_view origin_of(std::string_view url) {
+  auto scheme = url.find("://");
+  return scheme == url.npos
+           ? std::string_view{}
+           : url.substr(0, url.find_first_of("/?#", scheme + 3));
+}
+
+/// Whether `host[:port]` is localhost or an IP address.
+bool cannot_be_rebound(std::string_view authority) {
+  const auto host = authority.starts_with('[')
+                      ? authority.substr(1, authority.find(']') - 1)
+                      : authority.substr(0, authority.find(':'));
+  boost::system::error_code invalid;
+  boost::asio::ip::make_address(std::string{host}, invalid);
+  return !invalid || equal(host, "localhost");
+}
+
+/// A page loads the response as an image, a script, a frame or the like.
+bool is_embedded(const http_request& request) {
+  if (auto destination = request.header("sec-fetch-dest"))
+    return destination != "empty" && destination != "document";
+  const auto accepted = request.header("accept").value_or("");
+  return accepted.starts_with("image/") || accepted.starts_with("text/css");
+}
+
+bool opens_console(const http_request& request) {
+  return request.method == "GET" && request.path() == "/" &&
+         request.header("sec-fetch-mode").value_or("navigate") == "navigate" &&
+         !request.header("origin") && !is_embedded(request);
+}
+
 std::string refusal(std::string_view from) {
   return "a page of " + std::string{from.substr(0, 200)} +
          " may not call this node; QUEEN_CORS_ORIGINS lists those that may";
@@ -27,7 +59,8 @@ std::string refusal(std::string_view from) {
 
 } // namespace
 
-origins::origins(std::string_view listed) {
+origins::origins(std::string_view listed, bool local_only)
+  : local_only_(local_only) {
   while (!listed.empty()) {
     auto one = listed.substr(0, listed.find(','));
     listed.remove_prefix(std::min(listed.size(), one.size() + 1));
@@ -43,17 +76,30 @@ bool origins::lists(std::string_view origin) const {
                      [&](auto& each) { return equal(each, origin); });
 }
 
+bool origins::is_own(std::string_view origin,
+                     const http_request& request) const {
+  auto host = host_of(origin);
+  return !host.empty() && equal(host, request.header("host").value_or("")) &&
+         (!local_only_ || cannot_be_rebound(host));
+}
+
 std::string origins::problem(const http_request& request) const {
-  if (auto origin = request.header("origin")) {
-    auto host = host_of(*origin);
-    bool own =
-      !host.empty() && equal(host, request.header("host").value_or(""));
-    return own || lists(*origin) ? std::string{} : refusal(*origin);
-  }
-  // Links and images of other pages come without an origin.
-  return request.header("sec-fetch-site") == "cross-site"
-           ? refusal("another site")
-           : std::string{};
+  const auto site = request.header("sec-fetch-site");
+  // Only the browser can set this header, and a proxy may have changed Host.
+  if (site == "same-origin" || opens_console(request))
+    return {};
+  const auto origin = request.header("origin");
+  if (origin && lists(*origin))
+    return {};
+  if (origin && !is_own(*origin, request))
+    return refusal(*origin);
+  if (site == "cross-site" || site == "same-site" || is_embedded(request))
+    return refusal("another site");
+  // Over plain HTTP, a link or a form comes with nothing but its Referer.
+  const auto referrer = origin_of(request.header("referer").value_or(""));
+  if (!referrer.empty() && !lists(referrer) && !is_own(referrer, request))
+    return refusal(referrer);
+  return {};
 }
 
 std::string_view origins::named_for(const http_request& request) const {
@@ -66,10 +112,9 @@ bool is_preflight(const http_request& request) {
          request.header("access-control-request-method").has_value();
 }
 
-rendered refuse_access(std::string_view why) {
-  json_writer out;
-  out.begin_object().text("error", why).end_object();
-  return {403, out.take(), {}};
+bool is_forwarded(const http_request& request) {
+  return request.header("forwarded") || request.header("x-forwarded-for") ||
+         request.header("x-real-ip");
 }
 
 rendered answer_preflight() {

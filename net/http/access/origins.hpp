@@ -11,7 +11,9 @@ namespace queen::net {
 class origins {
 public:
   /// `https://a.example,http://b.example:3000`: pages of other sites that may.
-  explicit origins(std::string_view listed = {});
+  /// `local_only`: the node listens on loopback without tokens. Then a page
+  /// under any DNS name is foreign, since the name may have been rebound.
+  explicit origins(std::string_view listed = {}, bool local_only = false);
 
   /// Why the request is refused; empty: it is not.
   std::string problem(const http_request& request) const;
@@ -21,14 +23,17 @@ public:
 
 private:
   bool lists(std::string_view origin) const;
+  bool is_own(std::string_view origin, const http_request& request) const;
+
   std::vector<std::string> listed_;
+  bool local_only_;
 };
 
 /// Browsers ask first whether a page may call (`OPTIONS`).
 bool is_preflight(const http_request& request);
 rendered answer_preflight();
 
-/// Whoever is refused access gets the reason alone.
-rendered refuse_access(std::string_view why);
+/// A proxy says that the request comes from another machine.
+bool is_forwarded(const http_request& request);
 
 } // namespace queen::net

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <sstream>
 
 namespace queen::net {
 
@@ -54,7 +55,8 @@ void each_text(const rapidjson::Value* value, Visitor visit) {
 bool takes(const token_rules& rules, const std::string& name,
            const signature_algorithm& by) {
   return rules.algorithm == "auto" || rules.algorithm == name ||
-         (rules.algorithm == "RS256" && by.kind == signature_kind::rsa);
+         (rules.algorithm == "RS256" && by.kind == signature_kind::rsa &&
+          !by.pss);
 }
 
 std::optional<denial> check_times(const claims& in, const token_rules& rules,
@@ -91,6 +93,22 @@ std::optional<denial> check_parties(const claims& in,
   return std::nullopt;
 }
 
+/// `a.b` is the claim of that name or, failing that, `b` in the object `a`.
+const rapidjson::Value* find_nested(const rapidjson::Value& in,
+                                    const std::string& path) {
+  if (!in.IsObject())
+    return nullptr;
+  if (auto literal = in.FindMember(path); literal != in.MemberEnd())
+    return &literal->value;
+  for (auto dot = path.find('.'); dot != path.npos;
+       dot = path.find('.', dot + 1))
+    if (auto outer = in.FindMember(path.substr(0, dot));
+        outer != in.MemberEnd())
+      if (auto inner = find_nested(outer->value, path.substr(dot + 1)))
+        return inner;
+  return nullptr;
+}
+
 role roles_in(const claims& in, const token_rules& rules) {
   role out = role::none;
   auto add = [&](const std::string& word) {
@@ -101,26 +119,36 @@ role roles_in(const claims& in, const token_rules& rules) {
       if (!word.empty() && word == *name)
         out = out | means;
   };
-  each_text(find(in, rules.role_claim), add);
-  each_text(find(in, rules.roles_claim), add);
+  for (const auto* name : {&rules.role_claim, &rules.roles_claim}) {
+    const auto* value = find_nested(in, *name);
+    each_text(value, add);
+    // Only OAuth scopes are lists in one string: "not admin" is no admin.
+    if (*name != "scope" && *name != "scp")
+      continue;
+    std::istringstream scopes{text_of(value)};
+    for (std::string scope; scopes >> scope;)
+      add(scope);
+  }
   return out;
 }
 
-/// Null: no key has that id.
-const token_key* key_for(const std::vector<token_key>& keys,
-                         const std::string& id, const signature_algorithm& by) {
-  bool set = std::any_of(keys.begin(), keys.end(),
-                         [](auto& key) { return !key.id().empty(); });
-  if (set && !id.empty()) {
-    auto named = std::find_if(keys.begin(), keys.end(),
-                              [&](auto& key) { return key.id() == id; });
-    return named == keys.end() ? nullptr : &*named;
-  }
-  if (set)
-    return &keys.front();
-  auto fits = std::find_if(keys.begin(), keys.end(),
-                           [&](auto& key) { return key.kind() == by.kind; });
-  return fits == keys.end() ? nullptr : &*fits;
+/// The keys to try. Empty: none has that id. Two sources may use the same id.
+std::vector<const token_key*> keys_for(const std::vector<token_key>& keys,
+                                       const std::string& id,
+                                       const signature_algorithm& by) {
+  const bool set = std::any_of(keys.begin(), keys.end(),
+                               [](auto& key) { return !key.id().empty(); });
+  const auto fits = std::find_if(
+    keys.begin(), keys.end(), [&](auto& key) { return key.kind() == by.kind; });
+  // The secret has no id, whatever its tokens call it.
+  const bool by_id = set && !id.empty() && by.kind != signature_kind::hmac;
+  if (!by_id && fits != keys.end())
+    return {&*fits};
+  std::vector<const token_key*> named;
+  for (const auto& key : keys)
+    if (set && (id.empty() || key.id() == id))
+      named.push_back(&key);
+  return named;
 }
 
 } // namespace
@@ -139,7 +167,7 @@ std::string_view token_in(std::string_view header) {
 std::variant<identity, denial> check_token(std::string_view token,
                                            const std::vector<token_key>& keys,
                                            const token_rules& rules,
-                                           int64_t now_s) {
+                                           int64_t now_s, double* expires_s) {
   auto first = token.find('.'), last = token.rfind('.');
   if (first == last || token.find('.', first + 1) != last)
     return no("Bad token header");
@@ -150,15 +178,17 @@ std::variant<identity, denial> check_token(std::string_view token,
   auto algorithm = algorithm_named(name);
   if (!algorithm || !takes(rules, name, *algorithm) || find(*header, "crit"))
     return no("Unsupported token algorithm");
-  auto key = key_for(keys, text_of(find(*header, "kid")), *algorithm);
-  if (!key) {
+  auto candidates = keys_for(keys, text_of(find(*header, "kid")), *algorithm);
+  if (candidates.empty()) {
     auto out = no("Unknown key ID");
     out.unknown_key = true;
     return out;
   }
   auto signature = from_base64url(token.substr(last + 1));
   if (!signature ||
-      !key->verifies(*algorithm, token.substr(0, last), *signature))
+      std::none_of(candidates.begin(), candidates.end(), [&](auto* key) {
+        return key->verifies(*algorithm, token.substr(0, last), *signature);
+      }))
     return no("Invalid token signature");
   auto body = read_part(token.substr(first + 1, last - first - 1));
   if (!body)
@@ -167,6 +197,8 @@ std::variant<identity, denial> check_token(std::string_view token,
     return *wrong;
   if (auto wrong = check_parties(*body, rules))
     return *wrong;
+  if (auto ends = find(*body, "exp"); ends && ends->IsNumber() && expires_s)
+    *expires_s = ends->GetDouble() + static_cast<double>(rules.skew_s);
   identity out;
   out.subject = text_of(find(*body, "sub"));
   out.roles = roles_in(*body, rules);

@@ -26,11 +26,13 @@ struct denial {
   bool unknown_key = false; // a newer key set may have it
 };
 
-/// `keys` with ids are a key set: a token names its own, or means the first.
+/// `keys` with ids are a key set: a token names its own, or means the first of
+/// its kind. A valid token with `exp` sets `expires_s`, skew included.
 std::variant<identity, denial> check_token(std::string_view token,
                                            const std::vector<token_key>& keys,
                                            const token_rules& rules,
-                                           int64_t now_s);
+                                           int64_t now_s,
+                                           double* expires_s = nullptr);
 
 /// Of an `Authorization` header: `Bearer <token>`, or the token alone.
 std::string_view token_in(std::string_view header);

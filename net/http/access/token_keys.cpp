@@ -8,10 +8,12 @@
 #include <openssl/bn.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
+#include <openssl/ec.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <rapidjson/document.h>
 
 namespace queen::net {
@@ -70,6 +72,58 @@ std::shared_ptr<EVP_PKEY> ed25519_key(const std::string& bytes) {
                                             bytes_of(bytes), bytes.size()));
 }
 
+std::shared_ptr<EVP_PKEY> ec_key(std::string curve, const std::string& x,
+                                 const std::string& y) {
+  std::string point = "\x04" + x + y; // uncompressed
+  OSSL_PARAM parameters[] = {
+    OSSL_PARAM_construct_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME, curve.data(),
+                                     0),
+    OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point.data(),
+                                      point.size()),
+    OSSL_PARAM_construct_end()};
+  const owned<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context{
+    EVP_PKEY_CTX_new_from_name(nullptr, "EC", nullptr)};
+  EVP_PKEY* key = nullptr;
+  if (!context || EVP_PKEY_fromdata_init(context.get()) != 1 ||
+      EVP_PKEY_fromdata(context.get(), &key, EVP_PKEY_PUBLIC_KEY, parameters) !=
+        1)
+    return nullptr;
+  return shared(key);
+}
+
+std::optional<signature_kind> kind_of_key(const EVP_PKEY* key) {
+  const int type = key ? EVP_PKEY_base_id(key) : 0;
+  if (type == EVP_PKEY_RSA)
+    return signature_kind::rsa;
+  if (type == EVP_PKEY_ED25519)
+    return signature_kind::ed25519;
+  char curve[64] = {};
+  if (type != EVP_PKEY_EC ||
+      EVP_PKEY_get_group_name(key, curve, sizeof curve, nullptr) != 1)
+    return std::nullopt;
+  if (std::string_view{curve} == "prime256v1")
+    return signature_kind::p256;
+  if (std::string_view{curve} == "secp384r1")
+    return signature_kind::p384;
+  return std::nullopt;
+}
+
+/// A token has r and s side by side (RFC 7518, 3.4); OpenSSL wants DER. Empty
+/// if the signature has the wrong length.
+std::string ecdsa_to_der(std::string_view signature, int bits) {
+  const int half = bits / 8;
+  const owned<ECDSA_SIG, ECDSA_SIG_free> pair{ECDSA_SIG_new()};
+  if (!pair || signature.size() != static_cast<size_t>(half) * 2 ||
+      ECDSA_SIG_set0(pair.get(), BN_bin2bn(bytes_of(signature), half, nullptr),
+                     BN_bin2bn(bytes_of(signature) + half, half, nullptr)) != 1)
+    return {};
+  std::string der(
+    static_cast<size_t>(std::max(i2d_ECDSA_SIG(pair.get(), nullptr), 0)), '\0');
+  auto* into = reinterpret_cast<uint8_t*>(der.data());
+  i2d_ECDSA_SIG(pair.get(), &into);
+  return der;
+}
+
 std::string text_in(const rapidjson::Value& of, const char* name) {
   auto found = of.FindMember(name);
   return found != of.MemberEnd() && found->value.IsString()
@@ -78,12 +132,26 @@ std::string text_in(const rapidjson::Value& of, const char* name) {
            : std::string{};
 }
 
+/// Some providers pad the numbers of a key set, which RFC 7518 forbids.
+std::optional<std::string> number_in(const rapidjson::Value& key,
+                                     const char* name) {
+  auto text = text_in(key, name);
+  text.erase(text.find_last_not_of('=') + 1);
+  return from_base64url(text);
+}
+
 } // namespace
 
 std::optional<signature_algorithm> algorithm_named(std::string_view name) {
   if (name == "EdDSA")
     return signature_algorithm{signature_kind::ed25519, 512};
+  if (name == "ES256")
+    return signature_algorithm{signature_kind::p256, 256};
+  if (name == "ES384")
+    return signature_algorithm{signature_kind::p384, 384};
   for (int bits : {256, 384, 512}) {
+    if (name == "PS" + std::to_string(bits))
+      return signature_algorithm{signature_kind::rsa, bits, true};
     if (name == "HS" + std::to_string(bits))
       return signature_algorithm{signature_kind::hmac, bits};
     if (name == "RS" + std::to_string(bits))
@@ -112,12 +180,11 @@ result<token_key> token_key::from_pem(const std::string& text) {
     BIO_new_mem_buf(text.data(), static_cast<int>(text.size()))};
   token_key out;
   out.key_ = shared(PEM_read_bio_PUBKEY(in.get(), nullptr, nullptr, nullptr));
-  auto type = out.key_ ? EVP_PKEY_base_id(out.key_.get()) : 0;
-  if (type != EVP_PKEY_RSA && type != EVP_PKEY_ED25519)
+  const auto kind = kind_of_key(out.key_.get());
+  if (!kind)
     return error{errc::bad_setting, "JWT_PUBLIC_KEY must be the PEM text of an "
-                                    "RSA or Ed25519 public key"};
-  out.kind_ =
-    type == EVP_PKEY_RSA ? signature_kind::rsa : signature_kind::ed25519;
+                                    "RSA, P-256, P-384 or Ed25519 public key"};
+  out.kind_ = *kind;
   return out;
 }
 
@@ -134,10 +201,21 @@ bool token_key::verifies(const signature_algorithm& by, std::string_view text,
            CRYPTO_memcmp(expected, signature.data(), size) == 0;
   }
   owned<EVP_MD_CTX, EVP_MD_CTX_free> context{EVP_MD_CTX_new()};
-  auto digest = kind_ == signature_kind::rsa ? digest_of(by) : nullptr;
-  return EVP_DigestVerifyInit(context.get(), nullptr, digest, nullptr,
-                              key_.get()) == 1 &&
-         EVP_DigestVerify(context.get(), bytes_of(signature), signature.size(),
+  auto digest = kind_ == signature_kind::ed25519 ? nullptr : digest_of(by);
+  std::string der;
+  if (kind_ == signature_kind::p256 || kind_ == signature_kind::p384) {
+    der = ecdsa_to_der(signature, by.bits);
+    signature = der;
+  }
+  EVP_PKEY_CTX* options = nullptr; // owned by `context`
+  if (EVP_DigestVerifyInit(context.get(), &options, digest, nullptr,
+                           key_.get()) != 1)
+    return false;
+  if (by.pss &&
+      (EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) != 1 ||
+       EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST) != 1))
+    return false;
+  return EVP_DigestVerify(context.get(), bytes_of(signature), signature.size(),
                           bytes_of(text), text.size()) == 1;
 }
 
@@ -157,14 +235,20 @@ result<std::vector<token_key>> read_key_set(const std::string& json) {
     token_key key;
     key.id_ = text_in(one, "kid");
     auto kind = text_in(one, "kty");
-    auto first = from_base64url(text_in(one, kind == "RSA" ? "n" : "x"));
-    auto exponent = from_base64url(text_in(one, "e"));
+    auto first = number_in(one, kind == "RSA" ? "n" : "x");
+    auto exponent = number_in(one, "e");
     if (kind == "RSA" && first && exponent) {
       key.kind_ = signature_kind::rsa;
       key.key_ = rsa_key(*first, *exponent);
     } else if (kind == "OKP" && text_in(one, "crv") == "Ed25519" && first) {
       key.kind_ = signature_kind::ed25519;
       key.key_ = ed25519_key(*first);
+    } else if (auto y = number_in(one, "y"); kind == "EC" && first && y) {
+      auto point = ec_key(text_in(one, "crv"), *first, *y);
+      if (auto curve = kind_of_key(point.get())) {
+        key.kind_ = *curve;
+        key.key_ = std::move(point);
+      }
     }
     if (key.key_)
       out.push_back(std::move(key));

@@ -1,5 +1,5 @@
 // The keys that tokens are signed with: a secret, a PEM file's, or those of a
-// key set (RFC 7517) with RSA and Ed25519 keys.
+// key set (RFC 7517) with RSA, P-256, P-384 and Ed25519 keys.
 
 #pragma once
 
@@ -15,12 +15,13 @@ using EVP_PKEY = struct evp_pkey_st;
 
 namespace queen::net {
 
-enum class signature_kind : uint8_t { hmac, rsa, ed25519 };
+enum class signature_kind : uint8_t { hmac, rsa, ed25519, p256, p384 };
 
 /// `HS256` to `EdDSA`: how a text is signed.
 struct signature_algorithm {
   signature_kind kind = signature_kind::hmac;
-  int bits = 256; // of its digest
+  int bits = 256;   // of its digest
+  bool pss = false; // RSA padding: PSS instead of PKCS #1 v1.5
 
   bool operator==(const signature_algorithm&) const = default;
 };

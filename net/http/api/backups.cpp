@@ -1,7 +1,6 @@
 #include "net/http/api/backups.hpp"
 
 #include "actors/backup/backup_actor.hpp"
-#include "net/http/access/origins.hpp"
 #include "net/http/api/fields.hpp"
 #include "net/http/json/json_writer.hpp"
 #include "persistence/posix_reader.hpp"
@@ -72,9 +71,10 @@ void back_up(const std::string& to, const node_services& of,
 
 parsed<node_call> parse_backup(const http_call& call) {
   if (!call.tokens && !call.from_here)
-    return refuse_access(
+    return plain_error(
+      errc::forbidden,
       "without JWT_ENABLED only clients on the node's own machine may make it "
-      "write a backup: call it at a loopback address");
+      "write a backup: call it at a loopback address, without a proxy");
   auto body = read_object(call);
   if (!body.problem.empty())
     return plain_error(errc::bad_body, body.problem);
