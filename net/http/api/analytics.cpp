@@ -54,7 +54,7 @@ void write_counts(json_writer& out, const usage& row) {
 }
 
 void write_ops(json_writer& out, int64_t bucket, const std::string& queue,
-               const usage& row, uint32_t minutes) {
+               const usage& row, double minutes) {
   out.begin_object().time("bucket", time_of(bucket)).text("queueName", queue);
   write_counts(out, row);
   out.number("partitionsCreated", row[use::partitions_created])
@@ -65,11 +65,11 @@ void write_ops(json_writer& out, int64_t bucket, const std::string& queue,
     out.null("partitionCount");
   write_lag(out, row);
   out.number("parkedCount", row[use::pop_waited]);
-  write_rate(out, "pushPerSecond", row[use::push_messages], minutes);
-  write_rate(out, "popPerSecond", row[use::pop_messages], minutes);
-  write_rate(out, "ackPerSecond", row[use::ack_success], minutes);
-  write_rate(out, "emptyPerSecond", row[use::pop_empty], minutes);
-  write_rate(out, "fetchPerSecond", row[use::fetch_messages], minutes);
+  write_per_second(out, "pushPerSecond", row[use::push_messages], minutes);
+  write_per_second(out, "popPerSecond", row[use::pop_messages], minutes);
+  write_per_second(out, "ackPerSecond", row[use::ack_success], minutes);
+  write_per_second(out, "emptyPerSecond", row[use::pop_empty], minutes);
+  write_per_second(out, "fetchPerSecond", row[use::fetch_messages], minutes);
   out.end_object();
 }
 
@@ -142,10 +142,11 @@ rendered write_queue_ops(const gathered_history& found,
       continue;
     }
     if (!queue.empty() && at->second.empty())
-      write_ops(out, bucket, queue, {}, found.window.bucket_minutes);
+      write_ops(out, bucket, queue, {}, found.window.elapsed_minutes(bucket));
     for (auto& [where, row] : at->second) // of all queues: those that did some
       if (!where.queue.empty())
-        write_ops(out, bucket, where.queue, row, found.window.bucket_minutes);
+        write_ops(out, bucket, where.queue, row,
+                  found.window.elapsed_minutes(bucket));
   }
   return {200, out.end_array().end_object().take(), {}};
 }

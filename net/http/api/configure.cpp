@@ -56,6 +56,15 @@ constexpr option table[] = {
    &queue_options::retention_sink_hold_max_seconds},
 };
 
+/// Accepted and echoed for clients that set them.
+constexpr std::string_view inert_options[] = {"priority",
+                                              "ttl",
+                                              "maxSize",
+                                              "maxQueueSize",
+                                              "minPopWaitTime",
+                                              "retentionSinkHold",
+                                              "retentionSinkHoldMaxSeconds"};
+
 /// Options stand in `options`, or beside it, and then `options` wins.
 class option_places {
 public:
@@ -175,6 +184,29 @@ void write_options(json_writer& out, const queue_options& options) {
   out.end_object();
 }
 
+/// One text for each option that differs from its default but has no effect.
+static std::vector<std::string> option_warnings(const queue_options& options) {
+  const queue_options defaults;
+  std::vector<std::string> out;
+  for (const auto& known : table) {
+    const bool changed =
+      known.text
+        ? options.*known.text != defaults.*known.text
+        : known.number && options.*known.number != defaults.*known.number;
+    if (!changed)
+      continue;
+    const std::string name{known.name};
+    if (std::count(std::begin(inert_options), std::end(inert_options),
+                   known.name) > 0)
+      out.push_back(name + " is stored but has no effect");
+    if (!options.retention_enabled &&
+        (known.number == &queue_options::retention_seconds ||
+         known.number == &queue_options::completed_retention_seconds))
+      out.push_back(name + " has no effect unless retentionEnabled is true");
+  }
+  return out;
+}
+
 rendered render_configure(const domain::configure_reply& reply) {
   const auto& queue = reply.queue;
   json_writer out{1024};
@@ -188,6 +220,12 @@ rendered render_configure(const domain::configure_reply& reply) {
     .text("storage", "segments")
     .key("options");
   write_options(out, queue.options);
+  if (const auto warnings = option_warnings(queue.options); !warnings.empty()) {
+    out.key("warnings").begin_array();
+    for (const auto& warning : warnings)
+      out.text(warning);
+    out.end_array();
+  }
   out.end_object();
   return {200, out.take(), {}};
 }

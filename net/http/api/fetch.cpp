@@ -92,6 +92,10 @@ rendered render_fetch(const domain::fetch_reply& reply) {
         .text("transactionId", record.transaction_id)
         .raw("payload", record.payload);
       write_headers(out, record.headers);
+      if (record.trace_id)
+        out.id("traceId", *record.trace_id);
+      if (!record.producer_sub.empty())
+        out.text("producerSub", record.producer_sub);
       out.time("ts", record.created_at).end_object();
     }
     out.end_array()

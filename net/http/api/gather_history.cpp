@@ -64,16 +64,25 @@ std::vector<int64_t> time_window::buckets() const {
   return out;
 }
 
+double time_window::elapsed_minutes(int64_t bucket) const {
+  const auto elapsed =
+    std::clamp(now - time_of(bucket), minute_us / 60, time_of(bucket_minutes));
+  return static_cast<double>(elapsed) / minute_us;
+}
+
 time_window read_window(query_reader& in, domain::time_us now) {
   time_window out;
-  out.to = in.time("to").value_or(now);
+  const auto end = in.time("to");
+  out.now = now;
+  out.to = end.value_or(now);
   out.from = in.time("from").value_or(out.to - hour_us);
   if (out.from > out.to)
     in.fail("from must not be after to");
   // Nothing is known of what came before.
   out.from = std::max(out.from, now - (history::kept_minutes + 1) * minute_us);
   out.to = std::max(out.to, out.from);
-  out.bucket_minutes = bucket_of(out.to - out.from);
+  // "The last hour" of a client is a little longer when its request arrives.
+  out.bucket_minutes = bucket_of(out.to - out.from - (end ? 0 : minute_us));
   return out;
 }
 
@@ -100,7 +109,7 @@ void gather_history(const node_services& of, const time_window& window,
         else
           missing.push_back(id);
       }
-      of.numbers.read(asked, [=, post = of.post](node_history own) {
+      of.numbers.read(asked, of.read, [=, post = of.post](node_history own) {
         auto everybody = nodes;
         everybody.insert(everybody.begin(), std::move(own));
         auto out = std::make_shared<gathered_history>(
@@ -115,9 +124,10 @@ void gather_history(const node_services& of, const time_window& window,
 void answer_history(const node_services& of, std::string_view asked,
                     std::function<void(std::string)> answer) {
   if (auto read = decode_history_request(asked))
-    of.numbers.read(*read, [answer = std::move(answer)](const auto& found) {
-      answer(encode(found));
-    });
+    of.numbers.read(*read, of.read,
+                    [answer = std::move(answer)](const auto& found) {
+                      answer(encode(found));
+                    });
 }
 
 void write_window(json_writer& out, const time_window& of) {
@@ -136,10 +146,10 @@ void write_missing(json_writer& out, const gathered_history& of) {
   out.end_array();
 }
 
-void write_rate(json_writer& out, std::string_view name, uint64_t count,
-                uint32_t minutes) {
-  out.raw(name, fmt::format("{:.2f}", static_cast<double>(count) /
-                                        (60.0 * std::max(1u, minutes))));
+void write_per_second(json_writer& out, std::string_view name, uint64_t count,
+                      double minutes) {
+  out.raw(name,
+          fmt::format("{:.2f}", static_cast<double>(count) / (60 * minutes)));
 }
 
 void write_lag(json_writer& out, const usage& of) {

@@ -12,10 +12,13 @@ namespace queen::net {
 struct time_window {
   domain::time_us from = 0, to = 0;
   uint32_t bucket_minutes = 1;
+  domain::time_us now = INT64_MAX; // when the request arrived
 
   int64_t first_minute() const; // a multiple of the bucket
   int64_t end_minute() const;   // not included
   std::vector<int64_t> buckets() const;
+  /// How much of a bucket has passed: at least a second, at most all of it.
+  double elapsed_minutes(int64_t bucket) const;
 };
 /// `from` and `to` of a call; without them the last hour.
 time_window read_window(query_reader& in, domain::time_us now);
@@ -46,9 +49,9 @@ void answer_history(const node_services& of, std::string_view asked,
 /// `"timeRange":{"from","to"},"bucketMinutes"`
 void write_window(json_writer& out, const time_window& of);
 void write_missing(json_writer& out, const gathered_history& of);
-/// Two decimals; over the bucket's length.
-void write_rate(json_writer& out, std::string_view name, uint64_t count,
-                uint32_t minutes);
+/// Two decimals; over `minutes`.
+void write_per_second(json_writer& out, std::string_view name, uint64_t count,
+                      double minutes);
 /// The mean time from push to pop; null when nothing was popped.
 void write_lag(json_writer& out, const usage& of);
 

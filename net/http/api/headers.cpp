@@ -37,9 +37,9 @@ header_text read_headers(const std::optional<json_value>& from,
       problem = "has " + name + ", and names with queen- are the broker's";
     else if (!value)
       problem = "has " + name + ", which must be a string";
-    else
+    else if (from->find(name)) // marks it as read, for Queen-Ignored
       all.insert_or_assign(std::move(name), std::move(*value));
-    return problem.empty();
+    return problem.empty() && all.size() <= bounds.headers_max;
   });
   if (!problem.empty() || all.empty())
     return {{}, std::move(problem)};

@@ -88,7 +88,7 @@ void write_workers(json_writer& out, const gathered_history& found) {
 }
 
 void write_point(json_writer& out, int64_t bucket, const usage& row,
-                 uint32_t minutes) {
+                 double minutes) {
   out.begin_object()
     .time("timestamp", time_of(bucket))
     .number("pushRequests", row[use::push_requests])
@@ -97,9 +97,9 @@ void write_point(json_writer& out, int64_t bucket, const usage& row,
     .number("popMessages", row[use::pop_messages])
     .number("ackRequests", row[use::ack_requests])
     .number("ackMessages", row[use::ack_success]);
-  write_rate(out, "pushPerSecond", row[use::push_messages], minutes);
-  write_rate(out, "popPerSecond", row[use::pop_messages], minutes);
-  write_rate(out, "ackPerSecond", row[use::ack_success], minutes);
+  write_per_second(out, "pushPerSecond", row[use::push_messages], minutes);
+  write_per_second(out, "popPerSecond", row[use::pop_messages], minutes);
+  write_per_second(out, "ackPerSecond", row[use::ack_success], minutes);
   out.number("dlqCount", row[use::dead_letters])
     .number("lagCount", row[use::pop_messages]);
   write_lag(out, row);
@@ -120,7 +120,8 @@ rendered write_worker_metrics(const gathered_history& found) {
   write_workers(out, found);
   out.key("timeSeries").begin_array();
   for (auto& [bucket, rows] : found.buckets)
-    write_point(out, bucket, sum_of(rows), found.window.bucket_minutes);
+    write_point(out, bucket, sum_of(rows),
+                found.window.elapsed_minutes(bucket));
   return {200, out.end_array().end_object().take(), {}};
 }
 
