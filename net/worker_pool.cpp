@@ -32,6 +32,9 @@ constexpr double undisturbed = 0.9;
 constexpr size_t runs_max = 64;
 // To read a thread's time is a system call.
 constexpr size_t exchanges_an_account = 4;
+// An actor that still has mail after this long lets the others run.
+constexpr auto time_slice = 500us;
+constexpr size_t messages_per_check = 2;
 
 bool blocks(const caf::resumable& job) {
   return job.subtype() == caf::resumable::io_actor;
@@ -77,7 +80,8 @@ public:
   void run() {
     begun_ns_ = used_ns();
     while (auto job = next())
-      resume(job);
+      if (resume(job))
+        runs_ = runs_max; // fetch what has arrived meanwhile
   }
 
 private:
@@ -106,13 +110,25 @@ void worker_pool::host::exec_later(caf::resumable* job) {
   (blocks(*job) ? blocking_ : here ? mine_ : others_).push_back(job);
 }
 
-void worker_pool::host::resume(caf::resumable* job) {
+// Long work sends itself a message between its slices, so it never runs out of
+// mail. Requeueing every actor after a few messages would break up the batches
+// of the others; hence only an actor that has run for long yields.
+bool worker_pool::host::resume(caf::resumable* job) {
   // What it has woken goes on after each message of one that blocks.
-  auto messages = blocks(*job) ? 1 : pool_.max_throughput();
-  if (job->resume(this, messages) == caf::resumable::resume_later)
-    exec_later(job);
-  else
-    intrusive_ptr_release(job);
+  const bool blocking = blocks(*job);
+  std::optional<std::chrono::steady_clock::time_point> slice_end;
+  while (job->resume(this, blocking ? 1 : messages_per_check) ==
+         caf::resumable::resume_later) {
+    const auto now = std::chrono::steady_clock::now();
+    if (!slice_end)
+      slice_end = now + time_slice;
+    if (blocking || now >= *slice_end) {
+      exec_later(job);
+      return !blocking;
+    }
+  }
+  intrusive_ptr_release(job);
+  return false;
 }
 
 void worker_pool::guest::run(std::chrono::steady_clock::time_point until) {
@@ -151,6 +167,7 @@ size_t worker_pool::lane_of(const caf::resumable& job) const {
 void worker_pool::put(caf::resumable* job) {
   auto& to = lanes_[shared_ ? lane_of(*job) : 0];
   to.ready.push_back(job);
+  ++actors_moved_;
   to.any.store(true, std::memory_order_relaxed);
 }
 
@@ -158,6 +175,25 @@ void worker_pool::put(jobs& from) {
   for (auto job : from)
     put(job);
   from.clear();
+}
+
+void worker_pool::splice(lane& to, jobs& from) {
+  if (from.empty())
+    return;
+  actors_moved_ += std::min(from.size(), to.ready.size());
+  if (from.size() > to.ready.size()) {
+    from.insert(from.begin(), to.ready.begin(), to.ready.end());
+    to.ready.swap(from);
+  } else {
+    to.ready.insert(to.ready.end(), from.begin(), from.end());
+  }
+  from.clear();
+  to.any.store(true, std::memory_order_relaxed);
+}
+
+uint64_t worker_pool::actors_moved() {
+  const std::lock_guard lock{mutex_};
+  return actors_moved_;
 }
 
 void worker_pool::account(host& by) {
@@ -195,7 +231,12 @@ void worker_pool::begin_to_count() {
 
 void worker_pool::take_back(host& by) {
   account(by);
-  put(by.mine_);
+  if (!shared_ || lane_count_ == 1)
+    splice(lanes_[0], by.mine_);
+  else if (by.has_ < lane_count_)
+    splice(lanes_[by.has_], by.mine_);
+  else
+    put(by.mine_);
   put(by.others_);
   blocking_.insert(blocking_.end(), by.blocking_.begin(), by.blocking_.end());
   by.blocking_.clear();

@@ -52,6 +52,8 @@ public:
   /// The processors' time that each lane took so far, in seconds, and behind
   /// them that of all who block. One lane has one processor at most.
   std::vector<double> busy() const;
+  /// How often a waiting actor was moved to a lane's queue one by one.
+  uint64_t actors_moved();
 
 private:
   using jobs = std::deque<caf::resumable*>;
@@ -78,7 +80,8 @@ private:
 
   protected:
     friend worker_pool;
-    void resume(caf::resumable* job);
+    /// True if the actor used up its time slice and was queued again.
+    bool resume(caf::resumable* job);
 
     worker_pool& pool_;
     std::optional<int64_t> begun_ns_; // its thread's time; a guest has none
@@ -108,6 +111,8 @@ private:
   size_t lane_of(const caf::resumable& job) const;
   void put(caf::resumable* job);
   void put(jobs& from);
+  /// Appends jobs that all belong to one lane, by moving the shorter queue.
+  void splice(lane& to, jobs& from);
   /// What `by` has woken goes where it belongs, and its lane back.
   void take_back(host& by);
   size_t free_lane(size_t after) const;
@@ -137,6 +142,7 @@ private:
   jobs blocking_;
   std::atomic<int64_t> blocked_ns_{0};
   size_t taken_ = 0; // lanes
+  uint64_t actors_moved_ = 0;
   // Several threads share the lanes, until none has anything to do. Else one
   // has all of them, what waits is in the first, and so long the thread has
   // worked since then without a pause.
