@@ -167,7 +167,7 @@ describe("who comes, and the shortest way to the answer", { concurrency: false }
       await sees(page, "Replay …");
       await keys(page, "Enter");
       await sees(page, "Replay 3 dead letters of payments");
-      await sees(page, "Not only billing: audit reads payments too and gets them again.");
+      await sees(page, /Only the group that failed gets them again.*so does audit/);
       assert.equal((await queen.get("api/v1/dlq?queue=payments")).total, 3);
       assert.equal(await page.evaluate(() => document.activeElement.textContent), "Cancel");
       await keys(page, "Tab", "Enter");
@@ -244,7 +244,7 @@ describe(
   () => {
     const act = (hash, does) => visit(hash, does, loseAnswers);
     /// Opens the dialog of a button, reads it, and presses what names the deed.
-    async function does(page, button, shows, deed, outcome, undo) {
+    async function does(page, button, shows, deed, outcome, undo, undone = "Undone.") {
       await page.getByRole("button", { name: button }).first().click();
       const dialog = page.getByRole("dialog");
       for (const text of shows) await dialog.getByText(text).first().waitFor({ timeout: 60_000 });
@@ -252,7 +252,7 @@ describe(
       await dialog.getByText(outcome).first().waitFor({ timeout: 60_000 });
       if (undo) {
         await dialog.getByRole("button", { name: undo }).click();
-        await dialog.getByText("Undone.").waitFor({ timeout: 60_000 });
+        await dialog.getByText(undone).waitFor({ timeout: 60_000 });
       }
       await dialog.getByRole("button", { name: "Close" }).click();
     }
@@ -288,6 +288,7 @@ describe(
           "Set it aside",
           "It is a dead letter now.",
           "Replay it",
+          "The action may or may not have taken effect",
         );
         assert.equal((await queen.get("api/v1/dlq?queue=orders")).total, 0);
       }));

@@ -20,7 +20,8 @@ export type Field = {
   hint?: string;
 };
 export type Inputs = Record<string, string>;
-export type Outcome = { text: string; undo?: { text: string; call: Call } };
+type Undo = { text: string } & ({ call: Call } | { run: (send: Steps["send"]) => Promise<unknown> });
+export type Outcome = { text: string; undo?: Undo };
 export type Steps = {
   progress: (done: number, of: number) => void;
   stopped: () => boolean;
@@ -76,6 +77,15 @@ const takesKey = /^api\/v1\/(transaction|push|ack|kv|timers|locks)\b/;
 const patience = 30_000;
 const pause = (ms: number) => new Promise(go => setTimeout(go, ms));
 
+/// The response to a call was lost, and its repetition found nothing to act on.
+export class Unconfirmed extends Error {
+  constructor(reason: string) {
+    super(
+      `The first response was lost, and the broker now says: ${reason}. The action may or may not have taken effect; check before you repeat it.`,
+    );
+  }
+}
+
 /// A call whose outcome is not known is sent again, the same one, for 30 seconds.
 async function insist<T>(call: Call, key: string, asking: (again: boolean) => void): Promise<T> {
   const until = Date.now() + patience;
@@ -85,11 +95,9 @@ async function insist<T>(call: Call, key: string, asking: (again: boolean) => vo
       asking(false);
       return answer;
     } catch (why) {
-      // What it was to move or remove is gone: by the call whose answer was lost.
-      if (lost && why instanceof Refused && why.status === 404 && !why.unknownRoute) {
-        asking(false);
-        return { result: "moved" } as T;
-      }
+      // The lost call may have removed the target, or it may never have existed.
+      if (lost && why instanceof Refused && why.status === 404 && !why.unknownRoute)
+        throw new Unconfirmed(why.message);
       if (!(why instanceof Refused) || !why.open || Date.now() > until) throw why;
       asking(true);
       await pause(Math.max(500, why.retryAfterMs));
@@ -183,7 +191,8 @@ function DeedDialog({ deed }: { deed: Deed }) {
     });
   const undo = () =>
     act(async () => {
-      await send(outcome!.undo!.call);
+      const plan = outcome!.undo!;
+      await ("run" in plan ? plan.run(send) : send(plan.call));
       return { text: "Undone." };
     });
 

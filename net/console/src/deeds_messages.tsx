@@ -1,9 +1,10 @@
 // Deeds on messages and dead letters.
 import { api, ask, get, type Call } from "./api";
 import { asQueenctl } from "./command";
-import type { Deed, Told } from "./deed";
+import { Unconfirmed, type Deed, type Told } from "./deed";
 import { count, counted, cut, readTime, time, typable, visible } from "./format";
 import { ownName } from "./me";
+import { Replayer, toOwnGroup } from "./replay";
 import type { Group, Letter } from "./shapes";
 
 export type Kind = { queue: string; consumerGroup?: string; partition?: string; signature?: string };
@@ -27,9 +28,7 @@ async function warnings(queue: string, group: string | undefined) {
   const others = await otherReaders(queue, group);
   if (!others.length) return [];
   return [
-    group === undefined
-      ? `Every group of ${visible(queue)} gets them: ${namesOf(others)}.`
-      : `Not only ${groupName(group)}: ${namesOf(others)} ${others.length === 1 ? "reads" : "read"} ${visible(queue)} too and ${others.length === 1 ? "gets" : "get"} them again.`,
+    `Only the group that failed gets them again, unless the cluster is not fully upgraded: then so ${others.length === 1 ? "does" : "do"} ${namesOf(others)}.`,
   ];
 }
 
@@ -59,7 +58,7 @@ export const replayKind = (of: Kind): Deed => ({
       ],
       warnings: await warnings(of.queue, of.consumerGroup),
       button: `Replay ${counted(matched, "message")}`,
-      call: call({ limit: atOnce }),
+      call: toOwnGroup(call({ limit: atOnce })),
       queenctl:
         of.signature || of.partition
           ? undefined
@@ -69,9 +68,12 @@ export const replayKind = (of: Kind): Deed => ({
               "--queue",
               of.queue,
               ...(of.consumerGroup ? ["--cg", of.consumerGroup] : []),
+              "--deliver-to",
+              "group",
               "--yes",
             ),
       run: async steps => {
+        const replayer = new Replayer(steps.send);
         let moved = 0,
           duplicate = 0;
         while (!steps.stopped()) {
@@ -79,13 +81,13 @@ export const replayKind = (of: Kind): Deed => ({
           // Letters that fail again meanwhile are not among those that were shown.
           const left = matched - moved - duplicate;
           if (left <= 0) break;
-          const done = await steps.send<Replayed>(call({ limit: Math.min(atOnce, left) }));
+          const done = await replayer.replay<Replayed>(call({ limit: Math.min(atOnce, left) }));
           moved += done.moved;
           duplicate += done.duplicate;
           if (!done.moved || !done.remaining) break;
         }
         return {
-          text: `${counted(moved, "message")} went back to ${visible(of.queue)}.${duplicate ? ` ${counted(duplicate, "letter")} stayed: the queue has their copies already.` : ""}${moved + duplicate < matched ? ` ${count(matched - moved - duplicate)} were not replayed.` : ""}`,
+          text: `${counted(moved, "message")} went back to ${visible(of.queue)}.${duplicate ? ` ${counted(duplicate, "letter")} stayed: the queue has their copies already.` : ""}${moved + duplicate < matched ? ` ${count(matched - moved - duplicate)} were not replayed.` : ""}${replayer.note}`,
         };
       },
     };
@@ -109,16 +111,18 @@ export const replayLetters = (letters: Letter[]): Deed => ({
       ],
       warnings: await warnings(first.queue, first.consumerGroup),
       button: `Replay ${counted(letters.length, "message")}`,
-      call: { method: "POST", path: api(["dlq", first.id, "replay"]) },
+      call: toOwnGroup({ method: "POST", path: api(["dlq", first.id, "replay"]) }),
       run: async steps => {
+        const replayer = new Replayer(steps.send);
         const results: Record<string, number> = {};
         // The oldest first: so they keep their order within a partition.
         for (const [at, letter] of [...letters].sort((a, b) => (a.offset ?? 0) - (b.offset ?? 0)).entries()) {
           if (steps.stopped()) break;
           if (letters.length > 1) steps.progress(at, letters.length);
-          const { result } = await steps
-            .send<{ result: string }>({ method: "POST", path: api(["dlq", letter.id, "replay"]) })
+          const { result } = await replayer
+            .replay<{ result: string }>({ method: "POST", path: api(["dlq", letter.id, "replay"]) })
             .catch(why => {
+              if (why instanceof Unconfirmed) return { result: "unconfirmed" };
               if (why.status === 404) return { result: "gone" };
               throw why;
             });
@@ -128,12 +132,13 @@ export const replayLetters = (letters: Letter[]): Deed => ({
           moved: "replayed",
           duplicate: "stayed, because the queue has the copy already",
           gone: "gone before",
+          unconfirmed: "gone, but the response was lost, so the replay is not confirmed",
         };
         return {
           text:
             Object.entries(results)
               .map(([what, n]) => `${n} ${words[what] ?? what}`)
-              .join(", ") + ".",
+              .join(", ") + `.${replayer.note}`,
         };
       },
     };
@@ -243,7 +248,11 @@ export const setAside = (of: Place): Deed => ({
           text: "It is a dead letter now.",
           undo: {
             text: "Replay it",
-            call: { method: "POST", path: api(["messages", partitionId, transactionId, "retry"]) },
+            run: send =>
+              new Replayer(send).replay({
+                method: "POST",
+                path: api(["messages", partitionId, transactionId, "retry"]),
+              }),
           },
         }
       : { text: `Nothing changed: ${answer[0]?.error ?? "the broker did not say why"}.` };
