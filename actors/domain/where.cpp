@@ -1,11 +1,5 @@
 #include "actors/domain/where.hpp"
 
-#include "actors/domain/json_number.hpp"
-
-#include <rapidjson/document.h>
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
-
 #include <algorithm>
 #include <optional>
 
@@ -52,6 +46,12 @@ std::string field_of(const condition& one) {
   return out;
 }
 
+/// For error messages, which must be valid UTF-8.
+std::string printable_field_of(const condition& one) {
+  auto field = field_of(one);
+  return has_surrogate(field) ? json_quoted(field) : field;
+}
+
 char lower(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
 }
@@ -86,6 +86,10 @@ std::string problem(const condition& one) {
   };
   if (one.path.size() > steps_max)
     return "a path has at most 16 steps";
+  for (auto& value : one.values)
+    if (auto decimal = std::get_if<json_decimal>(&value);
+        decimal && !decimal->in_range())
+      return "the exponent of a number has at most 9 digits";
   switch (one.how) {
   case compare::exists:
     return one.values.empty() ? "" : "exists takes no value";
@@ -96,7 +100,8 @@ std::string problem(const condition& one) {
   case compare::less_equal:
   case compare::greater:
   case compare::greater_equal:
-    return all(number{}, std::string{}) ? "" : "needs a number or a string";
+    return all(json_decimal{}, std::string{}) ? ""
+                                              : "needs a number or a string";
   case compare::prefix:
   case compare::not_prefix:
     return all(std::string{}) ? "" : "needs a string";
@@ -213,7 +218,7 @@ private:
     auto word = word_here();
     if (is_word(word, "true") || is_word(word, "false"))
       out = lower(word[0]) == 't';
-    else if (auto known = parse_number(word))
+    else if (auto known = json_decimal::parse(word))
       out = *known;
     else if (!is_word(word, "null"))
       return fail("a value must follow: 'text', a number, true, false or null");
@@ -240,80 +245,55 @@ private:
 
 // -- the list -----------------------------------------------------------------
 
-std::optional<plain> plain_of(const rapidjson::Value& value) {
-  if (value.IsNull())
-    return plain{};
-  if (value.IsBool())
-    return plain{value.GetBool()};
-  if (value.IsString())
-    return plain{std::string{value.GetString(), value.GetStringLength()}};
-  if (!value.IsNumber())
-    return std::nullopt;
-  number out;
-  out.integral = value.IsInt64();
-  out.whole = out.integral ? value.GetInt64() : 0;
-  out.real = value.GetDouble();
-  return plain{out};
+std::optional<std::string> text_member(const json_view& object,
+                                       std::string_view name) {
+  auto member = object.member(name);
+  return member ? member->text() : std::nullopt;
 }
 
-std::string read_condition(const rapidjson::Value& element, condition& out) {
-  if (!element.IsObject())
+std::string read_condition(const json_view& element, condition& out) {
+  if (!element.is(json_view::type::object))
     return "must be an object with field, op and value";
-  auto field = element.FindMember("field"), how = element.FindMember("op"),
-       value = element.FindMember("value");
-  if (field == element.MemberEnd() || !field->value.IsString() ||
-      !read_field({field->value.GetString(), field->value.GetStringLength()},
-                  out))
+  if (!read_field(text_member(element, "field").value_or(""), out))
     return "field must be queue, partition, transactionId, data, data.<path> "
            "or headers.<name>";
-  auto known = how != element.MemberEnd() && how->value.IsString()
-                 ? operator_named(how->value.GetString())
-                 : std::nullopt;
+  auto known = operator_named(text_member(element, "op").value_or(""));
   if (!known)
     return "op must be =, !=, <, <=, >, >=, in, exists, prefix or !prefix";
   out.how = *known;
-  bool given = value != element.MemberEnd();
+  auto value = element.member("value");
   if (out.how == compare::exists)
-    return given && !value->value.IsNull() ? "exists takes no value" : "";
-  if (!given || (out.how == compare::in) != value->value.IsArray())
-    return out.how == compare::in ? "value must be an array"
-                                  : "value must be a plain value";
-  auto add = [&](const rapidjson::Value& one) {
-    auto plain = plain_of(one);
-    if (plain)
-      out.values.push_back(std::move(*plain));
-    return plain.has_value();
-  };
-  if (!value->value.IsArray())
-    return add(value->value) ? "" : "value must be a plain value";
-  if (value->value.Size() > listed_max)
+    return value && !value->is(json_view::type::null) ? "exists takes no value"
+                                                      : "";
+  bool list = out.how == compare::in;
+  if (!value || list != value->is(json_view::type::array))
+    return list ? "value must be an array" : "value must be a plain value";
+  auto values = list ? value->elements(listed_max + 1) : std::vector{*value};
+  if (values.size() > listed_max)
     return "a list has at most 64 values";
-  for (auto& one : value->value.GetArray())
-    if (!add(one))
-      return "value must hold plain values";
+  for (auto& one : values) {
+    auto read = plain_value(one);
+    if (!read)
+      return list ? "value must hold plain values"
+                  : "value must be a plain value";
+    out.values.push_back(std::move(*read));
+  }
   return "";
 }
 
 result<where> read_list(std::string_view text) {
-  rapidjson::Document list;
-  list
-    .Parse<rapidjson::kParseIterativeFlag | rapidjson::kParseFullPrecisionFlag>(
-      text.data(), text.size());
-  if (list.HasParseError())
+  auto list = json_view::parse(text);
+  if (auto syntax = std::get_if<json_syntax_error>(&list))
     return bad("where is malformed JSON at byte " +
-               std::to_string(list.GetErrorOffset()));
-  if (!list.IsArray())
-    return bad("where must be a list of conditions");
+               std::to_string(syntax->offset));
   std::vector<condition> all;
-  for (auto& element : list.GetArray()) {
+  for (auto& element : std::get<json_view>(list).elements(conditions_max + 1)) {
     if (all.size() == conditions_max)
-      break; // one more than there may be is enough to refuse it
+      return bad("where has at most 16 conditions");
     auto wrong = read_condition(element, all.emplace_back());
     if (!wrong.empty())
       return bad("where[" + std::to_string(all.size() - 1) + "]: " + wrong);
   }
-  if (list.Size() > conditions_max)
-    return bad("where has at most 16 conditions");
   return where::of(std::move(all));
 }
 
@@ -322,8 +302,8 @@ result<where> read_list(std::string_view text) {
 std::string text_of(const plain& value) {
   if (auto truth = std::get_if<bool>(&value))
     return *truth ? "true" : "false";
-  if (auto known = std::get_if<number>(&value))
-    return to_json(*known);
+  if (auto known = std::get_if<json_decimal>(&value))
+    return known->text();
   auto text = std::get_if<std::string>(&value);
   if (!text)
     return "null";
@@ -345,41 +325,26 @@ std::string text_of(const condition& one) {
   return out + ")";
 }
 
-void write(rapidjson::Writer<rapidjson::StringBuffer>& out,
-           const plain& value) {
-  if (auto truth = std::get_if<bool>(&value))
-    out.Bool(*truth);
-  else if (auto known = std::get_if<number>(&value))
-    out.RawValue(to_json(*known).c_str(), to_json(*known).size(),
-                 rapidjson::kNumberType);
-  else if (auto text = std::get_if<std::string>(&value))
-    out.String(*text);
-  else
-    out.Null();
+std::string json_of(const condition& one) {
+  auto out = "{\"field\":" + json_quoted(field_of(one)) +
+             ",\"op\":" + json_quoted(name_of(one.how));
+  if (one.how == compare::exists)
+    return out + "}";
+  std::string values;
+  for (auto& value : one.values) {
+    auto text = std::get_if<std::string>(&value);
+    values += values.empty() ? "" : ",";
+    values += text ? json_quoted(*text) : text_of(value);
+  }
+  return out + ",\"value\":" +
+         (one.how == compare::in ? "[" + values + "]" : values) + "}";
 }
 
 std::string list_of(const std::vector<condition>& all) {
-  rapidjson::StringBuffer bytes;
-  rapidjson::Writer out{bytes};
-  out.StartArray();
-  for (auto& one : all) {
-    out.StartObject();
-    out.Key("field");
-    out.String(field_of(one));
-    out.Key("op");
-    out.String(std::string{name_of(one.how)});
-    if (one.how != compare::exists)
-      out.Key("value");
-    if (one.how == compare::in)
-      out.StartArray();
-    for (auto& value : one.values)
-      write(out, value);
-    if (one.how == compare::in)
-      out.EndArray();
-    out.EndObject();
-  }
-  out.EndArray();
-  return bytes.GetString();
+  std::string out;
+  for (auto& one : all)
+    out += (out.empty() ? "" : ",") + json_of(one);
+  return "[" + out + "]";
 }
 
 } // namespace
@@ -425,7 +390,7 @@ result<where> where::of(std::vector<condition> all) {
                std::to_string(all.size()));
   for (auto& one : all) {
     if (auto wrong = problem(one); !wrong.empty())
-      return bad("where, " + field_of(one) + ": " + wrong);
+      return bad("where, " + printable_field_of(one) + ": " + wrong);
     auto before = [](auto& a, auto& b) { return text_of(a) < text_of(b); };
     auto same = [](auto& a, auto& b) { return text_of(a) == text_of(b); };
     std::sort(one.values.begin(), one.values.end(), before);
@@ -443,7 +408,8 @@ result<where> where::of(std::vector<condition> all) {
 
 std::string where::text() const {
   bool plain = std::all_of(all_.begin(), all_.end(), [](auto& one) {
-    return field_of(one).find_first_of(" \t\r\n=!<>") == std::string::npos;
+    return field_of(one).find_first_of(" \t\r\n=!<>") == std::string::npos &&
+           !has_surrogate(text_of(one));
   });
   if (!plain)
     return list_of(all_);
@@ -451,6 +417,25 @@ std::string where::text() const {
   for (auto& one : all_)
     out += (out.empty() ? "" : " and ") + text_of(one);
   return out;
+}
+
+bool where::same_as(const where& other) const {
+  auto normalized = [](std::vector<condition> all) {
+    for (auto& one : all)
+      for (auto& value : one.values)
+        if (auto decimal = std::get_if<json_decimal>(&value))
+          *decimal = decimal->normalized();
+    auto sorted = of(std::move(all));
+    return sorted ? sorted->text() : std::string{}; // no conditions
+  };
+  return normalized(all_) == normalized(other.all_);
+}
+
+bool same_filter(std::string_view first, std::string_view second) {
+  if (first == second)
+    return true;
+  auto left = where::parse(first), right = where::parse(second);
+  return left && right && left->same_as(*right);
 }
 
 } // namespace queen::domain

@@ -8,7 +8,8 @@
 
 #pragma once
 
-#include "actors/domain/commands.hpp"
+#include "actors/domain/json_decimal.hpp"
+#include "actors/domain/json_view.hpp"
 #include "config/error.hpp"
 
 #include <string>
@@ -40,7 +41,7 @@ public:
     not_prefix
   };
   /// A plain JSON value; monostate is null.
-  using plain = std::variant<std::monostate, bool, number, std::string>;
+  using plain = std::variant<std::monostate, bool, json_decimal, std::string>;
   struct condition {
     part of = part::data;
     std::vector<std::string> path; // in the payload; of a header: its name
@@ -55,14 +56,25 @@ public:
   /// From conditions, whose rules are checked. `at` begins the error's text.
   static result<where> of(std::vector<condition> all);
 
-  bool takes(const where_subject& message) const;
+  /// Errors: damaged, when a condition needs a payload or headers that are not
+  /// JSON.
+  result<bool> matches(const where_subject& message) const;
   bool everything() const { return all_.empty(); }
-  /// The same for all that mean the same; `parse` reads it back.
+  /// Independent of spacing and order, but not of how a number was written;
+  /// `parse` reads it back.
   std::string text() const;
+  /// Whether both have the same conditions, however they were written.
+  bool same_as(const where& other) const;
 
 private:
   std::vector<condition> all_;
 };
+
+/// Whether two filters, as `where::text` writes them, mean the same.
+bool same_filter(std::string_view first, std::string_view second);
+
+/// None: it is an object or an array.
+std::optional<where::plain> plain_value(const json_view& value);
 
 /// Reads `data.a.0`, `headers.type` and the like. False: there is no such
 /// field.

@@ -1,9 +1,7 @@
 // Whether a message fulfils conditions.
 
-#include "actors/domain/json_number.hpp"
+#include "actors/domain/json_view.hpp"
 #include "actors/domain/where.hpp"
-
-#include <rapidjson/document.h>
 
 #include <algorithm>
 #include <charconv>
@@ -18,160 +16,140 @@ using compare = where::compare;
 using condition = where::condition;
 using plain = where::plain;
 
-/// A payload or its headers, read when a condition first asks for it.
+/// A payload or its headers, checked when a condition first needs it.
 class lazy_json {
 public:
-  explicit lazy_json(std::string_view text) : text_(text) {}
+  lazy_json(std::string_view name, std::string_view text)
+    : name_(name), text_(text) {}
 
-  /// Null: there is none.
-  const rapidjson::Value* root() {
-    if (!std::exchange(read_, true))
-      json_.Parse<rapidjson::kParseIterativeFlag |
-                  rapidjson::kParseFullPrecisionFlag>(text_.data(),
-                                                      text_.size());
-    return json_.HasParseError() ? nullptr : &json_;
+  /// None: there is no such field. Errors: damaged.
+  result<std::optional<json_view>> find(const std::vector<std::string>& path) {
+    if (!root_) {
+      auto parsed = json_view::parse(text_);
+      if (auto syntax = std::get_if<json_syntax_error>(&parsed))
+        return error{errc::damaged, "cannot apply the filter to the " +
+                                      std::string{name_} +
+                                      " of a message: invalid JSON at byte " +
+                                      std::to_string(syntax->offset)};
+      root_ = std::get<json_view>(parsed);
+    }
+    auto field = root_;
+    for (auto& step : path)
+      if (field)
+        field = step_into(*field, step);
+    return field;
   }
 
 private:
-  std::string_view text_;
-  bool read_ = false;
-  rapidjson::Document json_;
-};
-
-const rapidjson::Value* step_into(const rapidjson::Value& from,
-                                  const std::string& step) {
-  if (from.IsObject()) {
-    auto member = from.FindMember(step);
-    return member == from.MemberEnd() ? nullptr : &member->value;
+  static std::optional<json_view> step_into(const json_view& from,
+                                            const std::string& step) {
+    if (!from.is(json_view::type::array))
+      return from.member(step);
+    uint32_t index = 0;
+    auto end = step.data() + step.size();
+    auto read = std::from_chars(step.data(), end, index);
+    return read.ec == std::errc{} && read.ptr == end ? from.element(index)
+                                                     : std::nullopt;
   }
-  uint32_t index = 0;
-  auto end = step.data() + step.size();
-  auto read = std::from_chars(step.data(), end, index);
-  bool there = from.IsArray() && read.ec == std::errc{} && read.ptr == end &&
-               index < from.Size();
-  return there ? &from[index] : nullptr;
-}
 
-/// What stands at a field; `is_plain` is false for objects and arrays.
-struct found {
-  plain value;
-  bool is_plain = true;
+  std::string_view name_, text_;
+  std::optional<json_view> root_;
 };
-
-found found_in(const rapidjson::Value& at) {
-  found out;
-  if (at.IsBool()) {
-    out.value = at.GetBool();
-  } else if (at.IsString()) {
-    out.value = std::string{at.GetString(), at.GetStringLength()};
-  } else if (at.IsNumber()) {
-    number n;
-    n.integral = at.IsInt64();
-    n.whole = n.integral ? at.GetInt64() : 0;
-    n.real = at.GetDouble();
-    out.value = n;
-  }
-  out.is_plain = !at.IsObject() && !at.IsArray();
-  return out;
-}
-
-std::optional<found> look(lazy_json& json,
-                          const std::vector<std::string>& path) {
-  auto at = json.root();
-  for (auto& step : path)
-    if (at)
-      at = step_into(*at, step);
-  return at ? std::optional{found_in(*at)} : std::nullopt;
-}
-
-bool same(const plain& a, const plain& b) {
-  auto x = std::get_if<number>(&a), y = std::get_if<number>(&b);
-  if (x && y)
-    return !less(*x, *y) && !less(*y, *x);
-  if (x || y || a.index() != b.index())
-    return false;
-  if (auto truth = std::get_if<bool>(&a))
-    return *truth == std::get<bool>(b);
-  auto text = std::get_if<std::string>(&a);
-  return !text || *text == std::get<std::string>(b);
-}
 
 /// Only numbers have an order among each other, and so have strings.
 std::partial_ordering order(const plain& a, const plain& b) {
-  auto x = std::get_if<number>(&a), y = std::get_if<number>(&b);
+  auto x = std::get_if<json_decimal>(&a), y = std::get_if<json_decimal>(&b);
   if (x && y)
-    return less(*x, *y)   ? std::partial_ordering::less
-           : less(*y, *x) ? std::partial_ordering::greater
-                          : std::partial_ordering::equivalent;
+    return *x <=> *y;
   auto s = std::get_if<std::string>(&a), t = std::get_if<std::string>(&b);
   return s && t ? std::partial_ordering{*s <=> *t}
                 : std::partial_ordering::unordered;
 }
 
-bool begins(const plain& value, const plain& with) {
-  return std::get<std::string>(value).starts_with(std::get<std::string>(with));
-}
-
-// What is missing fulfils nothing, and what is no plain value only `exists`.
-bool holds(const condition& one, const std::optional<found>& there) {
-  if (!there || one.how == compare::exists)
-    return there.has_value();
-  if (!there->is_plain)
-    return false;
-  auto& value = there->value;
-  auto is = [&](auto& wanted) { return same(value, wanted); };
-  auto compared = one.values.empty() ? std::partial_ordering::unordered
-                                     : order(value, one.values[0]);
-  bool text = std::holds_alternative<std::string>(value);
-  switch (one.how) {
+bool holds(const condition& test, const plain& value) {
+  auto text = std::get_if<std::string>(&value);
+  auto has_prefix = [&] {
+    return text->starts_with(std::get<std::string>(test.values[0]));
+  };
+  switch (test.how) {
   case compare::equal:
-    return is(one.values[0]);
-  case compare::not_equal:
-    return !is(one.values[0]);
   case compare::in:
-    return std::any_of(one.values.begin(), one.values.end(), is);
+    return std::find(test.values.begin(), test.values.end(), value) !=
+           test.values.end();
+  case compare::not_equal:
+    return value != test.values[0];
   case compare::less:
-    return compared < 0;
+    return std::is_lt(order(value, test.values[0]));
   case compare::less_equal:
-    return compared <= 0;
+    return std::is_lteq(order(value, test.values[0]));
   case compare::greater:
-    return compared > 0;
+    return std::is_gt(order(value, test.values[0]));
   case compare::greater_equal:
-    return compared >= 0;
+    return std::is_gteq(order(value, test.values[0]));
   case compare::prefix:
-    return text && begins(value, one.values[0]);
+    return text && has_prefix();
   case compare::not_prefix:
-    return text && !begins(value, one.values[0]);
+    return text && !has_prefix();
   case compare::exists:
     break;
   }
   return true;
 }
 
+// A missing field fulfils nothing, and an object or array only `exists`.
+result<bool> holds_in(const condition& test, lazy_json& document) {
+  auto found = document.find(test.path);
+  if (!found)
+    return found.reason();
+  const auto& field = *found;
+  if (!field || test.how == compare::exists)
+    return field.has_value();
+  auto value = plain_value(*field);
+  return value && holds(test, *value);
+}
+
 } // namespace
 
-bool where::takes(const where_subject& message) const {
-  lazy_json payload{message.payload}, headers{message.headers};
-  auto at = [&](const condition& one) -> std::optional<found> {
-    auto name = [](std::string_view text) {
-      return found{plain{std::string{text}}};
-    };
-    switch (one.of) {
+std::optional<plain> plain_value(const json_view& value) {
+  switch (value.kind()) {
+  case json_view::type::null:
+    return plain{};
+  case json_view::type::boolean:
+    return plain{value.raw() == "true"};
+  case json_view::type::number:
+    return json_decimal::parse(value.raw());
+  case json_view::type::string:
+    return value.text();
+  case json_view::type::array:
+  case json_view::type::object:
+    break;
+  }
+  return std::nullopt;
+}
+
+result<bool> where::matches(const where_subject& message) const {
+  lazy_json payload{"payload", message.payload};
+  lazy_json headers{"headers",
+                    message.headers.empty() ? "{}" : message.headers};
+  auto evaluate = [&](const condition& test) -> result<bool> {
+    switch (test.of) {
     case part::queue:
-      return name(message.queue);
+      return holds(test, std::string{message.queue});
     case part::partition:
-      return name(message.partition);
+      return holds(test, std::string{message.partition});
     case part::transaction_id:
-      return name(message.transaction_id);
-    case part::data:
-      return look(payload, one.path);
+      return holds(test, std::string{message.transaction_id});
     case part::headers:
-      return look(headers, one.path);
+      return holds_in(test, headers);
+    case part::data:
+      break;
     }
-    return std::nullopt;
+    return holds_in(test, payload);
   };
-  return std::all_of(all_.begin(), all_.end(),
-                     [&](auto& one) { return holds(one, at(one)); });
+  for (auto& test : all_)
+    if (auto held = evaluate(test); !held || !*held)
+      return held;
+  return true;
 }
 
 } // namespace queen::domain

@@ -17,12 +17,13 @@ bool takes(const std::string& text) {
   auto read = where::parse(text);
   INFO(text << ": " << (read ? "" : read.reason().detail));
   REQUIRE(read);
-  bool out = read->takes(
+  auto out = read->matches(
     {"orders", "customer-1", "o-1", payload, R"({"type":"order.paid"})"});
+  REQUIRE(out);
   auto again = where::parse(read->text());
   REQUIRE(again);
   CHECK(again->text() == read->text());
-  return out;
+  return *out;
 }
 
 std::string wrong(const std::string& text) {
@@ -68,8 +69,9 @@ TEST_CASE("where: a field that is missing or no plain value fulfils nothing") {
         "data.none exists and data.kind = 'b'", "data.kind in ()",
         "data = 'a'"})
     CHECK_FALSE(takes(text));
-  CHECK_FALSE(where::parse("headers.a exists")->takes({"", "", "", "1", ""}));
-  CHECK(where{}.takes({}));
+  CHECK_FALSE(
+    *where::parse("headers.a exists")->matches({"", "", "", "1", ""}));
+  CHECK(*where{}.matches({}));
 }
 
 TEST_CASE("where: the same in meaning reads as the same") {
