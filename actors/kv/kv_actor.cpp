@@ -83,7 +83,8 @@ void running_kv::asked(prepare b) {
 }
 
 void running_kv::judge(const prepare& b) {
-  auto verdict = state_.judge(*b.what, b.items, b.now);
+  auto verdict =
+    state_.judge(*b.what, b.items, b.now, context_->clock_lag_us());
   auto out = vote_on(b, verdict);
   out.failed_kv = verdict.failed;
   out.lost = std::move(verdict.lost);

@@ -1,8 +1,6 @@
 #include "actors/kv/kv_locks.hpp"
 
-#include <rapidjson/document.h>
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
+#include "actors/domain/json_view.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -34,16 +32,7 @@ std::string lock_of(const std::string& key) {
 }
 
 std::string permit_value(const std::string& owner) {
-  rapidjson::StringBuffer out;
-  rapidjson::Writer writer{out};
-  writer.StartObject();
-  writer.Key("owner");
-  if (owner.empty())
-    writer.Null();
-  else
-    writer.String(owner);
-  writer.EndObject();
-  return out.GetString();
+  return "{\"owner\":" + (owner.empty() ? "null" : json_quoted(owner)) + "}";
 }
 
 // Clients may write the key by themselves, with any value.
@@ -55,14 +44,10 @@ permit permit_of(uint32_t slot, const kv_row& row) {
   out.held.renewed_at = row.updated_at;
   out.held.expires_at = row.expires_at;
   out.renewed = row.renewed;
-  rapidjson::Document value;
-  value.Parse<rapidjson::kParseIterativeFlag>(row.value.data(),
-                                              row.value.size());
-  if (!value.HasParseError() && value.IsObject())
-    if (auto owner = value.FindMember("owner");
-        owner != value.MemberEnd() && owner->value.IsString())
-      out.held.owner.assign(owner->value.GetString(),
-                            owner->value.GetStringLength());
+  auto value = json_view::parse(row.value);
+  if (auto object = std::get_if<json_view>(&value))
+    if (auto owner = object->member("owner"))
+      out.held.owner = owner->text(json_view::surrogates::replace).value_or("");
   return out;
 }
 
@@ -87,16 +72,18 @@ lock_verdict acquire(const lock_request& asked, std::vector<permit> out) {
   if (own != out.end()) {
     result.done = result.already = true;
     result.permit = std::move(own->held);
+    verdict.then = lock_verdict::extend;
+    return verdict;
+  }
+  // Holders in slots beyond the limit count too: it may have been lowered.
+  if (out.size() >= asked.limit) {
+    result.holders = holders_of(std::move(out));
     return verdict;
   }
   uint32_t free = 0;
   for (auto& one : out)
     if (one.held.slot == free)
       ++free;
-  if (free >= asked.limit) {
-    result.holders = holders_of(std::move(out));
-    return verdict;
-  }
   result.done = true;
   result.permit.slot = free;
   result.permit.owner = asked.owner;
@@ -104,10 +91,12 @@ lock_verdict acquire(const lock_request& asked, std::vector<permit> out) {
   return verdict;
 }
 
-// Its answer may have been lost: then the owner knows the token before only.
+// Responses may have been lost, so the owner may know only the token that it
+// last renewed with, or one that a repeat of that renewal has superseded.
 bool landed_before(const lock_request& asked, const permit& one) {
   return asked.kind == lock_kind::renew && !asked.owner.empty() &&
-         one.held.owner == asked.owner && one.renewed == asked.token;
+         one.held.owner == asked.owner && one.renewed != 0 &&
+         one.renewed <= asked.token && asked.token < one.held.token;
 }
 
 // Renews or releases the permit that the token is of.
@@ -126,7 +115,7 @@ lock_verdict change(const lock_request& asked, std::vector<permit> out) {
   result.permit = std::move(own->held);
   if (asked.kind == lock_kind::release) {
     verdict.then = lock_verdict::remove;
-  } else if (result.permit.token == asked.token) {
+  } else {
     verdict.then = lock_verdict::write;
     verdict.renewed = asked.token;
   }

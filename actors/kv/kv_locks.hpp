@@ -35,7 +35,8 @@ permit permit_of(uint32_t slot, const domain::kv_row& row);
 
 struct lock_verdict {
   domain::lock_result result; // a new token is filled in when it is written
-  enum { nothing, write, remove } then = nothing;
+  /// `write` issues a new token; `extend` only moves the expiry.
+  enum { nothing, write, extend, remove } then = nothing;
   domain::version_t renewed = 0;
 };
 /// `out` are the permits that have not expired, in the order of their slots.

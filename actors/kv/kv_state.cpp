@@ -3,6 +3,8 @@
 #include "actors/applier/group_rows.hpp"
 #include "actors/domain/json_number.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/group/slew.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 
@@ -42,8 +44,9 @@ std::string key_of(const std::string& ns, const std::string& key) {
   return out += key;
 }
 
-time_us expiry(const kv_op& op, time_us from) {
-  return op.ttl_seconds == 0 ? 0 : from + int64_t{op.ttl_seconds} * 1000000;
+time_us expiry(const kv_op& op, time_us from, time_us clock_lag_us) {
+  const auto ttl_us = int64_t{op.ttl_seconds} * 1000000;
+  return ttl_us == 0 ? 0 : from + padded(ttl_us, clock_lag_us);
 }
 
 void show(const kv_row& row, kv_result& out) {
@@ -111,6 +114,7 @@ kv_footprint footprint_of(const transaction& call,
 
 struct kv_state::reading {
   time_us now;
+  time_us clock_lag_us = 0;
   overlay own; // what this call writes
   std::vector<effect> effects;
   bool on_planned = false;
@@ -278,7 +282,7 @@ kv_result kv_state::put(reading& at, const kv_op& op) {
                   : op.expect;
   out.reason = unmet(expect, row);
   if (out.reason == kv_reason::none)
-    plan_put(at, op, row, op.value, expiry(op, at.now), out);
+    plan_put(at, op, row, op.value, expiry(op, at.now, at.clock_lag_us), out);
   else if (row)
     show(*row, out);
   return out;
@@ -322,7 +326,7 @@ kv_result kv_state::increment(reading& at, const kv_op& op) {
   }
   // A counter's time runs from its first increment: later ones prolong
   // nothing.
-  auto expires_at = row ? row->expires_at : expiry(op, at.now);
+  auto expires_at = row ? row->expires_at : expiry(op, at.now, at.clock_lag_us);
   plan_put(at, op, row, slice::own(to_json(*after)), expires_at, out);
   return out;
 }
@@ -348,6 +352,22 @@ std::vector<permit> kv_state::permits(reading& at,
   return out;
 }
 
+// The version is the token, so it stays: guards that the owner holds still
+// pass.
+time_us kv_state::extend_permit(reading& at, const std::string& key,
+                                time_us expires_at) const {
+  auto row = find(at, lock_space, key);
+  ENSURE(row);
+  if (row->expires_at == 0 || row->expires_at >= expires_at)
+    return row->expires_at;
+  row->expires_at = expires_at;
+  row->updated_at = at.now;
+  at.effects.push_back(put_kv{tenant_, lock_space, key, slice::own(row->value),
+                              row->version, expires_at, row->renewed});
+  at.own[{lock_space, key}] = {std::move(row), no_new_version};
+  return expires_at;
+}
+
 kv_result kv_state::decide_lock(reading& at, const kv_op& op) {
   kv_result out;
   out.key = op.key;
@@ -361,10 +381,14 @@ kv_result kv_state::decide_lock(reading& at, const kv_op& op) {
     kv_result written;
     auto before = find(at, row.ns, row.key);
     plan_put(at, row, before, slice::own(permit_value(permit.owner)),
-             expiry(row, at.now), written);
+             expiry(row, at.now, at.clock_lag_us), written);
     std::get<put_kv>(at.effects.back()).renewed = verdict.renewed;
     at.own[{row.ns, row.key}].row->renewed = verdict.renewed;
     permit.token = written.version;
+    permit.expires_at = written.expires_at;
+  } else if (verdict.then == lock_verdict::extend) {
+    permit.expires_at =
+      extend_permit(at, row.key, expiry(row, at.now, at.clock_lag_us));
   } else if (verdict.then == lock_verdict::remove) {
     erase(at, row);
   }
@@ -405,10 +429,11 @@ kv_result kv_state::write(reading& at, const kv_op& op) {
 
 kv_state::verdict kv_state::judge(const transaction& call,
                                   const std::vector<uint32_t>& items,
-                                  time_us now) {
+                                  time_us now, time_us clock_lag_us) {
   verdict out;
   reading at;
   at.now = now;
+  at.clock_lag_us = clock_lag_us;
   out.results.resize(items.size());
   // In a transaction reads are answered from the state after the whole call;
   // on their own route they see what stands before.
@@ -456,12 +481,22 @@ void kv_state::fold(overlay writes) {
     planned_.insert_or_assign(where, std::move(row));
 }
 
+// Extensions of a permit share its version; their rising expiries order them.
+bool kv_state::planned_row::is_covered_by(
+  version_t applied_version, const std::optional<kv_row>& applied) const {
+  if (version != no_new_version || !row)
+    return version <= applied_version;
+  if (row->version != applied_version)
+    return row->version < applied_version;
+  return applied && row->expires_at <= applied->expires_at;
+}
+
 void kv_state::applied(const applied_entry& entry) {
   for (auto& row : entry.kv) {
     if (row.tenant != tenant_)
       continue;
     auto i = planned_.find({row.ns, row.key});
-    if (i != planned_.end() && i->second.version <= row.version)
+    if (i != planned_.end() && i->second.is_covered_by(row.version, row.row))
       planned_.erase(i);
   }
 }

@@ -35,9 +35,15 @@ public:
   kv_state(const domain::uuid& tenant, const persistence::store& store);
 
   using place = std::pair<std::string, std::string>; // namespace, key
+  /// Of a write that keeps the key's version, so that no watch waits for it.
+  static constexpr domain::version_t no_new_version = UINT64_MAX;
   struct planned_row {
     std::optional<domain::kv_row> row; // none: erased
-    domain::version_t version = 0;
+    domain::version_t version = 0;     // that the write has taken
+
+    /// Whether an applied write is this one or a later one.
+    bool is_covered_by(domain::version_t applied_version,
+                       const std::optional<domain::kv_row>& applied) const;
   };
   using overlay = std::map<place, planned_row>;
 
@@ -53,7 +59,8 @@ public:
   };
   /// Its versions are used up, whether the call commits or not.
   verdict judge(const domain::transaction& call,
-                const std::vector<uint32_t>& items, domain::time_us now);
+                const std::vector<uint32_t>& items, domain::time_us now,
+                domain::time_us clock_lag_us = 0);
 
   /// The call that planned these writes will be logged.
   void fold(overlay writes);
@@ -84,6 +91,9 @@ private:
   domain::kv_result erase(reading& at, const domain::kv_op& op);
   domain::kv_result increment(reading& at, const domain::kv_op& op);
   std::vector<permit> permits(reading& at, const std::string& lock) const;
+  /// Never shortens it. Returns when it expires.
+  domain::time_us extend_permit(reading& at, const std::string& key,
+                                domain::time_us expires_at) const;
   domain::kv_result decide_lock(reading& at, const domain::kv_op& op);
   void plan_put(reading& at, const domain::kv_op& op,
                 const std::optional<domain::kv_row>& before,

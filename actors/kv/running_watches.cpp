@@ -1,5 +1,6 @@
 #include "actors/kv/running_watches.hpp"
 
+#include "actors/applier/group_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <caf/send.hpp>
@@ -64,7 +65,10 @@ domain::version_t running_watches::forgotten(domain::time_us now,
   auto ended = noted.value_or(0);
   if (ended == 0 && deletions_.any_expired(now))
     ended = last; // before the group's level had a place for it
-  return std::max(ended, deletions_.forgotten());
+  // Changes before a restore or a forced recovery may be lost.
+  auto gap_end = domain::read_row<uint64_t>(
+    *context_->store, domain::key::meta(versions_from_row));
+  return std::max({ended, deletions_.forgotten(), gap_end.value_or(1) - 1});
 }
 
 void running_watches::list(const std::string& ns, domain::version_t version,

@@ -75,11 +75,14 @@ size_t expected_bytes(const domain::transaction_reply& reply) {
 } // namespace
 
 rendered refuse_kv(const op_refusal& why) {
+  std::string_view code =
+    why.too_large ? "payload_too_large" : "kv_bad_request";
   json_writer out;
   out.begin_object()
-    .text("error", why.too_large ? "payload_too_large" : "kv_bad_request")
+    .text("error", code)
     .text("reason", why.reason)
     .text("detail", why.detail)
+    .text("code", code)
     .end_object();
   return {why.too_large ? 413u : 400u, out.take(), {}};
 }

@@ -176,6 +176,7 @@ rendered refused(const lock_refusal& why) {
     .text("error", to_string(errc::locks_bad_request))
     .text("reason", why.reason)
     .text("detail", why.detail)
+    .text("code", to_string(errc::locks_bad_request))
     .end_object();
   return {400, out.take(), {}};
 }
@@ -238,7 +239,8 @@ void write_result(json_writer& out, const std::string& name,
   out.number("slot", result.permit.slot);
   if (asked.kind == lock_kind::release)
     return;
-  out.number("token", result.permit.token);
+  out.number("token", result.permit.token)
+    .time("expiresAt", result.permit.expires_at);
   if (asked.kind == lock_kind::acquire)
     out.text_or_null("owner", result.permit.owner);
   if (result.already)

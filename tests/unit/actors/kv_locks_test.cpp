@@ -49,7 +49,7 @@ TEST_CASE("lock: its owner is given the same permit again, nobody is who is "
   auto got = judge_lock(asks(lock_kind::acquire, "a", 0), {held(0, "a", 5)});
   CHECK(got.result.already);
   CHECK(got.result.permit.token == 5);
-  CHECK(got.then == lock_verdict::nothing);
+  CHECK(got.then == lock_verdict::extend);
   got = judge_lock(asks(lock_kind::acquire, "", 0), {held(0, "", 5)});
   CHECK_FALSE(got.result.done);
 }
@@ -62,8 +62,11 @@ TEST_CASE("lock: a renewal whose answer was lost is answered again, for its "
   std::vector<permit> renewed{held(0, "a", 9, 5)};
   got = judge_lock(asks(lock_kind::renew, "a", 5), renewed);
   CHECK(got.result.done);
-  CHECK(got.result.permit.token == 9);
-  CHECK(got.then == lock_verdict::nothing);
+  CHECK(got.then == lock_verdict::write);
+  CHECK(got.renewed == 5);
+  CHECK(judge_lock(asks(lock_kind::renew, "a", 7), renewed).result.done);
+  CHECK_FALSE(judge_lock(asks(lock_kind::renew, "a", 4), renewed).result.done);
+  CHECK_FALSE(judge_lock(asks(lock_kind::renew, "a", 10), renewed).result.done);
   CHECK_FALSE(judge_lock(asks(lock_kind::renew, "b", 5), renewed).result.done);
   CHECK_FALSE(judge_lock(asks(lock_kind::renew, "", 5), renewed).result.done);
   CHECK_FALSE(
@@ -89,4 +92,17 @@ TEST_CASE("lock: a key that anybody wrote is read for what it is") {
     CHECK(permit_of(0, row).held.owner.empty());
   }
   CHECK(held(0, "a \"b\" \xc3\xa9", 1).held.owner == "a \"b\" \xc3\xa9");
+}
+
+TEST_CASE("lock: holders in slots beyond a lowered limit count against it") {
+  std::vector<permit> holders{held(3, "a", 5), held(4, "b", 6)};
+  CHECK_FALSE(
+    judge_lock(asks(lock_kind::acquire, "c", 0, 2), holders).result.done);
+  CHECK(judge_lock(asks(lock_kind::acquire, "c", 0, 3), holders).result.done);
+}
+
+TEST_CASE("lock: the owner is found in any value that a put accepts") {
+  kv_row row;
+  row.value = R"({"n":1e999,"cut":"\ud83d","owner":"a"})";
+  CHECK(permit_of(0, row).held.owner == "a");
 }

@@ -353,3 +353,30 @@ TEST_CASE("kv: a call's footprint has what it writes and what it scans") {
   CHECK(got.written_spaces == std::set<std::string>{"n"});
   CHECK(got.read_spaces == std::set<std::string>{"scanned"});
 }
+
+TEST_CASE("lock: an extension counts while only the grant has been applied") {
+  tenant t;
+  auto acquire = [&](const std::string& owner) {
+    auto request = op(kv_op_kind::get, "report");
+    request.ns = actors::lock_space;
+    auto& lock = request.lock.emplace();
+    lock.kind = lock_kind::acquire;
+    lock.owner = owner;
+    lock.ttl_seconds = 10;
+    auto verdict = t.judge({request});
+    t.state.fold(verdict.writes);
+    return verdict;
+  };
+  auto grant = acquire("a");
+  t.now += 9 * second;
+  auto extension = acquire("a");
+  auto permit = extension.results.at(0).lock.value().permit;
+  CHECK(permit.token == grant.results.at(0).lock.value().permit.token);
+  CHECK(permit.expires_at == start + 19 * second);
+  t.state.applied(t.log.apply(grant.effects, start));
+  t.now += 5 * second;
+  CHECK_FALSE(acquire("b").results.at(0).lock.value().done);
+  t.state.applied(t.log.apply(extension.effects, start + 9 * second));
+  CHECK(t.state.settled());
+  CHECK_FALSE(acquire("b").results.at(0).lock.value().done);
+}
