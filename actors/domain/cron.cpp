@@ -5,6 +5,7 @@
 #include <cctype>
 #include <charconv>
 #include <span>
+#include <tuple>
 #include <vector>
 
 #include <absl/time/civil_time.h>
@@ -21,6 +22,13 @@ constexpr std::array<std::string_view, 12> month_names{
   "jul", "aug", "sep", "oct", "nov", "dec"};
 constexpr std::array<std::string_view, 7> weekday_names{
   "sun", "mon", "tue", "wed", "thu", "fri", "sat"};
+
+constexpr std::array<std::string_view, 7> macro_names{
+  "@hourly",  "@daily",  "@midnight", "@weekly",
+  "@monthly", "@yearly", "@annually"};
+constexpr std::array<std::string_view, macro_names.size()> macro_lines{
+  "0 * * * *", "0 0 * * *", "0 0 * * *", "0 0 * * 0",
+  "0 0 1 * *", "0 0 1 1 *", "0 0 1 1 *"};
 
 std::vector<std::string_view> split(std::string_view text,
                                     std::string_view separators) {
@@ -56,6 +64,14 @@ std::optional<unsigned> number_in(std::string_view text) {
                                                    : std::nullopt;
 }
 
+/// The start of a field for an error message, not cut inside a character.
+std::string_view excerpt_of(std::string_view text) {
+  size_t length = std::min<size_t>(text.size(), 100);
+  while (length > 0 && length < text.size() && (text[length] & 0xC0) == 0x80)
+    --length;
+  return text.substr(0, length);
+}
+
 /// In the zone, as the rules of the contract have it.
 time_us moment_of(const absl::CivilSecond& local, const absl::TimeZone& zone) {
   auto found = zone.At(local);
@@ -70,6 +86,7 @@ struct cron_line::field {
   std::string_view name;
   unsigned least, most;
   std::span<const std::string_view> words = {}; // for values from `least` on
+  bool cyclic = false;                          // `most` means `least` again
 
   std::optional<unsigned> value(std::string_view text) const {
     auto out = number_in(text);
@@ -79,8 +96,9 @@ struct cron_line::field {
     return out && *out >= least && *out <= most ? out : std::nullopt;
   }
 
-  /// A bit for each value; none: it cannot be read.
-  std::optional<uint64_t> read(std::string_view text) const {
+  /// A bit for each value; none: it cannot be read. Sets `wrapped` when a
+  /// range ends on the first value of a cyclic field.
+  std::optional<uint64_t> read(std::string_view text, bool& wrapped) const {
     uint64_t out = 0;
     for (auto part : split(text, ",")) {
       auto slash = part.find('/');
@@ -96,6 +114,10 @@ struct cron_line::field {
         else if (slash == part.npos)
           to = from;
       }
+      if (cyclic && to == least && from > to) {
+        to = most;
+        wrapped = true;
+      }
       if (!step || *step == 0 || !from || !to || *from > *to)
         return std::nullopt;
       for (auto at = *from; at <= *to; at += std::min(*step, most + 1))
@@ -106,32 +128,46 @@ struct cron_line::field {
 };
 
 result<cron_line> cron_line::parse(std::string_view text) {
-  constexpr std::array<field, 5> fields{{{"minute", 0, 59},
-                                         {"hour", 0, 23},
-                                         {"day of month", 1, 31},
-                                         {"month", 1, 12, month_names},
-                                         {"day of week", 0, 7, weekday_names}}};
+  constexpr std::array<field, 5> fields{
+    {{"minute", 0, 59},
+     {"hour", 0, 23},
+     {"day of month", 1, 31},
+     {"month", 1, 12, month_names},
+     {"day of week", 0, 7, weekday_names, true}}};
   auto words = split(text, " \t");
   std::erase(words, "");
+  cron_line out;
+  if (words.size() == 1 && words[0].starts_with('@')) {
+    auto macro = position_of(words[0], macro_names);
+    if (!macro)
+      return error{errc::bad_request,
+                   "has an unknown macro; use @hourly, @daily, @weekly, "
+                   "@monthly or @yearly"};
+    words = split(macro_lines[*macro], " ");
+    out.extended_syntax_ = true;
+  }
   if (words.size() != fields.size())
     return error{errc::bad_request,
                  "must have five fields: minute, hour, day of month, month, "
                  "day of week"};
-  cron_line out;
   std::array<uint64_t*, 5> into{&out.minutes_, &out.hours_, &out.days_,
                                 &out.months_, &out.weekdays_};
   for (size_t i = 0; i < fields.size(); ++i) {
-    auto bits = fields[i].read(words[i]);
+    auto bits = fields[i].read(words[i], out.extended_syntax_);
     if (!bits)
       return error{errc::bad_request,
-                   "has '" + std::string{words[i].substr(0, 100)} +
-                     "' for its " + std::string{fields[i].name}};
+                   "has '" + std::string{excerpt_of(words[i])} + "' for its " +
+                     std::string{fields[i].name}};
     *into[i] = *bits;
   }
   constexpr uint64_t sunday = 1, sunday_too = 1 << 7, week = sunday_too - 1;
   if (out.weekdays_ & sunday_too)
     out.weekdays_ |= sunday;
-  out.any_weekday_ = (out.weekdays_ & week) == week;
+  out.weekdays_ &= week;
+  out.any_weekday_ = out.weekdays_ == week;
+  out.runs_in_repeated_hour_ =
+    words[0].find_first_of("*/") != std::string_view::npos ||
+    words[1].find_first_of("*/") != std::string_view::npos;
   out.any_day_ = out.days_ == (uint64_t{1} << 32) - 2;
   return out;
 }
@@ -146,8 +182,44 @@ bool cron_line::takes(const absl::CivilDay& day) const {
   return any_day_ || any_weekday_ ? of_month && of_week : of_month || of_week;
 }
 
+bool cron_line::same_times_as(const cron_line& other) const {
+  auto times = [](const cron_line& line) {
+    return std::tuple{line.minutes_,  line.hours_,
+                      line.days_,     line.months_,
+                      line.weekdays_, line.runs_in_repeated_hour_};
+  };
+  return times(*this) == times(other);
+}
+
 std::optional<time_us> cron_line::next(time_us after,
                                        const absl::TimeZone& zone) const {
+  auto first = next_first_pass(after, zone);
+  auto second =
+    runs_in_repeated_hour_ ? next_second_pass(after, zone) : std::nullopt;
+  return second && (!first || *second < *first) ? second : first;
+}
+
+// Only the repeated span that `after` lies in matters: in a later one, the
+// first pass of a time comes before its second.
+std::optional<time_us>
+cron_line::next_second_pass(time_us after, const absl::TimeZone& zone) const {
+  constexpr auto repeated = absl::TimeZone::TimeInfo::REPEATED;
+  auto current = zone.At(zone.At(absl::FromUnixMicros(after)).cs);
+  if (current.kind != repeated)
+    return std::nullopt;
+  for (absl::CivilMinute at{zone.At(current.trans).cs};; ++at) {
+    auto passes = zone.At(at);
+    if (passes.kind != repeated)
+      return std::nullopt;
+    auto moment = absl::ToUnixMicros(passes.post);
+    if (moment > after && (minutes_ >> at.minute() & 1) &&
+        (hours_ >> at.hour() & 1) && takes(absl::CivilDay{at}))
+      return moment;
+  }
+}
+
+std::optional<time_us>
+cron_line::next_first_pass(time_us after, const absl::TimeZone& zone) const {
   absl::CivilMinute from{zone.At(absl::FromUnixMicros(after)).cs};
   absl::CivilDay day{from};
   for (int i = 0; i < days_ahead_max; ++i, ++day) {

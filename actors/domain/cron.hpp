@@ -1,6 +1,7 @@
 // Five fields, as cron has them: minute, hour, day of month, month and day of
 // week, each `*`, a number, a range or a list of them, with `/step`. Months and
-// weekdays also by their English names; Sunday is 0 and 7.
+// weekdays also by their English names; Sunday is 0 and 7, and a range may end
+// on it (`sat-sun`). Or a macro: @hourly, @daily, @weekly, @monthly, @yearly.
 
 #pragma once
 
@@ -20,17 +21,30 @@ public:
   static result<cron_line> parse(std::string_view text);
 
   /// The first time after `after`. A local time that a change of the clocks
-  /// leaves out comes at the end of the gap, one that comes twice the first
-  /// time. None: there is no such day, like February 30.
+  /// leaves out comes at the end of the gap. One that comes twice runs both
+  /// times if the minute or hour field has `*` or a step, else the first time.
+  /// None: there is no such day, like February 30.
   std::optional<time_us> next(time_us after, const absl::TimeZone& zone) const;
+
+  /// Whether both run at the same times, however they were written.
+  bool same_times_as(const cron_line& other) const;
+  /// It is a macro or has a range that ends on Sunday, which nodes below
+  /// format level 7 cannot parse.
+  bool uses_extended_syntax() const { return extended_syntax_; }
 
 private:
   struct field;
+  std::optional<time_us> next_first_pass(time_us after,
+                                         const absl::TimeZone& zone) const;
+  std::optional<time_us> next_second_pass(time_us after,
+                                          const absl::TimeZone& zone) const;
   bool takes(const absl::CivilDay& day) const;
 
   // A bit for each value.
   uint64_t minutes_ = 0, hours_ = 0, days_ = 0, months_ = 0, weekdays_ = 0;
   bool any_day_ = false, any_weekday_ = false;
+  bool runs_in_repeated_hour_ = false;
+  bool extended_syntax_ = false;
 };
 
 } // namespace queen::domain

@@ -118,7 +118,8 @@ bool running_wheel::seals(const domain::transaction& call,
 }
 
 void running_wheel::judge(const prepare& b) {
-  auto verdict = state_.judge(*b.what, b.items, b.now);
+  auto verdict =
+    state_.judge(*b.what, b.items, b.now, context_->clock_lag_us());
   if (seals(*b.what, verdict.effects))
     if (auto sealed = seal_payloads(verdict.effects, *context_); !sealed) {
       verdict = {};

@@ -1,6 +1,7 @@
 #include "actors/timer_wheel/timer_wheel_state.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/group/slew.hpp"
 
 #include <algorithm>
 
@@ -18,6 +19,60 @@ std::string too_long(const timer_op& op) {
          std::to_string(name_bytes_max) + " bytes";
 }
 
+/// None: it would never run.
+std::optional<timer_record> planned(const timer_op& op, time_us now,
+                                    time_us clock_lag_us) {
+  const auto delay_us = padded(op.delay_us, clock_lag_us);
+  timer_record out;
+  out.queue = op.queue;
+  out.timer_key = op.timer_key;
+  out.partition = op.partition;
+  out.message_id = op.message_id;
+  out.txn = op.txn.empty() ? to_string(op.message_id) : op.txn;
+  out.deliver_at = now + delay_us;
+  out.created_at = now;
+  out.payload = op.payload;
+  out.headers = op.headers;
+  if (op.recurs) {
+    auto first = first_run(*op.recurs, now, delay_us);
+    if (!first || !*first)
+      return std::nullopt;
+    out.deliver_at = **first;
+    out.runs = timer_runs{*op.recurs, 1, out.deliver_at};
+  }
+  return out;
+}
+
+/// What `ensure` makes of a stored timer with the same rule: the declared
+/// contents at the stored next run. None: it has to be scheduled anew.
+std::optional<timer_record> ensured(const timer_op& op, timer_record timer) {
+  if (op.recurs.has_value() != timer.runs.has_value())
+    return std::nullopt;
+  if (op.recurs && timer.runs) {
+    if (!same_rule(*op.recurs, timer.runs->how))
+      return std::nullopt;
+    timer.runs->how = *op.recurs;
+    if (!is_within_limits(*timer.runs))
+      return std::nullopt;
+  }
+  if (!op.txn.empty() && op.txn != to_string(op.message_id)) // not minted
+    timer.txn = op.txn;
+  timer.partition = op.partition;
+  timer.payload = op.payload;
+  timer.headers = op.headers;
+  return timer;
+}
+
+/// `after_run`, except that a skipped run does not count as one.
+result<std::optional<timer_record>>
+after_fire(const timer_op& op, timer_record timer, time_us now) {
+  if (op.skip && timer.runs)
+    --timer.runs->run;
+  return after_run(timer, now, op.next_id);
+}
+
+} // namespace
+
 std::optional<timer_record> read_timer(const persistence::store& from,
                                        const timer_ref& which) {
   auto decoded = read_row<timer_record>(
@@ -28,30 +83,6 @@ std::optional<timer_record> read_timer(const persistence::store& from,
   out.payload = slice::own(std::string{out.payload.view});
   return out;
 }
-
-/// None: it would never run.
-std::optional<timer_record> planned(const timer_op& op, time_us now) {
-  timer_record out;
-  out.queue = op.queue;
-  out.timer_key = op.timer_key;
-  out.partition = op.partition;
-  out.message_id = op.message_id;
-  out.txn = op.txn.empty() ? to_string(op.message_id) : op.txn;
-  out.deliver_at = now + op.delay_us;
-  out.created_at = now;
-  out.payload = op.payload;
-  out.headers = op.headers;
-  if (op.recurs) {
-    auto first = first_run(*op.recurs, now, op.delay_us);
-    if (!first || !*first)
-      return std::nullopt;
-    out.deliver_at = **first;
-    out.runs = timer_runs{*op.recurs, 1, out.deliver_at};
-  }
-  return out;
-}
-
-} // namespace
 
 // -- runs ---------------------------------------------------------------------
 
@@ -87,32 +118,15 @@ void add_fire(transaction& call, const timer_record& timer, timer_op op,
     item.message_id = op.next_id;
   item.payload = timer.payload;
   item.headers = timer.headers;
-  call.pushes.push_back(std::move(item));
+  op.txn = item.transaction_id;
+  op.skip = !op.by_hand && timer.runs && is_missed(*timer.runs, now);
+  if (!op.skip)
+    call.pushes.push_back(std::move(item));
   op.queue = timer.queue;
   op.timer_key = timer.timer_key;
   op.message_id = timer.message_id;
   op.fire = true;
   call.timers.push_back(std::move(op));
-}
-
-std::shared_ptr<const transaction> with_fired(const transaction& call,
-                                              const persistence::store& from,
-                                              time_us now) {
-  if (std::none_of(call.timers.begin(), call.timers.end(),
-                   [](auto& op) { return op.by_hand; }))
-    return nullptr;
-  auto out = std::make_shared<transaction>(call);
-  out->timers.clear();
-  for (auto& op : call.timers) {
-    auto timer = op.by_hand
-                   ? read_timer(from, {call.tenant, op.queue, op.timer_key})
-                   : std::nullopt;
-    if (timer)
-      add_fire(*out, *timer, op, now);
-    else
-      out->timers.push_back(op);
-  }
-  return out;
 }
 
 std::vector<timer_ref> timers_of(const transaction& call,
@@ -153,9 +167,9 @@ timer_wheel_state::fire(const timer_op& op,
   result.txn = there->txn;
   result.message_id = there->message_id;
   if (op.by_hand && there->runs) {
-    result.txn = run_transaction_id(there->txn, now);
+    result.txn = op.txn;
     result.message_id = op.next_id;
-  } else if (auto next = after_run(*there, now, op.next_id); !next) {
+  } else if (auto next = after_fire(op, *there, now); !next) {
     out.reason = refusal::internal;
     out.error = next.reason().detail;
   } else if (*next) {
@@ -170,8 +184,8 @@ timer_wheel_state::fire(const timer_op& op,
 
 timer_wheel_state::verdict
 timer_wheel_state::judge(const transaction& call,
-                         const std::vector<uint32_t>& items,
-                         time_us now) const {
+                         const std::vector<uint32_t>& items, time_us now,
+                         time_us clock_lag_us) const {
   verdict out;
   auto refuse = [&out](refusal reason, std::string error) {
     out = {};
@@ -207,12 +221,15 @@ timer_wheel_state::judge(const transaction& call,
                                                     "' is over its ceiling");
       if (auto wrong = too_long(op); !wrong.empty())
         return refuse(refusal::name_too_long, wrong);
-      auto record = planned(op, now);
+      auto record = op.ensure && there ? ensured(op, *there) : std::nullopt;
+      result.status = record  ? timer_status::kept
+                      : there ? timer_status::rescheduled
+                              : timer_status::scheduled;
+      if (!record)
+        record = planned(op, now, clock_lag_us);
       if (!record)
         return refuse(refusal::timer_horizon_exceeded,
                       "timer '" + op.timer_key + "' has no run before its end");
-      result.status =
-        there ? timer_status::rescheduled : timer_status::scheduled;
       result.txn = record->txn;
       result.message_id = record->message_id;
       result.deliver_at = record->deliver_at;

@@ -32,14 +32,13 @@ result<std::optional<domain::timer_record>>
 after_run(const domain::timer_record& timer, domain::time_us now,
           const domain::uuid& message_id);
 
-/// Adds what fires a timer: its message, and the operation.
+std::optional<domain::timer_record> read_timer(const persistence::store& from,
+                                               const timer_ref& which);
+
+/// Adds what fires a timer: its message, and the operation. A missed run that
+/// is to be skipped gets no message. `now` is in the id of a manual extra run.
 void add_fire(domain::transaction& call, const domain::timer_record& timer,
               domain::timer_op op, domain::time_us now);
-/// The call with the messages of the timers that its client fires by hand;
-/// null: it fires none.
-std::shared_ptr<const domain::transaction>
-with_fired(const domain::transaction& call, const persistence::store& from,
-           domain::time_us now);
 
 class timer_wheel_state {
 public:
@@ -58,7 +57,8 @@ public:
     std::vector<domain::effect> effects;
   };
   verdict judge(const domain::transaction& call,
-                const std::vector<uint32_t>& items, domain::time_us now) const;
+                const std::vector<uint32_t>& items, domain::time_us now,
+                domain::time_us clock_lag_us = 0) const;
 
   void applied(const applied_entry& entry);
 

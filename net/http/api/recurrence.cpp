@@ -27,8 +27,10 @@ public:
     how.count = static_cast<uint32_t>(number("count", 1, UINT32_MAX, ""));
     auto catch_up = text("catchUp");
     how.catches_up = catch_up == "all";
-    if (!catch_up.empty() && catch_up != "all" && catch_up != "one")
-      refuse("catchUp", "must be one or all");
+    how.skips_missed = catch_up == "none";
+    if (!catch_up.empty() && !how.catches_up && !how.skips_missed &&
+        catch_up != "one")
+      refuse("catchUp", "must be one, all or none");
     if (there("cron"))
       if (auto line = domain::cron_line::parse(how.cron); !line)
         refuse("cron", line.reason().detail);
@@ -112,9 +114,11 @@ void write_runs(json_writer& out,
     out.number(how.count);
   else
     out.null();
-  out.text_or_null("catchUp", !runs            ? ""
-                              : how.catches_up ? "all"
-                                               : "one")
+  out
+    .text_or_null("catchUp", !runs              ? ""
+                             : how.catches_up   ? "all"
+                             : how.skips_missed ? "none"
+                                                : "one")
     .number("run", runs ? runs->run : 1);
 }
 

@@ -46,7 +46,7 @@ public:
 
   std::optional<timer_refusal> read(domain::timer_op& out, id_source& ids) {
     refuse_owned();
-    read_kind(out.kind);
+    read_kind(out);
     read_names(out);
     if (auto txn = text("txn", "timers_bad_txn"))
       out.txn = std::move(*txn);
@@ -96,16 +96,18 @@ private:
     return text;
   }
 
-  void read_kind(timer_op_kind& out) {
+  void read_kind(domain::timer_op& out) {
     auto word = text("op", "timers_bad_op").value_or(std::string{});
-    if (word == "schedule")
-      out = timer_op_kind::schedule;
+    out.ensure = word == "ensure";
+    if (word == "schedule" || out.ensure)
+      out.kind = timer_op_kind::schedule;
     else if (word == "reschedule")
-      out = timer_op_kind::reschedule;
+      out.kind = timer_op_kind::reschedule;
     else if (word == "cancel")
-      out = timer_op_kind::cancel;
+      out.kind = timer_op_kind::cancel;
     else
-      refuse("timers_bad_op", "op", "must be schedule, reschedule or cancel");
+      refuse("timers_bad_op", "op",
+             "must be schedule, reschedule, ensure or cancel");
   }
 
   std::string required(std::string_view name, std::optional<std::string> value,
@@ -172,7 +174,8 @@ private:
       static_cast<int64_t>(std::ceil(std::min(delay_us, horizon_us)));
   }
 
-  /// Of a timer that recurs. The horizon is for its first run.
+  /// Of a timer that recurs. The horizon bounds the first run of `every`, but
+  /// only the delay of `cron`, whose first run may be years away.
   void read_runs(domain::timer_op& out) {
     auto read = read_recurrence(object_);
     if (!read.problem.empty())
@@ -188,18 +191,22 @@ private:
       return refuse("timers_bad_recurrence",
                     read.how->until != 0 ? "until" : "cron",
                     "leaves no time at which the timer could fire");
-    out.beyond_horizon =
-      out.beyond_horizon ||
-      **first - now_ > int64_t{bounds_.timer_horizon_s} * 1'000'000;
+    if (read.how->every_us != 0 &&
+        **first - now_ > int64_t{bounds_.timer_horizon_s} * 1'000'000)
+      out.beyond_horizon = true;
     out.recurs = std::move(read.how);
   }
 
   void read_payload(domain::timer_op& out) {
     auto payload = object_.find("payload");
-    if (!payload)
-      return refuse("timers_payload_required", "payload", "is required");
-    if (payload->is(json_kind::string))
+    if (payload && payload->is(json_kind::string))
       return read_encoded(*payload, out);
+    if (!payload || payload->is(json_kind::null))
+      if (auto data = object_.find("data"))
+        payload = data;
+    if (!payload)
+      return refuse("timers_payload_required", "payload",
+                    "is required, or data in its place");
     out.payload = payload->raw_slice();
     if (out.payload.view.size() > bounds_.timer_payload_bytes_max)
       drop_payload(out);
@@ -214,7 +221,8 @@ private:
     auto bytes = encoded ? from_base64(*encoded) : std::nullopt;
     if (!bytes)
       return refuse("timers_payload_not_base64", "payload",
-                    "is a string that is not base64");
+                    "is a string that is not base64; to deliver the string "
+                    "itself, send it as data");
     if (zstd && *zstd->boolean()) {
       auto unpacked = from_zstd(*bytes, bounds_.timer_payload_bytes_max);
       if (auto* wrong = std::get_if<unpack_error>(&unpacked)) {
@@ -255,6 +263,8 @@ std::string_view word_of(domain::timer_status status) {
     return "absent";
   case domain::timer_status::fired:
     return "fired";
+  case domain::timer_status::kept:
+    return "kept";
   }
   return "";
 }
@@ -288,7 +298,8 @@ read_timer_ops(const std::vector<json_value>& elements, std::string_view name,
 void write_timer_result(json_writer& out, const domain::timer_op& asked,
                         const domain::timer_result& result) {
   bool pending = result.status == domain::timer_status::scheduled ||
-                 result.status == domain::timer_status::rescheduled;
+                 result.status == domain::timer_status::rescheduled ||
+                 result.status == domain::timer_status::kept;
   const auto& txn = result.txn.empty() ? asked.txn : result.txn;
   out.boolean("ok", result.status != domain::timer_status::absent)
     .text("status", word_of(result.status))

@@ -21,6 +21,7 @@ rendered refused(unsigned status, std::string_view error,
     .text("error", error)
     .text("reason", reason)
     .text("detail", detail)
+    .text("code", error)
     .end_object();
   return {status, out.take(), {}};
 }
@@ -172,7 +173,16 @@ rendered render_timer_one(const domain::transaction& asked,
     return refused_operation(reply);
   json_writer out;
   out.begin_object();
-  write_timer_result(out, asked.timers.front(), reply.timers.front());
+  const auto& op = asked.timers.front();
+  // The only push of such a call is the fired timer's message.
+  if (!reply.pushes.empty() && reply.pushes.front().duplicate)
+    out.boolean("ok", false)
+      .text("status", "duplicate")
+      .text("queue", op.queue)
+      .text("timerKey", op.timer_key)
+      .text("txn", reply.timers.front().txn);
+  else
+    write_timer_result(out, op, reply.timers.front());
   out.end_object();
   return {200, out.take(), {}};
 }
@@ -270,7 +280,11 @@ parsed<look> list_all_timers(const http_call& call) {
       view.deliver_at = timer.deliver_at;
       view.created_at = timer.created_at;
       view.payload = timer.payload.view;
-      domain::open_payload(view.payload, rows.payload_key);
+      if (domain::open_payload(view.payload, rows.payload_key) ==
+          domain::payload_state::closed)
+        return render_error({errc::internal,
+                             "cannot decrypt the payload of a timer: "
+                             "QUEEN_ENCRYPTION_KEY is missing or wrong"});
       view.attempts = timer.attempts;
       view.last_error = timer.last_error;
       view.headers = timer.headers;

@@ -162,7 +162,7 @@ LockResult = {
   slot?: int
   token?: int
   owner?: text | null
-  expiresAt?: time
+  expiresAt?: time | null "of a grant; null for a key that was put without a TTL"
   guard?: KvOperation "for the kv of a transaction"
   holders?: [{
     slot: int
@@ -188,7 +188,7 @@ constexpr described lock_routes[] = {
 
 constexpr std::string_view timer_types = R"(
 TimerOperation = {
-  op: 'schedule' | 'reschedule' | 'cancel'
+  op: 'schedule' | 'reschedule' | 'ensure' | 'cancel' "ensure keeps the next run of a timer with the same rule"
   queue: text
   timerKey?: text
   key?: text "the same"
@@ -197,6 +197,7 @@ TimerOperation = {
   delaySeconds?: int | null
   txn?: text | null "the future message's transactionId"
   payload?: any "a text is base64, all else the payload itself"
+  data?: any "in place of payload: always the value itself, also a text"
   payloadZstd?: bool | null
   headers?: Headers | null
   every?: 1000.. | null "milliseconds from run to run"
@@ -204,11 +205,11 @@ TimerOperation = {
   timeZone?: text | null
   until?: text | int | null
   count?: 1.. | null
-  catchUp?: 'one' | 'all' | null
+  catchUp?: 'one' | 'all' | 'none' | null
 }
 TimerResult = {
   ok: bool
-  status: 'scheduled' | 'rescheduled' | 'cancelled' | 'fired' | 'absent'
+  status: 'scheduled' | 'rescheduled' | 'kept' | 'cancelled' | 'fired' | 'duplicate' | 'absent'
   queue: text
   timerKey: text
   txn: text | null
