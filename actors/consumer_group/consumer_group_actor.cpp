@@ -1,5 +1,6 @@
 #include "actors/consumer_group/give_back.hpp"
 #include "actors/consumer_group/running_group.hpp"
+#include "actors/domain/where.hpp"
 #include "config/ensure.hpp"
 
 #include <caf/send.hpp>
@@ -46,7 +47,8 @@ void running_group::look_at(partition_id id) {
 // A group has one filter, whoever asks.
 bool running_group::refuses(const serve_pop& pop) const {
   auto& asked = pop.what->where;
-  if (asked.empty() || (subscription_ && subscription_->where == asked))
+  if (asked.empty() ||
+      (subscription_ && domain::same_filter(subscription_->where, asked)))
     return false;
   auto stored = subscription_ ? subscription_->where : std::string{};
   pop.client(error{
@@ -152,6 +154,7 @@ void running_group::claim_for(const start_claim& c,
   route.what.auto_ack = what.auto_ack;
   route.what.worker = what.worker;
   route.what.pause = pause;
+  route.what.joins_others = !pops_.at(c.ticket).granted.empty();
   self_->send(door_, std::move(route));
 }
 
@@ -161,6 +164,15 @@ void running_group::claimed(claim_answer answer) {
   auto& pop = i->second;
   state_.claimed(answer.ticket, answer.partition, answer.outcome,
                  context_->now());
+  // What the pop has already is delivered; the next one meets the failure.
+  if (answer.failure && pop.granted.empty() && !pop.gone) {
+    if (pop.what.by_labels)
+      self_->send(pop.what.by_labels,
+                  pop_over{pop.what.what->request_id, true});
+    pop.what.client(std::move(*answer.failure));
+    close(i);
+    return pump();
+  }
   auto pause = std::move(answer.pause);
   if (answer.outcome.granted)
     pop.granted.emplace_back(std::move(answer));
@@ -358,7 +370,9 @@ void running_group::arm() {
   wake_at(self_, *context_, at);
 }
 
-void running_group::wake() {
+void running_group::wake(domain::time_us asked_at) {
+  if (asked_at == armed_at_)
+    armed_at_ = 0; // it may have come early: see wake_at
   auto now = context_->now();
   if (idle() && now - last_used_ >= context_->limits.idle_unload_us) {
     rest();
@@ -430,7 +444,7 @@ consumer_group(consumer_group_actor::pointer self, context_ptr context,
       run->counted();
       run->queue_configured();
     },
-    [run](const wake&) { run->wake(); },
+    [run](const wake& alarm) { run->wake(alarm.at); },
     [run](const read_more&) { run->read_on(); },
     [run](const passivate&) { run->passivate(); },
   };

@@ -21,6 +21,7 @@ struct claim_answer {
   std::vector<domain::effect> effects;
   domain::popped_partition popped; // messages of the batch, with their owners
   write_pause_ptr pause;           // the claim's
+  std::optional<error> failure = std::nullopt; // the batch could not be read
 };
 
 using claimant_actor = caf::typed_actor<caf::reacts_to<claim_answer>>;
@@ -39,7 +40,8 @@ struct claim {
   std::string worker; // who asks: see domain::pop
   domain::queue_options options;
   domain::time_us now = 0;
-  write_pause_ptr pause; // of the messages that it is for, or null
+  write_pause_ptr pause;     // of the messages that it is for, or null
+  bool joins_others = false; // the pop has messages of other partitions
 };
 
 /// Consumer group to tenant group: pass this claim to the lease of that

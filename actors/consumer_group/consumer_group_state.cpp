@@ -197,7 +197,10 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
   if (h != hints_.end() && h->second.is == status::claiming &&
       !outcome.granted) {
     bool dirty = std::exchange(h->second.dirty, false);
-    if (std::exchange(h->second.outdated, false) || outcome.passed)
+    bool outdated = std::exchange(h->second.outdated, false);
+    if (outcome.suspect) // first in line, or it might never be alone
+      set(partition, h->second, status::ready, 1);
+    else if (outdated || outcome.passed)
       set(partition, h->second, status::ready, now);
     else if (outcome.again_at > now)
       set(partition, h->second, status::delayed, outcome.again_at);
@@ -218,6 +221,8 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
     t.limits.bytes -= std::min(t.limits.bytes, outcome.bytes);
     --t.limits.partitions;
   }
+  if (outcome.ends_pop)
+    t.limits.partitions = 0;
   seek(id, t);
 }
 

@@ -65,6 +65,10 @@ struct claim_outcome {
   bool busy = false;
   // The group took nothing of what was read, and has passed it: ask for more.
   bool passed = false;
+  // Not granted: the message may be poison, and waits for a pop of its own.
+  bool suspect = false;
+  // The pop claims no further partitions.
+  bool ends_pop = false;
 };
 
 class consumer_group_state {

@@ -1,5 +1,7 @@
 #include "actors/consumer_group/running_group.hpp"
 
+#include "actors/applier/former_groups.hpp"
+
 #include <caf/send.hpp>
 
 namespace queen::actors {
@@ -46,14 +48,26 @@ bool running_group::subscribed() {
 void running_group::subscribe(const domain::pop& first) {
   subscribing_ = true;
   subscription_ = first_subscription(first, me_.queue, context_->now());
+  if (read_deleted_queue())
+    subscription_->since_index = before_all;
   auto waiting = std::make_shared<in_flight>();
   waiting->call = subscription_call;
   waiting->listener = self_;
   store_subscription(std::move(waiting));
 }
 
+// The stored mark outlives this actor and its leader; the time in memory serves
+// raft groups below the format level of that mark.
+bool running_group::read_deleted_queue() const {
+  auto now = context_->now();
+  return now < former_until_ ||
+         former_groups::contains(*context_->store, me_.tenant, me_.queue,
+                                 me_.group, now);
+}
+
 void running_group::store_subscription(
   std::shared_ptr<const in_flight> waiting) {
+  former_until_ = 0;
   unstored_ = false;
   auto entry = std::make_shared<domain::log_entry>();
   entry->stamp = context_->now();
@@ -94,6 +108,8 @@ void running_group::queue_gone() {
   me_.queue_id = 0;
   state_.forget_all();
   state_.pause(false);
+  if (subscription_)
+    former_until_ = context_->now() + former_groups::kept_us;
   if (!queue_mode_)
     begin_again(before_all);
 }
@@ -115,6 +131,7 @@ void running_group::begin_again(uint64_t since) {
 
 void running_group::subscription_is(
   const queen::actors::subscription_is& news) {
+  former_until_ = 0;
   state_.pause(news.now && news.now->paused);
   if (queue_mode_ || subscribing_)
     return pump();

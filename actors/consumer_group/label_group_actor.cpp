@@ -30,7 +30,7 @@ public:
   void listed(const labelled_queues& some);
   void on_applied();
   void subscription_is(const queen::actors::subscription_is& news);
-  void wake();
+  void wake(time_us asked_at);
   void counted() { ++served_; }
   seen show(bool whole) const;
   void rest() {
@@ -271,7 +271,9 @@ void running_label_group::arm() {
   wake_at(self_, *context_, at);
 }
 
-void running_label_group::wake() {
+void running_label_group::wake(time_us asked_at) {
+  if (asked_at == armed_at_)
+    armed_at_ = 0; // it may have come early: see wake_at
   auto now = context_->now();
   if (idle() && now - last_used_ >= context_->limits.idle_unload_us) {
     rest();
@@ -325,7 +327,7 @@ label_group_actor::behavior_type label_group(label_group_actor::pointer self,
       run->counted();
       run->subscription_is(news);
     },
-    [run](const wake&) { run->wake(); },
+    [run](const wake& alarm) { run->wake(alarm.at); },
     [self](const passivate&) { self->quit(); },
   };
 }

@@ -10,13 +10,13 @@ using domain::time_us;
 void label_group_state::set(hints::iterator which, status is, time_us since) {
   auto& [id, hint] = *which;
   unknown_.erase(id);
-  ready_.erase({hint.since, id});
+  ready_.erase({hint.turn, hint.since, id});
   asked_ -= hint.is == status::asked ? 1 : 0;
-  hint = {is, since};
+  hint = {is, since, hint.is == status::ready ? hint.turn : turns_};
   if (is == status::unknown)
     unknown_.insert(id);
   if (is == status::ready)
-    ready_.insert({since, id});
+    ready_.insert({hint.turn, since, id});
   asked_ += is == status::asked ? 1 : 0;
 }
 
@@ -87,14 +87,17 @@ std::vector<label_action> label_group_state::next(time_us now) {
     end(deadlines_.begin()->second, out);
   while (!seeking_.empty() && !ready_.empty()) {
     auto ticket = *seeking_.begin();
-    auto queue = ready_.begin()->second;
+    auto queue = std::get<2>(*ready_.begin());
+    ++turns_;
     seeking_.erase(ticket);
     hurried_.erase(ticket);
     deadlines_.erase({pops_.at(ticket).deadline, ticket});
     set(queues_.find(queue), status::asked);
     out.push_back(try_queue{ticket, queue});
   }
-  if (seeking_.empty())
+  // Also while every pop is being served: a backlog in one queue must not keep
+  // the others unknown.
+  if (pops_.empty())
     return out;
   while (!unknown_.empty() && asked_ < asked_max_) {
     auto queue = *unknown_.begin();

@@ -1,7 +1,8 @@
 // One group that reads all queues with certain labels: which of them may have
 // something, and which pops wait. What is known of a queue is what its consumer
 // group said last. So a pop costs as much as the queues that have news, and one
-// that finds nothing costs nothing, whatever the number of queues.
+// that finds nothing costs nothing, whatever the number of queues. Queues
+// with messages are served in turn, however many partitions each has.
 
 #pragma once
 
@@ -10,6 +11,7 @@
 
 #include <map>
 #include <set>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -59,6 +61,7 @@ private:
   struct queue_hint {
     status is = status::unknown;
     domain::time_us since = 0; // ready
+    uint64_t turn = 0;         // ready: `turns_` when it became so
   };
   struct pop {
     bool waits = false;
@@ -72,7 +75,9 @@ private:
   size_t asked_max_;
   hints queues_;
   std::set<domain::queue_id> unknown_;
-  std::set<std::pair<domain::time_us, domain::queue_id>> ready_;
+  /// By turn, then by the age of their messages.
+  std::set<std::tuple<uint64_t, domain::time_us, domain::queue_id>> ready_;
+  uint64_t turns_ = 0; // pops that were sent to a queue
   size_t asked_ = 0;
   bool listed_ = false;
   std::map<ticket_id, pop> pops_;

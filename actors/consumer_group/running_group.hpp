@@ -53,7 +53,7 @@ public:
   void claimed(claim_answer answer);
   void planned(const planned_append& next);
   void on_applied(const applied& a);
-  void wake();
+  void wake(domain::time_us asked_at);
   void read_on();
   void passivate();
   void counted() { ++served_; }
@@ -70,6 +70,7 @@ private:
   void subscribe(const domain::pop& first);
   void store_subscription(std::shared_ptr<const in_flight> waiting);
   void unsubscribe();
+  bool read_deleted_queue() const;
   void begin_again(uint64_t since);
   void queue_gone();
   void open(serve_pop pop);
@@ -111,6 +112,7 @@ private:
   std::vector<label_listener> watchers_;
   bool told_nothing_ = false; // to all of them
   ticket_id last_ticket_ = 0;
+  domain::time_us former_until_ = 0; // see former_groups.hpp
   domain::time_us armed_at_ = 0;
   domain::time_us last_used_ = 0;
   uint64_t served_ = 0;

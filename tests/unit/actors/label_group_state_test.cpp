@@ -135,3 +135,20 @@ TEST_CASE("labels: only so many queues are loaded at a time") {
   g.says(1, queue_news::nothing);
   CHECK(g.next() == lines{"asks 3"});
 }
+
+TEST_CASE("labels: a new queue gets its turn beside an older backlog") {
+  group g{1};
+  g.says(1, queue_news::ready, start);
+  g.state.add(2);
+  g.open(1);
+  CHECK(g.next() == lines{"1 tries 1", "asks 2"});
+  std::string order;
+  for (ticket_id ticket = 2; ticket < 6; ++ticket) {
+    g.state.close(ticket - 1);
+    g.says(1, queue_news::ready, start); // always has the oldest partition
+    g.says(2, queue_news::ready, start + 1000);
+    g.open(ticket);
+    order += g.next().at(0).back();
+  }
+  CHECK(order == "1212");
+}
