@@ -71,6 +71,7 @@ void row_reader::read_group(const queue_record& queue, const std::string& name,
         return;
       ++out.behind;
       out.pending += pending;
+      out_.complete = out_.complete && !at.approximate;
       auto block =
         stored_blocks{rows_, queue.id, at.partition}.holding(at.oldest);
       if (!block)

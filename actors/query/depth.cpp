@@ -20,7 +20,10 @@ partition_depth begin(const position& at) {
 }
 
 void add(partition_depth& to, const position& at) {
+  if (at.pending() > 0 && (to.pending == 0 || at.oldest < to.oldest))
+    to.oldest = at.oldest;
   to.pending = std::max(to.pending, at.pending());
+  to.approximate = to.approximate || at.approximate;
   to.processing += at.leased_messages();
   if (!at.read)
     return;
@@ -76,6 +79,7 @@ void totals::add(const partition_depth& one) {
   unread += one.unread;
   partitions_pending += one.pending > 0;
   partitions_ready += one.ready() > 0;
+  approximate = approximate || one.approximate;
 }
 
 void totals::add(const totals& other) {
@@ -86,6 +90,7 @@ void totals::add(const totals& other) {
   unread += other.unread;
   partitions_pending += other.partitions_pending;
   partitions_ready += other.partitions_ready;
+  approximate = approximate || other.approximate;
 }
 
 message_times times_of(const persistence::store& from, domain::queue_id queue,

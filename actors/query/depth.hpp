@@ -10,10 +10,12 @@ namespace queen::actors::browse {
 struct partition_depth {
   domain::partition_id partition = 0;
   std::string name;
-  uint64_t kept = 0;       // messages
-  uint64_t pending = 0;    // of them, not passed by the group
-  uint64_t processing = 0; // of those, in a live lease
-  uint64_t unread = 0;     // given to no group yet
+  uint64_t kept = 0;           // messages
+  uint64_t pending = 0;        // of them, not passed by the group
+  uint64_t processing = 0;     // of those, in a live lease
+  uint64_t unread = 0;         // given to no group yet
+  domain::offset_t oldest = 0; // the first pending message, if there is one
+  bool approximate = false;    // see position
 
   uint64_t ready() const { return pending - std::min(pending, processing); }
 };
@@ -29,6 +31,7 @@ std::vector<partition_depth> depth_of(const persistence::store& from,
 struct totals {
   uint64_t partitions = 0, kept = 0, pending = 0, processing = 0, unread = 0;
   uint64_t partitions_pending = 0, partitions_ready = 0;
+  bool approximate = false; // see position
 
   void add(const partition_depth& one);
   void add(const totals& other);

@@ -2,7 +2,7 @@
 
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/partition/group_filter.hpp"
+#include "actors/query/waiting_count.hpp"
 
 #include <algorithm>
 
@@ -36,13 +36,16 @@ hold_of(const queue_record& queue,
     return where.cursor || out.pending == 0 ? std::nullopt : std::optional{out};
   }
   if (subscription && !subscription->where.empty()) {
-    auto taken = count_taken(group_filter{*subscription, key}, blocks,
-                             queue.name, row.name, where.at, row.next);
+    filter_scope scope{queue.name, row.name,
+                       where.cursor ? where.cursor->filter_floor : 0};
+    auto taken = count_waiting(group_filter{*subscription, key}, blocks, scope,
+                               where.at, row.next);
     if (taken.count == 0) {
       out.why = hold::filtered;
       return out;
     }
     out.pending = taken.count;
+    out.approximate = taken.approximate;
   }
   if (subscription && subscription->paused) {
     out.why = hold::paused;

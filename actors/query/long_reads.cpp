@@ -1,5 +1,6 @@
 #include "actors/query/explanation.hpp"
 #include "actors/query/long_read.hpp"
+#include "actors/query/positions.hpp"
 
 #include "actors/domain/stored_rows.hpp"
 
@@ -35,13 +36,18 @@ private:
   struct progress {      // of the groups in one partition
     offset_t cursor = 0; // the lowest
     uint64_t out = 0;    // messages in live batches
+    size_t groups = 0;   // that have a cursor
   };
   void add_cursor(std::string_view row_key, std::string_view value);
-  void add_partition(std::string_view row_key, std::string_view value);
+  void add_partition(const store& from, std::string_view row_key,
+                     std::string_view value);
+  offset_t lowest_start(const store& from, partition_id id,
+                        const partition_row& row) const;
 
   time_us now_;
   bool detailed_;
   row_walk cursors_, partitions_, dead_letters_;
+  std::optional<std::map<std::string, std::optional<group_record>>> groups_;
   std::map<partition_id, progress> progress_;
   queue_summary out_;
 };
@@ -55,12 +61,26 @@ void queue_count::add_cursor(std::string_view row_key, std::string_view value) {
     return;
   auto [at, fresh] = progress_.try_emplace(partition, progress{row.cursor, 0});
   auto& p = at->second;
+  ++p.groups;
   p.cursor = std::min(p.cursor, row.cursor);
   if (!row.lease_id.nil() && row.expires_at > now_)
     p.out += row.batch_end - std::max(row.cursor, row.batch_start);
 }
 
-void queue_count::add_partition(std::string_view row_key,
+/// Where the groups begin that have never read the partition.
+offset_t queue_count::lowest_start(const store& from, partition_id id,
+                                   const partition_row& row) const {
+  auto lowest = row.next;
+  stored_blocks blocks{from, out_.queue.id, id};
+  for (auto& [group, subscription] : *groups_)
+    if (!read_row<cursor_record>(from, key::cursor(out_.queue.id, group, id)))
+      lowest =
+        std::min(lowest, subscription ? start_of(*subscription, row, blocks)
+                                      : row.log_start);
+  return lowest;
+}
+
+void queue_count::add_partition(const store& from, std::string_view row_key,
                                 std::string_view value) {
   queue_id queue = 0;
   partition_counts counts;
@@ -72,6 +92,8 @@ void queue_count::add_partition(std::string_view row_key,
   counts.next = row.next;
   auto p = progress_.find(counts.id);
   auto is = p == progress_.end() ? progress{row.log_start} : p->second;
+  if (is.cursor > row.log_start && is.groups < groups_->size())
+    is.cursor = std::min(is.cursor, lowest_start(from, counts.id, row));
   auto done = std::clamp(is.cursor, row.log_start, row.next);
   auto left = row.next - done;
   counts.completed = done - row.log_start;
@@ -88,11 +110,13 @@ void queue_count::add_partition(std::string_view row_key,
 }
 
 bool queue_count::go_on(const store& from, size_t& rows) {
+  if (!groups_)
+    groups_ = browse::groups_of(from, out_.queue);
   return cursors_.go_on(from, rows, [this](auto row_key, auto value) {
     add_cursor(row_key, value);
     return true;
-  }) && partitions_.go_on(from, rows, [this](auto row_key, auto value) {
-    add_partition(row_key, value);
+  }) && partitions_.go_on(from, rows, [&](auto row_key, auto value) {
+    add_partition(from, row_key, value);
     return true;
   }) && dead_letters_.go_on(from, rows, [this](auto, auto) {
     ++out_.dead_letter;

@@ -2,8 +2,8 @@
 
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/partition/group_filter.hpp"
 #include "actors/query/first_positions.hpp"
+#include "actors/query/waiting_count.hpp"
 
 #include <algorithm>
 
@@ -27,6 +27,20 @@ void each_row(const store& from, const std::string& prefix, Visit visit) {
   first_rows(from, prefix, SIZE_MAX, visit);
 }
 
+void apply_filter(const group_filter& filter, const block_reader& blocks,
+                  std::string_view queue, position& at) {
+  filter_scope scope{queue, at.name, at.cursor.filter_floor};
+  if (auto leased = at.leased_messages(); leased > 0) {
+    auto end = at.cursor.batch_end;
+    at.leased_not_taken =
+      leased - count_waiting(filter, blocks, scope, end - leased, end).count;
+  }
+  auto taken = count_waiting(filter, blocks, scope, at.oldest, at.next);
+  at.not_taken = at.next - at.oldest - taken.count;
+  at.oldest = taken.first.value_or(at.next);
+  at.approximate = taken.approximate;
+}
+
 } // namespace
 
 uint64_t position::pending() const {
@@ -35,7 +49,9 @@ uint64_t position::pending() const {
 
 uint64_t position::leased_messages() const {
   auto from = std::max({cursor.cursor, cursor.batch_start, start});
-  return leased && cursor.batch_end > from ? cursor.batch_end - from : 0;
+  return leased && cursor.batch_end > from
+           ? cursor.batch_end - from - leased_not_taken
+           : 0;
 }
 
 void each_position(const store& from, time_us now, const queue_record& queue,
@@ -52,7 +68,7 @@ void first_positions(const store& from, time_us now, const queue_record& queue,
                      reach which, size_t most,
                      const std::function<void(const position&)>& visit) {
   auto filter = subscription ? group_filter{*subscription, from.payload_key}
-                             : group_filter{};
+                             : group_filter{group};
   // Both tables are in the order of partitions, so one pass over each will do.
   auto cursors = key::cursors_of(queue.id, group);
   auto at = from.scan(cursors, key::prefix_end(cursors));
@@ -82,12 +98,8 @@ void first_positions(const store& from, time_us now, const queue_record& queue,
     out.next = row.next;
     out.leased = !out.cursor.lease_id.nil() && out.cursor.expires_at > now;
     out.oldest = std::clamp(out.cursor.cursor, out.start, out.next);
-    if (filter.filters() && out.oldest < out.next) {
-      auto taken =
-        count_taken(filter, blocks, queue.name, row.name, out.oldest, out.next);
-      out.not_taken = out.next - out.oldest - taken.count;
-      out.oldest = taken.first.value_or(out.next);
-    }
+    if (filter.filters() && out.oldest < out.next)
+      apply_filter(filter, blocks, queue.name, out);
     visit(out);
   });
 }
@@ -122,7 +134,10 @@ std::optional<queue_record> queue_named(const store& from, const uuid& tenant,
 std::optional<group_record> subscription_of(const store& from,
                                             const queue_record& queue,
                                             const std::string& group) {
-  return stored_subscription(from, queue.tenant, queue.name, group);
+  if (auto own = stored_subscription(from, queue.tenant, queue.name, group))
+    return own;
+  return labelled_subscription(from, queue.tenant, queue.name, labels_of(queue),
+                               group);
 }
 
 std::map<std::string, std::optional<group_record>>
@@ -134,6 +149,13 @@ groups_of(const store& from, const queue_record& queue) {
              auto name = record.group;
              out[std::move(name)] = std::move(record);
            });
+  for (auto& asked : found_by(labels_of(queue)))
+    each_row(from, key::groups_of(queue.tenant, name_of(asked)),
+             [&](auto, auto value) {
+               auto group = stored_row<group_record>(value).group;
+               if (!out.contains(group))
+                 out[group] = subscription_of(from, queue, group);
+             });
   // A million partitions have as many cursors of a group: one is enough.
   auto all = key::cursors_of_queue(queue.id);
   auto rows = from.scan(all, key::prefix_end(all));

@@ -20,8 +20,11 @@ struct position {
   bool read = false;                    // the group has a cursor there
   domain::cursor_record cursor;         // else it says where the group begins
   bool leased = false;                  // a batch of it is out
-  uint64_t not_taken = 0;      // by its filter, of what it has not passed
-  domain::offset_t oldest = 0; // that it has not passed and takes
+  uint64_t not_taken = 0;        // by its filter, of what it has not passed
+  domain::offset_t oldest = 0;   // that it has not passed and takes
+  uint64_t leased_not_taken = 0; // by its filter, within the batch that is out
+  /// The filter was not applied to every message, so `pending` may be too high.
+  bool approximate = false;
 
   /// Messages that the group has not passed, and those of them in its batch.
   uint64_t pending() const;
@@ -52,13 +55,13 @@ std::optional<domain::queue_record> queue_named(const persistence::store& from,
                                                 const domain::uuid& tenant,
                                                 const std::string& name);
 
-/// None: the group has never popped here, or by labels only.
+/// Its own, or else the one by labels that covers the queue; none: neither.
 std::optional<domain::group_record>
 subscription_of(const persistence::store& from,
                 const domain::queue_record& queue, const std::string& group);
 
 /// The groups that read a queue, or will: by name, with their subscription when
-/// they have one.
+/// they have one. Includes groups that pop by labels which the queue has.
 std::map<std::string, std::optional<domain::group_record>>
 groups_of(const persistence::store& from, const domain::queue_record& queue);
 

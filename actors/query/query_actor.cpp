@@ -46,6 +46,11 @@ private:
 
 void running_query::finish(domain::reply answer) {
   done_ = true;
+  // A node below that level could not read the reply.
+  if (auto explained = std::get_if<domain::explain_reply>(&answer);
+      explained && !context_->can_write(7))
+    for (auto& partition : explained->partitions)
+      partition.approximate = false;
   for (auto queue : watched_)
     context_->consumers->remove(queue, self_);
   client_(std::move(answer));

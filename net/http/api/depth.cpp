@@ -1,7 +1,9 @@
 #include "net/http/api/depth.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/partition/block_reader.hpp"
 #include "actors/query/depth.hpp"
+#include "net/http/api/approximate.hpp"
 #include "net/http/api/gather_history.hpp"
 #include "net/http/api/list_page.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -48,16 +50,18 @@ rendered write_depth(const queue_record& queue,
             conflation ? all.partitions_pending : all.pending)
     .number("effectiveReady", conflation ? all.partitions_ready : all.ready())
     .number("unread", all.unread);
+  write_approximate(out, all.approximate);
   if (subscription && !subscription->where.empty())
     out.boolean("filtered", true).text("where", subscription->where);
   out.key("partitions").begin_array();
-  for (size_t i = 0; i < std::min(partitions.size(), listed_max); ++i)
+  for (size_t i = 0; i < std::min(partitions.size(), listed_max); ++i) {
     out.begin_object()
       .text("partition", partitions[i].name)
       .number("pending", partitions[i].pending)
       .number("processing", partitions[i].processing)
-      .number("ready", partitions[i].ready())
-      .end_object();
+      .number("ready", partitions[i].ready());
+    write_approximate(out, partitions[i].approximate).end_object();
+  }
   out.end_array().end_object();
   return {200, out.take(), {}};
 }
@@ -83,7 +87,7 @@ look by_label(const http_call& call, std::string_view list,
     }
     json_writer out{1024};
     out.begin_object().key(list).begin_array();
-    for (auto& [name, sums] : all)
+    for (auto& [name, sums] : all) {
       out.begin_object()
         .text(label, name)
         .number("queues", sums.first)
@@ -92,8 +96,9 @@ look by_label(const http_call& call, std::string_view list,
         .begin_object()
         .number("total", sums.second.kept)
         .number("pending", sums.second.pending)
-        .end_object()
         .end_object();
+      write_approximate(out, sums.second.approximate).end_object();
+    }
     out.end_array().end_object();
     return rendered{200, out.take(), {}};
   };
@@ -108,16 +113,11 @@ struct deep_partition {
 /// The age of the oldest message that some group has still to pass.
 int64_t lag_s(const persistence::store& rows, domain::time_us now,
               const deep_partition& of) {
-  browse::position oldest;
-  oldest.partition = of.depth.partition;
-  oldest.read = true;
-  if (auto partition = domain::read_row<domain::partition_row>(
-        rows, domain::key::partition(of.queue, oldest.partition))) {
-    oldest.start = partition->log_start;
-    oldest.next = partition->next;
-  }
-  oldest.cursor.cursor = oldest.next - std::min(oldest.next, of.depth.pending);
-  return browse::lag_us(rows, now, of.queue, oldest) / second_us;
+  auto block =
+    actors::stored_blocks{rows, of.queue, of.depth.partition}.holding(
+      of.depth.oldest);
+  return block ? std::max<int64_t>(0, now - block->created_at()) / second_us
+               : 0;
 }
 
 std::string write_partition(const persistence::store& rows, domain::time_us now,
@@ -129,6 +129,7 @@ std::string write_partition(const persistence::store& rows, domain::time_us now,
     .digits("id", depth.partition)
     .number("pending", depth.pending)
     .number("processing", depth.processing);
+  write_approximate(out, depth.approximate);
   if (!one.queue_name.empty())
     out.text("queue", one.queue_name);
   out.key("lagSeconds");
@@ -279,8 +280,8 @@ static rendered write_overview(const persistence::store& rows,
     .raw("processedPerSecond", rate_of(lately, use::ack_success))
     .end_object()
     .time("timestamp", now)
-    .number("statsAge", 0)
-    .end_object();
+    .number("statsAge", 0);
+  write_approximate(out, all.approximate).end_object();
   return {200, out.take(), {}};
 }
 

@@ -1,6 +1,7 @@
 #include "net/http/api/groups.hpp"
 
 #include "actors/query/explanation.hpp"
+#include "net/http/api/approximate.hpp"
 #include "net/http/api/list_page.hpp"
 #include "net/http/api/pop.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -25,6 +26,7 @@ struct standing {
   uint64_t lag = 0, behind = 0, cursors = 0;
   int64_t lag_s = 0;
   bool acked = false; // anything, ever
+  bool approximate = false;
 
   std::string_view state() const {
     if (lag_s > lagging_after_s)
@@ -34,7 +36,8 @@ struct standing {
 };
 
 bool has_acked(const position& at) {
-  return !at.cursor.released_lease.nil() || at.cursor.cursor > at.start;
+  return at.read &&
+         (!at.cursor.released_lease.nil() || at.cursor.cursor > at.start);
 }
 
 void write_times(json_writer& out) {
@@ -68,9 +71,10 @@ void write_group(json_writer& out, const persistence::store& rows,
                  const std::optional<domain::group_record>& subscription) {
   standing is;
   browse::each_position(
-    rows, now, queue, name, subscription, browse::reach::read_partitions,
+    rows, now, queue, name, subscription, browse::reach::all_partitions,
     [&](const position& at) {
-      ++is.cursors;
+      is.cursors += at.read;
+      is.approximate = is.approximate || at.approximate;
       is.lag += at.pending();
       is.behind += at.pending() > 0;
       is.acked = is.acked || has_acked(at);
@@ -95,18 +99,20 @@ void write_group(json_writer& out, const persistence::store& rows,
   write_subscription(out, subscription);
   write_times(out);
   write_filter(out, subscription);
+  write_approximate(out, is.approximate);
   out.text("storage", "segments").end_object();
 }
 
 /// A group on one queue.
-struct reading {
+struct group_reading {
   domain::queue_record queue;
   std::optional<domain::group_record> subscription;
 };
 
 /// What holds the partition's messages back, and who has them.
 void write_holder(json_writer& out, const persistence::store& rows,
-                  domain::time_us now, const reading& by, const position& at) {
+                  domain::time_us now, const group_reading& by,
+                  const position& at) {
   actors::queries::group_position where;
   where.row.name = at.name;
   where.row.log_start = at.start;
@@ -123,10 +129,11 @@ void write_holder(json_writer& out, const persistence::store& rows,
     .number("attempts", came_before ? at.cursor.redeliveries : 0)
     .text_or_null("lastError", at.cursor.last_error)
     .text_or_null("worker", at.leased ? at.cursor.worker : "");
+  write_approximate(out, at.approximate);
 }
 
 void write_position(json_writer& out, const persistence::store& rows,
-                    domain::time_us now, const reading& by,
+                    domain::time_us now, const group_reading& by,
                     const position& at) {
   auto lag = browse::lag_us(rows, now, by.queue.id, at);
   out.begin_object()
@@ -139,13 +146,14 @@ void write_position(json_writer& out, const persistence::store& rows,
     out.id(at.cursor.lease_id);
   else
     out.null();
-  out.number("totalConsumed", at.cursor.cursor).null("lastConsumedAt");
+  out.number("totalConsumed", at.read ? at.cursor.cursor : 0)
+    .null("lastConsumedAt");
   write_holder(out, rows, now, by, at);
   out.end_object();
 }
 
 struct late_partition {
-  std::shared_ptr<const reading> by;
+  std::shared_ptr<const group_reading> by;
   std::string group, name;
   position at; // its name has gone
   int64_t lag_us = 0;
@@ -160,9 +168,10 @@ std::vector<late_partition> late_ones(const persistence::store& rows,
   for (auto& queue : browse::queues_of(rows, tenant))
     for (auto& entry : browse::groups_of(rows, queue)) {
       auto& group = entry.first;
-      auto by = std::make_shared<const reading>(reading{queue, entry.second});
+      auto by = std::make_shared<const group_reading>(
+        group_reading{queue, entry.second});
       browse::each_position(
-        rows, now, queue, group, entry.second, browse::reach::read_partitions,
+        rows, now, queue, group, entry.second, browse::reach::all_partitions,
         [&](const position& at) {
           auto lag = browse::lag_us(rows, now, queue.id, at);
           if (at.pending() == 0 || lag < least_us)
@@ -219,9 +228,15 @@ parsed<look> describe_group(const http_call& call, const limits& bounds) {
     out.begin_object();
     for (auto& queue : browse::queues_of(rows, tenant)) {
       bool any = false;
-      const reading by{queue, browse::subscription_of(rows, queue, name)};
+      auto groups = browse::groups_of(rows, queue);
+      auto group = groups.find(name);
+      if (group == groups.end())
+        continue;
+      const group_reading by{queue, group->second};
       auto& subscription = by.subscription;
       auto visit = [&](const position& at) {
+        if (!at.read && at.pending() == 0)
+          return;
         if (!std::exchange(any, true)) {
           out.name(queue.name)
             .begin_object()
@@ -234,7 +249,7 @@ parsed<look> describe_group(const http_call& call, const limits& bounds) {
         write_position(out, rows, now, by, at);
       };
       browse::each_position(rows, now, queue, name, subscription,
-                            browse::reach::read_partitions, visit);
+                            browse::reach::all_partitions, visit);
       if (any)
         out.end_array().end_object();
     }

@@ -160,7 +160,8 @@ rendered write_list(const persistence::store& rows, domain::time_us now,
 
 rendered write_description(const persistence::store& rows, domain::time_us now,
                            const std::string& name,
-                           const domain::describe_queue_reply& reply) {
+                           const domain::describe_queue_reply& reply,
+                           uint64_t default_retry_delay_ms) {
   if (!reply.queue)
     return plain_error(errc::not_found, "no queue is named " + name);
   const auto& summary = *reply.queue;
@@ -169,6 +170,11 @@ rendered write_description(const persistence::store& rows, domain::time_us now,
   out.begin_object();
   write_summary(out, summary, more);
   write_messages(out, "totals", summary, more);
+  if (default_retry_delay_ms != 0)
+    out.key("defaults")
+      .begin_object()
+      .number("retryDelay", default_retry_delay_ms)
+      .end_object();
   out.number("partitionCount", summary.partitions)
     .key("partitions")
     .begin_array();
@@ -216,8 +222,8 @@ node_call recently(node_call list, const domain::uuid& tenant) {
     };
     of.queue_lists->ask(tenant, of.env, elsewhere, [&](const auto& put) {
       auto& env = of.env;
-      list(of, [post = of.post, put, &env,
-                begun = env.steady_us()](const rendered& made) {
+      list(of.shared(), [post = of.post, put, &env,
+                         begun = env.steady_us()](const rendered& made) {
         post([put, status = made.status, body = made.body,
               worked_us = env.steady_us() - begun] {
           put({status, body, {}}, worked_us);
@@ -244,11 +250,15 @@ parsed<node_call> describe_one_queue(const http_call& call,
   std::string name;
   if (auto wrong = read_path(call, bounds, name); !wrong.empty())
     return plain_error(errc::bad_request, wrong);
-  return counted_by_leader<domain::describe_queue_reply>(
-    call.tenant, domain::describe_queue{call.tenant, name},
-    [now = call.now, name](auto& rows, auto& reply) {
-      return write_description(rows, now, name, reply);
-    });
+  return node_call{[tenant = call.tenant, now = call.now, name](
+                     const node_services& services, const answer_port& answer) {
+    counted_by_leader<domain::describe_queue_reply>(
+      tenant, domain::describe_queue{tenant, name},
+      [now, name, delay_ms = services.settings.retry_delay_ms](auto& rows,
+                                                               auto& reply) {
+        return write_description(rows, now, name, reply, delay_ms);
+      })(services, answer);
+  }};
 }
 
 parsed<domain::delete_queue> parse_delete_queue(const http_call& call,

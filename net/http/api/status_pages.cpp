@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/depth.hpp"
+#include "net/http/api/approximate.hpp"
 #include "net/http/api/configure.hpp"
 #include "net/http/api/gather_history.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -49,6 +50,7 @@ void write_messages(json_writer& out, const browse::totals& of, uint64_t dead) {
     .number("completed", of.kept - of.pending)
     .number("deadLetter", dead)
     .number("unread", of.unread);
+  write_approximate(out, of.approximate);
 }
 
 void write_listed(json_writer& out, const persistence::store& rows,
@@ -114,7 +116,9 @@ void write_partition(json_writer& out, const persistence::store& rows,
     .digits("id", d.partition)
     .text("name", d.name)
     .time("createdAt", times.first);
-  write_messages(out, {1, d.kept, d.pending, d.processing, d.unread, 0, 0}, 0);
+  write_messages(
+    out, {1, d.kept, d.pending, d.processing, d.unread, 0, 0, d.approximate},
+    0);
   out.end_object()
     .key("stats")
     .begin_object()
@@ -223,10 +227,10 @@ void write_throughput(json_writer& out, const gathered_history& found,
     auto row = counts_in(at->second, queues);
     out.number("ingested", row[use::push_messages])
       .number("processed", row[use::ack_success]);
-    write_rate(out, "ingestedPerSecond", row[use::push_messages],
-               found.window.bucket_minutes);
-    write_rate(out, "processedPerSecond", row[use::ack_success],
-               found.window.bucket_minutes);
+    write_per_second(out, "ingestedPerSecond", row[use::push_messages],
+                     found.window.elapsed_minutes(bucket));
+    write_per_second(out, "processedPerSecond", row[use::ack_success],
+                     found.window.elapsed_minutes(bucket));
     out.end_object();
   }
   out.end_array();

@@ -15,6 +15,7 @@ StatusMessages = {
   completed: int
   deadLetter: int
   unread: int | null
+  approximate?: bool
   failed?: int | null
 }
 StatusQueue = {

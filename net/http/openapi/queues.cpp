@@ -88,6 +88,9 @@ QueueDetail = {
     }
   }] "at most 1000"
   partitionCount: int
+  defaults?: {
+    retryDelay: int
+  } "option defaults that the settings of this node change"
   messages: MessageCounts
   totals: MessageCounts
   pending: int
@@ -114,9 +117,10 @@ Depth = {
   unread: int
   filtered?: bool
   where?: text
-  partitions: [{partition: text, pending: int, processing: int, ready: int}]
+  approximate?: bool "a filter was not applied to every message: counts may be too high"
+  partitions: [{partition: text, pending: int, processing: int, ready: int, approximate?: bool}]
 }
-LabelSums = {queues: int, partitions: int, messages: {total: int, pending: int}, namespace?: text, task?: text}
+LabelSums = {queues: int, partitions: int, messages: {total: int, pending: int}, namespace?: text, task?: text, approximate?: bool}
 )";
 
 constexpr std::string_view list_parameters = R"({
@@ -148,7 +152,8 @@ constexpr described queue_routes[] = {
      namespace: text
      task: text
      storage: text
-     options: QueueOptions})"},
+     options: QueueOptions
+     warnings?: [text] "options that are set but have no effect"})"},
   {.method = "GET",
    .pattern = "/api/v1/resources/queues",
    .id = "listQueues",
@@ -185,7 +190,7 @@ constexpr described queue_routes[] = {
    .query = "{queue?: text}",
    .more_query = list_parameters,
    .answers = R"(200: {
-     partitions: [{partition: text, id: digits, pending: int, processing: int, lagSeconds: int | null}]
+     partitions: [{partition: text, id: digits, pending: int, processing: int, lagSeconds: int | null, approximate?: bool}]
      walked: int "how many were looked at"
      nextAfter?: text | null})"},
   {.method = "GET",
@@ -211,6 +216,7 @@ constexpr described queue_routes[] = {
      lag: {messages: int, seconds: int}
      throughput: {ingestedPerSecond: number | null, processedPerSecond: number | null}
      timestamp: time
+     approximate?: bool
      statsAge: int})"},
 };
 
@@ -221,7 +227,8 @@ GroupRow = {
   topics: [text]
   kind: text
   state: 'Stable' | 'Lagging' | 'Dead'
-  totalLag: int "messages not yet passed"
+  totalLag: int "messages that wait for the group, also in partitions that it has never read"
+  approximate?: bool "a filter was not applied to every message: counts may be too high"
   maxTimeLag: int "age of the oldest of them, in seconds"
   partitionsWithLag: int
   partitionCursors: int
@@ -260,6 +267,7 @@ GroupInQueue = {
     attempts?: int | null
     lastError?: text | null
     worker?: text | null
+    approximate?: bool
   }]
 }
 LaggingPartition = {
@@ -278,6 +286,7 @@ LaggingPartition = {
   attempts?: int | null
   lastError?: text | null
   worker?: text | null
+  approximate?: bool
 }
 Seek = {
   toEnd?: bool | null
@@ -399,6 +408,8 @@ DeadLetter = {
   retryCount: int
   createdAt: time
   failedAt: time
+  traceId: uuid | null
+  replayOf?: ReplayOf
   data?: any
   payload?: any
   headers: Headers | null
@@ -463,13 +474,15 @@ constexpr described letter_routes[] = {
    .pattern = "/api/v1/dlq/:id/replay",
    .id = "replayDeadLetter",
    .summary = "Pushes a dead letter again and removes it",
-   .body = "? {queue?: text | null, partition?: text | null}",
+   .body = "? {queue?: text | null, partition?: text | null, "
+           "deliverTo?: 'all' | 'group' | null}",
    .answers = "200: Replayed",
    .refusal = "ReplayError"},
   {.method = "POST",
    .pattern = "/api/v1/messages/:partitionId/:transactionId/retry",
    .id = "retryMessage",
    .summary = "Replays the newest dead letter of a message",
+   .query = "{deliverTo?: 'all' | 'group'}",
    .answers = "200: Replayed",
    .refusal = "ReplayError"},
   {.method = "POST",
@@ -485,6 +498,7 @@ constexpr described letter_routes[] = {
      from?: text | int | null
      to?: text | int | null
      limit?: 1..10000 | null
+     deliverTo?: 'all' | 'group' | null "group: only the dead letter's own"
      dryRun?: bool | null "only counts"})",
    .answers = R"(200: {
      success: bool
@@ -492,6 +506,7 @@ constexpr described letter_routes[] = {
      matched: int
      moved: int
      duplicate: int
+     otherGroups?: [text] "of a dry run: groups that would receive a message again"
      remaining: int "that this call did not reach"})"},
   {.method = "DELETE",
    .pattern = "/api/v1/messages/:partitionId/*transactionId",
