@@ -1,0 +1,83 @@
+// Binary bodies of pushes and transactions.
+
+#include "net/http/api/binary.hpp"
+#include "net/http/json/json_reader.hpp"
+#include "net/http/json/json_text.hpp"
+#include "tests/fuzz/parsers/target.hpp"
+#include "tests/support/binary_body.hpp"
+
+namespace queen::fuzz {
+
+namespace {
+
+struct counted_ids : net::id_source {
+  domain::uuid next() override { return domain::make_uuid_v7(1, ++last, 0); }
+  uint64_t last = 0;
+};
+
+void check_body(const result<net::binary_body>& body) {
+  if (!body)
+    return expect(body.reason().code != errc::internal &&
+                    net::is_utf8(body.reason().detail),
+                  "a rejection is the client's error, with a printable reason");
+  ++accepted_inputs;
+  for (auto& item : body->pushes) {
+    expect(net::is_json(item.payload.view), "every payload is JSON");
+    expect(item.headers.empty() || net::is_json(item.headers),
+           "headers are JSON");
+    expect(net::is_utf8(item.queue) && net::is_utf8(item.partition) &&
+             net::is_utf8(item.transaction_id),
+           "names and ids are UTF-8");
+  }
+}
+
+void check(std::string bytes) {
+  net::http_call call;
+  call.body = std::make_shared<const std::string>(std::move(bytes));
+  counted_ids ids;
+  if (net::is_binary(call, net::binary_push))
+    check_body(net::read_binary_push(call, {}, ids));
+  else if (net::is_binary(call, net::binary_transaction))
+    check_body(net::read_binary_transaction(call, {}, ids));
+}
+
+} // namespace
+
+std::vector<std::string> seeds() {
+  using test::bytes;
+  constexpr uint8_t packed_whole = 1, has_ids = 4, packed_frames = 8;
+  constexpr uint32_t one = 1;
+  auto plain = bytes{}
+                 .number(one)
+                 .text<uint16_t>("orders")
+                 .text<uint16_t>("customer-1")
+                 .number(one)
+                 .text<uint16_t>("order-7")
+                 .text<uint32_t>(R"({"total":[7,"euros"]})")
+                 .done();
+  auto frames = test::packed_group(
+    "orders", "p", {{"a", "1"}, {"", "[2]", {{"type", "paid"}}, 2}});
+  return {
+    bytes{}.raw("QPB1").number(has_ids).raw(plain).done(),
+    bytes{}
+      .raw("QPB1")
+      .number(uint8_t{packed_whole | has_ids})
+      .number(static_cast<uint32_t>(plain.size()))
+      .raw(test::zstd(plain))
+      .done(),
+    bytes{}.raw("QPB1").number(packed_frames).number(one).raw(frames).done(),
+    bytes{}
+      .raw("QTB1")
+      .number(uint8_t{0})
+      .text<uint32_t>(R"({"kv":[]})")
+      .number(one)
+      .raw(frames)
+      .done()};
+}
+
+} // namespace queen::fuzz
+
+int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  queen::fuzz::check(queen::fuzz::as_text(data, size));
+  return 0;
+}
