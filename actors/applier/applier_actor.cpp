@@ -160,7 +160,8 @@ void tell(applier_actor::pointer self, running& run,
       self->send(run.wiring.tenants,
                  leading{d.leads, run.consumers, run.wiring.state->last_stamp(),
                          run.wiring.state->next_queue_id(),
-                         run.wiring.state->next_partition_id()});
+                         run.wiring.state->next_partition_id(),
+                         run.wiring.state->clock_lag_us()});
     }
 }
 

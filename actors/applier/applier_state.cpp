@@ -1,8 +1,11 @@
 #include "actors/applier/applier_state.hpp"
+#include "actors/applier/former_groups.hpp"
 
 #include "actors/applier/group_rows.hpp"
+#include "actors/applier/version_gap.hpp"
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
 
 #include <algorithm>
@@ -68,6 +71,10 @@ result<void> applier_state::load() {
   if (!level)
     return level.reason();
   level_ = static_cast<format_level>(level->value_or(first_level));
+  auto lag = number(key::meta(clock_lag_row));
+  if (!lag)
+    return lag.reason();
+  clock_lag_us_ = static_cast<time_us>(lag->value_or(0));
   if (auto loaded = spaces_.load(); !loaded)
     return loaded;
   if (auto loaded = load_counter(next_queue_); !loaded)
@@ -356,6 +363,16 @@ result<void> applier_state::on(context& now, const put_cursor& what) {
 }
 
 result<void> applier_state::on(context& now, const put_group& what) {
+  // A consumer group may store its subscription again while a pause or a new
+  // filter is on its way. The stored row is then the newer one.
+  if (level_ >= 7)
+    if (auto stored = read_row<group_record>(
+          rows_.store(),
+          key::group(what.tenant, what.group.queue, what.group.group));
+        stored && stored->created_at == what.group.created_at)
+      return {};
+  if (level_ >= former_groups::since)
+    former_groups::forget(rows_, what.tenant, what.group);
   applied_group done{what.tenant, what.group};
   // The leader does not know the index of an entry that it proposes.
   if (done.group.mode == subscription_mode::from_new &&
@@ -392,8 +409,26 @@ result<void> applier_state::on(context& now, const change_group& what) {
 // -- the cluster --------------------------------------------------------------
 
 result<void> applier_state::on(context&, const check_payload_key& what) {
+  // The first key stays. It was checked when the store was opened, or below.
+  if (rows_.get(key::meta(payload_key_row)))
+    return {};
+  if (auto matches =
+        persistence::check_key(rows_.store().payload_key, what.sealed);
+      !matches)
+    return matches;
   rows_.put(key::meta(payload_key_row), what.sealed);
   return {};
+}
+
+result<void> applier_state::on(context&, const record_clock_lag& effect) {
+  clock_lag_us_ = effect.lag_us;
+  rows_.put(key::meta(clock_lag_row),
+            encode_number(static_cast<uint64_t>(effect.lag_us)));
+  return {};
+}
+
+result<void> applier_state::on(context&, const skip_versions& effect) {
+  return leave_version_gap(rows_, effect.from, level_);
 }
 
 result<void> applier_state::on(context&, const name_cluster& what) {

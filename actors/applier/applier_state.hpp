@@ -37,6 +37,7 @@ public:
   format_level level() const { return level_; }
   uint64_t applied_term() const { return applied_.term; }
   domain::time_us last_stamp() const { return applied_.stamp; }
+  domain::time_us clock_lag_us() const { return clock_lag_us_; }
   /// Above every id that an entry ever used: the leader plans from here.
   domain::queue_id next_queue_id() const { return next_queue_.value; }
   domain::partition_id next_partition_id() const {
@@ -104,6 +105,8 @@ private:
   result<void> on(context&, const domain::end_rows&);
   result<void> on(context&, const domain::end_lease&);
   result<void> on(context&, const domain::name_cluster&);
+  result<void> on(context&, const domain::record_clock_lag&);
+  result<void> on(context&, const domain::skip_versions&);
   result<void> on(context&, const domain::erase_cursor&);
   result<void> on(context&, const domain::change_group&);
   result<void> on(context&, const domain::erase_dead_letters&);
@@ -148,6 +151,7 @@ private:
   position applied_;
   position written_;
   format_level level_ = first_level;
+  domain::time_us clock_lag_us_ = 0;
   uint64_t outcome_range_ = 0; // the newest
   counter next_queue_{"next_queue_id"};
   counter next_partition_{"next_partition_id"};

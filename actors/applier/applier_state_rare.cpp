@@ -2,6 +2,7 @@
 // of a queue.
 
 #include "actors/applier/applier_state.hpp"
+#include "actors/applier/former_groups.hpp"
 
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
@@ -132,11 +133,13 @@ result<void> applier_state::on(context& now, const file_dead_letter& what) {
   dead.retries = what.retries;
   dead.offset = what.offset;
   dead.failed_at = now.out.stamp;
-  // What retention took before this entry is filed without its content.
+  // Before level 7, what retention had taken was filed without its content.
   dead.payload = "null";
   auto block = block_at(now, what);
   if (!block)
     return block.reason();
+  if (!*block && what.keeps_origin)
+    return {};
   if (*block) {
     auto message = append_block::view(
       *block, static_cast<uint32_t>(what.offset - (*block)->first()));
@@ -144,6 +147,9 @@ result<void> applier_state::on(context& now, const file_dead_letter& what) {
     dead.message_id = message.message_id;
     dead.payload = message.payload;
     dead.headers = message.headers;
+    dead.trace_id = message.trace_id;
+    dead.pushed_at = message.created_at;
+    dead.replay_of = message.replay_of;
   }
   rows_.put_unread(key::dead_letter(what.queue, what.id), encode(dead, level_));
   return {};
@@ -408,6 +414,8 @@ result<void> applier_state::erase_named(context& now, const erase_queue& what,
     });
   if (!due)
     return due;
+  if (what.queue != 0 && level_ >= former_groups::since)
+    former_groups::remember(rows_, what.tenant, what.name, now.out.stamp);
   for (const auto& prefix : {key::groups_of(what.tenant, what.name),
                              key::timers_of(what.tenant, what.name)})
     if (auto erased = rows_.erase_prefix(prefix, written); !erased)

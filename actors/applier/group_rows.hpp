@@ -10,5 +10,6 @@ inline constexpr const char* level_row = "level";
 inline constexpr const char* cluster_row = "cluster";
 /// Where the versions of tenants' keys begin that have none yet; 0 without it.
 inline constexpr const char* versions_from_row = "kv_versions_from";
+inline constexpr const char* clock_lag_row = "clock_lag";
 
 } // namespace queen::actors

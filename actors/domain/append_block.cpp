@@ -71,6 +71,7 @@ result<block_ptr> append_block::parse(persistence::shared_row row,
     message_fields message = read_message(in);
     if (!in.good())
       return damaged("cut message");
+    block->has_replays_ |= !message.replay_of.empty();
     if (!(message.flags & message_flag::transaction_id)) {
       entry.minted = static_cast<uint32_t>(block->minted_ids_.size());
       if (entry.minted == 0)
@@ -112,6 +113,7 @@ message_view append_block::view(const block_ptr& self, uint32_t i) {
   view.trace_id = message.trace_id;
   view.payload = message.payload;
   view.headers = message.headers;
+  view.replay_of = message.replay_of;
   view.producer_sub = message.producer_sub;
   view.created_at = self->created_at_;
   view.owner = self;

@@ -3,6 +3,7 @@
 //   format level (1)  number (1; operations.def)  fields
 
 #include "actors/domain/call_codec.hpp"
+#include "actors/domain/cron.hpp"
 
 namespace queen::domain {
 
@@ -18,6 +19,7 @@ void describe(Codec& field, push_item& x) {
   field(x.payload);
   field(x.producer_sub);
   field.since(3, x.headers);
+  field.since(7, x.replay_of);
 }
 
 template <class Codec>
@@ -86,6 +88,14 @@ void describe(Codec& field, timer_op& x) {
   field.since(4, x.recurs);
   field.since(4, x.by_hand);
   field.since(4, x.next_id);
+  field.since(7, x.ensure);
+  field.since(7, x.skip);
+  // Whichever node leads later has to parse the stored line.
+  if constexpr (std::is_same_v<Codec, level_finder>)
+    if (x.recurs && !x.recurs->cron.empty())
+      if (auto line = cron_line::parse(x.recurs->cron);
+          line && line->uses_extended_syntax())
+        field.need(7);
 }
 
 template <class Codec>
@@ -148,6 +158,7 @@ void describe(Codec& field, replay_dead_letter& x) {
   field(x.to_queue);
   field(x.to_partition);
   field.since(5, x.who);
+  field.since(7, x.own_group_only);
 }
 
 template <class Codec>
@@ -174,6 +185,7 @@ void describe(Codec& field, replay_dead_letters& x) {
   field(x.limit);
   field(x.dry_run);
   field.since(5, x.who);
+  field.since(7, x.own_group_only);
 }
 
 template <class Codec>

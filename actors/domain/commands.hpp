@@ -28,9 +28,10 @@ struct push_item {
   std::string transaction_id; // empty: the message id's text
   uuid message_id;
   std::optional<uuid> trace_id;
-  slice payload;            // JSON text as received
-  std::string producer_sub; // empty: null on the wire
-  std::string headers;      // a JSON object; empty: none
+  slice payload;              // JSON text as received
+  std::string producer_sub;   // empty: null on the wire
+  std::string headers;        // a JSON object; empty: none
+  std::string replay_of = {}; // an encoded replay_origin; empty: not a copy
 
   /// The client gave no transaction id.
   bool minted() const { return transaction_id.empty(); }
@@ -126,6 +127,10 @@ struct timer_op {
   bool by_hand = false;
   /// Of a timer that recurs: its next run's message, or the extra one's.
   uuid next_id;
+  /// Keeps the next run of a stored timer that has the same rule.
+  bool ensure = false;
+  /// With `fire`: the run was missed, so it is skipped without a message.
+  bool skip = false;
 };
 
 /// Which route a transaction came by: it decides how verdicts are read. Only
@@ -252,6 +257,7 @@ struct replay_dead_letter {
   std::string transaction_id;
   std::optional<std::string> to_queue, to_partition;
   std::string who;
+  bool own_group_only = false; // only the dead letter's group gets the copy
 };
 /// Of one message, of every group; or all of a queue.
 struct remove_dead_letters {
@@ -272,6 +278,7 @@ struct replay_dead_letters {
   uint32_t limit = 1000;
   bool dry_run = false;
   std::string who;
+  bool own_group_only = false; // only the dead letter's group gets the copy
 };
 
 // -- traces -------------------------------------------------------------------

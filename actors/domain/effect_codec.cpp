@@ -52,13 +52,17 @@ static void describe(field_reader& in, append& x) {
     message.producer_sub = read.producer_sub;
     message.payload = in.share(read.payload);
     message.headers = read.headers;
+    message.replay_of = read.replay_of;
   }
 }
 
 static void describe(level_finder& finder, append& x) {
-  for (const auto& message : x.messages)
+  for (const auto& message : x.messages) {
     if (!message.headers.empty())
       finder.need(3);
+    if (!message.replay_of.empty())
+      finder.need(7);
+  }
 }
 
 template <class Codec>
@@ -79,6 +83,7 @@ void describe(Codec& field, file_dead_letter& x) {
   field(x.offset);
   field(x.retries);
   field(x.error);
+  field.since(7, x.keeps_origin);
 }
 
 template <class Codec>
@@ -212,6 +217,16 @@ void describe(Codec& field, watch_space& x) {
 template <class Codec>
 void describe(Codec& field, check_payload_key& x) {
   field(x.sealed);
+}
+
+template <class Codec>
+void describe(Codec& field, record_clock_lag& x) {
+  field(x.lag_us);
+}
+
+template <class Codec>
+void describe(Codec& field, skip_versions& x) {
+  field(x.from);
 }
 
 template <class Codec>

@@ -33,6 +33,12 @@ struct cursor_record {
   uint32_t expired = 0;
   std::string worker; // who holds the lease, by its own word; empty: unknown
   std::string last_error; // of the ack that last brought messages back
+  /// Messages below this offset were in a batch that expired without an ack,
+  /// so they are delivered one at a time; 0: there are none.
+  offset_t suspect_end = 0;
+  /// After a seek in this partition, messages of earlier entries are filtered
+  /// as if the entry of this index had pushed them.
+  uint64_t filter_floor = 0;
 
   bool operator==(const cursor_record&) const = default;
 };
@@ -47,6 +53,14 @@ inline time_us held_until(const cursor_record& row,
                   row.held_since + int64_t{options.retry_delay} * 1000);
 }
 
+/// A replaced filter. It applies to messages pushed up to the entry `until`.
+struct past_filter {
+  std::string where;
+  uint64_t until = 0;
+
+  bool operator==(const past_filter&) const = default;
+};
+
 struct group_record { // subscription of a (queue name, group)
   std::string queue, group;
   subscription_mode mode = subscription_mode::from_new;
@@ -59,6 +73,8 @@ struct group_record { // subscription of a (queue name, group)
   /// one counted for what was pushed up to the entry `where_since`.
   std::string where, where_before;
   uint64_t where_since = 0;
+  /// The filters that preceded `where_before`, oldest first.
+  std::vector<past_filter> older_filters = {};
 
   bool operator==(const group_record&) const = default;
 };
@@ -82,7 +98,8 @@ struct stored_message { // as an append carries it; offset and time come at
   std::optional<uuid> trace_id;
   std::string producer_sub;
   slice payload;
-  std::string headers; // a JSON object; empty: none
+  std::string headers;        // a JSON object; empty: none
+  std::string replay_of = {}; // an encoded replay_origin; empty: not a copy
 };
 
 // -- effects ------------------------------------------------------------------
@@ -119,6 +136,9 @@ struct file_dead_letter {
   offset_t offset = 0;
   uint32_t retries = 0;
   std::string error;
+  /// Requires level 7, at which a dead letter keeps the message's trace id and
+  /// origin. Nothing is filed for a message that retention has removed.
+  bool keeps_origin = false;
 };
 struct put_group {
   uuid tenant;
@@ -239,6 +259,17 @@ struct check_payload_key {
 /// together. Drawn once, by the entry that raises group 0 to level 2.
 struct name_cluster {
   uuid id;
+};
+
+/// An upper bound of how far the cluster clock is behind true time, so that a
+/// restart of all nodes does not jump over it.
+struct record_clock_lag {
+  time_us lag_us = 0;
+};
+/// Key versions continue at `from` or above, and all watches are reset: lost
+/// members may have issued versions that this log lacks.
+struct skip_versions {
+  version_t from = 0;
 };
 
 // clang-format off

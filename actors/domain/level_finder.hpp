@@ -42,8 +42,10 @@ public:
   }
   template <class T>
   void since(format_level first, const T& value) {
-    if (!is_default(value))
-      need(first);
+    if (is_default(value))
+      return;
+    need(first);
+    (*this)(value); // its own fields may be of a later level
   }
   template <class T>
   void since(format_level first, const T& value, const T& standard) {

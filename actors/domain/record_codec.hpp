@@ -63,6 +63,14 @@ void describe(Codec& field, cursor_record& x) {
   field.since(3, x.expired);
   field.since(5, x.worker);
   field.since(5, x.last_error);
+  field.since(7, x.suspect_end);
+  field.since(7, x.filter_floor);
+}
+
+template <class Codec>
+void describe(Codec& field, past_filter& x) {
+  field(x.where);
+  field(x.until);
 }
 
 template <class Codec>
@@ -78,6 +86,7 @@ void describe(Codec& field, group_record& x) {
   field.since(3, x.where);
   field.since(3, x.where_before);
   field.since(3, x.where_since);
+  field.since(7, x.older_filters);
 }
 
 template <class Codec>
@@ -88,6 +97,7 @@ void describe(Codec& field, recurrence& x) {
   field(x.until);
   field(x.count);
   field(x.catches_up);
+  field.since(7, x.skips_missed);
 }
 
 template <class Codec>
@@ -140,6 +150,7 @@ void write_fields(field_writer& out, const T& value) {
 //   [trace id (16)]   flag 2
 //   [producer sub]    flag 4
 //   [headers]         flag 8, from level 3 on
+//   [replay origin]   flag 16, from level 7 on
 //   payload
 
 namespace message_flag {
@@ -147,7 +158,8 @@ inline constexpr uint8_t transaction_id = 1;
 inline constexpr uint8_t trace_id = 2;
 inline constexpr uint8_t producer_sub = 4;
 inline constexpr uint8_t headers = 8;
-inline constexpr uint8_t all = 15;
+inline constexpr uint8_t replay_of = 16;
+inline constexpr uint8_t all = 31;
 } // namespace message_flag
 
 /// The least that one message takes: id, flags, an empty payload's length.
@@ -158,7 +170,7 @@ struct message_fields {
   uint8_t flags = 0;
   std::string_view transaction_id; // empty without its flag
   std::optional<uuid> trace_id;
-  std::string_view producer_sub, headers, payload;
+  std::string_view producer_sub, headers, replay_of, payload;
 };
 
 inline void write_message(field_writer& out, const stored_message& message,
@@ -173,6 +185,8 @@ inline void write_message(field_writer& out, const stored_message& message,
     flags |= message_flag::producer_sub;
   if (!message.headers.empty())
     flags |= message_flag::headers;
+  if (!message.replay_of.empty())
+    flags |= message_flag::replay_of;
   out.byte(flags);
   if (own_transaction_id)
     out.text(message.transaction_id);
@@ -182,6 +196,8 @@ inline void write_message(field_writer& out, const stored_message& message,
     out.text(message.producer_sub);
   if (!message.headers.empty())
     out.text(message.headers);
+  if (!message.replay_of.empty())
+    out.text(message.replay_of);
   out.text(message.payload.view);
 }
 
@@ -199,15 +215,17 @@ inline message_fields read_message(field_reader& in) {
     message.producer_sub = in.text();
   if (message.flags & message_flag::headers)
     message.headers = in.text();
+  if (message.flags & message_flag::replay_of)
+    message.replay_of = in.text();
   message.payload = in.text();
   return message;
 }
 
 /// An upper bound of what write_message writes.
 inline size_t message_bytes_max(const stored_message& message) {
-  return 16 + 1 + 16 + 4 * 10 + message.transaction_id.size() +
-         message.producer_sub.size() + message.headers.size() +
-         message.payload.view.size();
+  return 16 + 1 + 16 + 5 * 10 + message.transaction_id.size() +
+         message.replay_of.size() + message.producer_sub.size() +
+         message.headers.size() + message.payload.view.size();
 }
 
 } // namespace queen::domain

@@ -20,6 +20,7 @@ struct message_view {
   time_us created_at = 0;
   std::string_view headers;          // a JSON object; empty: none
   std::shared_ptr<const void> owner; // keeps the views alive
+  std::string_view replay_of = {};   // an encoded replay_origin, or empty
 };
 
 // -- transaction, push, ack, kv, timers ---------------------------------------
@@ -30,6 +31,8 @@ struct ack_result {
   bool dlq = false;
   bool lease_released = false;
   bool noop = false;
+  /// Messages before this one that the ack completed without naming them.
+  uint64_t also_completed = 0;
 };
 
 struct push_result {
@@ -87,7 +90,8 @@ enum class timer_status : uint8_t {
   rescheduled,
   cancelled,
   absent,
-  fired
+  fired,
+  kept // by `ensure`: the next run is unchanged
 };
 
 struct timer_result {
@@ -178,6 +182,8 @@ struct held_partition {
   hold why = hold::ready;
   time_us until = 0; // 0: no time ends it
   uuid lease_id;     // of `leased`
+  /// `pending` is an upper bound: the filter was not applied to all messages.
+  bool approximate = false;
 };
 struct explain_reply {
   std::vector<held_partition> partitions;
@@ -201,6 +207,8 @@ struct count_reply {
 struct replays_reply {
   uint64_t matched = 0, moved = 0, duplicate = 0;
   uint64_t remaining = 0; // matches that were not reached
+  /// Of a dry run: groups that would receive another group's dead letter.
+  std::vector<std::string> other_groups = {};
 };
 
 struct changed_key {

@@ -24,11 +24,15 @@ void describe(Codec& field, message_view& x) {
   field(x.created_at);
   if (field.level() >= 3)
     field.view(x.headers, x.owner);
+  if (field.level() >= 7)
+    field.view(x.replay_of, x.owner);
 }
 
 static void describe(level_finder& finder, message_view& x) {
   if (!x.headers.empty())
     finder.need(3);
+  if (!x.replay_of.empty())
+    finder.need(7);
 }
 
 // -- transaction --------------------------------------------------------------
@@ -40,6 +44,7 @@ void describe(Codec& field, ack_result& x) {
   field(x.dlq);
   field(x.lease_released);
   field(x.noop);
+  field.since(7, x.also_completed);
 }
 
 template <class Codec>
@@ -96,7 +101,7 @@ void describe(Codec& field, kv_result& x) {
 
 template <class Codec>
 void describe(Codec& field, timer_result& x) {
-  field.choice(x.status, timer_status::fired);
+  field.choice(x.status, timer_status::kept);
   field(x.txn);
   field(x.message_id);
   field(x.deliver_at);
@@ -105,6 +110,8 @@ void describe(Codec& field, timer_result& x) {
 static void describe(level_finder& finder, timer_result& x) {
   if (x.status == timer_status::fired)
     finder.need(4);
+  if (x.status == timer_status::kept)
+    finder.need(7);
 }
 
 template <class Codec>
@@ -144,6 +151,7 @@ void describe(Codec& field, held_partition& x) {
   field.choice(x.why, hold::older);
   field(x.until);
   field(x.lease_id);
+  field.since(7, x.approximate);
 }
 
 template <class Codec>
@@ -157,6 +165,7 @@ void describe(Codec& field, replays_reply& x) {
   field(x.moved);
   field(x.duplicate);
   field(x.remaining);
+  field.since(7, x.other_groups);
 }
 
 template <class Codec>

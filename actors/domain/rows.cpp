@@ -1,6 +1,7 @@
 #include "actors/domain/rows.hpp"
 
 #include "actors/domain/record_codec.hpp"
+#include "actors/domain/replay_origin.hpp"
 
 namespace queen::domain {
 
@@ -29,6 +30,19 @@ void describe(Codec& field, dead_letter_row& x) {
   field(x.payload);
   field.since(3, x.headers);
   field.since(3, x.offset);
+  field.since(7, x.trace_id);
+  field.since(7, x.pushed_at);
+  field.since(7, x.replay_of);
+}
+
+template <class Codec>
+void describe(Codec& field, replay_origin& x) {
+  field(x.message_id);
+  field(x.transaction_id);
+  field(x.pushed_at);
+  field(x.group);
+  field(x.own_group_only);
+  field(x.newer_from);
 }
 
 template <class Codec>
@@ -222,6 +236,15 @@ result<outcome_row> decode_outcome(std::string_view bytes) {
 
 result<queue_address> decode_queue_address(std::string_view bytes) {
   return decode_row<queue_address>(bytes, "queue address");
+}
+
+std::string encode(const replay_origin& origin) {
+  return encode_row(origin, replay_origin_level,
+                    48 + origin.transaction_id.size() + origin.group.size());
+}
+
+result<replay_origin> decode_replay_origin(std::string_view bytes) {
+  return decode_row<replay_origin>(bytes, "replay origin");
 }
 
 // The same at every level.

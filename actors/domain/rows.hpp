@@ -62,6 +62,9 @@ struct dead_letter_row {
   std::string payload, headers;
   /// None: of a timer, or of level 2 and below.
   std::optional<offset_t> offset;
+  std::optional<uuid> trace_id = std::nullopt;
+  time_us pushed_at = 0;      // of the message; 0: unknown
+  std::string replay_of = {}; // an encoded replay_origin; empty: not a copy
 
   bool operator==(const dead_letter_row&) const = default;
 };
@@ -115,6 +118,8 @@ public:
   uint64_t hash(uint32_t i) const; // id_hash of the transaction id
   std::string_view transaction_id(uint32_t i) const;
   size_t bytes() const { return row_.bytes.size(); }
+  /// Whether any of its messages is the copy of a dead letter.
+  bool has_replays() const { return has_replays_; }
   /// `self` keeps the views alive.
   static message_view view(const std::shared_ptr<const append_block>& self,
                            uint32_t i);
@@ -124,6 +129,7 @@ private:
   offset_t first_ = 0;
   time_us created_at_ = 0;
   uint64_t index_ = 0;
+  bool has_replays_ = false;
   struct record {
     uint32_t position; // in row_
     uint32_t minted;   // index into minted_ids_, or own_id

@@ -43,6 +43,8 @@ struct vote {
   /// Judged on effects that are decided and not applied yet: an answer that
   /// writes nothing must wait until they are.
   bool on_planned = false;
+  /// Of a lease participant: the id of its live lease; nil: it has none.
+  domain::uuid live_lease = {};
 };
 
 } // namespace queen::actors

@@ -16,8 +16,9 @@ constexpr offset_t few = 32;
 // -- the batch ----------------------------------------------------------------
 
 void lease_batch::keep(std::vector<domain::block_ptr> blocks, offset_t from,
-                       offset_t end) {
+                       offset_t end, std::vector<offset_t> delivered) {
   blocks_ = std::move(blocks);
+  delivered_ = std::move(delivered);
   from_ = from;
   end_ = end;
   index_.clear();
@@ -25,6 +26,14 @@ void lease_batch::keep(std::vector<domain::block_ptr> blocks, offset_t from,
 
 bool lease_batch::covers(offset_t from, offset_t to) const {
   return !blocks_.empty() && from >= from_ && to <= end_;
+}
+
+uint64_t lease_batch::count(offset_t from, offset_t to) const {
+  if (delivered_.empty())
+    return to - from;
+  return static_cast<uint64_t>(
+    std::lower_bound(delivered_.begin(), delivered_.end(), to) -
+    std::lower_bound(delivered_.begin(), delivered_.end(), from));
 }
 
 std::optional<offset_t> lease_batch::find(std::string_view transaction_id,
@@ -89,6 +98,12 @@ const domain::partition_row& batch_lookup::row() {
 
 offset_t batch_lookup::next() {
   return row().next;
+}
+
+uint64_t batch_lookup::count(offset_t from, offset_t to) {
+  if (batch_.covers(from, to))
+    return batch_.count(from, to);
+  return group_.count(stored_, row().name, std::max(from, row().rows_from), to);
 }
 
 offset_t batch_lookup::recognised_from() {

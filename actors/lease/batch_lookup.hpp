@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/lease/group_rows_view.hpp"
 #include "actors/lease/lease_state.hpp"
 #include "actors/partition/block_reader.hpp"
 
@@ -14,10 +15,13 @@ namespace queen::actors {
 class lease_batch {
 public:
   /// The messages at [from, end), which `blocks` hold, and more perhaps.
+  /// `delivered` lists their offsets if the group was not given all of them.
   void keep(std::vector<domain::block_ptr> blocks, domain::offset_t from,
-            domain::offset_t end);
+            domain::offset_t end, std::vector<domain::offset_t> delivered = {});
   void drop() { keep({}, 0, 0); }
   bool covers(domain::offset_t from, domain::offset_t to) const;
+  /// How many messages were delivered in a range that it covers.
+  uint64_t count(domain::offset_t from, domain::offset_t to) const;
   std::optional<domain::offset_t> find(std::string_view transaction_id,
                                        domain::offset_t from,
                                        domain::offset_t to);
@@ -34,26 +38,34 @@ private:
   };
   std::vector<domain::block_ptr> blocks_; // oldest first, no gap
   domain::offset_t from_ = 0, end_ = 0;
-  std::vector<place> index_; // in order of the hash
+  std::vector<domain::offset_t> delivered_; // empty: all
+  std::vector<place> index_;                // in order of the hash
 };
 
 class batch_lookup : public message_lookup {
 public:
   batch_lookup(lease_batch& batch, const block_reader& stored,
-               const domain::queue_options& options, domain::time_us now)
-    : batch_(batch), stored_(stored), options_(options), now_(now) {}
+               group_rows_view& group, const domain::queue_options& options,
+               domain::time_us now)
+    : batch_(batch), stored_(stored), group_(group), options_(options),
+      now_(now) {}
 
   std::optional<domain::offset_t> find(std::string_view transaction_id,
                                        domain::offset_t from,
                                        domain::offset_t to) override;
   domain::offset_t recognised_from() override;
   domain::offset_t next() override;
+  uint64_t count(domain::offset_t from, domain::offset_t to) override;
+  std::optional<std::string> other_holder(std::string_view lease) override {
+    return group_.other_holder(lease, now_);
+  }
 
 private:
   const domain::partition_row& row();
 
   lease_batch& batch_;
   const block_reader& stored_;
+  group_rows_view& group_;
   const domain::queue_options& options_;
   domain::time_us now_;
   std::optional<domain::partition_row> row_;

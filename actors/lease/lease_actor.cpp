@@ -5,7 +5,8 @@
 #include "actors/group/look.hpp"
 #include "actors/group/vote_on.hpp"
 #include "actors/lease/batch_lookup.hpp"
-#include "actors/partition/group_filter.hpp"
+#include "actors/lease/batch_messages.hpp"
+#include "actors/partition/conflation.hpp"
 
 #include <caf/send.hpp>
 
@@ -23,6 +24,9 @@ constexpr call_id own_calls = call_id{1} << 61;
 constexpr format_level holds_since = 3;
 // And who holds a lease, and why messages came back last.
 constexpr format_level tells_since = 5;
+// The level of poison isolation, `alsoCompleted`, the origins of dead letters
+// and filter floors.
+constexpr format_level isolates_since = 7;
 // A filter looks at so many messages at once: some milliseconds.
 constexpr uint32_t filtered_at_once = 1024;
 constexpr uint64_t filtered_bytes_at_once = 1 << 20;
@@ -73,6 +77,14 @@ private:
   };
 
   void judge(const prepare& b);
+  vote judge_acks(const prepare& b, domain::time_us now);
+  uint64_t filter_floor_after(const domain::move_group& seek);
+  group_rows_view group_rows() const {
+    return {*context_->store, me_.tenant, me_.queue, state_};
+  }
+  void keep_origins(std::vector<domain::effect>& effects) const;
+  bool give_up(const domain::queue_options& options);
+  void fail(const claim& c, error why);
   bool idle() const { return !holder_ && !reading_ && waiting_.empty(); }
   void release(call_id call);
   void drain();
@@ -85,10 +97,11 @@ private:
                   const lease_state::claim_range& range, offset_t from);
   void grant_selected(claim& c, const batch_read& batch,
                       const lease_state::claim_range& range, offset_t from);
-  void grant(const claim& c, const batch_read& batch, offset_t from,
-             offset_t end, std::vector<domain::message_view> messages);
-  const group_filter& filter_of(const domain::group_record& group);
-  std::string partition_name();
+  void grant(const claim& c, const std::vector<domain::block_ptr>& blocks,
+             offset_t from, offset_t end,
+             std::vector<domain::message_view> messages, bool suspect);
+  const group_filter& filter_of(const claim& c);
+  const std::string& partition_name();
 
   lease_actor::pointer self_;
   context_ptr context_;
@@ -104,7 +117,7 @@ private:
   uint64_t last_token_ = 0;
   call_id last_own_call_ = own_calls;
   std::optional<domain::group_record> filtered_by_;
-  group_filter filter_;
+  group_filter filter_{me_.group};
   idle_passivation idle_;
 };
 
@@ -132,7 +145,8 @@ void running_lease::judge(const prepare& b) {
   // A prepare may have waited for others since the tenant group saw it.
   auto now = std::max(b.now, context_->now());
   if (b.extend) {
-    auto verdict = state_.judge_extend(*b.extend, b.options, now);
+    auto verdict =
+      state_.judge_extend(*b.extend, b.options, now, context_->clock_lag_us());
     out.extended = std::move(verdict.reply);
     out.effects = std::move(verdict.effects);
   } else if (b.move) {
@@ -141,20 +155,49 @@ void running_lease::judge(const prepare& b) {
       visited_by_ = b.call;
     auto row = stored_.row();
     auto verdict =
-      state_.judge_move(row ? target_of(*b.move, *row, stored_) : std::nullopt);
+      state_.judge_move(row ? target_of(*b.move, *row, stored_) : std::nullopt,
+                        filter_floor_after(*b.move));
     out.moved = verdict.moved;
     out.effects = std::move(verdict.effects);
   } else {
-    batch_lookup messages{batch_, stored_, b.options, now};
-    auto verdict =
-      state_.judge_acks(*b.what, b.items, kept(b.options), now, messages,
-                        context_->level() >= tells_since);
-    out = vote_on(b, verdict);
-    out.acks = std::move(verdict.acks);
+    out = judge_acks(b, now);
   }
   if (out.reason == domain::refusal::none)
     holder_ = b.call;
   hand(among(), self_, b.collector, std::move(out));
+}
+
+// A call may have no acks here, and only require the lease.
+vote running_lease::judge_acks(const prepare& b, domain::time_us now) {
+  auto rows = group_rows();
+  batch_lookup messages{batch_, stored_, rows, b.options, now};
+  auto verdict = state_.judge_acks(*b.what, b.items, kept(b.options), now,
+                                   messages, context_->level() >= tells_since);
+  keep_origins(verdict.effects);
+  auto out = vote_on(b, verdict);
+  out.acks = std::move(verdict.acks);
+  out.live_lease = state_.live_lease(now);
+  // An older member could not read a count in a stored or forwarded reply.
+  bool encoded = context_->clustered() || b.what->fingerprint != 0;
+  for (auto& ack : out.acks)
+    if (ack.also_completed != 0 && encoded &&
+        !context_->can_write(isolates_since))
+      ack.also_completed = 0;
+  return out;
+}
+
+// A seek of the whole queue clears the group's filter history instead.
+uint64_t running_lease::filter_floor_after(const domain::move_group& seek) {
+  auto group = seek.partition ? group_rows().subscription() : std::nullopt;
+  return group && group->where_since != 0 && context_->can_write(isolates_since)
+           ? group->where_since + 1
+           : 0;
+}
+
+void running_lease::keep_origins(std::vector<domain::effect>& effects) const {
+  for (auto& effect : effects)
+    if (auto letter = std::get_if<domain::file_dead_letter>(&effect))
+      letter->keeps_origin = context_->can_write(isolates_since);
 }
 
 // While a member of an older version could not read a retryDelay, messages come
@@ -231,6 +274,28 @@ void running_lease::decline(const claim& c, claim_outcome outcome) {
   hand(among(), self_, c.claimant, std::move(out));
 }
 
+// The partition goes to the back of the line, so that others are still served.
+void running_lease::fail(const claim& c, error why) {
+  claim_answer out;
+  out.ticket = c.ticket;
+  out.partition = me_.partition;
+  out.call = c.call;
+  out.outcome.passed = out.outcome.ends_pop = true;
+  out.failure = std::move(why);
+  hand(among(), self_, c.claimant, std::move(out));
+}
+
+bool running_lease::give_up(const domain::queue_options& options) {
+  if (!state_.exhausted(options))
+    return false;
+  auto row = stored_.row();
+  auto effects =
+    state_.give_up(options, context_->env->new_uuid(), row ? row->log_start : 0,
+                   context_->can_write(isolates_since));
+  keep_origins(effects);
+  return write(std::move(effects));
+}
+
 offset_t running_lease::start_of(const claim& c) const {
   auto row = state_.row() || !c.subscription ? std::nullopt : stored_.row();
   return row ? actors::start_of(*c.subscription, *row, stored_) : 0;
@@ -244,8 +309,8 @@ void running_lease::claimed(claim c) {
   if (!no.busy)
     no.again_at =
       state_.busy_until(c.options, std::max(c.now, context_->now()));
-  if (!no.busy && no.again_at == 0 && c.options.delivery_limit != 0)
-    no.busy = write(state_.give_up(c.options, context_->env->new_uuid()));
+  if (!no.busy && no.again_at == 0)
+    no.busy = give_up(c.options);
   if (no.busy || no.again_at != 0) {
     skip_read(c);
     decline(c, no);
@@ -281,27 +346,6 @@ void running_lease::claimed(claim c) {
   on_read(batch);
 }
 
-// Where a batch from `from` on ends that may have so many bytes of payloads.
-offset_t within(uint64_t bytes, const batch_read& batch, offset_t from,
-                offset_t end) {
-  uint64_t whole = 0;
-  for (auto& block : batch.blocks)
-    whole += block->bytes();
-  if (whole <= bytes)
-    return end;
-  whole = 0;
-  for (auto& block : batch.blocks)
-    for (auto at = std::max(from, block->first());
-         at < std::min(end, block->end()); ++at) {
-      auto message = domain::append_block::view(
-        block, static_cast<uint32_t>(at - block->first()));
-      whole += message.payload.size() + message.headers.size();
-      if (whole > bytes && at != from)
-        return at;
-    }
-  return end;
-}
-
 void running_lease::on_read(const batch_read& batch) {
   if (!reading_ || reading_->token != batch.token)
     return;
@@ -312,25 +356,26 @@ void running_lease::on_read(const batch_read& batch) {
   auto range = state_.plan_claim(
     {start, batch.log_start, c.batch, c.options.delivery_limit});
   auto from = range.from;
-  if (!batch.blocks.empty())
+  // Only the last block was read, and its copy may not be the newest message.
+  bool ends_with_copy = !filters(c) && c.subscription &&
+                        c.subscription->conflation && has_replays(batch);
+  if (!batch.blocks.empty() && !ends_with_copy)
     from = std::max(from, batch.blocks.front()->first());
-  if (filters(c))
+  if (range.suspect && c.joins_others) {
+    claim_outcome later;
+    later.suspect = later.ends_pop = true;
+    decline(c, later);
+  } else if (ends_with_copy) {
+    auto wider = batch;
+    wider.blocks = conflation_window(stored_, batch.blocks.back(), from,
+                                     filtered_at_once, filtered_bytes_at_once);
+    grant_selected(c, wider, range, from);
+  } else if (filters(c) || has_replays(batch)) {
     grant_selected(c, batch, range, from);
-  else
+  } else {
     grant_next(c, batch, range, from);
+  }
   drain();
-}
-
-std::vector<domain::message_view> messages_of(const batch_read& batch,
-                                              offset_t from, offset_t end) {
-  std::vector<domain::message_view> out;
-  out.reserve(end - from);
-  for (auto& block : batch.blocks)
-    for (auto at = std::max(from, block->first());
-         at < std::min(end, block->end()); ++at)
-      out.push_back(domain::append_block::view(
-        block, static_cast<uint32_t>(at - block->first())));
-  return out;
 }
 
 void running_lease::grant_next(const claim& c, const batch_read& batch,
@@ -347,17 +392,20 @@ void running_lease::grant_next(const claim& c, const batch_read& batch,
     nothing.again_at = batch.again_at;
     return decline(c, nothing);
   }
-  end = within(c.bytes, batch, from, std::min(end, batch.blocks.back()->end()));
-  grant(c, batch, from, end, messages_of(batch, from, end));
+  end =
+    end_within(c.bytes, batch, from, std::min(end, batch.blocks.back()->end()));
+  grant(c, batch.blocks, from, end, messages_of(batch, from, end),
+        range.suspect);
 }
 
 // -- groups that filter -------------------------------------------------------
 
-const group_filter&
-running_lease::filter_of(const domain::group_record& group) {
-  if (filtered_by_ != group) {
-    filtered_by_ = group;
-    filter_ = group_filter{group, context_->store->payload_key};
+const group_filter& running_lease::filter_of(const claim& c) {
+  if (filtered_by_ != c.subscription) {
+    filtered_by_ = c.subscription;
+    filter_ = c.subscription
+                ? group_filter{*c.subscription, context_->store->payload_key}
+                : group_filter{me_.group};
   }
   return filter_;
 }
@@ -369,19 +417,29 @@ void running_lease::grant_selected(claim& c, const batch_read& batch,
                                    offset_t from) {
   selection_limits within;
   within.from = from;
-  within.newest_only = c.subscription->conflation;
+  within.newest_only = c.subscription && c.subscription->conflation;
   within.until = within.newest_only
                    ? batch.deliverable_end
                    : std::min(batch.deliverable_end, range.until);
   within.messages = range.taken;
   within.bytes = c.bytes;
-  auto found = select_messages(filter_of(*c.subscription), batch.blocks,
-                               me_.queue, partition_name(), within);
+  auto& filter = filter_of(c);
+  filter_scope scope{me_.queue, partition_name(), state_.filter_floor()};
+  auto blocks = batch.blocks;
+  auto selected = select_messages(filter, blocks, scope, within);
+  if (!selected)
+    return fail(c, selected.reason());
+  auto& found = *selected;
+  if (within.newest_only)
+    if (auto judged = prefer_newer(filter, stored_, scope, from, found, blocks);
+        !judged)
+      return fail(c, judged.reason());
   // A newer one may be behind what was read.
   bool goes_on = within.newest_only && found.first > from &&
                  found.looked_upto < batch.deliverable_end;
   if (!found.messages.empty() && !goes_on)
-    return grant(c, batch, found.first, found.end, std::move(found.messages));
+    return grant(c, blocks, found.first, found.end, std::move(found.messages),
+                 range.suspect);
   auto upto = found.messages.empty() ? found.looked_upto : found.first;
   if (upto > from) {
     write({state_.pass(upto)});
@@ -393,26 +451,30 @@ void running_lease::grant_selected(claim& c, const batch_read& batch,
   decline(c, nothing);
 }
 
-std::string running_lease::partition_name() {
+const std::string& running_lease::partition_name() {
   if (me_.partition_name.empty())
     if (auto row = stored_.row())
       me_.partition_name = row->name;
   return me_.partition_name;
 }
 
-void running_lease::grant(const claim& c, const batch_read& batch,
+void running_lease::grant(const claim& c,
+                          const std::vector<domain::block_ptr>& blocks,
                           offset_t from, offset_t end,
-                          std::vector<domain::message_view> messages) {
+                          std::vector<domain::message_view> messages,
+                          bool suspect) {
   auto seconds = c.lease_seconds.value_or(c.options.lease_time);
   lease_state::claim_grant what;
   what.lease_id = c.lease_id;
   what.from = from;
   what.end = end;
-  what.expires_at = context_->now() + int64_t{seconds} * 1000000;
+  what.expires_at = context_->now() + padded(int64_t{seconds} * 1000000,
+                                             context_->clock_lag_us());
   what.auto_ack = c.auto_ack;
   if (!c.worker.empty() && context_->can_write(tells_since))
     what.worker = c.worker;
   what.delivery_limit = c.options.delivery_limit;
+  what.isolates = suspect && context_->can_write(isolates_since);
   auto granted = state_.grant(what);
   holder_ = c.call;
   claim_answer out;
@@ -422,6 +484,7 @@ void running_lease::grant(const claim& c, const batch_read& batch,
   out.lease = self_;
   out.pause = c.pause;
   out.outcome.granted = true;
+  out.outcome.ends_pop = suspect;
   out.outcome.messages = static_cast<uint32_t>(messages.size());
   for (auto& message : messages)
     out.outcome.bytes += message.payload.size() + message.headers.size();
@@ -431,9 +494,13 @@ void running_lease::grant(const claim& c, const batch_read& batch,
   out.popped.id = me_.partition;
   out.popped.seen_below = granted.seen_below;
   out.popped.attempt = granted.attempt;
+  std::vector<offset_t> delivered;
+  if (messages.size() != end - from)
+    for (auto& message : messages)
+      delivered.push_back(message.offset);
   out.popped.messages = std::move(messages);
   if (!c.auto_ack)
-    batch_.keep(batch.blocks, from, end);
+    batch_.keep(blocks, from, end, std::move(delivered));
   hand(among(), self_, c.claimant, std::move(out));
 }
 

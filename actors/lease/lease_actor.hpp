@@ -33,6 +33,7 @@ struct lease_identity {
   domain::partition_id partition = 0;
   std::string queue, partition_name, group;
   std::string key; // its name in the tenant group's directory
+  domain::uuid tenant = {};
 };
 
 lease_actor::behavior_type lease(lease_actor::pointer self, context_ptr context,

@@ -1,6 +1,8 @@
 #include "actors/lease/lease_state.hpp"
 
+#include "actors/domain/ack_rejections.hpp"
 #include "actors/domain/text.hpp"
+#include "actors/group/slew.hpp"
 
 #include <algorithm>
 
@@ -14,7 +16,7 @@ namespace {
 constexpr size_t few_leases = 8;
 // Of an error in the cursor's row, which is written with every batch.
 constexpr size_t error_bytes_max = 512;
-constexpr const char* no_such_lease = "invalid or expired lease";
+constexpr auto no_such_lease = ack_rejection::invalid_lease;
 
 // The same on every resubmission of the call, and on every node.
 uuid derived_id(const uuid& call, uint64_t number) {
@@ -150,10 +152,15 @@ ack_result lease_state::judge(const transaction& call, const ack_item& ack,
   ack_result out;
   bool whole = call.kind == call_kind::transaction;
   bool completes = ack.status == ack_status::completed;
+  // First, or the ack could pass for a repeat in a group that it was not for.
+  if (ack.lease_id && !is_live_lease(*ack.lease_id, now))
+    if (auto holder = messages.other_holder(*ack.lease_id)) {
+      out.error = std::string{ack_rejection::wrong_group} + '"' + *holder +
+                  "\"; name that group in the ack";
+      return out;
+    }
   if (!row_) {
-    out.error = ack.lease_id ? no_such_lease
-                             : "unresolvable: the group has no cursor on "
-                               "this partition";
+    out.error = ack.lease_id ? no_such_lease : ack_rejection::no_cursor;
     return out;
   }
   bool has_lease = fenced(call, ack, now, out);
@@ -172,7 +179,7 @@ ack_result lease_state::judge(const transaction& call, const ack_item& ack,
   auto offset = locate(ack, now, messages);
   if (!offset) {
     if (out.error.empty())
-      out.error = "unresolvable: no message with this transactionId";
+      out.error = ack_rejection::no_message;
     return out;
   }
   if (*offset < row_->cursor) {
@@ -183,13 +190,13 @@ ack_result lease_state::judge(const transaction& call, const ack_item& ack,
       return out;
     }
     if (out.error.empty())
-      out.error = "the message is already committed";
+      out.error = ack_rejection::already_committed;
     return out;
   }
   if (!out.error.empty())
     return out; // a fence that does not hold
   if (holds && (*offset < row_->batch_start || *offset >= row_->batch_end)) {
-    out.error = "the message is not in the batch of this lease";
+    out.error = ack_rejection::not_in_batch;
     return out;
   }
   out.success = true;
@@ -219,9 +226,27 @@ lease_state::judge_acks(const transaction& call,
       effective.push_back({out.acks.size(), item, *at, ack.status});
     out.acks.push_back(std::move(verdict));
   }
-  if (!effective.empty())
-    settle(call, effective, options, now, keeps_errors, out);
+  if (!effective.empty()) {
+    auto cursor = settle(call, effective, options, now, keeps_errors, out);
+    count_unnamed(std::move(effective), cursor, messages, out);
+  }
   return out;
+}
+
+// Each ack reports the gap between the previous named message and its own, so
+// the results of a call add up to all that it completed implicitly.
+void lease_state::count_unnamed(std::vector<found> acks, offset_t cursor,
+                                message_lookup& messages,
+                                acks_verdict& out) const {
+  auto earlier = [](auto& a, auto& b) { return a.offset < b.offset; };
+  if (!std::is_sorted(acks.begin(), acks.end(), earlier))
+    std::stable_sort(acks.begin(), acks.end(), earlier);
+  auto from = row_->cursor;
+  for (auto& ack : acks) {
+    if (auto to = std::min(ack.offset, cursor); from < to)
+      out.acks[ack.result].also_completed = messages.count(from, to);
+    from = ack.offset + 1;
+  }
 }
 
 // -- what the acks of one call do together ------------------------------------
@@ -327,10 +352,10 @@ void lease_state::hold(cursor_record& row, const transaction& call,
   }
 }
 
-void lease_state::settle(const transaction& call,
-                         const std::vector<found>& effective,
-                         const queue_options& options, time_us now,
-                         bool keeps_errors, acks_verdict& out) const {
+offset_t lease_state::settle(const transaction& call,
+                             const std::vector<found>& effective,
+                             const queue_options& options, time_us now,
+                             bool keeps_errors, acks_verdict& out) const {
   auto what = progress_of(effective, options);
   auto next = row_after(what);
   if (what.comes_back) {
@@ -362,13 +387,15 @@ void lease_state::settle(const transaction& call,
     out.effects.push_back(dead_letter(call, *ack));
   out.effects.push_back(
     put_cursor{me_.queue, me_.partition, me_.group, next, closed});
+  return next.cursor;
 }
 
 // -- extensions ---------------------------------------------------------------
 
 lease_state::extend_verdict
 lease_state::judge_extend(const extend_lease& call,
-                          const queue_options& options, time_us now) const {
+                          const queue_options& options, time_us now,
+                          time_us clock_lag_us) const {
   extend_verdict out;
   if (!is_live_lease(call.lease_id, now)) {
     out.reply.error = "unknown or expired lease";
@@ -380,8 +407,8 @@ lease_state::judge_extend(const extend_lease& call,
     closed = next.lease_id;
     take_back(next);
   } else {
-    next.expires_at =
-      now + int64_t{call.seconds.value_or(options.lease_time)} * 1000000;
+    const int64_t seconds = call.seconds.value_or(options.lease_time);
+    next.expires_at = now + padded(seconds * 1000000, clock_lag_us);
   }
   out.reply.renewed = 1;
   out.reply.expires_at = next.expires_at;
@@ -390,8 +417,8 @@ lease_state::judge_extend(const extend_lease& call,
   return out;
 }
 
-lease_state::move_verdict
-lease_state::judge_move(std::optional<offset_t> to) const {
+lease_state::move_verdict lease_state::judge_move(std::optional<offset_t> to,
+                                                  uint64_t filter_floor) const {
   move_verdict out;
   if (!to && !row_)
     return out;
@@ -405,6 +432,8 @@ lease_state::judge_move(std::optional<offset_t> to) const {
   auto next = row_.value_or(cursor_record{});
   end_lease(next);
   next.cursor = *to;
+  next.suspect_end = 0;
+  next.filter_floor = filter_floor;
   next.last_error.clear();
   next.retries = next.expired = 0;
   next.held_until = next.held_since = 0;
@@ -426,21 +455,36 @@ uint32_t lease_state::expired_deliveries() const {
   return row_->expired + (ran_out ? 1 : 0);
 }
 
+// Includes the batch that has just expired without an ack.
+offset_t lease_state::suspect_end() const {
+  if (!row_)
+    return 0;
+  bool ran_out = !row_->lease_id.nil() && row_->cursor == row_->batch_start;
+  return std::max(row_->suspect_end, ran_out ? row_->batch_end : 0);
+}
+
+bool lease_state::exhausted(const queue_options& options) const {
+  return options.delivery_limit != 0 &&
+         expired_deliveries() >= options.delivery_limit;
+}
+
 std::vector<effect> lease_state::give_up(const queue_options& options,
-                                         const uuid& letter) const {
+                                         const uuid& letter, offset_t log_start,
+                                         bool isolates) const {
   std::vector<effect> out;
-  if (options.delivery_limit == 0 ||
-      expired_deliveries() < options.delivery_limit)
+  if (!exhausted(options) || row_->cursor < log_start)
     return out;
   if (keeps_dead_letters(options))
     out.emplace_back(file_dead_letter{letter, me_.queue, me_.partition,
                                       me_.group, row_->cursor, row_->retries,
                                       "delivery limit"});
-  out.push_back(pass(row_->cursor + 1));
+  auto passed = pass(row_->cursor + 1);
+  passed.cursor.suspect_end = isolates ? suspect_end() : 0;
+  out.emplace_back(std::move(passed));
   return out;
 }
 
-effect lease_state::pass(offset_t upto) const {
+put_cursor lease_state::pass(offset_t upto) const {
   auto next = row_.value_or(cursor_record{});
   auto closed = next.lease_id;
   next.cursor = upto;
@@ -467,7 +511,10 @@ lease_state::plan_claim(const claim_request& what) const {
       std::min<offset_t>(what.batch, out.until - out.from));
   }
   // One of them may have ended its worker: alone it harms no other.
-  if (what.delivery_limit != 0 && expired_deliveries() > 0)
+  out.suspect = what.delivery_limit != 0 &&
+                (out.from < suspect_end() ||
+                 (expired_deliveries() > 0 && out.from == row_->cursor));
+  if (out.suspect)
     out.messages = out.taken = 1;
   return out;
 }
@@ -483,6 +530,8 @@ lease_state::granted lease_state::grant(const claim_grant& what) const {
   // What failed or ran out before counts for the same message only.
   bool same = row_ && what.from == row_->cursor;
   next.expired = same && what.delivery_limit != 0 ? expired_deliveries() : 0;
+  bool suspect = what.delivery_limit != 0 && what.from < suspect_end();
+  next.suspect_end = suspect && what.isolates ? suspect_end() : 0;
   if (!same) {
     next.retries = 0;
     next.last_error.clear();
@@ -497,7 +546,8 @@ lease_state::granted lease_state::grant(const claim_grant& what) const {
     next.cursor = what.end;
     next.lease_id = {};
     next.expires_at = 0;
-    next.redeliveries = 0;
+    if (what.end >= next.seen_below)
+      next.redeliveries = 0;
     next.retries = 0;
   } else {
     next.cursor = what.from;

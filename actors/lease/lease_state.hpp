@@ -25,6 +25,11 @@ public:
   /// within the dedup window, at least 900 s.
   virtual domain::offset_t recognised_from() = 0;
   virtual domain::offset_t next() = 0; // one past the newest
+  /// How many of the messages in [from, to) are the group's. Its filter may
+  /// have skipped some.
+  virtual uint64_t count(domain::offset_t from, domain::offset_t to) = 0;
+  /// The other group that holds this partition under a live lease of this id.
+  virtual std::optional<std::string> other_holder(std::string_view lease) = 0;
 };
 
 struct lease_subject {
@@ -69,7 +74,8 @@ public:
   /// a batch that nobody has seen.
   extend_verdict judge_extend(const domain::extend_lease& call,
                               const domain::queue_options& options,
-                              domain::time_us now) const;
+                              domain::time_us now,
+                              domain::time_us clock_lag_us = 0) const;
 
   struct move_verdict {
     bool moved = false;
@@ -77,20 +83,31 @@ public:
   };
   /// Moves the cursor and ends the lease; to nowhere, as if the group had never
   /// been here.
-  move_verdict judge_move(std::optional<domain::offset_t> to) const;
+  /// `filter_floor`: see cursor_record.
+  move_verdict judge_move(std::optional<domain::offset_t> to,
+                          uint64_t filter_floor = 0) const;
+
+  /// Nil when there is none.
+  domain::uuid live_lease(domain::time_us now) const {
+    return live(now) ? row_->lease_id : domain::uuid{};
+  }
 
   /// Until when the batch is out, or an ack holds its messages back; 0: a claim
   /// may be made.
   domain::time_us busy_until(const domain::queue_options& options,
                              domain::time_us now) const;
 
+  /// Whether the message at the cursor has reached the queue's delivery limit.
+  bool exhausted(const domain::queue_options& options) const;
   /// What gives up the message at the cursor, under `letter` as a dead letter,
-  /// when it has ended too many leases; empty: it has not. Ask `busy_until`
-  /// first.
+  /// when it has ended too many leases; empty: it has not, or retention has
+  /// removed it. Ask `busy_until` first. `isolates`: see claim_grant.
   std::vector<domain::effect> give_up(const domain::queue_options& options,
-                                      const domain::uuid& letter) const;
+                                      const domain::uuid& letter,
+                                      domain::offset_t log_start = 0,
+                                      bool isolates = true) const;
   /// The group takes nothing of what is before `upto`.
-  domain::effect pass(domain::offset_t upto) const;
+  domain::put_cursor pass(domain::offset_t upto) const;
 
   struct claim_request {
     domain::offset_t start = 0; // for a group that has no cursor here yet
@@ -105,6 +122,8 @@ public:
     // those before `until`.
     uint32_t taken = 0;
     domain::offset_t until = 0;
+    /// The message may be poison, so it must be alone in its pop.
+    bool suspect = false;
   };
   /// What a claim should read. Ask `busy_until` first.
   claim_range plan_claim(const claim_request& what) const;
@@ -116,6 +135,9 @@ public:
     bool auto_ack = false;
     uint32_t delivery_limit = 0; // of the queue
     std::string worker;          // who gets it; empty: unknown
+    /// The format level can record where an expired batch ended, so that its
+    /// isolation outlasts the next ack.
+    bool isolates = true;
   };
   struct granted {
     std::vector<domain::effect> effects;
@@ -133,6 +155,8 @@ public:
     longer_ = 0;
   }
   const std::optional<domain::cursor_record>& row() const { return row_; }
+  const lease_subject& subject() const { return me_; }
+  uint64_t filter_floor() const { return row_ ? row_->filter_floor : 0; }
 
 private:
   struct found;
@@ -170,10 +194,15 @@ private:
                    const std::vector<found>& acks,
                    const domain::queue_options& options, domain::time_us now);
   uint32_t expired_deliveries() const;
-  void settle(const domain::transaction& call,
-              const std::vector<found>& effective,
-              const domain::queue_options& options, domain::time_us now,
-              bool keeps_errors, acks_verdict& out) const;
+  domain::offset_t suspect_end() const;
+  void count_unnamed(std::vector<found> acks, domain::offset_t cursor,
+                     message_lookup& messages, acks_verdict& out) const;
+  /// Returns the new cursor.
+  domain::offset_t settle(const domain::transaction& call,
+                          const std::vector<found>& effective,
+                          const domain::queue_options& options,
+                          domain::time_us now, bool keeps_errors,
+                          acks_verdict& out) const;
 
   lease_subject me_;
   std::optional<domain::cursor_record> row_; // none: the group has no cursor

@@ -1,5 +1,6 @@
-// A consumer group that filters takes only the messages for which its `where`
-// holds; the others are done with as its cursor passes them.
+// Which messages a consumer group receives: those that match the filter that
+// applied when they were pushed, and the copies of dead letters that are meant
+// for it. The cursor passes all others.
 
 #pragma once
 
@@ -7,28 +8,45 @@
 #include "actors/partition/batch.hpp"
 #include "actors/partition/block_reader.hpp"
 
+#include <map>
 #include <optional>
 #include <vector>
 
 namespace queen::actors {
 
+/// `where::matches` for a payload as it is stored, which may be encrypted.
+/// Errors: internal, when the payload cannot be decrypted or read.
+result<bool> matches_stored(const domain::where& filter,
+                            domain::where_subject message,
+                            const persistence::payload_key_ptr& key);
+
+/// A partition as a filter needs to know it.
+struct filter_scope {
+  std::string_view queue, partition;
+  uint64_t floor = 0; // see cursor_record::filter_floor
+};
+
+/// For one thread at a time: filters are parsed when they are first needed.
 class group_filter {
 public:
-  /// Takes everything, like a group without a `where`.
-  group_filter() = default;
+  /// For a group without a subscription.
+  explicit group_filter(std::string group) : group_(std::move(group)) {}
   /// `key`: for payloads that are stored sealed.
   explicit group_filter(const domain::group_record& group,
                         persistence::payload_key_ptr key = nullptr);
 
-  bool filters() const { return !now_.everything(); }
-  /// A filter that was changed counts for what came after the change.
-  bool takes(const domain::append_block& block,
-             const domain::message_view& message, std::string_view queue,
-             std::string_view partition) const;
+  bool filters() const { return !history_.empty(); }
+  /// Errors: internal or damaged, when the message or filter cannot be read.
+  result<bool> takes(const domain::append_block& block,
+                     const domain::message_view& message,
+                     const filter_scope& scope) const;
 
 private:
-  domain::where now_, before_;
-  uint64_t since_index_ = 0;
+  result<const domain::where*> filter_at(uint64_t index) const;
+
+  std::string group_;
+  std::vector<domain::past_filter> history_; // oldest first, the current last
+  mutable std::map<uint64_t, domain::where> parsed_; // by `until`
   persistence::payload_key_ptr key_;
 };
 
@@ -45,20 +63,24 @@ struct selection {
   domain::offset_t first = 0, end = 0; // from the first to behind the last
   domain::offset_t looked_upto = 0;
 };
-selection select_messages(const group_filter& filter,
-                          const std::vector<domain::block_ptr>& blocks,
-                          std::string_view queue, std::string_view partition,
-                          const selection_limits& within);
+/// Stops before a message that cannot be judged, and fails if that is the
+/// first one. With `newest_only` it always fails: that one may be the newest.
+result<selection> select_messages(const group_filter& filter,
+                                  const std::vector<domain::block_ptr>& blocks,
+                                  const filter_scope& scope,
+                                  const selection_limits& within);
 
 /// How many messages a group takes of those in [from, to), and the first of
-/// them. So many are looked at; what is behind them counts whole.
+/// them.
 struct taken_messages {
   uint64_t count = 0;
   std::optional<domain::offset_t> first;
+  /// The count stopped early, and includes all messages that it did not judge.
+  bool approximate = false;
 };
-taken_messages count_taken(const group_filter& filter,
-                           const block_reader& blocks, std::string_view queue,
-                           std::string_view partition, domain::offset_t from,
-                           domain::offset_t to);
+result<taken_messages> count_taken(const group_filter& filter,
+                                   const block_reader& blocks,
+                                   const filter_scope& scope,
+                                   domain::offset_t from, domain::offset_t to);
 
 } // namespace queen::actors

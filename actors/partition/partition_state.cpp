@@ -190,6 +190,7 @@ partition_state::judge(const transaction& call,
     message.producer_sub = push.producer_sub;
     message.payload = push.payload;
     message.headers = push.headers;
+    message.replay_of = push.replay_of;
   }
   if (added.messages.empty())
     return out;

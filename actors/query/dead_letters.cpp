@@ -71,8 +71,9 @@ dead_letter_page dead_letters(const persistence::store& rows,
       letter->payload.size() + letter->headers.size() + letter->error.size();
     if (bytes > answer_bytes_max && !out.letters.empty())
       break;
-    open_payload(letter->payload, rows.payload_key);
-    out.letters.push_back({page[i].queue->name, std::move(*letter)});
+    bool readable =
+      open_payload(letter->payload, rows.payload_key) != payload_state::closed;
+    out.letters.push_back({page[i].queue->name, std::move(*letter), readable});
   }
   return out;
 }

@@ -17,6 +17,7 @@ struct dead_letter_page {
   struct letter {
     std::string queue;
     domain::dead_letter_row row;
+    bool readable = true; // false: the payload could not be decrypted
   };
   std::vector<letter> letters; // fewer than asked for when they are too large
   uint64_t total = 0;          // that match, on all pages

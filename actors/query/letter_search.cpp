@@ -1,7 +1,7 @@
 #include "actors/query/letter_search.hpp"
 
-#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/partition/group_filter.hpp"
 #include "actors/query/signature.hpp"
 
 namespace queen::actors::queries {
@@ -23,9 +23,12 @@ letter_search::letter_search(const replay_dead_letters& what)
   : name_(what.queue), group_(what.group), partition_name_(what.partition),
     signature_(what.signature), from_(what.from), to_(what.to),
     queues_(key::queues_of(what.tenant)) {
-  if (!what.where.empty())
-    if (auto where = where::parse(what.where))
-      where_ = std::move(*where);
+  if (what.where.empty())
+    return;
+  if (auto where = where::parse(what.where))
+    where_ = std::move(*where);
+  else
+    failure_ = where.reason();
 }
 
 bool letter_search::go_on(const store& from, size_t& rows) {
@@ -35,10 +38,10 @@ bool letter_search::go_on(const store& from, size_t& rows) {
         return true;
       }))
     return false;
-  for (; !left_.empty(); left_.pop_front())
+  for (; !left_.empty() && !failure_; left_.pop_front())
     if (!left_.front().rows.go_on(from, rows, [this](auto, auto value) {
           add(value);
-          return true;
+          return !failure_;
         }))
       return false;
   return true;
@@ -59,54 +62,28 @@ void letter_search::look_at(const store& from, std::string_view value) {
     found_.push_back({{record.id, id_}, record.name, std::move(*letter)});
 }
 
-bool letter_search::matches(const std::string& queue,
-                            const dead_letter_row& row) const {
+bool letter_search::matches(const dead_letter_row& row) const {
   return (!group_ || *group_ == row.group) &&
          (!partition_name_ || *partition_name_ == row.partition_name) &&
          (partition_ == 0 || (row.partition == partition_ &&
                               row.transaction_id == transaction_id_)) &&
          row.failed_at >= from_ && row.failed_at <= to_ &&
-         (!signature_ || *signature_ == signature_of(row.error)) &&
-         (where_.everything() || takes(queue, row));
-}
-
-bool letter_search::takes(const std::string& queue,
-                          const dead_letter_row& row) const {
-  auto payload = row.payload;
-  open_payload(payload, key_);
-  return where_.takes(
-    {queue, row.partition_name, row.transaction_id, payload, row.headers});
+         (!signature_ || *signature_ == signature_of(row.error));
 }
 
 void letter_search::add(std::string_view value) {
   auto row = stored_row<dead_letter_row>(value);
   auto& queue = left_.front();
-  if (!matches(queue.name, row))
+  if (!matches(row))
     return;
-  found_.push_back({{queue.id, row.id}, queue.name, std::move(row)});
-}
-
-// -- replay -------------------------------------------------------------------
-
-transaction push_again(found_letter letter, const uuid& tenant,
-                       const uuid& request_id, const std::string& queue,
-                       const std::string& partition) {
-  transaction call;
-  call.kind = call_kind::push;
-  call.tenant = tenant;
-  call.request_id = request_id;
-  call.key_id = letter.which.id;
-  call.fingerprint = 1; // whatever the target: the letter goes once
-  push_item item;
-  item.queue = queue;
-  item.partition = partition;
-  item.transaction_id = "dlq:" + to_string(letter.which.id);
-  item.message_id = request_id;
-  item.payload = slice::own(std::move(letter.row.payload));
-  item.headers = std::move(letter.row.headers);
-  call.pushes.push_back(std::move(item));
-  call.removed.push_back(letter.which);
-  return call;
+  auto taken = matches_stored(where_,
+                              {queue.name, row.partition_name,
+                               row.transaction_id, row.payload, row.headers},
+                              key_);
+  if (!taken)
+    failure_ = taken.reason();
+  else if (*taken)
+    found_.push_back({{queue.id, row.id}, queue.name, std::move(row)});
 }
 
 } // namespace queen::actors::queries

@@ -29,6 +29,8 @@ public:
   /// Those that were found since it was last asked.
   std::vector<found_letter> take() { return std::exchange(found_, {}); }
   size_t found() const { return found_.size(); }
+  /// Set when the filter could not judge a letter, which ends the search.
+  const std::optional<error>& failure() const { return failure_; }
 
 private:
   struct queue {
@@ -38,10 +40,7 @@ private:
   };
   void look_at(const persistence::store& from, std::string_view record);
   void add(std::string_view value);
-  bool matches(const std::string& queue,
-               const domain::dead_letter_row& row) const;
-  bool takes(const std::string& queue,
-             const domain::dead_letter_row& row) const;
+  bool matches(const domain::dead_letter_row& row) const;
 
   domain::uuid id_; // nil: all that match
   std::optional<std::string> name_, group_, partition_name_, signature_;
@@ -52,13 +51,8 @@ private:
   row_walk queues_;
   std::deque<queue> left_;
   std::vector<found_letter> found_;
+  std::optional<error> failure_;
   persistence::payload_key_ptr key_; // of the store
 };
-
-/// The call that pushes the letter's message and removes the letter.
-domain::transaction push_again(found_letter letter, const domain::uuid& tenant,
-                               const domain::uuid& request_id,
-                               const std::string& queue,
-                               const std::string& partition);
 
 } // namespace queen::actors::queries

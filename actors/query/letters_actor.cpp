@@ -1,7 +1,8 @@
 #include "actors/query/letters_actor.hpp"
 
+#include "actors/domain/replay_origin.hpp"
 #include "actors/group/events.hpp"
-#include "actors/query/letter_search.hpp"
+#include "actors/query/letter_copy.hpp"
 
 #include <caf/send.hpp>
 
@@ -107,11 +108,15 @@ void running_letters::replay(found_letter letter) {
   auto event = about(letter);
   event.group = row.group;
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
-  auto call =
-    queries::push_again(std::move(letter), replay_->tenant, replay_->request_id,
-                        replayed_.queue, replayed_.partition);
-  call.kv.push_back(events::operation(event, event_id_));
-  write(std::move(call));
+  auto call = queries::replay_call(
+    *context_->store, std::move(letter),
+    {replay_->tenant, replayed_.queue, replayed_.partition,
+     replay_->own_group_only, context_->can_write(domain::replay_origin_level)},
+    replay_->request_id);
+  if (!call)
+    return finish(call.reason());
+  call->kv.push_back(events::operation(event, event_id_));
+  write(std::move(*call));
 }
 
 void running_letters::remove(const std::vector<found_letter>& some) {
@@ -158,7 +163,8 @@ void running_letters::written(letters_written& news) {
     return finish(std::move(news.answer));
   if (done->reason != domain::refusal::none)
     return finish(error{errc::bad_request, done->error});
-  if (finds_nothing_ && replay_)
+  if (replay_ &&
+      (finds_nothing_ || queries::moved_by_another(*done, replay_->request_id)))
     return finish(domain::replay_reply{});
   if (finds_nothing_)
     return finish(domain::count_reply{removed_ > 0, removed_});

@@ -1,7 +1,7 @@
 #include "actors/query/messages.hpp"
 
 #include "actors/domain/stored_rows.hpp"
-#include "actors/partition/block_reader.hpp"
+#include "actors/partition/group_filter.hpp"
 
 #include <algorithm>
 
@@ -118,12 +118,13 @@ bool is_asked_for(const queue_record& queue, const message_filter& filter) {
          (!filter.task || *filter.task == queue.task);
 }
 
-void look_into(const store& rows, const seen_partition& partition,
-               queue_id queue, partition_id id, const partition_row& row,
-               const message_filter& filter, const dead_letters& dead,
-               newest_first& out) {
+result<void> look_into(const store& rows, const seen_partition& partition,
+                       queue_id queue, partition_id id,
+                       const partition_row& row, const message_filter& filter,
+                       const dead_letters& dead, newest_first& out) {
   if (row.next == row.log_start)
-    return;
+    return {};
+  result<void> outcome;
   stored_blocks{rows, queue, id}.backward(
     row.next - 1, [&](const block_ptr& block) {
       if (block->created_at() < std::max(filter.from, out.oldest()))
@@ -134,9 +135,16 @@ void look_into(const store& rows, const seen_partition& partition,
           break;
         auto message = append_block::view(block, i);
         auto state = open_payload(message, rows.payload_key);
-        if (!filter.where.takes({partition.queue(), row.name,
-                                 message.transaction_id, message.payload,
-                                 message.headers}))
+        auto taken =
+          matches_stored(filter.where,
+                         {partition.queue(), row.name, message.transaction_id,
+                          message.payload, message.headers},
+                         rows.payload_key);
+        if (!taken) {
+          outcome = taken.reason();
+          return false;
+        }
+        if (!*taken)
           continue;
         auto shown = partition.show(std::move(message), dead);
         shown.payload = state;
@@ -145,6 +153,7 @@ void look_into(const store& rows, const seen_partition& partition,
       }
       return true;
     });
+  return outcome;
 }
 
 } // namespace
@@ -199,9 +208,9 @@ std::vector<candidate> candidates_in(const store& rows, queue_id queue,
 
 // The partitions with the newest messages first: of a million only those are
 // looked into that may be on the page.
-std::vector<shown_message> newest(const store& rows, time_us now,
-                                  const uuid& tenant,
-                                  const message_filter& filter) {
+result<std::vector<shown_message>> newest(const store& rows, time_us now,
+                                          const uuid& tenant,
+                                          const message_filter& filter) {
   newest_first out{filter.limit + filter.offset};
   struct asked_queue {
     std::shared_ptr<const queue_record> record;
@@ -229,7 +238,10 @@ std::vector<shown_message> newest(const store& rows, time_us now,
       continue;
     auto& of = queues.at(next.queue);
     seen_partition partition{rows, now, of.record, next.id, row->name};
-    look_into(rows, partition, next.queue, next.id, *row, filter, of.dead, out);
+    if (auto read = look_into(rows, partition, next.queue, next.id, *row,
+                              filter, of.dead, out);
+        !read)
+      return read.reason();
   }
   auto all = out.take();
   all.erase(all.begin(), all.begin() + static_cast<long>(

@@ -48,10 +48,11 @@ struct message_filter {
 };
 
 /// Newest first. Ends early when the answer gets too large.
-std::vector<shown_message> newest(const persistence::store& rows,
-                                  domain::time_us now,
-                                  const domain::uuid& tenant,
-                                  const message_filter& filter);
+/// Errors: internal, when the filter cannot read a payload.
+result<std::vector<shown_message>> newest(const persistence::store& rows,
+                                          domain::time_us now,
+                                          const domain::uuid& tenant,
+                                          const message_filter& filter);
 
 std::optional<shown_message> find_message(const persistence::store& rows,
                                           domain::time_us now,

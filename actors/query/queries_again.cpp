@@ -59,10 +59,9 @@ std::optional<reply> outcome_of(const store& from, time_us now,
 
 namespace {
 
-std::optional<popped_partition> batch_of(const store& from,
-                                         const lease_row& row,
-                                         const uuid& lease_id,
-                                         partition_id partition, time_us now) {
+result<std::optional<popped_partition>>
+batch_of(const store& from, const lease_row& row, const uuid& lease_id,
+         partition_id partition, time_us now) {
   auto cursor =
     read_row<cursor_record>(from, key::cursor(row.queue, row.group, partition));
   auto queue = read_row<queue_address>(from, key::queue_by_id(row.queue));
@@ -70,7 +69,7 @@ std::optional<popped_partition> batch_of(const store& from,
   auto about = blocks.row();
   if (!cursor || !queue || !about || cursor->lease_id != lease_id ||
       cursor->expires_at <= now)
-    return std::nullopt;
+    return std::optional<popped_partition>{};
   popped_partition out;
   out.queue = queue->name;
   out.partition = about->name;
@@ -79,18 +78,26 @@ std::optional<popped_partition> batch_of(const store& from,
   out.seen_below = cursor->batch_end;
   out.attempt = cursor->redeliveries;
   auto group = stored_subscription(from, queue->tenant, queue->name, row.group);
-  auto filter = group ? group_filter{*group, from.payload_key} : group_filter{};
+  auto filter =
+    group ? group_filter{*group, from.payload_key} : group_filter{row.group};
+  filter_scope scope{out.queue, out.partition, cursor->filter_floor};
+  std::optional<error> failure;
   blocks.forward(cursor->batch_start, [&](const block_ptr& block) {
     auto at = std::max(cursor->batch_start, block->first());
-    for (; at < std::min(cursor->batch_end, block->end()); ++at) {
+    for (; at < std::min(cursor->batch_end, block->end()) && !failure; ++at) {
       auto message =
         append_block::view(block, static_cast<uint32_t>(at - block->first()));
-      if (filter.takes(*block, message, out.queue, out.partition))
+      auto taken = filter.takes(*block, message, scope);
+      if (!taken)
+        failure = taken.reason();
+      else if (*taken)
         out.messages.push_back(std::move(message));
     }
-    return block->end() < cursor->batch_end;
+    return !failure && block->end() < cursor->batch_end;
   });
-  return out;
+  if (failure)
+    return *failure;
+  return std::optional{std::move(out)};
 }
 
 } // namespace
@@ -109,8 +116,11 @@ std::optional<reply> popped_before(const store& from, time_us now,
     if (row.tenant != what.tenant ||
         !key::parse_lease(rows->key(), lease_id, partition))
       continue;
-    if (auto batch = batch_of(from, row, lease_id, partition, now))
-      out.partitions.push_back(std::move(*batch));
+    auto batch = batch_of(from, row, lease_id, partition, now);
+    if (!batch)
+      return batch.reason();
+    if (*batch)
+      out.partitions.push_back(std::move(**batch));
   }
   if (out.partitions.empty())
     return std::nullopt;

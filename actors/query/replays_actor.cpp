@@ -1,19 +1,20 @@
 #include "actors/query/replays_actor.hpp"
 
+#include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/group/events.hpp"
-#include "actors/query/letter_search.hpp"
+#include "actors/query/letter_copy.hpp"
+#include "actors/query/letter_order.hpp"
+#include "actors/query/positions.hpp"
 
 #include <caf/send.hpp>
 
 #include <algorithm>
 #include <deque>
-#include <map>
-#include <tuple>
+#include <set>
 
 namespace queen::actors {
 
-using queries::found_letter;
 using queries::letter_search;
 
 namespace {
@@ -23,18 +24,13 @@ constexpr size_t calls_at_once = 64;
 // What has not begun by then is left to the next call.
 constexpr domain::time_us time_max = 20'000'000;
 
-/// Where a letter is, in the order in which they are pushed again.
-struct place {
-  domain::partition_id partition = 0;
-  domain::offset_t offset = 0;
-  domain::uuid message_id;
-  domain::dead_letter_ref which;
+// Of the other groups that a dry run names.
+constexpr size_t named_groups_max = 1000;
 
-  bool operator<(const place& other) const {
-    return std::tie(partition, offset, message_id, which.id) <
-           std::tie(other.partition, other.offset, other.message_id,
-                    other.which.id);
-  }
+/// The letters of one partition go one after the other, to keep their order.
+struct partition_replay {
+  std::deque<domain::dead_letter_ref> left;
+  domain::uuid request_id; // of the call that is under way
 };
 
 class running_replays {
@@ -45,7 +41,7 @@ public:
     : self_(self), context_(std::move(context)), door_(std::move(door)),
       command_(std::move(what)),
       what_(std::get<domain::replay_dead_letters>(*command_)),
-      client_(std::move(client)), search_(what_),
+      client_(std::move(client)), search_(what_), order_(what_.limit),
       until_(context_->now() + time_max), event_id_(context_->env->new_uuid()),
       begun_at_(context_->now()) {}
 
@@ -53,8 +49,8 @@ public:
   void written(letters_written& news);
 
 private:
-  void note(const found_letter& one);
-  std::optional<request> push_next(domain::partition_id of);
+  void name_other_groups();
+  std::optional<request> push_next(size_t partition);
   std::optional<request> push_waiting();
   void push(std::vector<request> some);
   bool goes_on() const;
@@ -69,12 +65,12 @@ private:
   const domain::replay_dead_letters& what_;
   domain::reply_to client_;
   letter_search search_;
+  queries::letter_order order_;
   domain::time_us until_;
-  std::vector<place> found_; // a heap with the last on top
-  // Those of one partition go one after the other, to keep their order.
-  std::map<domain::partition_id, std::deque<domain::dead_letter_ref>> left_;
-  domain::partition_id begun_ = 0; // up to which they are under way
-  size_t open_ = 0;                // calls
+  std::set<std::string> letter_groups_; // two at most, which tells enough
+  std::vector<partition_replay> partitions_;
+  size_t begun_ = 0; // of the partitions
+  size_t open_ = 0;  // calls
   std::optional<error> failure_;
   domain::replays_reply done_;
   domain::uuid event_id_;
@@ -82,28 +78,42 @@ private:
   bool counted_ = false; // the event is to say how many they were
 };
 
-// Only so many are kept as may be replayed.
-void running_replays::note(const found_letter& one) {
-  ++done_.matched;
-  found_.push_back({one.row.partition, one.row.offset.value_or(0),
-                    one.row.message_id, one.which});
-  std::push_heap(found_.begin(), found_.end());
-  if (found_.size() <= what_.limit)
+// A group is left out if all the letters are its own.
+void running_replays::name_other_groups() {
+  if (what_.own_group_only || letter_groups_.empty() ||
+      (context_->clustered() &&
+       !context_->can_write(domain::replay_origin_level)))
     return;
-  std::pop_heap(found_.begin(), found_.end());
-  found_.pop_back();
+  auto queue = browse::queue_named(*context_->store, what_.tenant, what_.queue);
+  if (!queue)
+    return;
+  for (auto& [group, subscription] :
+       browse::groups_of(*context_->store, *queue))
+    if ((letter_groups_.size() > 1 || !letter_groups_.contains(group)) &&
+        done_.other_groups.size() < named_groups_max)
+      done_.other_groups.push_back(group);
 }
 
 void running_replays::search() {
   size_t rows = rows_a_turn;
   bool searched = search_.go_on(*context_->store, rows);
-  for (auto& one : search_.take())
-    note(one);
-  if (!searched)
+  failure_ = search_.failure();
+  if (failure_)
+    return answer();
+  for (auto& one : search_.take()) {
+    ++done_.matched;
+    order_.add(one);
+    if (letter_groups_.size() < 2)
+      letter_groups_.insert(one.row.group);
+  }
+  if (searched && what_.dry_run) {
+    name_other_groups();
+    return answer();
+  }
+  if (!searched || !order_.go_on(*context_->store, rows_a_turn))
     return self_->send(self_, search_on{});
-  std::sort_heap(found_.begin(), found_.end());
-  for (auto& one : std::exchange(found_, {}))
-    left_[one.partition].push_back(one.which);
+  for (auto& [name, letters] : order_.take())
+    partitions_.push_back({std::move(letters), {}});
   std::vector<request> first;
   while (first.size() < calls_at_once) {
     auto next = push_waiting();
@@ -116,44 +126,44 @@ void running_replays::search() {
 
 // The first letter of the next partition that none has been pushed of.
 std::optional<request> running_replays::push_waiting() {
-  while (goes_on()) {
-    auto next = left_.upper_bound(begun_);
-    if (next == left_.end())
-      break;
-    begun_ = next->first;
-    if (auto first = push_next(begun_))
+  while (goes_on() && begun_ < partitions_.size())
+    if (auto first = push_next(begun_++))
       return first;
-  }
   return std::nullopt;
 }
 
 bool running_replays::goes_on() const {
-  return !what_.dry_run && !failure_ && context_->now() < until_;
+  return !failure_ && context_->now() < until_;
 }
 
 // None: there is nothing left of the partition, or no time.
-std::optional<request> running_replays::push_next(domain::partition_id of) {
-  auto left = left_.find(of);
-  while (goes_on() && left != left_.end() && !left->second.empty()) {
-    auto which = left->second.front();
-    left->second.pop_front();
+std::optional<request> running_replays::push_next(size_t partition) {
+  auto& replay = partitions_[partition];
+  while (goes_on() && !replay.left.empty()) {
+    auto which = replay.left.front();
+    replay.left.pop_front();
     auto letter = domain::read_row<domain::dead_letter_row>(
       *context_->store, domain::key::dead_letter(which.queue, which.id));
     if (!letter) {
       --done_.matched; // somebody else was faster
       continue;
     }
-    auto partition = letter->partition_name;
-    auto call = queries::push_again({which, what_.queue, std::move(*letter)},
-                                    what_.tenant, context_->env->new_uuid(),
-                                    what_.queue, partition);
+    queries::replay_target target{
+      what_.tenant, what_.queue, letter->partition_name, what_.own_group_only,
+      context_->can_write(domain::replay_origin_level)};
+    replay.request_id = context_->env->new_uuid();
+    auto call = queries::replay_call(*context_->store,
+                                     {which, what_.queue, std::move(*letter)},
+                                     target, replay.request_id);
+    if (!call) {
+      failure_ = call.reason();
+      break;
+    }
     if (done_.moved == 0)
-      call.kv.push_back(event("dead letters replayed"));
-    return request{std::make_shared<const domain::command>(std::move(call)),
-                   answers_to(self_, of)};
+      call->kv.push_back(event("dead letters replayed"));
+    return request{std::make_shared<const domain::command>(std::move(*call)),
+                   answers_to(self_, partition)};
   }
-  if (goes_on() && left != left_.end())
-    left_.erase(left);
   return std::nullopt;
 }
 
@@ -189,6 +199,9 @@ void running_replays::written(letters_written& news) {
   if (!reply || reply->reason != domain::refusal::none) {
     auto why = std::get_if<error>(&news.answer);
     failure_ = why ? *why : error{errc::bad_request, reply ? reply->error : ""};
+  } else if (queries::moved_by_another(*reply,
+                                       partitions_[news.about].request_id)) {
+    --done_.matched;
   } else if (!reply->pushes.empty()) {
     ++(reply->pushes[0].duplicate ? done_.duplicate : done_.moved);
   }

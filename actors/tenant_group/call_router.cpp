@@ -200,8 +200,7 @@ void call_router::lead(const leading& start) {
   context->epoch = start.epoch;
   context->consumers = start.consumers;
   auto& status = *base_->status;
-  status.clock_ahead.store(context->clock.start(*context->env, start.last_stamp,
-                                                status.clock_ahead.load()));
+  status.clock.start(*context->env, start.last_stamp, start.clock_lag_us);
   leader_ = std::make_unique<sequencer>(self_, context, start, recent_,
                                         events_kept_us_);
   leads_ = base_->self;
@@ -214,6 +213,7 @@ void call_router::lead(const leading& start) {
 
 void call_router::end_leadership() {
   base_->status->leads.store(false);
+  base_->status->clock.stop();
   if (leader_)
     leader_->stop();
   leader_.reset();
@@ -257,8 +257,16 @@ std::shared_ptr<peer_calls> call_router::calls_of(raft::node_id node) {
   if (!there)
     there = std::make_shared<peer_calls>(
       base_->group, [links = base_->links, node] { return links->to(node); },
-      [door = tenant_group_actor{self_}](auto what, auto done) {
-        caf::anon_send(door, forget_request{std::move(what), std::move(done)});
+      [door = tenant_group_actor{self_}](auto what, auto done, uint64_t epoch) {
+        if (epoch == 0)
+          return caf::anon_send(
+            door, forget_request{std::move(what), std::move(done)});
+        const auto& pop = *leaves_lease(*what);
+        queen::actors::submit release;
+        release.epoch = epoch;
+        release.requests.push_back(
+          {give_back(pop.tenant, pop.request_id), std::move(done)});
+        caf::anon_send(door, std::move(release));
       });
   return there;
 }
@@ -276,7 +284,7 @@ void call_router::on(raft::node_id from, const call_message& call) {
                               "this node does not know the call yet"});
   else if (!leader_)
     calls->refuse(call.call, no_leader());
-  else if (calls->begin(call.call, call.what))
+  else if (calls->begin(call.call, call.what, leader_->epoch()))
     judge({call.what, {calls, call.call}, call.again});
   else if (gives_back(*call.what))
     on(from, forget_message{call.call}); // the client went while it came again

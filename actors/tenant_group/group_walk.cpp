@@ -20,14 +20,16 @@ void spend(size_t& rows, size_t used) {
 
 void group_walk::change(const persistence::store& from,
                         const std::string& name) {
-  if (move_ && leaves() && move_->keeps_subscription)
+  if (move_ && move_->partition && filter_floors_)
     return;
+  bool erased = leaves() && !move_->keeps_subscription;
   auto stored = stored_subscription(from, tenant_, name, group_);
   // After a seek the filter of now counts for all that comes again.
-  if (!stored || (move_ && !leaves() && stored->where_since == 0))
+  if (!stored || (move_ && !erased && stored->where_since == 0))
     return;
   if (move_) {
     stored->where_before.clear();
+    stored->older_filters.clear();
     stored->where_since = 0;
   }
   if (subscribe_) {
@@ -35,7 +37,7 @@ void group_walk::change(const persistence::store& from,
     stored->from = subscribe_->from;
   }
   changes_.emplace_back(
-    domain::change_group{tenant_, std::move(*stored), leaves()});
+    domain::change_group{tenant_, std::move(*stored), erased});
 }
 
 // A group that leaves has nothing to leave where it has no cursor.
@@ -94,7 +96,8 @@ bool group_walk::go_on(const persistence::store& from, queue_table& queues,
       at_ = queue->record.name;
       begun_ = true;
       after_ = 0;
-      change(from, at_);
+      if (!queues.erasing(tenant_, at_))
+        change(from, at_);
     }
     if (move_ && move_->partition) {
       if (auto id = domain::read_row<uint64_t>(

@@ -16,9 +16,12 @@ public:
     domain::partition_id partition = 0;
   };
 
-  explicit group_walk(std::shared_ptr<const domain::move_group> what)
+  /// `filter_floors`: the format level lets the seek of one partition leave the
+  /// filter history of the others alone.
+  explicit group_walk(std::shared_ptr<const domain::move_group> what,
+                      bool filter_floors = true)
     : move_(std::move(what)), tenant_(move_->tenant), group_(move_->group),
-      queue_(move_->queue) {}
+      queue_(move_->queue), filter_floors_(filter_floors) {}
   explicit group_walk(const domain::subscribe_group& what)
     : subscribe_(what), tenant_(what.tenant), group_(what.group) {}
 
@@ -43,7 +46,8 @@ private:
   std::optional<domain::subscribe_group> subscribe_;
   domain::uuid tenant_;
   std::string group_;
-  std::optional<std::string> queue_;     // none: all
+  std::optional<std::string> queue_; // none: all
+  bool filter_floors_ = true;
   std::string at_;                       // name of the queue that is looked at
   bool begun_ = false;                   // with it
   domain::partition_id after_ = 0;       // looked at there

@@ -128,10 +128,17 @@ bool queue_table::erase(const domain::uuid& tenant, std::string_view name) {
   if (!e)
     return false;
   count_labels(e->record, false);
-  ids_.erase(e->record.id);
+  erasing_.insert(ids_.extract(e->record.id));
   auto& all = queues_[tenant];
   all.erase(all.find(name));
   return true;
+}
+
+bool queue_table::erasing(const domain::uuid& tenant,
+                          std::string_view name) const {
+  return std::any_of(erasing_.begin(), erasing_.end(), [&](auto& queue) {
+    return queue.second.first == tenant && queue.second.second == name;
+  });
 }
 
 labelled_queues queue_table::labelled(const domain::uuid& tenant,

@@ -45,6 +45,10 @@ public:
   void stored(domain::queue_id id);
   /// False when there was none.
   bool erase(const domain::uuid& tenant, std::string_view name);
+  /// The entry that erases the queue has applied.
+  void erased(domain::queue_id id) { erasing_.erase(id); }
+  /// Whether the rows stored under this name are about to be erased.
+  bool erasing(const domain::uuid& tenant, std::string_view name) const;
 
   /// Whether `asked` would find any.
   bool has(const domain::uuid& tenant, const labels& asked) const {
@@ -62,6 +66,7 @@ private:
   uint32_t retry_delay_ms_;
   std::map<domain::uuid, std::map<std::string, entry, std::less<>>> queues_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> ids_;
+  std::map<domain::queue_id, std::pair<domain::uuid, std::string>> erasing_;
   std::map<std::pair<domain::uuid, labels>, size_t> labelled_; // how many
   domain::queue_id next_queue_ = 1;
   domain::partition_id next_partition_ = 1;

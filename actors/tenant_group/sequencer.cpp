@@ -9,6 +9,7 @@
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
 #include "actors/query/replays_actor.hpp"
+#include "actors/tenant_group/required_leases.hpp"
 #include "actors/timer_wheel/timer_wheel_state.hpp"
 
 #include <caf/send.hpp>
@@ -108,7 +109,10 @@ void sequencer::judge(request r) {
   if (r.again || keyed)
     if (auto answer = answered_before(*what))
       return r.client(std::move(*answer));
-  if (keyed && !comes_alone(*step, r))
+  if (keyed && !comes_alone(step->key_id, r))
+    return;
+  // These read a subscription and write it back whole.
+  if (auto key = group_change_key(*what); key && !comes_alone(*key, r))
     return;
   // Shares the command's ownership without copying what it holds.
   auto share = [&what](auto& part) {
@@ -177,12 +181,14 @@ void sequencer::on(std::shared_ptr<const domain::transaction> what,
   of.call = new_call(std::move(client));
   if (auto ordered = with_leases_in_order(*what))
     what = std::move(ordered);
-  auto fires = with_fired(*what, *context_->store, of.call->now);
+  auto fires =
+    manual_fires_.with_messages(*what, *context_->store, of.call->now);
   if (fires)
     what = fires;
   if (fires || (!what->kv.empty() && events::is_event(what->kv.back())))
     what = with_events(*what, fires != nullptr, of.call->preamble);
   of.call->what = std::move(what);
+  of.required = leases_to_find(*of.call->what);
   if (auto& removed = of.call->what->removed; !removed.empty())
     of.call->preamble.push_back(domain::erase_dead_letters{removed});
   seat(std::move(of));
@@ -197,8 +203,14 @@ void sequencer::go_on() {
   goes_on_ = false;
   if (looks_for_unused_)
     end_subscriptions();
-  if (auto of = std::exchange(seating_, std::nullopt))
-    of->walk ? seat_walk(std::move(*of)) : seat(std::move(*of));
+  if (auto of = std::exchange(seating_, std::nullopt)) {
+    if (of->filter)
+      change_filter(std::move(*of));
+    else if (of->walk)
+      seat_walk(std::move(*of));
+    else
+      seat(std::move(*of));
+  }
   while (!seating_ && !parted_walks_.empty()) {
     auto next = std::move(parted_walks_.front());
     parted_walks_.pop_front();
@@ -217,10 +229,16 @@ void sequencer::seat(seating of) {
   auto enough = of.call->seats.size() + seats_at_once;
   while (of.next_ack < what.acks.size() && of.call->seats.size() < enough)
     seat_ack(of, of.next_ack++);
-  while (of.next_ack == what.acks.size() && of.next_push < what.pushes.size() &&
+  while (of.next_ack == what.acks.size() && !of.required.empty() &&
+         of.call->seats.size() < enough) {
+    seat_required_lease(of);
+    --enough; // the lookup takes time even if it seats nobody
+  }
+  bool leases_seated = of.next_ack == what.acks.size() && of.required.empty();
+  while (leases_seated && of.next_push < what.pushes.size() &&
          of.call->seats.size() < enough)
     seat_push(of, of.next_push++);
-  if (of.next_push < what.pushes.size() || of.next_ack < what.acks.size()) {
+  if (of.next_push < what.pushes.size() || !leases_seated) {
     seating_ = std::move(of);
     take_another_turn();
     return;
@@ -413,20 +431,13 @@ void sequencer::on(std::shared_ptr<const domain::extend_lease> what,
   auto call = new_call(std::move(client));
   call->extend = what;
   std::vector<prepare> prepares;
-  if (auto id = domain::parse_uuid(what->lease_id)) {
-    auto prefix = domain::key::leases_of(*id);
-    auto rows = context_->store->scan(prefix, domain::key::prefix_end(prefix));
-    for (rows->seek(prefix); rows->valid(); rows->next()) {
-      auto row = domain::stored_row<domain::lease_row>(rows->value());
-      domain::uuid lease_id;
-      domain::partition_id partition_id = 0;
-      if (row.tenant != what->tenant ||
-          !domain::key::parse_lease(rows->key(), lease_id, partition_id))
-        continue;
-      auto queue = queues_.by_id(row.queue);
+  if (auto id = domain::parse_uuid(what->lease_id))
+    for (auto& held :
+         partitions_of_lease(*context_->store, what->tenant, *id)) {
+      auto queue = queues_.by_id(held.queue);
       if (!queue)
         continue;
-      auto& l = lease(*queue, partition_id, row.group);
+      auto& l = lease(*queue, held.partition, held.group);
       ++l.sent;
       prepare b;
       b.slot = static_cast<uint32_t>(call->seats.size());
@@ -435,7 +446,6 @@ void sequencer::on(std::shared_ptr<const domain::extend_lease> what,
       call->participants.push_back(l.who);
       prepares.push_back(std::move(b));
     }
-  }
   open(std::move(call), std::move(prepares), {});
 }
 
@@ -530,9 +540,12 @@ void sequencer::on(const domain::raise_format& what, domain::reply_to client) {
 
 void sequencer::on_applied(const applied& a) {
   for (auto& call : a.calls) {
-    if (call.entry)
+    if (call.entry) {
       for (auto& q : call.entry->queues)
         queues_.stored(q.id);
+      for (auto id : call.entry->erased_queues)
+        queues_.erased(id);
+    }
     if (call.call == not_my_call)
       pass_on(call);
     auto i = own_.find(call.call);

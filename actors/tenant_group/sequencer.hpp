@@ -5,13 +5,16 @@
 
 #include "actors/group/lane_actor.hpp"
 #include "actors/tenant_group/directory.hpp"
+#include "actors/tenant_group/filter_change.hpp"
 #include "actors/tenant_group/group_walk.hpp"
+#include "actors/tenant_group/idle_sweep.hpp"
 #include "actors/tenant_group/keyed_calls.hpp"
 #include "actors/tenant_group/loaded_actors.hpp"
 #include "actors/tenant_group/queue_table.hpp"
 #include "actors/tenant_group/tenant_group_actor.hpp"
 #include "actors/tenant_group/told_changes.hpp"
 #include "actors/tenant_group/unused_subscriptions.hpp"
+#include "actors/timer_wheel/manual_fires.hpp"
 #include "actors/transaction/transaction_actor.hpp"
 
 #include <caf/send.hpp>
@@ -48,6 +51,10 @@ public:
   /// Everything that was loaded for this leadership ends.
   void stop();
   uint64_t epoch() const { return context_->epoch; }
+  /// Whether the actor is a transaction of this leadership.
+  bool runs_transaction(const caf::actor_addr& who) const {
+    return transactions_.contains(who);
+  }
 
   // -- for whoever runs the node ----------------------------------------------
   loaded_actors live_actors() {
@@ -74,9 +81,12 @@ private:
     size_t last_seat = 0;               // of the item before
     std::set<std::string_view> ensured; // queues
     uint32_t next_ack = 0, next_push = 0;
-    std::optional<group_walk> walk;    // of a call about a consumer group
-    std::optional<events::event> news; // of such a call, until it is logged
-    domain::uuid tenant;               // whose
+    std::vector<domain::uuid> required;  // leases that are still to be found
+    std::deque<std::string> groups;      // of those, for the keys of `leases`
+    std::optional<filter_change> filter; // of a call that changes one
+    std::optional<group_walk> walk;      // of a call about a consumer group
+    std::optional<events::event> news;   // of such a call, until it is logged
+    domain::uuid tenant;                 // whose
     // Set once a part of it has been opened.
     std::shared_ptr<domain::reply_to> whole;
     uint64_t moved = 0; // partitions, by the parts before
@@ -104,14 +114,16 @@ private:
   void on(const domain::pause_group&, domain::reply_to);
   void on(std::shared_ptr<const domain::watch_keys> what, domain::reply_to);
   void on(const domain::add_trace&, domain::reply_to);
-  void filter_anew(const domain::subscribe_group&, domain::reply_to);
-  bool comes_alone(const domain::transaction& call, request& r);
+  void change_filter(seating of);
+  /// False: another call with this key is under way, and `r` waits for it.
+  bool comes_alone(const domain::uuid& key, request& r);
   void query(std::shared_ptr<const domain::command> what, domain::reply_to);
 
   std::shared_ptr<open_call> new_call(domain::reply_to client);
   void seat(seating of);
   void seat_ack(seating& of, uint32_t item);
   void seat_push(seating& of, uint32_t item);
+  void seat_required_lease(seating& of);
   void seat_walk(seating of);
   void note_walk(seating& of, std::vector<domain::effect>& entry);
   void seat_moved(seating& of, const group_walk::place& where);
@@ -167,6 +179,7 @@ private:
   context_ptr context_;
   queue_table queues_;
   directory directory_;
+  idle_sweep<caf::typed_actor<caf::reacts_to<wake>>> idle_;
   std::unordered_map<domain::partition_id, domain::queue_id> owners_;
   std::map<call_id, own_entry> own_;
   keyed_calls keyed_;
@@ -178,6 +191,7 @@ private:
   std::map<uint64_t, seating> parted_;
   uint64_t last_parted_ = 0;
   std::deque<seating> parted_walks_; // that wait for their turn
+  manual_fires manual_fires_;
   unused_subscriptions unused_;
   bool looks_for_unused_ = false;
   bool goes_on_ = false; // it has been told to

@@ -2,7 +2,9 @@
 // with an Idempotency-Key, and those about a consumer group.
 
 #include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/where.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/tenant_group/required_leases.hpp"
 #include "actors/tenant_group/sequencer.hpp"
 
 #include <caf/send.hpp>
@@ -49,19 +51,45 @@ private:
 
 // -- one at a time ------------------------------------------------------------
 
-bool sequencer::comes_alone(const domain::transaction& call, request& r) {
-  if (!keyed_.enter(call.key_id, r))
+bool sequencer::comes_alone(const domain::uuid& key, request& r) {
+  if (!keyed_.enter(key, r))
     return false;
-  r.client = {std::make_shared<keyed_port>(
-                self_, keyed_call_over{context_->epoch, call.key_id},
-                std::move(r.client)),
-              0};
+  r.client = {
+    std::make_shared<keyed_port>(self_, keyed_call_over{context_->epoch, key},
+                                 std::move(r.client)),
+    0};
   return true;
 }
 
 void sequencer::over(const domain::uuid& key) {
   for (auto& next : keyed_.leave(key))
     run(std::move(next));
+}
+
+// -- required leases ----------------------------------------------------------
+
+void sequencer::seat_required_lease(seating& of) {
+  auto& call = *of.call;
+  auto found = partitions_of_lease(*context_->store, call.what->tenant,
+                                   of.required.back());
+  of.required.pop_back();
+  for (auto& held : found) {
+    auto queue = queues_.by_id(held.queue);
+    if (!queue || of.leases.contains({held.partition, held.group}))
+      continue;
+    prepare b;
+    b.slot = static_cast<uint32_t>(call.seats.size());
+    b.options = queue->record.options;
+    auto& group = of.groups.emplace_back(std::move(held.group));
+    of.leases[{held.partition, group}] = b.slot;
+    auto& l = lease(*queue, held.partition, group);
+    ++l.sent;
+    call.seats.push_back({participant_kind::lease,
+                          {},
+                          std::to_string(held.partition) + "/" + group});
+    call.participants.push_back(l.who);
+    of.prepares.push_back(std::move(b));
+  }
 }
 
 // -- events -------------------------------------------------------------------
@@ -127,35 +155,49 @@ void sequencer::on(std::shared_ptr<const domain::move_group> what,
   of.call->move = what;
   of.news = told(*what);
   of.tenant = what->tenant;
-  of.walk.emplace(std::move(what));
+  of.walk.emplace(std::move(what), context_->can_write(filter_history_level));
   seat_walk(std::move(of));
 }
 
-// What is there already is judged by the filter that it came under.
-void sequencer::filter_anew(const domain::subscribe_group& what,
-                            domain::reply_to client) {
-  auto group =
-    stored_subscription(*context_->store, what.tenant, *what.queue, what.group);
-  if (!group || group->where.empty())
-    return answer_after(nullptr, std::move(client), domain::count_reply{});
-  group->where_before = std::exchange(group->where, what.where);
-  group->where_since = domain::this_entry;
+void sequencer::change_filter(seating of) {
+  if (!of.filter->go_on(*context_->store, rows_at_once)) {
+    seating_ = std::move(of);
+    take_another_turn();
+    return;
+  }
+  auto group = of.filter->changed(context_->can_write(filter_history_level));
+  if (!group)
+    return answer_after(nullptr, std::move(of.call->client), group.reason());
   std::vector<domain::effect> effects{
-    domain::change_group{what.tenant, std::move(*group)}};
-  note(effects, what.tenant, told(what));
-  log(std::move(effects), std::move(client), domain::count_reply{true, 1});
+    domain::change_group{of.tenant, std::move(*group)}};
+  note_walk(of, effects);
+  log(std::move(effects), std::move(of.call->client),
+      domain::count_reply{true, 1});
 }
 
 void sequencer::on(const domain::subscribe_group& what,
                    domain::reply_to client) {
-  if (what.queue)
-    return filter_anew(what, std::move(client));
   seating of;
-  of.call = new_call(std::move(client));
   of.news = told(what);
   of.tenant = what.tenant;
-  of.walk.emplace(what);
-  seat_walk(std::move(of));
+  if (!what.queue) {
+    of.call = new_call(std::move(client));
+    of.walk.emplace(what);
+    return seat_walk(std::move(of));
+  }
+  auto group =
+    stored_subscription(*context_->store, what.tenant, *what.queue, what.group);
+  if (!group || group->where.empty() ||
+      queues_.erasing(what.tenant, *what.queue))
+    return answer_after(nullptr, std::move(client), domain::count_reply{});
+  if (domain::same_filter(group->where, what.where))
+    return answer_after(nullptr, std::move(client),
+                        domain::count_reply{true, 1});
+  auto queue = queues_.find(what.tenant, *what.queue);
+  of.call = new_call(std::move(client));
+  of.filter.emplace(std::move(*group), what.where, queue ? queue->record.id : 0,
+                    context_->level() < filter_history_level);
+  change_filter(std::move(of));
 }
 
 // Queue mode has no subscription but while it is paused.
@@ -165,7 +207,8 @@ void sequencer::on(const domain::pause_group& what, domain::reply_to client) {
   std::optional<domain::group_record> group;
   if (queue) {
     auto& store = *context_->store;
-    group = stored_subscription(store, what.tenant, what.queue, what.group);
+    if (!queues_.erasing(what.tenant, what.queue))
+      group = stored_subscription(store, what.tenant, what.queue, what.group);
     if (!group)
       group = labelled_subscription(store, what.tenant, what.queue,
                                     labels_of(queue->record), what.group);

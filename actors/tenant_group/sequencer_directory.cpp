@@ -95,6 +95,7 @@ loaded<lease_actor>& sequencer::lease(const queue_table::entry& queue,
   identity.partition = id;
   identity.queue = queue.record.name;
   identity.group = group;
+  identity.tenant = queue.record.tenant;
   identity.key = key;
   loaded<lease_actor> fresh;
   fresh.who = self_->spawn<lane_actor<lease_actor>, caf::monitored>(
@@ -118,7 +119,14 @@ loaded<kv_actor>& sequencer::kv(const domain::uuid& tenant) {
 }
 
 void sequencer::sweep() {
-  directory_.sweep([this](auto& who) { self_->send(who, wake{}); });
+  if (idle_.finished())
+    directory_.sweep([this](auto& who) { idle_.add(who); });
+  idle_.wake_slice([this](auto& who) { self_->send(who, wake{}); });
+  if (!idle_.finished()) {
+    self_->delayed_send(self_, decltype(idle_)::slice_pause,
+                        queen::actors::sweep{});
+    return;
+  }
   if (!looks_for_unused_)
     end_subscriptions();
   self_->delayed_send(self_,

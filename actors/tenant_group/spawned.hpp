@@ -32,6 +32,11 @@ public:
           who && !visit(one->number, caf::actor_cast<caf::actor>(who)))
         return;
   }
+  bool contains(const caf::actor_addr& who) const {
+    return std::any_of(all_.begin(), all_.end(), [&](auto& one) {
+      return one.who.get()->aid == who.id();
+    });
+  }
   size_t count() const {
     return static_cast<size_t>(
       std::count_if(all_.begin(), all_.end(),

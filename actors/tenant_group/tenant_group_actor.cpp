@@ -17,6 +17,13 @@ tenant_group(tenant_group_actor::pointer self, context_ptr base,
     if (m.reason == caf::exit_reason::normal ||
         m.reason == caf::exit_reason::user_shutdown || !router->leader())
       return;
+    // Nothing failed: a transaction lost its last handle, as all do when a
+    // leadership ends. If that is this one, its reservations must go too.
+    if (m.reason == caf::exit_reason::unreachable) {
+      if (router->leader()->runs_transaction(m.source))
+        router->reload();
+      return;
+    }
     base->status->restarts.fetch_add(1);
     auto& failed = router->failed(m);
     notice("group " + std::to_string(base->group) + ": " + failed.who +

@@ -1,5 +1,7 @@
 #include "actors/transaction/transaction_state.hpp"
 
+#include "actors/domain/ack_rejections.hpp"
+#include "actors/domain/text.hpp"
 #include "config/ensure.hpp"
 
 #include <algorithm>
@@ -48,6 +50,23 @@ bool transaction_state::add(vote v, int64_t took_us) {
   return --missing_ == 0;
 }
 
+// A lease that covers several partitions is live while it holds any of them.
+const std::string* transaction_state::lost_lease() const {
+  if (!call_ || call_->required_leases.empty())
+    return nullptr;
+  std::vector<domain::uuid> live;
+  for (auto& v : votes_)
+    if (!v.live_lease.nil())
+      live.push_back(v.live_lease);
+  std::sort(live.begin(), live.end());
+  for (auto& text : call_->required_leases) {
+    auto id = domain::parse_uuid(text);
+    if (!id || !std::binary_search(live.begin(), live.end(), *id))
+      return &text;
+  }
+  return nullptr;
+}
+
 transaction_state::decision transaction_state::decide() {
   decision out;
   // Among refusals of one kind the earliest item of the call is the reason.
@@ -62,6 +81,17 @@ transaction_state::decision transaction_state::decide() {
     out.on_planned |= v.on_planned;
     if (v.reason != refusal::none && (!refusal_ || better(v, *refusal_)))
       refusal_ = &v;
+  }
+  bool ack_rejected =
+    refusal_ && seats_[refusal_->slot].kind == participant_kind::lease;
+  if (auto lost = ack_rejected ? nullptr : lost_lease()) {
+    constexpr size_t quoted_max = 64;
+    lost_lease_id_ = lost->substr(0, domain::whole_prefix(*lost, quoted_max));
+    lost_lease_ = std::make_unique<vote>();
+    lost_lease_->reason = refusal::rejected_ack;
+    lost_lease_->error = std::string{domain::ack_rejection::invalid_lease} +
+                         " in requiredLeases: " + lost_lease_id_;
+    refusal_ = lost_lease_.get();
   }
   if (refusal_)
     return out;
@@ -118,6 +148,8 @@ domain::vote_view transaction_state::described(const seat_plan& seat) const {
   std::string kind{name_of(call_ ? seat.kind : participant_kind::lease)};
   if (!call_)
     return {"", std::move(kind)}; // an extension, or a seek
+  if (seat.items.empty())
+    return {seat.actor, std::move(kind)};
   auto item = seat.items.front();
   switch (seat.kind) {
   case participant_kind::lease:
@@ -183,6 +215,10 @@ domain::transaction_reply transaction_state::explained() const {
     view.took_us = took_us_[v.slot];
     out.votes.push_back(std::move(view));
   }
+  if (lost_lease_)
+    out.votes.push_back({lost_lease_id_,
+                         std::string{name_of(participant_kind::lease)},
+                         refusal::rejected_ack, 0});
   return out;
 }
 
@@ -223,7 +259,7 @@ transaction_state::committed(const std::vector<domain::offset_t>& firsts,
   domain::transaction_reply out;
   // What nobody was asked about is in no partition that the tenant has.
   domain::ack_result unknown;
-  unknown.error = "unknown partition";
+  unknown.error = domain::ack_rejection::unknown_partition;
   out.acks.resize(call_->acks.size(), unknown);
   out.pushes.resize(call_->pushes.size());
   out.kv.resize(call_->kv.size());

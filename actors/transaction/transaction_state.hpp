@@ -14,6 +14,8 @@ namespace queen::actors {
 struct seat_plan {
   participant_kind kind = participant_kind::lease;
   std::vector<uint32_t> items; // positions in the call's vector of the kind
+  /// Names a lease that has no items, because the call only requires it.
+  std::string actor = {};
 };
 
 class transaction_state {
@@ -55,6 +57,7 @@ private:
   committed(const std::vector<domain::offset_t>& firsts,
             std::vector<uint32_t>* appends) const;
   domain::transaction_reply refused() const;
+  const std::string* lost_lease() const;
   domain::reply extended() const;
   domain::reply moved() const;
   domain::transaction_reply explained() const;
@@ -69,6 +72,9 @@ private:
   std::vector<int64_t> took_us_; // of `explain`
   size_t missing_ = 0;
   const vote* refusal_ = nullptr;
+  // The rejection for a required lease that no participant holds, and its id.
+  std::unique_ptr<vote> lost_lease_;
+  std::string lost_lease_id_;
 };
 
 } // namespace queen::actors

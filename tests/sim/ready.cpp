@@ -41,8 +41,8 @@ private:
   void look_at(const queue_record& queue) {
     std::optional<group_record> group;
     auto own = store_.get(key::group(what_.tenant, queue.name, what_.group));
-    if (own && *own)
-      if (auto known = decode_group(**own))
+    if (own)
+      if (auto known = decode_group(*own))
         group = *known;
     if (group ? group->paused : what_.group != queue_mode_group)
       return; // or it begins with what comes now
@@ -64,8 +64,8 @@ private:
     actors::stored_blocks blocks{store_, queue.id, id};
     auto from = row.log_start, unseen = from;
     auto bytes = store_.get(key::cursor(queue.id, what_.group, id));
-    if (bytes && *bytes) {
-      auto cursor = decode_cursor(**bytes);
+    if (bytes) {
+      auto cursor = decode_cursor(*bytes);
       if (!cursor ||
           (!cursor->lease_id.nil() && cursor->expires_at + skew_us > now_))
         return; // leased
@@ -78,8 +78,8 @@ private:
     }
     if (from < row.next && group && !group->where.empty())
       from = actors::count_taken(actors::group_filter{*group}, blocks,
-                                 queue.name, row.name, from, row.next)
-               .first.value_or(row.next);
+                                 {queue.name, row.name}, from, row.next)
+               ->first.value_or(row.next);
     if (from >= row.next)
       return;
     // One that conflates has the newest, which the others may wait for.

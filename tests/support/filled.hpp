@@ -6,6 +6,7 @@
 
 #include "actors/domain/commands.hpp"
 #include "actors/domain/replies.hpp"
+#include "actors/domain/rows.hpp"
 
 #include <boost/pfr.hpp>
 
@@ -96,6 +97,38 @@ inline constexpr size_t members_of_6<domain::queue_options> = 3;
 template <>
 inline constexpr size_t members_of_6<domain::option_change> = 1;
 
+/// Members that came with level 7. They follow all those counted above.
+template <class T>
+inline constexpr size_t members_of_7 = 0;
+template <>
+inline constexpr size_t members_of_7<domain::push_item> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::timer_op> = 2;
+template <>
+inline constexpr size_t members_of_7<domain::recurrence> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::replay_dead_letter> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::replay_dead_letters> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::cursor_record> = 2;
+template <>
+inline constexpr size_t members_of_7<domain::group_record> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::stored_message> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::file_dead_letter> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::dead_letter_row> = 3;
+template <>
+inline constexpr size_t members_of_7<domain::message_view> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::ack_result> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::held_partition> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::replays_reply> = 1;
+
 class filler {
 public:
   /// The digits of `pick` are the variants' alternatives, the outermost first:
@@ -131,6 +164,7 @@ private:
       x = domain::make_uuid_v7(1, next_ += 1000, 7);
     } else {
       auto end = boost::pfr::tuple_size_v<T> -
+                 (upto_ < 7 ? members_of_7<T> : 0) -
                  (upto_ < 3   ? later_members<T>
                   : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)
                   : upto_ < 6 ? members_of_6<T>

@@ -1,5 +1,6 @@
 #include "net/http/api/ack.hpp"
 
+#include "actors/domain/ack_rejections.hpp"
 #include "net/http/api/refusals.hpp"
 #include "net/http/json/json_text.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -68,10 +69,11 @@ rendered render_counts(const domain::command& asked,
     return plain_error(errc::internal, "the engine gave no answer to the acks");
   bool whole =
     reply->reason == domain::refusal::none && reply->acks.size() == acks.size();
-  uint64_t done = 0;
+  uint64_t done = 0, also_completed = 0;
   std::string_view first = whole ? std::string_view{} : refusal_text(*reply);
   for (size_t i = 0; whole && i < acks.size(); ++i) {
     done += reply->acks[i].success;
+    also_completed += reply->acks[i].also_completed;
     if (!reply->acks[i].success && first.empty())
       first = reply->acks[i].error;
   }
@@ -80,8 +82,12 @@ rendered render_counts(const domain::command& asked,
     .number("count", acks.size())
     .number("success", done)
     .number("failed", acks.size() - done)
-    .text_or_null("error", first)
-    .end_object();
+    .number("alsoCompleted", also_completed)
+    .text_or_null("error", first);
+  if (done != acks.size())
+    out.text("code", whole ? domain::ack_rejection::code_of(first)
+                           : to_string(reply->reason));
+  out.end_object();
   return {200, out.take(), {}};
 }
 
@@ -201,10 +207,14 @@ parse_ack_batch(const http_call& call, const limits& bounds, id_source& ids) {
       .number("index", i)
       .text("transactionId", asked.acks[i].transaction_id)
       .boolean("success", result.success)
-      .text_or_null("error", result.error)
-      .boolean("leaseReleased", result.lease_released)
+      .text_or_null("error", result.error);
+    if (!result.success)
+      out.text("code", whole ? domain::ack_rejection::code_of(result.error)
+                             : to_string(reply.reason));
+    out.boolean("leaseReleased", result.lease_released)
       .boolean("dlq", result.dlq)
       .boolean("noop", result.noop)
+      .number("alsoCompleted", result.also_completed)
       .end_object();
   }
   out.end_array();

@@ -323,7 +323,7 @@ void write_claim(byte_writer& out, const domain::popped_partition& from) {
 
 bool fits(const domain::message_view& message) {
   return message.headers.empty() && message.producer_sub.empty() &&
-         !message.trace_id;
+         !message.trace_id && message.replay_of.empty();
 }
 
 } // namespace

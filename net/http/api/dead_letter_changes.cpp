@@ -22,6 +22,14 @@ domain::partition_id partition_named(std::string_view digits) {
            : std::numeric_limits<domain::partition_id>::max();
 }
 
+/// Whether only the dead letter's own group is to get the copy.
+template <class Reader>
+bool read_deliver_to(Reader& in, const std::optional<std::string>& word) {
+  if (word && *word != "all" && *word != "group")
+    in.fail("deliverTo must be \"all\" or \"group\"");
+  return word == "group";
+}
+
 } // namespace
 
 parsed<domain::replay_dead_letter>
@@ -35,6 +43,7 @@ parse_replay(const http_call& call, const limits& bounds, id_source& ids) {
   out.tenant = call.tenant;
   out.to_queue = in.optional_text("queue");
   out.to_partition = in.optional_text("partition");
+  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
   for (auto& [name, value] : {std::pair{"queue", &out.to_queue},
                               std::pair{"partition", &out.to_partition}})
     if (*value) {
@@ -58,6 +67,10 @@ parsed<domain::replay_dead_letter> parse_retry(const http_call& call,
   out.tenant = call.tenant;
   out.partition = partition_named(call.path.at(0));
   out.transaction_id = call.path.at(1);
+  query_reader in{call.query};
+  out.own_group_only = read_deliver_to(in, in.text("deliverTo"));
+  if (in.failed())
+    return plain_error(errc::bad_request, in.problem());
   return out;
 }
 
@@ -111,6 +124,7 @@ parsed<domain::replay_dead_letters> parse_replays(const http_call& call) {
   out.to = in.optional_time("to").value_or(INT64_MAX);
   out.limit = static_cast<uint32_t>(
     in.optional_integer("limit", 1, replays_max).value_or(out.limit));
+  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
   out.dry_run = in.optional_boolean("dryRun").value_or(false);
   auto where = read_where(in);
   if (in.failed())
@@ -130,8 +144,14 @@ rendered render_replays(const domain::replay_dead_letters& asked,
     .number("matched", reply.matched)
     .number("moved", reply.moved)
     .number("duplicate", reply.duplicate)
-    .number("remaining", reply.remaining)
-    .end_object();
+    .number("remaining", reply.remaining);
+  if (!reply.other_groups.empty()) {
+    out.key("otherGroups").begin_array();
+    for (auto& group : reply.other_groups)
+      out.text(group);
+    out.end_array();
+  }
+  out.end_object();
   return {200, out.take(), {}};
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/query/dead_letters.hpp"
 #include "net/http/api/headers.hpp"
+#include "net/http/api/replay_of.hpp"
 
 namespace queen::net {
 
@@ -30,14 +31,22 @@ void write_letter(json_writer& out,
     .number("retryCount", row.retries)
     .time("createdAt", row.failed_at)
     .time("failedAt", row.failed_at);
+  out.id_or_null("traceId", row.trace_id.value_or(domain::uuid{}));
   if (payload)
     out.raw("data", row.payload).raw("payload", row.payload);
   write_headers(out, row.headers);
+  write_replay_of(out, row.replay_of);
   out.end_object();
 }
 
 rendered write_page(const browse::dead_letter_page& page,
                     const browse::dead_letter_filter& filter, bool payload) {
+  for (auto& letter : page.letters)
+    if (payload && !letter.readable)
+      return plain_error(errc::internal,
+                         "cannot decrypt dead letter " +
+                           to_string(letter.row.id) +
+                           ": QUEEN_ENCRYPTION_KEY is missing or wrong");
   size_t bytes = 256;
   for (auto& letter : page.letters)
     bytes += 600 + 2 * letter.row.payload.size() + letter.row.error.size();

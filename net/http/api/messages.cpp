@@ -3,6 +3,7 @@
 #include "actors/query/messages.hpp"
 #include "net/http/api/configure.hpp"
 #include "net/http/api/headers.hpp"
+#include "net/http/api/replay_of.hpp"
 #include "net/http/api/where.hpp"
 #include "net/http/json/json_writer.hpp"
 
@@ -102,6 +103,7 @@ void write_identity(json_writer& out, const shown_message& shown) {
     out.null();
   out.text_or_null("producerSub", m.producer_sub);
   write_headers(out, m.headers);
+  write_replay_of(out, m.replay_of);
   // What cannot be read here is null.
   auto payload = is_readable(shown) ? m.payload : std::string_view{};
   out.boolean("isEncrypted", shown.payload != domain::payload_state::plain)
@@ -206,7 +208,10 @@ parsed<look> list_messages(const http_call& call) {
            const persistence::store& rows, domain::time_us now) mutable {
     filter.from = from.value_or(now - hour_us);
     filter.to = to.value_or(now) + (whole_minute ? 59'999'999 : 0);
-    auto found = browse::newest(rows, now, tenant, filter);
+    auto page = browse::newest(rows, now, tenant, filter);
+    if (!page)
+      return render_error(page.reason());
+    auto& found = *page;
     size_t bytes = 256;
     for (auto& one : found)
       bytes += 900 + 2 * one.message.payload.size();

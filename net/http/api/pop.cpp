@@ -1,8 +1,10 @@
 #include "net/http/api/pop.hpp"
 
+#include "net/http/api/approximate.hpp"
 #include "net/http/api/binary.hpp"
 #include "net/http/api/caller.hpp"
 #include "net/http/api/headers.hpp"
+#include "net/http/api/replay_of.hpp"
 #include "net/http/api/where.hpp"
 #include "net/http/json/json_text.hpp"
 #include "net/http/json/json_writer.hpp"
@@ -119,6 +121,7 @@ void read_delivery(const http_call& call, query_reader& in, domain::pop& out) {
       out.null();
     out.raw("data", message.payload);
     write_headers(out, message.headers);
+    write_replay_of(out, message.replay_of);
     out.text_or_null("producerSub", message.producer_sub)
       .time("createdAt", message.created_at)
       .members(place)
@@ -339,7 +342,7 @@ rendered render_explained_pop(const domain::explain_reply& reply) {
     .end_array()
     .key("partitions")
     .begin_array();
-  for (const auto& one : reply.partitions)
+  for (const auto& one : reply.partitions) {
     out.begin_object()
       .text("queue", one.queue)
       .text("partition", one.partition)
@@ -347,8 +350,9 @@ rendered render_explained_pop(const domain::explain_reply& reply) {
       .number("pending", one.pending)
       .text("state", word_of(one.why))
       .time("until", one.until)
-      .id_or_null("leaseId", one.lease_id)
-      .end_object();
+      .id_or_null("leaseId", one.lease_id);
+    write_approximate(out, one.approximate).end_object();
+  }
   out.end_array().end_object();
   return {200, out.take(), {}};
 }

@@ -242,7 +242,8 @@ size_t expected_bytes(const domain::transaction& asked,
     .boolean("success", result.success)
     .text("transactionId", asked.transaction_id)
     .text_or_null("error", result.error)
-    .boolean("dlq", result.dlq);
+    .boolean("dlq", result.dlq)
+    .number("alsoCompleted", result.also_completed);
 }
 
 [[gnu::flatten]] void write_push(json_writer& out,

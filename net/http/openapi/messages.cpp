@@ -38,6 +38,7 @@ StepResult = {
   error?: text | null
   dlq?: bool
   noop?: bool
+  alsoCompleted?: int
   leaseReleased?: bool
   duplicate?: bool
   messageId?: uuid
@@ -102,6 +103,7 @@ constexpr std::string_view message_types = R"(
 Error = {error: text, code?: text "what clients branch on: errors.md lists them"
 }
 Headers = {*: text}
+ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text}
 PushItem = {
   queue: text
   payload: any
@@ -136,6 +138,7 @@ Message = {
   leaseId: uuid | null
   consumerGroup: text
   deliveryAttempt: int
+  replayOf?: ReplayOf "of the copy of a dead letter: its first original"
 }
 Popped = {
   success: bool
@@ -158,6 +161,7 @@ HeldBack = {
   partition: text
   partitionId: digits
   pending: int
+  approximate?: bool "the filter was not applied to every message: pending may be too high"
   state: 'leased' | 'retry delay' | 'paused' | 'delayed' | 'window' | 'filtered' | 'ready' | 'older'
   until: time | null
   leaseId: uuid | null
@@ -241,8 +245,10 @@ Acked = {
   leaseReleased: bool
   dlq: bool
   noop: bool
+  alsoCompleted: int "earlier messages that this ack completed without naming them"
+  code?: text "of a rejected ack: invalid_lease, wrong_group, not_in_batch, already_committed, unresolvable, unknown_partition"
 }
-AckCounts = {count: int, success: int, failed: int, error: text | null}
+AckCounts = {count: int, success: int, failed: int, alsoCompleted: int, error: text | null, code?: text}
 Extended = {
   success: bool
   leaseId: text
@@ -307,6 +313,7 @@ SeenMessage = {
   isEncrypted: bool
   leaseExpiresAt: time | null
   payloadAvailable: bool
+  replayOf?: ReplayOf
   segment: {seq: int, frameIdx: int}
   data?: any
   payload?: any
@@ -334,6 +341,7 @@ MessageDetail = {
   consumerGroups: [{name: text, committed: bool, consumed: bool, leaseExpiresAt: time | null}]
   mode: Readers
   queueConfig: QueueOptions
+  replayOf?: ReplayOf
 }
 FetchedPartition = {
   queue: text
@@ -341,7 +349,8 @@ FetchedPartition = {
   error?: 'UNKNOWN_TOPIC_OR_PARTITION' | 'OFFSET_OUT_OF_RANGE'
   highWatermark: int "one past the newest message"
   logStartOffset: int
-  records: [{offset: int, transactionId: text, payload: any, headers: Headers | null, ts: time}]
+  records: [{offset: int, transactionId: text, payload: any, headers: Headers | null, ts: time,
+    traceId?: uuid, producerSub?: text}]
 }
 )";
 

@@ -107,21 +107,22 @@ TEST_CASE("messages are shown newest first, with what groups made of them") {
   browse::message_filter filter;
   filter.to = now;
   std::string seen;
-  for (auto& m : browse::newest(at.store(), now, default_tenant(), filter))
+  auto page = browse::newest(at.store(), now, default_tenant(), filter);
+  for (auto& m : *page)
     seen += std::string{m.message.transaction_id} +
             std::to_string(static_cast<int>(m.status({}))) + " ";
   // pending, pending, processing, completed
   CHECK(seen == "t40 t30 t21 t12 ");
   filter.limit = 1;
   filter.offset = 2;
-  auto third = browse::newest(at.store(), now, default_tenant(), filter);
+  auto third = *browse::newest(at.store(), now, default_tenant(), filter);
   REQUIRE(third.size() == 1);
   CHECK(third[0].message.transaction_id == "t2");
   filter = {};
   filter.from = begin + 1;
   filter.to = now;
-  CHECK(browse::newest(at.store(), now, default_tenant(), filter).size() == 1);
-  CHECK(browse::newest(at.store(), now, uuid_of(5), filter).empty());
+  CHECK(browse::newest(at.store(), now, default_tenant(), filter)->size() == 1);
+  CHECK(browse::newest(at.store(), now, uuid_of(5), filter)->empty());
 }
 
 TEST_CASE("one message is found by its id, for its tenant") {

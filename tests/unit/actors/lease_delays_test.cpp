@@ -81,7 +81,7 @@ TEST_CASE("delivery limit: a message that ends its workers is given up, its "
   CHECK(g.cursor() == 1);
   CHECK_FALSE(g.leased());
   g.claim(first_lease, 3);
-  CHECK(batch() == 2); // as delivered before
+  CHECK(batch() == 1); // until the end of the batch that expired
   CHECK(g.state.row()->expired == 0);
 }
 

@@ -32,6 +32,10 @@ public:
   }
   offset_t recognised_from() override { return recognised; }
   offset_t next() override { return count_; }
+  uint64_t count(offset_t from, offset_t to) override { return to - from; }
+  std::optional<std::string> other_holder(std::string_view) override {
+    return std::nullopt;
+  }
   offset_t recognised = 0;
 
 private:

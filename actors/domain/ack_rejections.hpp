@@ -1,0 +1,40 @@
+// Why an ack is rejected. Only the text travels between nodes, so the code is
+// derived from it, whichever release the leader runs.
+
+#pragma once
+
+#include <string_view>
+
+namespace queen::domain::ack_rejection {
+
+inline constexpr std::string_view invalid_lease = "invalid or expired lease";
+/// Followed by the name of the lease's group.
+inline constexpr std::string_view wrong_group =
+  "invalid or expired lease: it belongs to consumerGroup ";
+inline constexpr std::string_view not_in_batch =
+  "the message is not in the batch of this lease";
+inline constexpr std::string_view already_committed =
+  "the message is already committed";
+inline constexpr std::string_view no_cursor =
+  "unresolvable: the group has no cursor on this partition";
+inline constexpr std::string_view no_message =
+  "unresolvable: no message with this transactionId";
+inline constexpr std::string_view unknown_partition = "unknown partition";
+
+constexpr std::string_view code_of(std::string_view text) {
+  if (text.starts_with(wrong_group))
+    return "wrong_group";
+  if (text == invalid_lease)
+    return "invalid_lease";
+  if (text == not_in_batch)
+    return "not_in_batch";
+  if (text == already_committed)
+    return "already_committed";
+  if (text == no_cursor || text == no_message)
+    return "unresolvable";
+  if (text == unknown_partition)
+    return "unknown_partition";
+  return "rejected_ack";
+}
+
+} // namespace queen::domain::ack_rejection

@@ -1,0 +1,122 @@
+#include "actors/partition/conflation.hpp"
+
+#include "actors/domain/replay_origin.hpp"
+
+#include <algorithm>
+
+namespace queen::actors {
+
+using domain::offset_t;
+
+namespace {
+
+constexpr offset_t searched_messages_max = 100'000;
+
+/// The first offset of ordinary messages that are newer than this one.
+result<offset_t> newer_from(const domain::message_view& message) {
+  if (message.replay_of.empty())
+    return message.offset + 1;
+  auto origin = domain::decode_replay_origin(message.replay_of);
+  if (!origin)
+    return origin.reason();
+  return origin->newer_from;
+}
+
+struct newer_message {
+  offset_t offset = 0;
+  domain::block_ptr block; // null: retention has removed the message
+};
+
+/// The newest message before `copy` that the group takes and that is newer than
+/// the copy's original; none: the copy is the newest.
+result<std::optional<newer_message>>
+newer_than_copy(const group_filter& filter, const block_reader& blocks,
+                const filter_scope& scope, const domain::message_view& copy) {
+  auto age = newer_from(copy);
+  if (!age)
+    return age.reason();
+  std::optional<newer_message> newest;
+  std::optional<error> failure;
+  auto candidates_from = *age;
+  auto at = copy.offset; // everything from here on has been judged
+  auto searching = [&] {
+    return !failure && at > candidates_from &&
+           copy.offset - at < searched_messages_max;
+  };
+  if (searching())
+    blocks.backward(at - 1, [&](const domain::block_ptr& block) {
+      while (searching() && at > block->first() && at <= block->end()) {
+        auto message = domain::append_block::view(
+          block, static_cast<uint32_t>(--at - block->first()));
+        auto taken = filter.takes(*block, message, scope);
+        auto its_age = newer_from(message);
+        if (!taken || !its_age) {
+          failure = taken ? its_age.reason() : taken.reason();
+        } else if (*taken && *its_age > candidates_from) {
+          newest = newer_message{at, block};
+          candidates_from = *its_age;
+        }
+      }
+      return searching();
+    });
+  if (failure)
+    return *failure;
+  // The rows ended first: messages that followed the original have expired.
+  if (!newest && searching())
+    newest = newer_message{at - 1, nullptr};
+  return newest;
+}
+
+} // namespace
+
+std::vector<domain::block_ptr>
+conflation_window(const block_reader& stored, const domain::block_ptr& last,
+                  offset_t from, size_t blocks_max, uint64_t bytes_max) {
+  std::vector<domain::block_ptr> blocks{last};
+  uint64_t bytes = 0;
+  auto add = [&](const domain::block_ptr& block) {
+    blocks.push_back(block);
+    bytes += block->bytes();
+    return blocks.size() < blocks_max && bytes < bytes_max;
+  };
+  auto complete = [&] {
+    return !blocks.back()->has_replays() || blocks.back()->first() <= from;
+  };
+  if (!complete())
+    stored.backward(last->first() - 1,
+                    [&](auto& block) { return add(block) && !complete(); });
+  if (complete()) {
+    std::reverse(blocks.begin(), blocks.end());
+    return blocks;
+  }
+  blocks.clear();
+  bytes = 0;
+  stored.forward(from, add);
+  return blocks;
+}
+
+result<void> prefer_newer(const group_filter& filter,
+                          const block_reader& stored, const filter_scope& scope,
+                          offset_t from, selection& found,
+                          std::vector<domain::block_ptr>& blocks) {
+  if (found.messages.empty() || found.messages.back().replay_of.empty())
+    return {};
+  auto newer = newer_than_copy(filter, stored, scope, found.messages.back());
+  if (!newer)
+    return newer.reason();
+  if (!*newer)
+    return {};
+  found.messages.clear();
+  auto& block = (*newer)->block;
+  auto offset = (*newer)->offset;
+  if (!block || offset < from)
+    return {};
+  found.messages.push_back(domain::append_block::view(
+    block, static_cast<uint32_t>(offset - block->first())));
+  found.first = offset;
+  found.end = offset + 1;
+  blocks = {block};
+  return {};
+}
+
+} // namespace queen::actors

@@ -1,0 +1,45 @@
+// Replaces a group's filter. The old one joins the group's history, from which
+// filters are dropped once every cursor has passed their messages. Reads
+// committed rows in slices.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+#include "persistence/format_level.hpp"
+#include "persistence/store.hpp"
+
+namespace queen::actors {
+
+/// Below this format level a group remembers one replaced filter only.
+inline constexpr format_level filter_history_level = 7;
+/// Of the replaced filters that still have messages waiting, together.
+inline constexpr size_t filter_history_bytes_max = 1 << 20;
+
+class filter_change {
+public:
+  /// `queue` is 0 if it does not exist yet. A short history is not worth a walk
+  /// over all partitions, unless `always_prunes` is set.
+  filter_change(domain::group_record group, std::string where,
+                domain::queue_id queue, bool always_prunes);
+
+  /// True when `changed` may be called. Reads about `rows` rows.
+  bool go_on(const persistence::store& store, size_t rows);
+
+  /// The new subscription. Errors: cluster_version if it needs a history and
+  /// cannot have one; bad_request if the history is full.
+  result<domain::group_record> changed(bool has_history);
+
+private:
+  void note_partition(const persistence::store& store, domain::partition_id id,
+                      const domain::partition_row& row);
+
+  domain::group_record group_;
+  std::vector<domain::past_filter> history_; // oldest first
+  std::string where_;
+  domain::queue_id queue_;
+  bool prunes_ = false;
+  domain::partition_id next_partition_ = 0;
+  uint64_t oldest_waiting_ = UINT64_MAX; // the index of that message's entry
+};
+
+} // namespace queen::actors
