@@ -151,11 +151,21 @@ void append_quoted(std::string& out, std::string_view text) {
   while (at < end) {
     const char* start = at;
     at += plain_prefix(at, end);
-    while (at < end && static_cast<unsigned char>(*at) >= 0x80)
-      ++at;
+    while (at < end && static_cast<unsigned char>(*at) >= 0x80) {
+      const size_t length = utf8_length(at, end);
+      if (length == 0)
+        break;
+      at += length;
+    }
     out.append(start, at);
     if (at == end)
       break;
+    // One stored name that is not UTF-8 must not invalidate a whole list.
+    if (static_cast<unsigned char>(*at) >= 0x80) {
+      out += "\uFFFD";
+      ++at;
+      continue;
+    }
     if (is_plain(static_cast<unsigned char>(*at)))
       continue;
     char c = *at++;
