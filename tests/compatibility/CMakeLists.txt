@@ -2,5 +2,4 @@
 add_test(NAME compatibility COMMAND /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR}/compatibility_test.py)
 set_tests_properties(compatibility PROPERTIES LABELS wire TIMEOUT 900
-  SKIP_REGULAR_EXPRESSION "\n[0-9]+ passed, [0-9]+ skipped"
   ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;PYTHONDONTWRITEBYTECODE=1")

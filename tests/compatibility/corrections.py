@@ -14,7 +14,34 @@ class Correction(NamedTuple):
     reason: str
 
 
-CORRECTIONS = []
+LAG = "Lag includes the partitions that a group has never read."
+CORRECTIONS = [
+    Correction("groups.txt", 17, "body[0].totalLag", LAG),
+    Correction("groups.txt", 17, "body[0].partitionsWithLag", LAG),
+    Correction("groups.txt", 20, "body.o.partitions", LAG),
+    Correction("groups.txt", 27, "body.o.partitions", LAG),
+    Correction("groups.txt", 30, "body[0].totalLag", LAG),
+    Correction("groups.txt", 38, "body", LAG),
+    Correction("questions.txt", 25, "body.shop.orders.partitions", LAG),
+    Correction(
+        "http.txt",
+        69,
+        "status",
+        "A loopback node without tokens rejects an Origin with an unlisted host name.",
+    ),
+    Correction(
+        "push_pop_ack.txt",
+        249,
+        "body.messages[0].offset",
+        "Dead letters on a new cluster have their offset.",
+    ),
+    Correction(
+        "transaction_verdicts.txt",
+        107,
+        "body.success",
+        "Every lease in requiredLeases must be live.",
+    ),
+]
 
 
 def uncorrected(script, found):

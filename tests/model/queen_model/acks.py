@@ -123,6 +123,14 @@ def count_unnamed(lease, begin, end, acks):
         begin = ack.message.offset + 1
 
 
+def release(cursor, lease_id, acks):
+    """A repeat of the ack that released a lease is always a no-op."""
+    last = max(acks, key=lambda each: each.message.offset)
+    done = last.request["status"] == "completed" or last.message.offset < cursor.offset
+    cursor.released_by = (lease_id, last.message) if done else None
+    cursor.lease = cursor.expired_lease_id = None
+
+
 def settle(state, partition, group, acks):
     """The cursor passes what is settled and stops at the lowest message that is to return."""
     cursor, options = partition.cursors[group], partition.queue.options
@@ -150,11 +158,11 @@ def settle(state, partition, group, acks):
             count_unnamed(lease, begin, cursor.offset, acks)
         all_completed = all(each.request["status"] == "completed" for each in acks)
         if not all_completed or cursor.offset > lease.messages[-1].offset:
-            last = max(acks, key=lambda each: each.message.offset)
-            done = last.request["status"] == "completed" or last.message.offset < cursor.offset
-            cursor.lease, cursor.released_by = None, (lease.id, last.message) if done else None
+            release(cursor, lease.id, acks)
         for each in acks:
             each.result["leaseReleased"] = cursor.lease is None
+    elif cursor.expired_lease_id:
+        release(cursor, cursor.expired_lease_id, acks)
 
 
 def apply(state, acks):

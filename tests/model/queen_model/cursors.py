@@ -56,7 +56,7 @@ def expire_leases(state):
             lease = cursor.lease
             if not lease or lease.expires_at > state.now:
                 continue
-            cursor.lease = None
+            cursor.lease, cursor.expired_lease_id = None, lease.id
             if partition.queue.options["deliveryLimit"] and not lease.acked:
                 first = lease.messages[0].offset
                 cursor.expiries[first] = cursor.expiries.get(first, 0) + 1

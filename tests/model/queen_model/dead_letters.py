@@ -39,6 +39,8 @@ def compare(queue, rows):
 def follow_give_ups(context, group, exhausted, visited):
     """Files the exhausted messages that a pop gave up. It must have, in `visited` partitions."""
     state = context.state
+    # The pop may return before the dead letter is stored; a clock step waits for it.
+    context.call("POST", "/admin/clock", {"advanceMs": 0})
     for queue in dict.fromkeys(partition.queue for partition in exhausted):
         rows = read(context, queue)
         known = {letter.id for letter in queue.dead_letters}
@@ -51,6 +53,7 @@ def follow_give_ups(context, group, exhausted, visited):
             if partition.queue is queue and (message.id in filed or partition in visited):
                 cursor = partition.cursors[group]
                 cursor.offset = max(cursor.offset, message.offset + 1)
+                cursor.expired_lease_id = None
                 retries = cursor.retries.get(message.offset, 0)
                 letter = DeadLetter(partition, group, message, "delivery limit", retries, state.now)
                 queue.dead_letters.append(letter)

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 
 from .core import MILLISECOND, SECOND
-from .cursors import pending, position
+from .cursors import has_foreign_copy, pending, position
 from .state import Cursor
 
 
@@ -12,6 +12,7 @@ class Offer:
     messages: list = field(default_factory=list)  # a pop may deliver a prefix of these
     optional: bool = False  # the contract also allows the partition to deliver nothing
     isolated: bool = False  # the first message must be alone in its pop
+    has_gaps: bool = False  # copies for other groups lie between, and take room in a batch
     exhausted: object = None  # a message that has reached the delivery limit
 
 
@@ -40,7 +41,7 @@ def offer(state, partition, group, subscription):
     if group in partition.queue.paused or cursor.lease or held_until(cursor, options) > state.now:
         return Offer()
     messages = pending(partition, group, subscription)
-    result = Offer()
+    result = Offer(has_gaps=has_foreign_copy(partition, group, subscription))
     if messages and 0 < options["deliveryLimit"] <= cursor.expiries.get(messages[0].offset, 0):
         result.exhausted = messages.pop(0)
 
@@ -75,4 +76,5 @@ def legal_sizes(offered, cursor, budget):
     sizes = {min(budget, len(offered.messages)), min(budget, again)}
     # Retention may have removed the messages that were to be redelivered.
     overtaken = cursor.offset < min(cursor.delivered_until, offered.messages[0].offset)
-    return set(range(1, max(sizes) + 1)) if offered.optional or overtaken else sizes
+    may_be_short = offered.optional or offered.has_gaps or overtaken
+    return set(range(1, max(sizes) + 1)) if may_be_short else sizes

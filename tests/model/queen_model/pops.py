@@ -136,7 +136,7 @@ def follow_batch(context, step, partition, offered, batch, budget):
     if group != QUEUE_MODE and group not in queue.subscriptions:
         queue.subscriptions[group] = deepcopy(subscription_of(state, queue, group))
     cursor.delivered_until = max(cursor.delivered_until, offsets[-1] + 1)
-    cursor.held_until, cursor.held_since = 0, None
+    cursor.held_until, cursor.held_since, cursor.expired_lease_id = 0, None, None
     if step.get("autoAck"):
         cursor.offset = offsets[-1] + 1
     else:
