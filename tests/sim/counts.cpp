@@ -1,6 +1,7 @@
 #include "tests/sim/counts.hpp"
 
 #include "actors/domain/rows.hpp"
+#include "actors/query/positions.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/world.hpp"
 
@@ -13,6 +14,9 @@ using namespace domain;
 struct counted {
   uint64_t partitions = 0, messages = 0, completed = 0, dead_letters = 0;
   bool leased = false; // leases end meanwhile: their messages are not counted
+  /// Of `completed`: in partitions that some group has never read, where its
+  /// subscription decides whether they still wait for it.
+  uint64_t unread = 0;
 };
 
 template <class Take>
@@ -27,6 +31,8 @@ counted count(const persistence::store& of, const queue_record& queue) {
   counted out;
   // What a partition's own groups have passed: those that have come to it.
   std::map<partition_id, offset_t> passed;
+  std::map<partition_id, size_t> readers;
+  const auto groups = actors::browse::groups_of(of, queue).size();
   each_row(of, key::cursors_of_queue(queue.id), [&](auto row_key, auto value) {
     queue_id id = 0;
     partition_id partition = 0;
@@ -35,6 +41,7 @@ counted count(const persistence::store& of, const queue_record& queue) {
     if (!cursor || !key::parse_cursor(row_key, id, group, partition))
       return;
     out.leased = out.leased || !cursor->lease_id.nil();
+    ++readers[partition];
     auto at = passed.try_emplace(partition, cursor->cursor).first;
     at->second = std::min(at->second, cursor->cursor);
   });
@@ -51,6 +58,8 @@ counted count(const persistence::store& of, const queue_record& queue) {
     ++out.partitions;
     out.messages += row->next - row->log_start;
     out.completed += done - row->log_start;
+    if (readers[partition] < groups)
+      out.unread += done - row->log_start;
   });
   each_row(of, key::dead_letters_of(queue.id),
            [&](auto, auto) { ++out.dead_letters; });
@@ -74,6 +83,9 @@ complaints compare(world& in, const queue_record& queue,
     return {"queue " + queue.name + " is there, and described as absent"};
   auto& q = *reply->queue;
   counted said{q.partitions, q.messages, q.completed, q.dead_letter, false};
+  if (said.completed < expected.completed &&
+      said.completed + expected.unread >= expected.completed)
+    said.completed = expected.completed;
   if (text_of(said) != text_of(expected))
     out.push_back("queue " + queue.name + " has " + text_of(expected) +
                   ", and is described with " + text_of(said));

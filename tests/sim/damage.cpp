@@ -62,6 +62,40 @@ damage spoil(persistence::simulated_disk& disk,
   }
 }
 
+void corrupt_log_tail(persistence::simulated_disk& disk, uint64_t which) {
+  using namespace persistence;
+  auto names = disk.list(log);
+  if (!names)
+    return;
+  std::erase_if(*names, [](auto& n) { return !segment_sequence(n); });
+  if (names->empty())
+    return;
+  const auto path = std::string{log} + "/" + names->back();
+  auto bytes = *disk.bytes(path);
+  auto header = decode_segment_header(bytes, path);
+  if (!header)
+    return;
+  uint64_t begin = segment_header_bytes, end = begin, batch = 0;
+  for (;;) {
+    auto record =
+      parse_record(std::string_view{bytes}.substr(end), header->incarnation);
+    if (record.state != record_state::good)
+      break;
+    if (std::exchange(batch, record.where.batch) != record.where.batch)
+      begin = end;
+    end += record.bytes;
+  }
+  if (begin == end)
+    return;
+  if (which % 2 == 0)
+    flip_bit(bytes, begin + which / 16 % record_header_bytes, which / 2);
+  else
+    std::fill(bytes.begin() + static_cast<long>(begin), bytes.end(), '\0');
+  if (auto file = disk.open(path, buffering::system);
+      file && (*file)->write_at(0, bytes))
+    (void)(*file)->sync();
+}
+
 void undo(const damage& done, persistence::simulated_disk& disk,
           persistence::memory_volume& stores) {
   if (done.disk)

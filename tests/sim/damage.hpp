@@ -22,6 +22,9 @@ struct damage {
 
 damage spoil(persistence::simulated_disk& disk,
              persistence::memory_volume& stores, uint64_t which);
+/// Corrupts the last write to the log for good: one bit of it, or all of it by
+/// zeros.
+void corrupt_log_tail(persistence::simulated_disk& disk, uint64_t which);
 void undo(const damage& done, persistence::simulated_disk& disk,
           persistence::memory_volume& stores);
 

@@ -63,13 +63,65 @@ void depose(world& in, const fault& f) {
   }
 }
 
+// Cuts off all followers but those that the leader of group 0 needs for a
+// majority, so that one of these has entries that the rest lacks. Calls `then`
+// with the leader and that follower, once clients have had time to write.
+void with_bare_majority(
+  world& in, const fault& f,
+  std::function<void(raft::node_id, raft::node_id)> then) {
+  auto leading = in.leader_of(0);
+  if (!leading || in.nodes() < 3)
+    return;
+  const auto leader = leading->id();
+  auto after_leader = [&](uint64_t n) {
+    return 1 + (leader - 1 + n) % in.nodes();
+  };
+  const auto ends = in.now_us() + second / 4;
+  for (auto n = in.nodes() / 2 + 1; n < in.nodes(); ++n)
+    cut(in, leader, after_leader(n), ends);
+  const auto follower = after_leader(1 + f.detail % (in.nodes() / 2));
+  in.at(ends - 1, [=] { then(leader, follower); });
+}
+
+void corrupt_tail(world& in, const fault& f) {
+  with_bare_majority(in, f, [&in, f](auto leader, auto follower) {
+    in.crash(leader, f.lasts);
+    in.corrupt_tail(follower, f.detail >> 8, f.lasts / 8);
+  });
+}
+
+// The leader's last messages wait for the follower for the whole pause.
+void freeze(world& in, const fault& f) {
+  with_bare_majority(in, f, [&in, f](auto leader, auto follower) {
+    in.at_node(follower).pause(in.now_us() + f.lasts / 2);
+    in.at(in.now_us() + std::min(second / 4, f.lasts / 2),
+          [&in, f, leader] { in.crash(leader, f.lasts); });
+    for (raft::node_id other = 1; other <= in.nodes(); ++other)
+      if (other != leader && other != follower)
+        cut(in, leader, other, in.now_us() + f.lasts / 2);
+  });
+}
+
+int64_t clock_error(uint64_t detail) {
+  return static_cast<int64_t>(detail % (1200 * second)) - 600 * second;
+}
+
+void blackout(world& in, const fault& f) {
+  for (raft::node_id who = 1; who <= in.nodes(); ++who)
+    in.crash(who,
+             f.lasts * static_cast<int64_t>(1 + (f.detail >> 2 * who) % 4) / 4);
+  in.set_wall_clocks_right();
+  if (f.detail >> 16 & 1)
+    in.jump_wall_clock(victim(f, in.nodes()), clock_error(f.detail >> 17));
+}
+
 } // namespace
 
 const std::vector<std::string>& fault_names() {
   static const std::vector<std::string> names{
-    "kill", "torn",  "pause", "cut",    "loss", "reset",  "slow",
-    "jump", "drift", "full",  "damage", "fail", "depose", "crowd",
-    "stop", "wipe",  "files", "moved",  "high"};
+    "kill",  "torn",  "pause",  "cut",  "loss",     "reset",  "slow",   "jump",
+    "drift", "full",  "damage", "fail", "depose",   "crowd",  "stop",   "wipe",
+    "files", "moved", "high",   "tail", "blackout", "freeze", "misread"};
   return names;
 }
 
@@ -94,6 +146,9 @@ std::vector<fault> draw_faults(uint64_t seed, const std::set<fault_kind>& kinds,
     auto longest = chance() % 3 == 0 ? 4 * second : second / 2;
     f.lasts =
       1000 + static_cast<int64_t>(chance() % static_cast<uint64_t>(longest));
+    // The others must have time for an election without the leader.
+    if (f.what == fault_kind::tail || f.what == fault_kind::freeze)
+      f.lasts += 5 * second;
     f.detail = chance() >> 8;
     out.push_back(f);
   }
@@ -133,11 +188,7 @@ void begin(world& in, const fault& f) {
                  static_cast<int64_t>(second / 100 + more % second));
     return in.at(ends, [&m] { m.sync_takes(50, 400); });
   case fault_kind::jump:
-    // Where nobody leads, there may be nobody to hear the time from.
-    if (!in.leader_of(0))
-      return;
-    return m.jump_wall_clock(static_cast<int64_t>(more % (1200 * second)) -
-                             600 * second);
+    return in.jump_wall_clock(who, clock_error(more));
   case fault_kind::drift:
     return m.drift(static_cast<int64_t>(more % 1000) - 500);
   case fault_kind::full:
@@ -163,6 +214,14 @@ void begin(world& in, const fault& f) {
   case fault_kind::high:
     m.set_disk_high(true);
     return in.at(ends, [&m] { m.set_disk_high(false); });
+  case fault_kind::tail:
+    return corrupt_tail(in, f);
+  case fault_kind::blackout:
+    return blackout(in, f);
+  case fault_kind::freeze:
+    return freeze(in, f);
+  case fault_kind::misread:
+    return m.fail_read(more);
   case fault_kind::files:
     m.view_of_disk().refuse_files(true);
     return in.at(ends, [&m] { m.view_of_disk().refuse_files(false); });

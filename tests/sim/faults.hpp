@@ -28,7 +28,11 @@ enum class fault_kind : uint8_t {
   wipe,   // a node gets a new disk, once a run
   files,  // a process has as many files open as it may
   moved,  // all machines get new addresses
-  high    // a disk over the mark from which on nothing may grow
+  high,   // a disk over the mark from which on nothing may grow
+  tail,   // a follower's newest log records are corrupt, and its leader is away
+  blackout, // all lose power, and a minority may return with a wrong wall clock
+  freeze, // a follower is paused, its leader dies meanwhile, and it leads next
+  misread // a read of the store fails, by an I/O error or a wrong checksum
 };
 
 struct fault {

@@ -21,9 +21,9 @@ int64_t rest_of(const persistence::store& from, std::string_view lease_key,
   if (!domain::key::parse_lease(lease_key, lease, partition))
     return 0;
   auto bytes = from.get(domain::key::cursor(row.queue, row.group, partition));
-  if (!bytes || !*bytes)
+  if (!bytes)
     return 0;
-  auto cursor = domain::decode_cursor(**bytes);
+  auto cursor = domain::decode_cursor(*bytes);
   return cursor && cursor->lease_id == lease
            ? std::max<int64_t>(0, cursor->expires_at - leader_now)
            : 0;

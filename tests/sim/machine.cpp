@@ -97,6 +97,7 @@ machine::open_store(const std::string& directory) {
                                     begin.front());
   };
   who.touched = &rows_touched_;
+  who.read_error = [this] { return next_read_error(); };
   return std::unique_ptr<persistence::store>(new watched_store(
     std::make_unique<persistence::write_behind>(
       std::move(*opened), rows_waiting_bytes, rows_cached_bytes,
@@ -104,8 +105,17 @@ machine::open_store(const std::string& directory) {
     std::move(who)));
 }
 
+// Only actors meet it, not the checks that look at the store from outside.
+std::optional<error> machine::next_read_error() {
+  if (!in_turn_ || failing_read_ == 0 || --failing_read_ != 0)
+    return std::nullopt;
+  read_failed_ = true;
+  return error{chance_() % 2 == 0 ? errc::damaged : errc::io_failed,
+               "node/group/000007.sst: a block cannot be read"};
+}
+
 bool machine::meant_to_fall(const error& why) const {
-  return doomed_ || (may_refuse_ && !why.detail.empty()) ||
+  return doomed_ || read_failed_ || (may_refuse_ && !why.detail.empty()) ||
          (disk_.full() && why.code == errc::io_failed &&
           why.detail.ends_with("No space left on device"));
 }
@@ -157,8 +167,13 @@ void machine::boot() {
     return open_store(directory);
   };
   parts.fatal = [this](const error& why) {
+    reported_failure_ = true;
     if (!dying_)
       around_.fell(options_.id, meant_to_fall(why) ? "" : why.detail);
+  };
+  // Until it has caught up, it is as little help as an emptied member.
+  parts.notice = [this](const std::string& text) {
+    whole_ = whole_ && !text.starts_with("the end of the log is torn");
   };
   if (options_.members.size() > 1)
     parts.link_to = [this](raft::node_id to, const raft::member& member) {
@@ -239,6 +254,9 @@ void machine::kill() {
   scheduler_ = nullptr;
   disk_.crash(chance_());
   dying_ = doomed_ = false;
+  read_failed_ = reported_failure_ = false;
+  announcements_.clear();
+  failing_read_ = 0;
   fails_after_ = 0;
   paused_until_ = busy_until_ = busy_us_ = 0;
 }
@@ -270,6 +288,11 @@ void machine::wipe() {
   options_.occupied = false;
   disk_ = {};
   volume_ = std::make_shared<persistence::memory_volume>(&disk_);
+}
+
+void machine::corrupt_tail(uint64_t which) {
+  whole_ = false;
+  corrupt_log_tail(disk_, which);
 }
 
 void machine::give(data other) {
@@ -357,6 +380,7 @@ void machine::maybe_fail(caf::resumable& who) {
 
 void machine::run(size_t which, std::string* what) {
   set_clock();
+  read_announcements();
   auto& jobs = scheduler_->jobs;
   auto chosen = jobs.begin() + static_cast<long>(which);
   // To look moves messages inside the mailbox, so it is always done.
@@ -379,7 +403,11 @@ void machine::take_turn() {
   auto actor = kind_of(*scheduler_->jobs.front());
   rows_touched_ = 0;
   auto begun = measures_ ? processor_ns() : 0;
+  in_turn_ = true;
   scheduler_->run_once();
+  in_turn_ = false;
+  if (read_failed_ && !reported_failure_)
+    around_.fell(options_.id, "it went on after a read of its store failed");
   if (measures_)
     cpu_ns_ += processor_ns() - begun;
   auto now = around_.now_us();
@@ -450,11 +478,22 @@ void machine::heal() {
   view_of_disk_.refuse_files(false);
   set_disk_high(false);
   doomed_ = false;
-  fails_after_ = 0;
+  fails_after_ = failing_read_ = 0;
 }
 
 void machine::arrived(raft::node_id from, actors::peer_message what) {
   node_->arrived(from, std::move(what));
+}
+
+void machine::heard(raft::node_id from, const std::string& announced) {
+  announcements_.emplace_back(from, announced);
+  if (!paused())
+    read_announcements();
+}
+
+void machine::read_announcements() {
+  for (auto& [from, announced] : std::exchange(announcements_, {}))
+    node_->heard(from, announced);
 }
 
 void machine::connected(raft::node_id with) {
@@ -469,8 +508,11 @@ void machine::tick() {
   // One thread has all lanes, or several share them.
   if (lanes_)
     lanes_->together = chance_() % 2 == 0;
-  if (paused_until_ <= around_.now_us())
+  if (!paused()) {
+    read_announcements();
+    node_->tick();
     edge_->tick(steady_us());
+  }
   if (whole_)
     return;
   whole_ = true;

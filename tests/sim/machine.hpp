@@ -90,9 +90,9 @@ public:
   std::string announce() const {
     return options_.released ? "" : node_->announce();
   }
-  void heard(raft::node_id from, const std::string& announced) {
-    node_->heard(from, announced);
-  }
+  /// A paused process reads it when it goes on.
+  void heard(raft::node_id from, const std::string& announced);
+  bool paused() const { return paused_until_ > around_.now_us(); }
   bool released() const { return options_.released; }
 
   // -- trouble ----------------------------------------------------------------
@@ -122,6 +122,7 @@ public:
   void drift(int64_t ppm) { steady_.drift(around_.now_us(), ppm); }
   void jump_wall_clock(int64_t by_us) { wall_ahead_ += by_us; }
   void set_wall_clock_right() { wall_ahead_ = 0; }
+  bool wall_clock_is_right() const { return wall_ahead_ == 0; }
   void may_refuse() { may_refuse_ = true; }
   /// It is over the mark from which on nothing may grow.
   void set_disk_high(bool high) {
@@ -137,6 +138,10 @@ public:
   /// At its next boot, and only then, a byte is read wrong, or something is
   /// missing: see damage.hpp.
   void damage_log(uint64_t which) { damaged_ = which | 1; }
+  /// See corrupt_log_tail. It must be down.
+  void corrupt_tail(uint64_t which);
+  /// One of the next reads of a store fails. The node must stop by itself.
+  void fail_read(uint64_t which) { failing_read_ = 1 + which % 256; }
   /// After some messages, an actor that the product can load again ends instead
   /// of handling its next, as by an exception.
   void fail_actor(uint64_t after) { fails_after_ = 1 + after % 64; }
@@ -147,6 +152,10 @@ public:
   /// What the leader of a group takes for the time, as far as this node knows.
   int64_t time_of(uint32_t group) {
     return steady_us() + node_->status(group).clock_ahead.load();
+  }
+  /// By how much that is ahead of true time.
+  int64_t clock_error_us(uint32_t group) {
+    return time_of(group) - wall_base - around_.now_us();
   }
   /// From now on the time that its actors take of the processor counts.
   void measure() { measures_ = true, cpu_ns_ = 0; }
@@ -183,6 +192,8 @@ private:
                    const actors::node_parts& parts, const std::string& why);
   void set_clock();
   void take_turn();
+  void read_announcements();
+  std::optional<error> next_read_error();
   void move_in_others();
   int64_t busy_until() const { return std::max(paused_until_, busy_until_); }
   bool waits_for_disk(caf::resumable* who);
@@ -219,13 +230,17 @@ private:
   caf::resumable* served_ = nullptr; // its wait for the disk is over
   bool doomed_ = false; // its disk is about to fail, and it with it
   bool dying_ = false;
+  bool in_turn_ = false; // of an actor
+  bool read_failed_ = false, reported_failure_ = false;
   bool stopping_ = false;
   bool whole_ = false;
   bool foreign_ = false;
   bool may_refuse_ = false; // its data is not of this cluster
   uint64_t life_ = 0;
   uint64_t damaged_ = 0;
-  uint64_t fails_after_ = 0; // 0: never
+  uint64_t fails_after_ = 0;  // 0: never
+  uint64_t failing_read_ = 0; // so many reads from now; 0: none
+  std::vector<std::pair<raft::node_id, std::string>> announcements_; // unread
 };
 
 } // namespace queen::sim

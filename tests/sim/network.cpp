@@ -134,6 +134,19 @@ void network::post(raft::node_id from, raft::node_id to,
   }
 }
 
+void network::beat(raft::node_id from,
+                   std::function<void(raft::node_id)> arrive) {
+  for (auto& [to, up] : up_) {
+    if (to == from || !between(from, to).open || wires_[{from, to}].cut)
+      continue;
+    ends_.at(ends_.now() + delay({}),
+             [=, this, to = to, epoch = between(from, to).epoch] {
+               if (between(from, to).epoch == epoch)
+                 arrive(to);
+             });
+  }
+}
+
 void network::cut(raft::node_id from, raft::node_id to) {
   if (std::exchange(wires_[{from, to}].cut, true))
     return;

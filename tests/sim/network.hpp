@@ -41,6 +41,10 @@ public:
 
   void post(raft::node_id from, raft::node_id to, actors::peer_message what);
 
+  /// A beat of each open connection: `arrive` is called with the other end
+  /// when it gets there.
+  void beat(raft::node_id from, std::function<void(raft::node_id)> arrive);
+
   /// Nothing gets from one to the other any more. The connection notices after
   /// a while.
   void cut(raft::node_id from, raft::node_id to);

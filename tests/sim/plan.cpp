@@ -62,12 +62,23 @@ plan draw_plan(uint64_t seed, const choice& from) {
   spare = spare && out.begins == beginning::empty;
   if (out.begins == beginning::foreign)
     out.released = 0; // an older version has no identity
+  // A node that began alone in this version has a level that older ones cannot
+  // join.
+  if (out.begins == beginning::grown && out.released != 0)
+    out.released |= uint64_t{1} << 1;
   bool wiped = false;
   std::erase_if(out.faults, [&](auto& f) {
     // The disk with the odd data is a lost one.
     if (f.what == fault_kind::damage)
       return out.begins == beginning::foreign;
     return f.what == fault_kind::wipe && (!spare || std::exchange(wiped, true));
+  });
+  // Acknowledged data is lost on one node at a time.
+  const bool loses_data =
+    wiped || std::any_of(out.faults.begin(), out.faults.end(),
+                         [](auto& f) { return f.what == fault_kind::damage; });
+  std::erase_if(out.faults, [&](auto& f) {
+    return f.what == fault_kind::tail && (!spare || loses_data);
   });
   if (spare && !wiped && one_down)
     out.left_down.insert(1 + which % out.nodes);

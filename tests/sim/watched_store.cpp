@@ -45,22 +45,23 @@ private:
 
 class counting_cursor final : public persistence::cursor {
 public:
-  counting_cursor(std::unique_ptr<persistence::cursor> inner, uint64_t* rows)
-    : inner_(std::move(inner)), rows_(rows) {}
+  counting_cursor(std::unique_ptr<persistence::cursor> inner,
+                  std::function<void()> before_read)
+    : inner_(std::move(inner)), before_read_(std::move(before_read)) {}
   void seek(std::string_view key) override {
-    ++*rows_;
+    before_read_();
     inner_->seek(key);
   }
   void seek_for_prev(std::string_view key) override {
-    ++*rows_;
+    before_read_();
     inner_->seek_for_prev(key);
   }
   void next() override {
-    ++*rows_;
+    before_read_();
     inner_->next();
   }
   void prev() override {
-    ++*rows_;
+    before_read_();
     inner_->prev();
   }
   bool valid() const override { return inner_->valid(); }
@@ -69,7 +70,7 @@ public:
 
 private:
   std::unique_ptr<persistence::cursor> inner_;
-  uint64_t* rows_;
+  std::function<void()> before_read_;
 };
 
 // Added up, so that the order in which rows came to be does not matter.
@@ -100,7 +101,13 @@ watched_store::watched_store(std::unique_ptr<persistence::store> inner,
 std::unique_ptr<persistence::cursor>
 watched_store::scan(std::string_view lower, std::string_view upper) const {
   return std::make_unique<counting_cursor>(inner_->scan(lower, upper),
-                                           who_.touched);
+                                           [this] { before_read(); });
+}
+
+void watched_store::before_read() const {
+  ++*who_.touched;
+  if (auto failure = who_.read_error ? who_.read_error() : std::nullopt)
+    fail_read(*failure);
 }
 
 void watched_store::weigh_all() {

@@ -22,6 +22,8 @@ public:
     std::function<bool()> loses; // a batch, without a word; may be null
     /// A range of so few rows was erased as one.
     std::function<void(std::string_view begin, size_t rows)> erased_range;
+    /// Asked before each read; an error makes it fail.
+    std::function<std::optional<error>()> read_error;
     uint64_t* touched = nullptr; // rows, so far
   };
   watched_store(std::unique_ptr<persistence::store> inner, watchers who);
@@ -29,7 +31,7 @@ public:
   std::unique_ptr<persistence::write_batch> new_batch() const override;
   result<void> write(persistence::write_batch& batch) override;
   std::optional<std::string> get(std::string_view key) const override {
-    ++*who_.touched;
+    before_read();
     return inner_->get(key);
   }
   std::unique_ptr<persistence::cursor>
@@ -50,6 +52,7 @@ public:
 
 private:
   void weigh_all();
+  void before_read() const;
 
   std::unique_ptr<persistence::store> inner_;
   watchers who_;

@@ -78,6 +78,11 @@ public:
   void crash(raft::node_id who, int64_t down_us);
   /// The same, and it comes back with a new disk.
   void wipe(raft::node_id who, int64_t down_us);
+  /// The same, and the last write to its log is corrupt.
+  void corrupt_tail(raft::node_id who, uint64_t which, int64_t down_us);
+  /// Unless no majority of right wall clocks would be left.
+  void jump_wall_clock(raft::node_id who, int64_t by_us);
+  void set_wall_clocks_right();
   /// All lose their power, and come back with other addresses.
   void move_all(int64_t down_us);
   std::string address_of(raft::node_id who) const {
@@ -175,7 +180,9 @@ private:
   void await_answers(raft::node_id who, std::function<void()> then);
   int64_t client_wire();
   void boot(raft::node_id who);
-  void keep_ticking(raft::node_id who, uint64_t life);
+  void keep_ticking(raft::node_id who, uint64_t life, uint64_t ticks = 1);
+  bool others_whole(raft::node_id who) const;
+  void check_clocks(machine& of);
   bool advance();
   void note(uint64_t what);
   void tell(const std::string& line);
@@ -183,6 +190,7 @@ private:
   options options_;
   std::mt19937_64 order_chance_, clients_chance_, wires_chance_;
   uint32_t port_ = 7400;
+  bool wall_clock_jumped_ = false;
   int64_t now_ = 0, calm_since_ = never;
   std::vector<raft::term_t> calm_terms_; // by group, when it began
   uint64_t steps_ = 0, turns_ = 0, trace_ = 0, last_number_ = 0, last_call_ = 0;

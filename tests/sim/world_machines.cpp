@@ -16,6 +16,10 @@ namespace {
 constexpr int64_t hand_over_us = second / 2, settled_us = 3 * second,
                   look_every_us = 5000;
 
+// QUEEN_RAFT_MAX_CLOCK_SKEW_MS, and the beats of net/peer.
+constexpr int64_t clock_error_max_us = second / 2;
+constexpr uint64_t ticks_between_beats = 4;
+
 // The first byte of an entry is the format level at which it was written.
 bool needs_more_than(const actors::peer_message& what, uint8_t level) {
   auto raft = std::get_if<actors::raft_message>(&what.what);
@@ -94,12 +98,56 @@ void world::crash(raft::node_id who, int64_t down_us) {
 // then be lost for good.
 void world::wipe(raft::node_id who, int64_t down_us) {
   crash(who, down_us);
-  if (!std::all_of(order_.begin(), order_.end(),
-                   [who](auto m) { return m->id() == who || m->whole(); }))
+  if (!others_whole(who))
     return;
   tell("n" + std::to_string(who) + " gets a new disk");
   at_node(who).wipe();
   network_->replaced(who);
+}
+
+bool world::others_whole(raft::node_id who) const {
+  return std::all_of(order_.begin(), order_.end(),
+                     [who](auto m) { return m->id() == who || m->whole(); });
+}
+
+void world::corrupt_tail(raft::node_id who, uint64_t which, int64_t down_us) {
+  crash(who, down_us);
+  if (!others_whole(who))
+    return;
+  tell("n" + std::to_string(who) + " loses the tail of its log");
+  at_node(who).corrupt_tail(which);
+  network_->replaced(who);
+}
+
+// Older versions report no wall clock, and members that leave take theirs away.
+void world::jump_wall_clock(raft::node_id who, int64_t by_us) {
+  auto right = std::count_if(order_.begin(), order_.end(), [who](auto m) {
+    return m->id() != who && m->wall_clock_is_right();
+  });
+  if (2 * right <= options_.nodes || options_.released != 0 ||
+      options_.members_change || options_.begins != beginning::empty)
+    return;
+  wall_clock_jumped_ = true;
+  at_node(who).jump_wall_clock(by_us);
+}
+
+void world::set_wall_clocks_right() {
+  for (auto m : order_)
+    m->set_wall_clock_right();
+}
+
+// With wrong wall clocks the cluster may be late; the workload `deadlines`
+// checks that it is never early.
+void world::check_clocks(machine& of) {
+  if (wall_clock_jumped_ || options_.released != 0 ||
+      options_.broken != sabotage::none || of.paused())
+    return;
+  for (uint32_t g = 0; g < options_.groups; ++g)
+    if (leader_of(g) == &of &&
+        std::abs(of.clock_error_us(g)) > clock_error_max_us)
+      object(of.id(), "the clock of group " + std::to_string(g) + " is " +
+                        std::to_string(of.clock_error_us(g)) +
+                        " us from true time, and all wall clocks are right");
 }
 
 void world::move_all(int64_t down_us) {
@@ -107,7 +155,6 @@ void world::move_all(int64_t down_us) {
   for (auto m : order_) {
     m->set_members(all_members());
     crash(m->id(), down_us);
-    m->set_wall_clock_right(); // nobody is left to hear the time from
   }
 }
 
@@ -195,11 +242,6 @@ void world::boot(raft::node_id who) {
   if (m.running())
     return;
   tell("n" + std::to_string(who) + " boots");
-  // With nobody to hear the time from, it goes by its own clock, and promises
-  // no more than that is worth (docs/design/time.md).
-  if (std::none_of(order_.begin(), order_.end(),
-                   [](auto m) { return m->up(); }))
-    m.set_wall_clock_right();
   m.boot();
   if (!m.up())
     return;
@@ -207,14 +249,19 @@ void world::boot(raft::node_id who) {
   keep_ticking(who, m.life());
 }
 
-void world::keep_ticking(raft::node_id who, uint64_t life) {
-  at(now_ + edge::tick_us, [this, who, life] {
+void world::keep_ticking(raft::node_id who, uint64_t life, uint64_t ticks) {
+  at(now_ + edge::tick_us, [this, who, life, ticks] {
     auto& m = at_node(who);
     if (!m.up() || m.life() != life)
       return;
     m.tick();
-    (void)m.announce(); // as with every beat: it may have learned of itself
-    keep_ticking(who, life);
+    check_clocks(m);
+    if (ticks % ticks_between_beats == 0 && !m.paused())
+      network_->beat(who, [this, who, announced = m.announce()](auto to) {
+        if (at_node(to).up())
+          at_node(to).heard(who, announced);
+      });
+    keep_ticking(who, life, ticks + 1);
   });
 }
 

@@ -41,6 +41,7 @@ constexpr named all[] = {
   {"keyed", keyed},
   {"changes", changes},
   {"looks", looks},
+  {"deadlines", deadlines},
 };
 
 // Seeds do not draw these: each backup is read and restored whole.
