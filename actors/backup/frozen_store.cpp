@@ -28,6 +28,9 @@ result<void> frozen_store::make(persistence::store& from,
     auto opened = open(directory_);
     if (!opened)
       return opened.reason();
+    // A backup of corrupt files would fail only when it is needed.
+    if (auto sound = (*opened)->verify(); !sound)
+      return sound;
     applier_state holds{**opened};
     if (auto loaded = holds.load(); !loaded)
       return loaded;

@@ -119,7 +119,9 @@ result<std::unique_ptr<node>> node::boot(caf::actor_system& system,
   if (!recovered)
     return recovered.reason();
   for (auto& group : made->groups_)
-    group->store->on_read_failure(made->parts_.fatal);
+    group->store->on_read_failure(made->parts_.store_failed
+                                    ? made->parts_.store_failed
+                                    : made->parts_.fatal);
   made->learn_cluster();
   if (auto done = made->spawn(std::move(*recovered)); !done)
     return done.reason();
@@ -192,6 +194,7 @@ result<void> node::open_stores() {
     if (auto loaded = made->state->load(); !loaded)
       return loaded;
     made->status->level = made->state->level();
+    made->status->clock.attach(peer_clocks_, g, settings_.reset_clock);
     groups_.push_back(std::move(made));
   }
   return {};
@@ -247,6 +250,14 @@ result<std::vector<node::recovered>> node::recover_log() {
   if (!opened)
     return opened.reason();
   log_ = std::move(*opened);
+  if (auto cut = log_->cut_tail()) {
+    std::vector<persistence::log_append> marks;
+    for (uint32_t g = 0; g < found.size(); ++g)
+      marks.push_back(found[g].mark_tail_lost(g));
+    if (auto marked = log_->append(marks); !marked)
+      return marked.reason();
+    parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
+  }
   if (!settings_.log.must_exist)
     if (auto done = format_.create(settings_.groups); !done)
       return done.reason();
@@ -356,6 +367,7 @@ result<void> node::spawn(std::vector<recovered> recovered) {
     auto& group = *groups_[g];
     raft::options options;
     options.self = settings_.self;
+    options.may_found = !settings_.repairing;
     options.election_ticks = election_ticks;
     options.retain_bytes_max = settings_.retain_bytes;
     options.retain_ticks = settings_.retain_ticks;

@@ -18,6 +18,7 @@
 
 #include "actors/group/group_context.hpp"
 #include "actors/group/live_actor.hpp"
+#include "actors/group/peer_clocks.hpp"
 #include "actors/log_writer/log_writer_actor.hpp"
 #include "actors/node/other_clusters.hpp"
 #include "actors/peer/node_questions.hpp"
@@ -58,6 +59,11 @@ struct node_settings {
   raft::members reached;
   /// Whatever the log says: a majority of the members is lost for good.
   bool recover_members = false;
+  /// The node set corrupt data aside. It must get the data of its peers, and
+  /// never founds a new group with them.
+  bool repairing = false;
+  /// A clock that starts from the wall clocks skips the lag that it had.
+  bool reset_clock = false;
   int64_t election_us = 1000000; // a leader that is silent so long is replaced
   /// What a group keeps in memory for followers that lack it (raft::options);
   /// past it they get a snapshot.
@@ -79,6 +85,9 @@ struct node_parts {
   /// A disk failed or an actor that nothing can replace did. Called from any
   /// thread; the process must end and recover by booting again.
   std::function<void(const error&)> fatal;
+  /// Called in place of `fatal` when a store that the node serves from cannot
+  /// be read. Optional.
+  std::function<void(const error&)> store_failed;
   /// Something that whoever runs the node should know, while it goes on. From
   /// any thread.
   std::function<void(const std::string&)> notice = [](const std::string&) {};
@@ -144,8 +153,9 @@ public:
   using answerer = std::function<void(std::string what,
                                       std::function<void(std::string)> answer)>;
   void answer_others(answerer how);
-  /// Several times a second: questions that are too old get their answer.
-  void tick() { questions_->tick(parts_.env->steady_us()); }
+  /// Several times a second: questions that are too old get their answer, and
+  /// the clocks are adjusted.
+  void tick();
 
   /// Whether this node's disk has no room for writes that grow.
   void set_storage_full(bool full);
@@ -196,6 +206,9 @@ private:
   persistence::directory_format format_;
   std::shared_ptr<format_agreement> formats_;
   other_clusters strangers_;
+  std::shared_ptr<peer_clocks> peer_clocks_ =
+    std::make_shared<peer_clocks>(settings_.self);
+  const uint64_t boot_id_ = parts_.env->random() | 1;
   std::unique_ptr<persistence::log> log_;
   std::shared_ptr<log_writer_stats> log_stats_ =
     std::make_shared<log_writer_stats>();

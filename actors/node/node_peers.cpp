@@ -81,7 +81,17 @@ void node::learn_cluster() {
 
 std::string node::announce() {
   learn_cluster();
-  return encode(formats_->mine());
+  auto mine = formats_->mine();
+  mine.clocks = {boot_id_, parts_.env->steady_us(), parts_.env->wall_us(), {}};
+  for (auto& g : groups_)
+    mine.clocks.ahead_us.push_back(g->status->clock.reported_ahead_us());
+  return encode(mine);
+}
+
+void node::tick() {
+  questions_->tick(parts_.env->steady_us());
+  for (auto& g : groups_)
+    g->status->clock.adjust(*parts_.env);
 }
 
 void node::heard(raft::node_id from, std::string_view announced) {
@@ -89,6 +99,10 @@ void node::heard(raft::node_id from, std::string_view announced) {
   learn_cluster();
   auto told = decode_announcement(announced);
   auto found = strangers_.heard(from, formats_->mine().cluster, told.cluster);
+  peer_clocks_->heard(from,
+                      found == verdict::fits ? std::exchange(told.clocks, {})
+                                             : clock_report{},
+                      parts_.env->steady_us());
   if (found == verdict::fits)
     formats_->heard(from, std::move(told));
   else if (found == verdict::outnumbered)
@@ -100,8 +114,7 @@ void node::heard(raft::node_id from, std::string_view announced) {
 }
 
 void node::connected(raft::node_id with) {
-  // It may be an older version than before, which says nothing of itself.
-  formats_->heard(with, {});
+  formats_->reconnected(with);
   for (auto& g : groups_)
     caf::anon_send(g->tenants, peer_connected{with});
   if (snapshots_)

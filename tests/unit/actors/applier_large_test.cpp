@@ -103,7 +103,7 @@ TEST_CASE("what a deleted queue leaves is found again after a restart") {
   for (int i = 0; i < 5; ++i)
     state.apply({end_rows{1000}}, now);
   CHECK(rows_in(state.store(), "o") == 10);
-  CHECK(*state.store().get(key::owner(9000)) == encode_number(3));
+  CHECK(state.store().get(key::owner(9000)) == encode_number(3));
 }
 
 TEST_CASE("dead letters of one append cost as much each, however many") {
@@ -135,8 +135,8 @@ TEST_CASE("dead letters of one append cost as much each, however many") {
       auto id = uuid{};
       id.bytes[1] = 7;
       auto row = state.store().get(key::dead_letter(large, id));
-      REQUIRE(*row);
-      CHECK(decode_dead_letter(**row)->payload == "7");
+      REQUIRE(row);
+      CHECK(decode_dead_letter(*row)->payload == "7");
     }
     return std::chrono::duration<double>{best}.count();
   };

@@ -161,12 +161,12 @@ TEST_CASE(
   SECTION("or only planned") {}
   apply({erase_queue{{}, 1, "q"}});
   CHECK(apply(push).queues.empty());
-  CHECK(!*store.get(key::queue({}, "q")));
-  CHECK(!*store.get(key::partition(1, 7)));
+  CHECK(!store.get(key::queue({}, "q")));
+  CHECK(!store.get(key::partition(1, 7)));
   queue.id = 2; // its successor is another
   CHECK(apply({put_queue{queue, true}}).queues.size() == 1);
   CHECK(apply(push).queues.empty());
-  CHECK(!*store.get(key::partition(2, 7)));
+  CHECK(!store.get(key::partition(2, 7)));
 }
 
 TEST_CASE("batches, crashes and replays change no byte of the store") {

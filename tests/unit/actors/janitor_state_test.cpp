@@ -214,12 +214,12 @@ TEST_CASE("retention: a batch that is out keeps its rows for dead letters") {
   CHECK(g.log_start() == 1);
   g.apply({file_dead_letter{uuid_of(6), 1, 7, "g", 0, 0, "late"}});
   auto letter = g.log.store().get(key::dead_letter(1, uuid_of(6)));
-  CHECK(decode_dead_letter(**letter)->payload == "\"a\"");
+  CHECK(decode_dead_letter(*letter)->payload == "\"a\"");
   g.wait(2000);
   CHECK(g.appends() == 0);
   // The letter stays, whatever retention took.
   letter = g.log.store().get(key::dead_letter(1, uuid_of(6)));
-  CHECK(decode_dead_letter(**letter)->payload == "\"a\"");
+  CHECK(decode_dead_letter(*letter)->payload == "\"a\"");
 }
 
 TEST_CASE("retention: a partition is listed exactly while it has rows") {

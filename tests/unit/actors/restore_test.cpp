@@ -131,7 +131,7 @@ TEST_CASE("versions go on above all that the old cluster can have given") {
   CHECK(stored_version(*store, default_tenant()) == today);
   // Its first lock may have been taken after the backup.
   CHECK(stored_version(*store, test::uuid_of(9)) == today);
-  CHECK(decode_kv(**store->get(key::kv(default_tenant(), "n", "k")))->version ==
+  CHECK(decode_kv(*store->get(key::kv(default_tenant(), "n", "k")))->version ==
         57);
 }
 

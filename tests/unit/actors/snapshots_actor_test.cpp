@@ -63,8 +63,7 @@ public:
 
   std::string row(raft::node_id id) {
     auto found = nodes_[id].store->get("row 120");
-    REQUIRE(found);
-    return found->value_or("").substr(0, 1);
+    return found.value_or("").substr(0, 1);
   }
 
   void send() {
