@@ -549,6 +549,7 @@ lease_state::granted lease_state::grant(const claim_grant& what) const {
     if (what.end >= next.seen_below)
       next.redeliveries = 0;
     next.retries = 0;
+    next.expired = 0;
   } else {
     next.cursor = what.from;
     next.lease_id = what.lease_id;

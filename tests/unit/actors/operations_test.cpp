@@ -1,4 +1,5 @@
 #include "actors/domain/call_codec.hpp"
+#include "actors/domain/replay_origin.hpp"
 #include "actors/peer/peer_message_codec.hpp"
 #include "tests/support/filled.hpp"
 #include "tests/unit/actors/domain_samples.hpp"
@@ -218,6 +219,45 @@ TEST_CASE("the bytes of what level 6 brought") {
                      {"put_queue", hex(encode(entry))},
                      {"configure_queue", hex(encode(call))}};
   golden::check("level_6.hex", all);
+}
+
+TEST_CASE("the bytes of what level 7 brought") {
+  using samples::hex;
+  auto filled = []<class T>(const T*) { return test::filler(0, 7).make<T>(); };
+  auto added = test::filler(0, 7).make<append>();
+  golden::values all{
+    {"replay_origin", hex(encode(test::filler(0, 7).make<replay_origin>()))},
+    {"append_row", hex(encode_append_row(added, 1, 2, 7))},
+    {"cursor_row", hex(encode(test::filler(0, 7).make<cursor_record>(), 7))},
+    {"group_row", hex(encode(test::filler(0, 7).make<group_record>(), 7))},
+    {"timer_row", hex(encode(test::filler(0, 7).make<timer_record>(), 7))},
+    {"dead_letter_row",
+     hex(encode(test::filler(0, 7).make<dead_letter_row>(), 7))}};
+  auto add = [&]<class... Ts>(auto wrap, const Ts*... kind) {
+    (all.emplace_back(std::string{operation<Ts>::name},
+                      hex(encode(wrap(filled(kind))))),
+     ...);
+  };
+  add([](auto x) { return command{std::move(x)}; },
+      static_cast<const transaction*>(nullptr),
+      static_cast<const replay_dead_letter*>(nullptr),
+      static_cast<const replay_dead_letters*>(nullptr));
+  add([](auto x) { return reply{std::move(x)}; },
+      static_cast<const transaction_reply*>(nullptr),
+      static_cast<const pop_reply*>(nullptr),
+      static_cast<const explain_reply*>(nullptr),
+      static_cast<const replays_reply*>(nullptr));
+  add(
+    [](auto x) {
+      log_entry entry{samples::noon, samples::id(20), {std::move(x)}, 7};
+      CHECK(level_needed(entry) == 7);
+      return entry;
+    },
+    static_cast<const append*>(nullptr),
+    static_cast<const put_cursor*>(nullptr),
+    static_cast<const file_dead_letter*>(nullptr),
+    static_cast<const change_group*>(nullptr));
+  golden::check("level_7.hex", all);
 }
 
 TEST_CASE("options that a queue has by default need no later level") {
