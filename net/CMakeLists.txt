@@ -5,7 +5,8 @@ target_precompile_headers(queen_net PRIVATE
   <algorithm> <chrono> <deque> <functional> <map> <memory> <optional> <set>
   <string> <unordered_map> <variant> <vector>
   <boost/asio.hpp> <caf/send.hpp> <caf/typed_actor.hpp> <fmt/format.h>)
-set_source_files_properties(allocator.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(allocator.cpp peer/host_lookup.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 queen_unity_build(queen_net)
 queen_unity_group(api_1 http/api ack actor_counts analytics answer_board ask_nodes
   backup_routes backups binary call caller clock dead_letter_changes fetch)

@@ -2,15 +2,16 @@
 # under the build directory, so that the sources stay clean.
 find_program(QUEEN_NPM npm)
 find_program(QUEEN_NODE NAMES node nodejs)
-if(NOT QUEEN_NPM OR NOT QUEEN_NODE OR QUEEN_SANITIZE)
-  message(STATUS "The TypeScript SDK is not tested: that needs npm, node and a build without sanitizers")
-  return()
+set(node_version 0)
+if(QUEEN_NPM AND QUEEN_NODE)
+  execute_process(COMMAND ${QUEEN_NODE} -p process.versions.node
+    OUTPUT_VARIABLE node_version OUTPUT_STRIP_TRAILING_WHITESPACE)
 endif()
-execute_process(COMMAND ${QUEEN_NODE} --version OUTPUT_VARIABLE node_version
-  OUTPUT_STRIP_TRAILING_WHITESPACE)
-string(REGEX REPLACE "^v" "" node_version "${node_version}")
-if(node_version VERSION_LESS 20.19)
-  message(STATUS "The TypeScript SDK is not tested: its tools need Node 20.19, not ${node_version}")
+if(node_version VERSION_LESS 20.19 OR QUEEN_SANITIZE)
+  add_test(NAME sdk_typescript COMMAND ${CMAKE_COMMAND} -E echo
+    "skipped: needs npm, Node 20.19 or later, and a build without sanitizers")
+  set_tests_properties(sdk_typescript PROPERTIES LABELS sdk
+    SKIP_REGULAR_EXPRESSION skipped)
   return()
 endif()
 
