@@ -239,8 +239,11 @@ void write_result(json_writer& out, const std::string& name,
   out.number("slot", result.permit.slot);
   if (asked.kind == lock_kind::release)
     return;
-  out.number("token", result.permit.token)
-    .time("expiresAt", result.permit.expires_at);
+  out.number("token", result.permit.token);
+  // Missing for a permit that a client put as a key without a TTL, and while a
+  // leader of an older version grants it.
+  if (result.permit.expires_at != 0)
+    out.time("expiresAt", result.permit.expires_at);
   if (asked.kind == lock_kind::acquire)
     out.text_or_null("owner", result.permit.owner);
   if (result.already)

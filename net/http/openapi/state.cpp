@@ -162,7 +162,7 @@ LockResult = {
   slot?: int
   token?: int
   owner?: text | null
-  expiresAt?: time | null "of a grant; null for a key that was put without a TTL"
+  expiresAt?: time "of a grant"
   guard?: KvOperation "for the kv of a transaction"
   holders?: [{
     slot: int
