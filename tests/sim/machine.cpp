@@ -403,7 +403,9 @@ void machine::take_turn() {
   auto actor = kind_of(*scheduler_->jobs.front());
   rows_touched_ = 0;
   auto begun = measures_ ? processor_ns() : 0;
-  in_turn_ = true;
+  // A real process ends before the exception is thrown. Here it would end a
+  // tenant group and leave the actors that it loaded behind.
+  in_turn_ = actor != actor_kind::tenant_group;
   scheduler_->run_once();
   in_turn_ = false;
   if (read_failed_ && !reported_failure_)

@@ -99,8 +99,15 @@ void network::deliver(int64_t at, raft::node_id from, raft::node_id to,
                                        posted <= r->second &&
                                        ends_.now() > r->second + forgotten_us)
       return;
-    if (!bound || between(from, to).epoch == epoch)
-      ends_.arrived(from, to, *what);
+    if (between(from, to).epoch == epoch)
+      return ends_.arrived(from, to, *what);
+    if (bound)
+      return;
+    // Consensus must bear that. The clock relies on what TCP guarantees: a
+    // process gets no message that was sent before it started.
+    auto stray = *what;
+    std::get<actors::raft_message>(stray.what).clock = 0;
+    ends_.arrived(from, to, std::move(stray));
   });
 }
 
