@@ -107,13 +107,19 @@ private:
     auto volume = std::make_shared<persistence::memory_volume>(&there.disk);
     actors::restore_wiring with;
     with.env = &there;
-    with.from = &in_.at_node(who).view_of_disk();
+    auto& source = in_.at_node(who).view_of_disk();
+    with.from = &source;
     with.to = &there.disk;
     with.log.segment_bytes = 4 * persistence::unbuffered_block;
     with.open_store = [&volume](const std::string& directory) {
       return persistence::open_memory_store(volume, directory);
     };
-    if (auto done = actors::restore(with, backup, "data"); !done)
+    // The restore is another process, with its own limit of open files.
+    const bool refused = source.refuses_files();
+    source.refuse_files(false);
+    auto done = actors::restore(with, backup, "data");
+    source.refuse_files(refused);
+    if (!done)
       return complain(done.reason().detail);
     domain::list_queues any;
     any.tenant = options_.tenant;
