@@ -377,8 +377,7 @@ TEST_CASE("rows that wait ask to be settled, and then wait no more") {
 TEST_CASE("what is remembered is never older than what was written") {
   struct slow_store : memory_store {
     using memory_store::memory_store;
-    result<std::optional<std::string>>
-    get(std::string_view key) const override {
+    std::optional<std::string> get(std::string_view key) const override {
       auto found = memory_store::get(key);
       if (meanwhile)
         std::exchange(meanwhile, nullptr)();
