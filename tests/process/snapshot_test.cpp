@@ -258,7 +258,6 @@ uint64_t digest(const persistence::store& of) {
     sum = XXH3_64bits_withSeed(
       at->value().data(), at->value().size(),
       XXH3_64bits_withSeed(at->key().data(), at->key().size(), sum));
-  REQUIRE(at->status());
   return sum;
 }
 

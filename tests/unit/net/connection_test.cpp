@@ -52,7 +52,7 @@ bool eventually(const std::function<bool()>& holds) {
 } // namespace
 
 TEST_CASE("who sends no more still gets every answer, and then the end") {
-  edge at;
+  echo_server at;
   bare_client client{at.port};
   client.send("GET /hold HTTP/1.1\r\n\r\n"
               "POST /echo HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi");
@@ -66,7 +66,7 @@ TEST_CASE("who sends no more still gets every answer, and then the end") {
 }
 
 TEST_CASE("answers from the io thread keep the order of pipelined requests") {
-  edge at;
+  echo_server at;
   bare_client client{at.port};
   const size_t requests = GENERATE(1U, 3U);
   std::string asked;
@@ -88,7 +88,7 @@ TEST_CASE("answers from the io thread keep the order of pipelined requests") {
 }
 
 TEST_CASE("another turn comes behind the requests that have arrived") {
-  edge at;
+  echo_server at;
   bare_client first{at.port};
   bare_client second{at.port};
   REQUIRE(
@@ -115,7 +115,7 @@ TEST_CASE("another turn comes behind the requests that have arrived") {
 }
 
 TEST_CASE("a request that ends too early is refused") {
-  edge at;
+  echo_server at;
   bare_client client{at.port};
   client.send("POST /echo HTTP/1.1\r\nContent-Length: 20\r\n\r\nhi");
   client.end_sending();
@@ -123,7 +123,7 @@ TEST_CASE("a request that ends too early is refused") {
 }
 
 TEST_CASE("a client that has its answer keeps what it took") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   CHECK(client.get("/take").status == 200);
   client.close();
@@ -137,7 +137,7 @@ TEST_CASE("a client that has its answer keeps what it took") {
 TEST_CASE("too large is said to a client that goes on sending") {
   server_options options;
   options.body_bytes_max = 1000;
-  edge at{options};
+  echo_server at{options};
   http_client client{at.port};
   std::string body(30 << 20, 'x');
   CHECK(client.send_raw("POST / HTTP/1.1\r\nContent-Length: 31457280\r\n\r\n"));
@@ -148,7 +148,7 @@ TEST_CASE("too large is said to a client that goes on sending") {
 TEST_CASE("a body that is slow and goes on is taken") {
   server_options options;
   options.body_timeout = 40ms;
-  edge at{options};
+  echo_server at{options};
   http_client client{at.port};
   client.send_raw("POST /echo HTTP/1.1\r\nContent-Length: 60000\r\n\r\n");
   for (int i = 0; i < 60; ++i) {
@@ -161,7 +161,7 @@ TEST_CASE("a body that is slow and goes on is taken") {
 TEST_CASE("a client that waits for 100 behind another call is told in time") {
   server_options options;
   options.body_timeout = 50ms;
-  edge at{options};
+  echo_server at{options};
   http_client client{at.port}, other{at.port};
   client.send_raw("GET /hold HTTP/1.1\r\n\r\n"
                   "POST /echo HTTP/1.1\r\nContent-Length: 2\r\n"
@@ -177,7 +177,7 @@ TEST_CASE("a client that waits for 100 behind another call is told in time") {
 TEST_CASE("what stands around chunks counts, and trailers are no headers") {
   server_options options;
   options.header_bytes_max = 2000;
-  edge at{options};
+  echo_server at{options};
   std::string head = "POST /tenant HTTP/1.1\r\nTransfer-Encoding: chunked\r\n"
                      "X-Queen-Tenant: mine\r\n\r\n";
   auto answer_to = [&](const std::string& body) {
@@ -199,7 +199,7 @@ TEST_CASE("a body waits for room in memory, and is refused when none comes") {
   server_options options;
   options.room = std::make_shared<queen::actors::request_room>(100000);
   options.room_hold = 100ms;
-  edge at{options};
+  echo_server at{options};
   http_client first{at.port}, second{at.port}, third{at.port};
   auto head = "POST /echo HTTP/1.1\r\nContent-Length: 70000\r\n\r\n";
   std::string half(35000, 'x');
@@ -217,7 +217,7 @@ TEST_CASE("a body waits for room in memory, and is refused when none comes") {
 TEST_CASE("who comes when all places are taken is told so") {
   server_options options;
   options.connections_max = 2;
-  edge at{options};
+  echo_server at{options};
   http_client one{at.port}, two{at.port};
   CHECK(one.get("/").status == 200);
   CHECK(two.get("/").status == 200);
@@ -231,7 +231,7 @@ TEST_CASE("who comes when all places are taken is told so") {
 TEST_CASE("a drain does not wait for clients that stand still") {
   server_options options;
   options.drain_max = 500ms;
-  edge at{options};
+  echo_server at{options};
   at.taken_bytes = 64 << 20;
   http_client sends{at.port}, reads{at.port}, other{at.port};
   sends.send_raw("POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\nab");

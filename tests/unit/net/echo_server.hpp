@@ -14,8 +14,8 @@ namespace queen::net {
 // "/echo" answers the body; "/hold" waits for the next "/release"; "/gone"
 // reports its client's leaving; "/take" gives something, and reports when it
 // comes back.
-struct edge {
-  explicit edge(server_options options = {}) {
+struct echo_server {
+  explicit echo_server(server_options options = {}) {
     options.address = "127.0.0.1";
     options.sweep_every = std::chrono::milliseconds{20};
     server = std::make_unique<http_server>(
@@ -41,7 +41,7 @@ struct edge {
     port = *server->listen();
     loop = std::thread([this] { io.run(); });
   }
-  ~edge() {
+  ~echo_server() {
     io.stop();
     loop.join();
     for (auto& each : others) // each has a connection, which must go before io

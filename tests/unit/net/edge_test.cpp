@@ -20,7 +20,7 @@ constexpr auto patience = std::chrono::seconds{5};
 } // namespace
 
 TEST_CASE("a connection serves request after request") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   for (auto body : {"one", "two", "three"})
     CHECK(client.post("/echo", body).body == body);
@@ -28,7 +28,7 @@ TEST_CASE("a connection serves request after request") {
 }
 
 TEST_CASE("pipelined answers keep the order of the requests") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   client.send_raw("GET /hold HTTP/1.1\r\n\r\n"
                   "POST /release HTTP/1.1\r\nContent-Length: 3\r\n\r\nnow");
@@ -39,7 +39,7 @@ TEST_CASE("pipelined answers keep the order of the requests") {
 TEST_CASE("a chunked body arrives whole, and over the ceiling is 413") {
   server_options options;
   options.body_bytes_max = 1000;
-  edge at{options};
+  echo_server at{options};
   http_client client{at.port};
   client.send_chunked("/echo", std::string(900, 'x'), 7);
   CHECK(client.read_answer().body == std::string(900, 'x'));
@@ -52,7 +52,7 @@ TEST_CASE("a chunked body arrives whole, and over the ceiling is 413") {
 TEST_CASE("a refusal is JSON and closes the connection") {
   server_options options;
   options.body_bytes_max = 1000;
-  edge at{options};
+  echo_server at{options};
   auto refused = [&](std::string request) {
     http_client client{at.port};
     client.send_raw(request);
@@ -72,14 +72,14 @@ TEST_CASE("a refusal is JSON and closes the connection") {
 TEST_CASE("a body that stalls is 408") {
   server_options options;
   options.body_timeout = std::chrono::milliseconds{50};
-  edge at{options};
+  echo_server at{options};
   http_client client{at.port};
   client.send_raw("POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\nab");
   CHECK(client.read_answer().status == 408);
 }
 
 TEST_CASE("a client that expects 100 is told to go on") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   client.send_raw("POST /echo HTTP/1.1\r\nContent-Length: 2\r\n"
                   "Expect: 100-continue\r\n\r\n");
@@ -89,7 +89,7 @@ TEST_CASE("a client that expects 100 is told to go on") {
 }
 
 TEST_CASE("who waits for an answer learns that the client has gone") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   client.send_raw("GET /gone HTTP/1.1\r\n\r\n");
   client.close();
@@ -97,7 +97,7 @@ TEST_CASE("who waits for an answer learns that the client has gone") {
 }
 
 TEST_CASE("HTTP/1.0 and Connection: close end the connection") {
-  edge at;
+  echo_server at;
   for (auto request : {"GET / HTTP/1.0\r\n\r\n",
                        "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"}) {
     http_client client{at.port};
@@ -108,7 +108,7 @@ TEST_CASE("HTTP/1.0 and Connection: close end the connection") {
 }
 
 TEST_CASE("a drain closes idle connections and answers those in flight") {
-  edge at;
+  echo_server at;
   http_client idle{at.port};
   CHECK(idle.get("/").status == 200);
   http_client busy{at.port};
@@ -124,7 +124,7 @@ TEST_CASE("a drain closes idle connections and answers those in flight") {
 }
 
 TEST_CASE("a drain answers whoever was just about to ask again") {
-  edge at;
+  echo_server at;
   http_client client{at.port};
   CHECK(client.get("/").status == 200);
   std::promise<void> draining;
@@ -141,7 +141,7 @@ TEST_CASE("a drain answers whoever was just about to ask again") {
 TEST_CASE("a drain answers what arrived while its thread was busy") {
   server_options options;
   options.last_call = std::chrono::milliseconds{0};
-  edge at{options};
+  echo_server at{options};
   std::optional<http_client> client;
   SECTION("on a connection that rested") {
     CHECK(client.emplace(at.port).get("/").status == 200);
@@ -162,7 +162,7 @@ TEST_CASE("a drain answers what arrived while its thread was busy") {
 }
 
 TEST_CASE("four hundred open connections leave the server answering") {
-  edge at;
+  echo_server at;
   std::vector<std::unique_ptr<http_client>> many;
   for (int i = 0; i < 400; ++i)
     many.push_back(std::make_unique<http_client>(at.port));
