@@ -17,37 +17,37 @@ namespace fs = std::filesystem;
 
 namespace {
 
-constexpr int key_count = 20;
+constexpr int message_count = 20;
 
 /// Large and incompressible, so that it is stored in a blob file.
-std::string value_of(int key) {
-  std::mt19937 random{static_cast<unsigned>(key)};
+std::string value_of(int number) {
+  std::mt19937 random{static_cast<unsigned>(number)};
   std::string text(3000, ' ');
   for (auto& letter : text)
     letter = static_cast<char>('a' + random() % 26);
   return text;
 }
 
-std::string path_of(int key) {
-  return "/api/v1/kv/paid/" + std::to_string(key);
-}
-
-void write_keys(broker& node) {
+void write_messages(broker& node) {
   auto api = node.connect();
-  for (int key = 0; key < key_count; ++key)
+  for (int number = 0; number < message_count; ++number)
     REQUIRE(api
-              .insist("PUT", path_of(key),
-                      R"({"forever":true,"value":")" + value_of(key) + R"("})")
-              .status == 200);
+              .insist("POST", "/api/v1/push",
+                      R"({"items":[{"queue":"paid","transactionId":"t)" +
+                        std::to_string(number) + R"(","payload":")" +
+                        value_of(number) + R"("}]})")
+              .status == 201);
 }
 
-void check_keys(broker& node) {
-  auto api = node.connect();
-  for (int key = 0; key < key_count; ++key) {
-    const auto response = api.insist("GET", path_of(key));
-    REQUIRE(response.status == 200);
-    REQUIRE(response.body.find(value_of(key)) != std::string::npos);
-  }
+constexpr const char* fetch_all =
+  R"({"entries":[{"queue":"paid","offset":0}]})";
+
+void check_messages(broker& node) {
+  const auto response =
+    node.connect().insist("POST", "/api/v1/fetch", fetch_all);
+  REQUIRE(response.status == 200);
+  for (int number = 0; number < message_count; ++number)
+    REQUIRE(response.body.find(value_of(number)) != std::string::npos);
 }
 
 /// Flips a bit in every 2 KB of the first 100 KB of the files of one kind.
@@ -88,7 +88,7 @@ bool has_exited(const broker& node) {
   return info.si_pid != 0;
 }
 
-/// Afterwards the keys are in the store's files, and in no cache.
+/// Afterwards the messages are in the store's files, and in no cache.
 void restart_all(cluster& nodes) {
   for (int id = 1; id <= nodes.size(); ++id) {
     REQUIRE(nodes.node(id).terminate() == 0);
@@ -96,21 +96,21 @@ void restart_all(cluster& nodes) {
   }
 }
 
-/// Makes node 1 the only one that can supply the keys.
+/// Makes node 1 the only one that can supply the messages.
 void check_repaired_copy(cluster& nodes) {
   nodes.node(2).kill();
   nodes.node(3).kill();
   nodes.node(1).kill();
   nodes.node(1).change(nodes.alone(1));
   nodes.node(1).start();
-  check_keys(nodes.node(1));
+  check_messages(nodes.node(1));
 }
 
 } // namespace
 
 TEST_CASE("a member that finds corruption at boot repairs itself") {
   cluster nodes{3};
-  write_keys(nodes.node(1));
+  write_messages(nodes.node(1));
   auto& member = nodes.node(1);
   REQUIRE(member.terminate() == 0);
   corrupt(member, GENERATE(".sst", ".blob", ".log"));
@@ -122,27 +122,27 @@ TEST_CASE("a member that finds corruption at boot repairs itself") {
 TEST_CASE("a leader that reads a corrupt row repairs itself and never reports "
           "it as absent") {
   cluster nodes{3};
-  write_keys(nodes.node(1));
+  write_messages(nodes.node(1));
   restart_all(nodes);
   REQUIRE(eventually([&] { return nodes.leader() == 1; })); // the preferred one
   corrupt(nodes.node(1), ".blob");
-  check_keys(nodes.node(2));
+  check_messages(nodes.node(2));
   wait_until_repaired(nodes.node(1));
   check_repaired_copy(nodes);
 }
 
 TEST_CASE("the scrub finds corruption that no request reads") {
   cluster nodes{3, {{"QUEEN_STORE_SCRUB_S", "1"}}};
-  write_keys(nodes.node(1));
+  write_messages(nodes.node(1));
   restart_all(nodes);
   corrupt(nodes.node(3), ".blob");
   wait_until_repaired(nodes.node(3));
-  check_keys(nodes.node(3));
+  check_messages(nodes.node(3));
 }
 
 TEST_CASE("members that are all corrupt do not found an empty cluster") {
   cluster nodes{3};
-  write_keys(nodes.node(1));
+  write_messages(nodes.node(1));
   restart_all(nodes);
   for (int id = 1; id <= 3; ++id) {
     nodes.node(id).kill();
@@ -162,11 +162,11 @@ TEST_CASE("members that are all corrupt do not found an empty cluster") {
 
 TEST_CASE("a single node that reads a corrupt row stops and keeps its files") {
   broker node;
-  write_keys(node);
+  write_messages(node);
   REQUIRE(node.terminate() == 0);
   node.start();
   corrupt(node, ".blob");
-  CHECK(node.connect().get(path_of(0)).status == 0);
+  CHECK(node.connect().post("/api/v1/fetch", fetch_all).status == 0);
   REQUIRE(eventually([&] { return has_exited(node); }));
   node.kill();
   const auto [status, output] = node.start_refused();

@@ -70,7 +70,7 @@ TEST_CASE("every route checks the names in its path, except to delete them") {
 
 TEST_CASE("a stored name that is not UTF-8 is written as valid text") {
   CHECK(json_writer{}.text("\u00e9\xE9\"\xF0\x9F").take() ==
-        "\"\u00e9\\uFFFD\\\"\\uFFFD\\uFFFD\"");
+        "\"\u00e9\uFFFD\\\"\uFFFD\uFFFD\"");
   CHECK(printable_name("caf\u00e9") == "caf\u00e9");
   CHECK(printable_name("caf\xE9") == "caf\uFFFD"
                                      "E9");
