@@ -18,6 +18,8 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr int message_count = 20;
+const broker::environment only_reads_find_corruption{
+  {"QUEEN_STORE_VERIFY", "false"}};
 
 /// Large and incompressible, so that it is stored in a blob file.
 std::string value_of(int number) {
@@ -121,12 +123,16 @@ TEST_CASE("a member that finds corruption at boot repairs itself") {
 
 TEST_CASE("a leader that reads a corrupt row repairs itself and never reports "
           "it as absent") {
-  cluster nodes{3};
-  write_messages(nodes.node(1));
-  restart_all(nodes);
-  REQUIRE(eventually([&] { return nodes.leader() == 1; })); // the preferred one
-  corrupt(nodes.node(1), ".blob");
-  check_messages(nodes.node(2));
+  cluster nodes{3, only_reads_find_corruption};
+  auto& leader = nodes.node(1); // the preferred one
+  write_messages(leader);
+  REQUIRE(leader.terminate() == 0);
+  corrupt(leader, ".blob");
+  leader.launch();
+  REQUIRE(eventually([&] {
+    check_messages(nodes.node(2));
+    return fs::exists(leader.directory() + "/data/corrupt-1");
+  }));
   wait_until_repaired(nodes.node(1));
   check_repaired_copy(nodes);
 }
@@ -161,14 +167,17 @@ TEST_CASE("members that are all corrupt do not found an empty cluster") {
 }
 
 TEST_CASE("a single node that reads a corrupt row stops and keeps its files") {
-  broker node;
+  broker node{only_reads_find_corruption};
   write_messages(node);
   REQUIRE(node.terminate() == 0);
-  node.start();
   corrupt(node, ".blob");
-  CHECK(node.connect().post("/api/v1/fetch", fetch_all).status == 0);
-  REQUIRE(eventually([&] { return has_exited(node); }));
+  node.launch();
+  REQUIRE(eventually([&] {
+    REQUIRE(node.connect().post("/api/v1/fetch", fetch_all).status != 200);
+    return has_exited(node);
+  }));
   node.kill();
+  node.change({});
   const auto [status, output] = node.start_refused();
   CHECK(status == 1);
   CHECK(output.find(".blob") != std::string::npos);
