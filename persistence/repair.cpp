@@ -80,11 +80,10 @@ result<void> repair::move_data(const std::string& folder) {
   auto names = disk_.list(directory_);
   if (!names)
     return names.reason();
+  const auto from = directory_ + "/", to = folder + "/";
   for (const auto& name : *names)
     if (is_replicated_data(name))
-      if (auto done =
-            disk_.rename(directory_ + "/" + name, folder + "/" + name);
-          !done)
+      if (auto done = disk_.rename(from + name, to + name); !done)
         return done;
   if (auto done = disk_.sync_directory(folder); !done)
     return done;
