@@ -36,6 +36,8 @@ void check(const std::string& input) {
 
 } // namespace
 
+// Each seed is a filter, a line break and a payload.
+// NOLINTBEGIN(bugprone-suspicious-missing-comma)
 std::vector<std::string> seeds() {
   return {
     "data.kind in ('a','it''s',null) and data.n >= 1.5e3\n"
@@ -49,6 +51,7 @@ std::vector<std::string> seeds() {
     "\n0.1",
     "queue != 'x' and data.x exists and transactionId < 'u'\n{\"x\":[]}"};
 }
+// NOLINTEND(bugprone-suspicious-missing-comma)
 
 } // namespace queen::fuzz
 

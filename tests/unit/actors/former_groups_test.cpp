@@ -22,9 +22,9 @@ struct subscribed_queue {
     create_and_subscribe();
   }
 
-  void apply(effect change) {
-    REQUIRE(state.apply(state.applied_index() + 1, 1,
-                        {now, {}, {std::move(change)}, level}));
+  void apply(const effect& change) {
+    REQUIRE(
+      state.apply(state.applied_index() + 1, 1, {now, {}, {change}, level}));
     REQUIRE(state.commit());
   }
 
