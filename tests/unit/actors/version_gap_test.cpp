@@ -12,8 +12,8 @@ using namespace queen::domain;
 namespace {
 
 struct applied_group {
-  void apply(effect one) {
-    REQUIRE(state.apply(++index, 1, {1, {}, {std::move(one)}, 7}));
+  void apply(const effect& one) {
+    REQUIRE(state.apply(++index, 1, {1, {}, {one}, 7}));
     REQUIRE(state.commit());
   }
 
