@@ -50,7 +50,7 @@ public:
   void asked(prepare b);
   void decided(const queen::actors::decided& d);
   void on_applied(const applied& a);
-  void wake();
+  void wake(domain::time_us requested);
   void ended(const fire_ended& what);
   seen show(bool whole) const;
 
@@ -155,9 +155,11 @@ void running_wheel::on_applied(const applied& a) {
 
 // -- firing -------------------------------------------------------------------
 
-void running_wheel::wake() {
-  if (context_->now() < armed_at_)
-    return; // armed anew for later since: that one goes on
+// The current alarm can ring early while the clock is slewed, and must then be
+// set again.
+void running_wheel::wake(domain::time_us requested) {
+  if (requested != armed_at_ && context_->now() < armed_at_)
+    return; // superseded by another alarm
   armed_at_ = 0;
   turn();
 }
@@ -301,7 +303,7 @@ timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
     [run](prepare& b) { run->asked(std::move(b)); },
     [run](const decided& d) { run->decided(d); },
     [run](const applied& a) { run->on_applied(a); },
-    [run](const wake&) { run->wake(); },
+    [run](const wake& alarm) { run->wake(alarm.at); },
     [run](const fire_ended& what) { run->ended(what); },
   };
 }
