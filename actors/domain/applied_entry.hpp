@@ -11,7 +11,7 @@
 
 namespace queen::actors {
 
-/// Stands for expired keys. Key watches listen to it.
+/// Represents expired keys. Key watches listen to it.
 inline constexpr domain::queue_id expired_keys_channel = UINT64_MAX;
 
 struct applied_append {

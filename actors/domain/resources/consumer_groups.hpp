@@ -1,0 +1,95 @@
+// Commands that seek, subscribe and pause consumer groups.
+
+#pragma once
+
+#include "actors/domain/ids.hpp"
+
+#include <optional>
+#include <string>
+
+namespace queen::domain {
+
+enum class group_target : uint8_t {
+  end,    // after the newest message
+  time,   // to the first message at or after a time
+  nowhere // remove the cursor
+};
+/// Moves a group's cursors, in one partition or in all, and ends their leases.
+struct move_group {
+  uuid tenant;
+  std::string group;
+  std::optional<std::string> queue; // absent: all; only to nowhere
+  std::optional<std::string> partition;
+  group_target to = group_target::end;
+  time_us at = 0;
+  /// With `nowhere`: the group restarts where its subscription begins.
+  bool keeps_subscription = false;
+  /// In place of a time, in one partition.
+  std::optional<offset_t> offset;
+  /// Moves nothing; reports how many messages would be redelivered or skipped.
+  bool dry_run = false;
+  std::string principal;
+};
+template <class Codec>
+void describe(Codec& field, move_group& x) {
+  field(x.tenant);
+  field(x.group);
+  field(x.queue);
+  field(x.partition);
+  field.choice(x.to, group_target::nowhere);
+  field(x.at);
+  field(x.keeps_subscription);
+  field.since(3, x.offset);
+  field.since(3, x.dry_run);
+  field.since(5, x.principal);
+}
+
+/// The result of a seek's dry run.
+struct seek_preview_reply {
+  uint64_t partitions = 0;
+  uint64_t redelivered = 0, skipped = 0; // messages
+};
+template <class Codec>
+void describe(Codec& field, seek_preview_reply& x) {
+  field(x.partitions);
+  field(x.redelivered);
+  field(x.skipped);
+}
+
+/// Sets where the group starts in partitions that it has not read yet.
+struct subscribe_group {
+  uuid tenant;
+  std::string group;
+  time_us from = 0;
+  /// If set, replaces the group's filter on this queue instead.
+  std::optional<std::string> queue;
+  std::string where;
+  std::string principal;
+};
+template <class Codec>
+void describe(Codec& field, subscribe_group& x) {
+  field(x.tenant);
+  field(x.group);
+  field(x.from);
+  field.since(3, x.queue);
+  field.since(3, x.where);
+  field.since(5, x.principal);
+}
+
+/// Pauses or resumes delivery of the queue to the group.
+struct pause_group {
+  uuid tenant;
+  std::string group, queue;
+  bool paused = false;
+  std::string principal;
+};
+template <class Codec>
+void describe(Codec& field, pause_group& x) {
+  field(x.tenant);
+  field(x.group);
+  field(x.queue);
+  field(x.paused);
+  field.since(5, x.principal);
+}
+
+} // namespace queen::domain

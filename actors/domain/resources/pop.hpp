@@ -1,0 +1,197 @@
+// Pops, their explanation, and the extension of their leases.
+
+#pragma once
+
+#include "actors/domain/resources/messages.hpp"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace queen::domain {
+
+enum class subscription_mode : uint8_t { from_new, all, timestamp };
+
+struct pop {
+  uuid request_id;
+  uuid tenant;
+  std::optional<std::string> queue; // absent: discovery by labels below
+  std::optional<std::string> partition;
+  std::string name_space, task;
+  std::string group{queue_mode_group};
+  uint32_t batch = 200;
+  uint32_t partitions = 1;
+  std::optional<uint32_t> lease_seconds; // absent: the queue's leaseTime
+  bool wait = false;
+  uint32_t timeout_ms = 30000;
+  subscription_mode mode = subscription_mode::from_new;
+  time_us from = 0; // mode timestamp
+  bool auto_ack = false;
+  bool conflation = false;
+  bool autopilot = false;
+  /// Claims nothing; reports what holds messages back.
+  bool explain = false;
+  std::string where; // as `where::text` writes it; empty: the call has none
+  /// The client's name for itself, or the subject of its token; shown with its
+  /// leases.
+  std::string worker;
+  /// The KV namespace from which to read each partition's state; empty: none.
+  std::string state_namespace;
+  uint32_t per_partition = 0; // messages from one partition; 0: no limit
+
+  uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
+  void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
+  const pop* pop_part() const { return this; }
+};
+template <class Codec>
+void describe(Codec& field, pop& x) {
+  field(x.request_id);
+  field(x.tenant);
+  field(x.queue);
+  field(x.partition);
+  field(x.name_space);
+  field(x.task);
+  field(x.group);
+  field(x.batch);
+  field(x.partitions);
+  field(x.lease_seconds);
+  field(x.wait);
+  field(x.timeout_ms);
+  field(x.mode);
+  field(x.from);
+  field(x.auto_ack);
+  field(x.conflation);
+  field(x.autopilot);
+  field.since(3, x.explain);
+  field.since(3, x.where);
+  field.since(5, x.worker);
+  field.since(7, x.state_namespace);
+  field.since(7, x.per_partition);
+}
+
+struct popped_partition {
+  std::string queue, partition;
+  partition_id id = 0;
+  std::vector<message_view> messages;
+  // deliveryAttempt of messages below `seen_below` is `attempt`, of the others
+  // 1
+  offset_t seen_below = 0;
+  uint32_t attempt = 1;
+  /// The retries that the first message has spent; the others have spent none.
+  /// Absent if a member could not read it.
+  std::optional<uint32_t> retries = std::nullopt;
+};
+template <class Codec>
+void describe(Codec& field, popped_partition& x) {
+  field(x.queue);
+  field(x.partition);
+  field(x.id);
+  field(x.messages);
+  field(x.seen_below);
+  field(x.attempt);
+  field.since(7, x.retries);
+}
+
+/// The key that is named after a leased partition.
+struct partition_key_state {
+  std::string value;     // JSON text
+  version_t version = 0; // 0: the key does not exist
+};
+template <class Codec>
+void describe(Codec& field, partition_key_state& x) {
+  field(x.value);
+  field(x.version);
+}
+
+struct pop_reply {
+  std::vector<popped_partition> partitions; // empty: 204
+  uuid lease_id;                            // nil: autoAck
+  std::string group;
+  // The group's stored settings; none: the same as the pop's.
+  std::optional<bool> conflates = std::nullopt;
+  bool filters = false;
+  /// Parallel to `partitions` if the pop asked for it, otherwise empty.
+  std::vector<partition_key_state> state = {};
+};
+template <class Codec>
+void describe(Codec& field, pop_reply& x) {
+  field(x.partitions);
+  field(x.lease_id);
+  field(x.group);
+  field.since(3, x.conflates);
+  field.since(3, x.filters);
+  field.since(7, x.state);
+}
+
+/// Why a partition delivers nothing to a group, in the order of the API's
+/// listing.
+enum class hold_reason : uint8_t {
+  leased,
+  retry_delay,
+  paused,
+  delayed,
+  window,
+  filtered,
+  ready, // nothing does
+  older
+};
+
+/// A partition that has messages for the group.
+struct held_partition {
+  std::string queue, partition;
+  partition_id id = 0;
+  uint64_t pending = 0;
+  hold_reason reason = hold_reason::ready;
+  time_us until = 0; // 0: no time ends it
+  uuid lease_id;     // of `leased`
+  /// `pending` is an upper bound: the filter was not applied to all messages.
+  bool approximate = false;
+};
+template <class Codec>
+void describe(Codec& field, held_partition& x) {
+  field(x.queue);
+  field(x.partition);
+  field(x.id);
+  field(x.pending);
+  field.choice(x.reason, hold_reason::older);
+  field(x.until);
+  field(x.lease_id);
+  field.since(7, x.approximate);
+}
+
+struct explain_reply {
+  std::vector<held_partition> partitions;
+};
+template <class Codec>
+void describe(Codec& field, explain_reply& x) {
+  field(x.partitions);
+}
+
+struct extend_lease {
+  uuid tenant;
+  std::string lease_id; // as sent
+  std::optional<uint32_t> seconds;
+};
+template <class Codec>
+void describe(Codec& field, extend_lease& x) {
+  field(x.tenant);
+  field(x.lease_id);
+  field(x.seconds);
+}
+
+struct extend_reply {
+  uint32_t renewed = 0;
+  time_us expires_at = 0;
+  std::string error;
+  /// The renewed partitions; empty if a member could not read them.
+  std::vector<partition_id> partitions = {};
+};
+template <class Codec>
+void describe(Codec& field, extend_reply& x) {
+  field(x.renewed);
+  field(x.expires_at);
+  field(x.error);
+  field.since(7, x.partitions);
+}
+
+} // namespace queen::domain
