@@ -26,7 +26,11 @@ void workload_monitor::observe(uint64_t workload, int64_t now_us) {
       is_shared(now_us + shared_for_us - observe_interval_us))
     return;
   last_.store(workload, std::memory_order_relaxed);
-  if (last != 0)
+  if (last == 0)
+    return;
+  const auto previous_change_us =
+    last_change_us_.exchange(now_us, std::memory_order_relaxed);
+  if (previous_change_us > now_us - shared_for_us)
     shared_until_us_.store(now_us + shared_for_us, std::memory_order_relaxed);
 }
 

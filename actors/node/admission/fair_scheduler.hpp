@@ -12,7 +12,9 @@
 
 namespace queen::actors {
 
-/// Notices when several workloads share the node. Thread-safe.
+/// Notices when the requests of several workloads alternate. One workload that
+/// follows another, like a backfill and then its consumers, shares nothing.
+/// Thread-safe.
 class workload_monitor {
 public:
   void observe(uint64_t workload, int64_t now_us);
@@ -22,6 +24,7 @@ public:
 
 private:
   std::atomic<uint64_t> last_{0};
+  std::atomic<int64_t> last_change_us_{INT64_MIN};
   std::atomic<int64_t> shared_until_us_{0};
 };
 

@@ -145,6 +145,18 @@ TEST_CASE("a light client overtakes a heavy one, which loses no throughput") {
   CHECK(heavy.rejected + light.rejected == 0);
 }
 
+TEST_CASE("workloads share the node only while their requests alternate") {
+  actors::workload_monitor workloads;
+  workloads.observe(1, second);
+  workloads.observe(2, 2 * second);
+  workloads.observe(2, 3 * second);
+  CHECK_FALSE(workloads.is_shared(3 * second));
+  workloads.observe(1, 3 * second);
+  CHECK(workloads.is_shared(3 * second));
+  workloads.observe(1, 6 * second);
+  CHECK_FALSE(workloads.is_shared(6 * second));
+}
+
 TEST_CASE("the window follows a disk that becomes slow") {
   model node;
   tally heavy, light;
