@@ -13,9 +13,9 @@ result<void> core::read(uint64_t request) {
   return {};
 }
 
-// Section 6.4.1: who answered a request that was sent at a tick votes for
-// nobody else for an election timeout from then on. One tick may be nearly over
-// where the other has just begun, and a tenth is for clocks that differ.
+// Section 6.4.1: a follower that responded to a request grants no vote for an
+// election timeout after the request was sent. The margin is one tick, because
+// the nodes' ticks are not aligned, plus 10% for clock drift.
 bool core::has_lease() const {
   auto margin = 1 + std::max(options_.election_ticks / 10, 1u);
   return !lease_over_ && majority_has(now_, [](auto& f) { return f.asked; }) +
@@ -23,9 +23,9 @@ bool core::has_lease() const {
                            now_ + margin;
 }
 
-// The commit index is known to be current once an entry of the leader's own
-// term is committed; that nobody replaced it since, once a quorum has answered
-// a message sent after the read came in. All reads that wait share one round.
+// The commit index is current once an entry of the leader's own term is
+// committed. Leadership is confirmed once a quorum has responded to a message
+// sent after the read arrived. All waiting reads share one round.
 void core::begin_reads() {
   if (reads_.empty() || reads_.back().round != 0 || !leads())
     return;
@@ -47,9 +47,9 @@ void core::begin_reads() {
 void core::finish_reads() {
   if (reads_.empty())
     return;
-  auto answered = majority_has(round_, [](auto& f) { return f.round; });
+  auto confirmed = majority_has(round_, [](auto& f) { return f.round; });
   while (!reads_.empty() && reads_.front().round != 0 &&
-         reads_.front().round <= answered) {
+         reads_.front().round <= confirmed) {
     out_.reads.push_back({reads_.front().request, reads_.front().after});
     reads_.pop_front();
   }

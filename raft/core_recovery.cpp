@@ -1,23 +1,23 @@
 // A node that found nothing on its disk may be new. Or it has lost its disk, or
 // the tail of its log, and with it entries that it acknowledged and votes that
-// it cast; majorities that counted on it are none any more (Alagappan et al.,
+// it cast; majorities that counted on it no longer hold (Alagappan et al.,
 // "Protocol-Aware Recovery for Consensus-Based Storage"). So it neither leads
 // nor votes, and acknowledges no entry, until one of these is true:
 //
 // - All other voters have reported empty logs, and its own is empty. Then there
-//   was nothing to forget, and the group begins.
-// - It has all that a leader has committed which has a majority without it.
-// - It has heard all other voters, and its own log is the newest.
+//   was nothing to lose, and the group starts.
+// - It has everything committed by a leader that has a majority without it.
+// - It has reports from all other voters, and its own log is the newest.
 //
-// If it has heard all other voters and another log is the newest, it votes for
-// that node, the source, and for nobody else. While fewer than a majority have
+// If all other voters have reported and another log is the newest, it votes
+// only for that node, the source. While fewer than a majority have
 // lost acknowledged data, the newest log has all that was committed. A torn
 // write was never acknowledged, so this also restarts a group in which every
-// node lost power in the middle of a write. If a majority has lost data, what
-// only they had is gone, or there never was any: the group grows out of a
-// single node.
+// node lost power in the middle of a write. If a majority has lost data,
+// entries that only they had are lost, or there never were any: the group grows
+// out of a single node.
 //
-// Without a leader, sound voters report their logs by their pre-votes, and
+// Without a leader, healthy voters report their logs by their pre-votes, and
 // recovering ones by `log_report`.
 
 #include "raft/core.hpp"

@@ -1,4 +1,4 @@
-// Who belongs to a raft group, and how to reach them. Changes go through the
+// The members of a Raft group and their addresses. Changes go through the
 // group's own log, one node at a time (Ongaro's thesis, section 4.1).
 
 #pragma once
@@ -28,37 +28,36 @@ std::string encode(const members& all);
 /// Errors: damaged, format_newer.
 result<members> decode_members(std::string_view bytes);
 
-/// What an entry of that kind says. None: it is damaged.
+/// The members in a membership entry; empty if the entry is corrupt.
 std::optional<members> named(const entry& e);
 
-/// The members that a log has named, by the index of the entry. The newest
-/// count, committed or not (section 4.1); the earlier ones are kept for when it
-/// is truncated.
+/// The configurations in a log, by index. The newest applies, committed or not
+/// (section 4.1); earlier ones are kept in case the log is truncated.
 class membership {
 public:
   membership(index_t index, members all) { add(index, std::move(all)); }
 
   const members& now() const { return by_index_.rbegin()->second; }
-  /// The oldest that are known; with no change since, the group's first.
+  /// The oldest known configuration.
   const members& first() const { return by_index_.begin()->second; }
   const std::set<node_id>& voters() const { return voters_; }
   bool is_voter(node_id id) const { return voters_.count(id) == 1; }
-  /// By the members before those of now, as far as they are known.
+  /// Whether it was a voter in a known earlier configuration.
   bool was_voter(node_id id) const;
-  /// Where the members of now were named.
+  /// The index of the current configuration.
   index_t since() const { return by_index_.rbegin()->first; }
-  /// Whether no others are known of, from before.
+  /// Whether no earlier configuration is known.
   bool lasting() const { return by_index_.size() == 1; }
 
   void add(index_t index, members all);
-  /// The entries after `index` are gone. Whether that changes the members.
+  /// Drops configurations after `index`. Returns true if the members changed.
   bool truncate(index_t index);
   /// The entries up to `index` will never be truncated.
   void settle(index_t index);
 
 private:
   std::map<index_t, members> by_index_; // never empty
-  std::set<node_id> voters_;            // of now
+  std::set<node_id> voters_;            // of the current configuration
 };
 
 } // namespace queen::raft

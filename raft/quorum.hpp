@@ -1,4 +1,4 @@
-// How many of a group are enough (Ongaro's thesis, section 3.5).
+// Quorum arithmetic (Ongaro's thesis, section 3.5).
 
 #pragma once
 
@@ -13,8 +13,8 @@ constexpr size_t majority(size_t voters) {
   return voters / 2 + 1;
 }
 
-/// The highest value that a majority has reached; one value a voter, at least
-/// one. Of log indexes it is what may be committed, of rounds what is heard.
+/// The highest value that a majority has reached; takes one value per voter.
+/// For log indexes, this is the highest index that may be committed.
 uint64_t reached_by_majority(std::vector<uint64_t> values);
 
 } // namespace queen::raft

@@ -14,23 +14,19 @@ using persistence::store;
 
 namespace {
 
-/// The row, wherever it is kept; none: there is no answer.
-result<std::optional<outcome_row>> kept_answer(const store& from, time_us now,
-                                               const uuid& request_id,
-                                               bool keyed) {
-  std::vector<std::string> places;
-  if (keyed)
-    places.push_back(key::kept_outcome(request_id));
+std::optional<outcome_row> find_outcome(const store& from, time_us now,
+                                        const uuid& request_id,
+                                        bool has_idempotency_key) {
+  std::vector<std::string> keys;
+  if (has_idempotency_key)
+    keys.push_back(key::kept_outcome(request_id));
   auto newest = outcomes::range_of(now);
   for (uint64_t age = 0; age <= outcomes::ranges_kept && age <= newest; ++age)
-    places.push_back(key::outcome(newest - age, request_id));
-  for (auto& place : places) {
-    auto row = read_row<outcome_row>(from, place);
-    if (!row)
-      continue;
-    return std::optional{std::move(*row)};
-  }
-  return std::optional<outcome_row>{};
+    keys.push_back(key::outcome(newest - age, request_id));
+  for (auto& row_key : keys)
+    if (auto row = read_row<outcome_row>(from, row_key))
+      return row;
+  return std::nullopt;
 }
 
 } // namespace
@@ -38,25 +34,23 @@ result<std::optional<outcome_row>> kept_answer(const store& from, time_us now,
 std::optional<reply> find_stored_result(const store& from, time_us now,
                                         const uuid& request_id,
                                         uint64_t fingerprint) {
-  auto kept = kept_answer(from, now, request_id, fingerprint != 0);
-  if (!kept)
-    return error{kept.reason()};
-  if (!*kept)
+  auto stored = find_outcome(from, now, request_id, fingerprint != 0);
+  if (!stored)
     return std::nullopt;
-  auto& row = **kept;
+  auto& row = *stored;
   if (row.fingerprint != fingerprint)
     return error{errc::idempotency_key_reused, ""};
-  auto answer = decode_reply(
+  auto response = decode_reply(
     std::make_shared<const std::string>(std::move(row.encoded_reply)));
-  if (!answer)
-    return error{answer.reason()};
-  if (auto verdict = std::get_if<transaction_reply>(&*answer)) {
-    ENSURE(verdict->pushes.size() == row.appends.size());
-    for (size_t i = 0; i < verdict->pushes.size(); ++i)
+  if (!response)
+    return error{response.reason()};
+  if (auto transaction = std::get_if<transaction_reply>(&*response)) {
+    ENSURE(transaction->pushes.size() == row.appends.size());
+    for (size_t i = 0; i < transaction->pushes.size(); ++i)
       if (auto append = row.appends[i]; append != 0)
-        verdict->pushes[i].offset += row.firsts.at(append - 1);
+        transaction->pushes[i].offset += row.firsts.at(append - 1);
   }
-  return std::move(*answer);
+  return std::move(*response);
 }
 
 namespace {
@@ -68,15 +62,15 @@ batch_of(const store& from, const lease_row& row, const uuid& lease_id,
     read_row<cursor_record>(from, key::cursor(row.queue, row.group, partition));
   auto queue = read_row<queue_address>(from, key::queue_by_id(row.queue));
   stored_blocks blocks{from, row.queue, partition};
-  auto about = blocks.row();
-  if (!cursor || !queue || !about || cursor->lease_id != lease_id ||
+  auto partition_row = blocks.row();
+  if (!cursor || !queue || !partition_row || cursor->lease_id != lease_id ||
       cursor->expires_at <= now)
     return std::optional<popped_partition>{};
   popped_partition out;
   out.queue = queue->name;
-  out.partition = about->name;
+  out.partition = partition_row->name;
   out.id = partition;
-  // What was delivered before never shares a batch with what was not.
+  // A batch never mixes redelivered and new messages.
   out.seen_below = cursor->batch_end;
   out.attempt = cursor->redeliveries;
   auto group = stored_subscription(from, queue->tenant, queue->name, row.group);
@@ -105,17 +99,17 @@ batch_of(const store& from, const lease_row& row, const uuid& lease_id,
 } // namespace
 
 std::optional<reply> find_stored_pop(const store& from, time_us now,
-                                     const pop& what) {
+                                     const pop& command) {
   pop_reply out;
-  out.lease_id = what.request_id; // one pop has one lease, under its own id
-  out.group = what.group;
-  auto prefix = key::leases_of(what.request_id);
+  out.lease_id = command.request_id; // one pop has one lease, under its own id
+  out.group = command.group;
+  auto prefix = key::leases_of(command.request_id);
   auto rows = from.scan(prefix, key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next()) {
     uuid lease_id;
     partition_id partition = 0;
     auto row = stored_row<lease_row>(rows->value());
-    if (row.tenant != what.tenant ||
+    if (row.tenant != command.tenant ||
         !key::parse_lease(rows->key(), lease_id, partition))
       continue;
     auto batch = batch_of(from, row, lease_id, partition, now);

@@ -141,7 +141,7 @@ event to_audit_event(const move_group& command) {
   if (!leaves)
     out.text = "moved " + target_of(command);
   else if (command.keeps_subscription)
-    out.text = "begins again where its subscription says";
+    out.text = "restarts at the start of its subscription";
   else
     out.text = "group deleted";
   if (command.partition)

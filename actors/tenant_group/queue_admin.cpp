@@ -76,7 +76,7 @@ void queue_admin::on_creator_finished(domain::queue_id id) {
   if (!queue || --queue->creators > 0 || queue->stored || queue->configured)
     return;
   const auto& record = queue->record;
-  // The notification of a commit may still be on its way here.
+  // The notification of a commit may still be in flight.
   if (find_queue_id(*context_->store, record.tenant, record.name) == id)
     return queues_.stored(id);
   notify_label_groups(record, false);

@@ -66,7 +66,7 @@ void read_executor::execute(const task& work) const {
     persistence::read_cancellation::check();
     work.run();
   } catch (const persistence::read_cancelled&) {
-    return; // nobody waits for the result
+    return; // the result is no longer needed
   } catch (const std::exception& failure) {
     spdlog::error("a read-only query failed: {}", failure.what());
     if (work.failed)

@@ -59,8 +59,9 @@ result<body_text> from_zstd_body(std::string_view compressed,
     return std::make_shared<const std::string>(std::move(*text));
   if (std::get<decompress_error>(decompressed) == decompress_error::too_large)
     return too_large(bytes_max);
-  return error{errc::bad_body, "the body is damaged or no zstd, whatever its "
-                               "Content-Encoding says"};
+  return error{
+    errc::bad_body,
+    "the body is corrupt or is not zstd, despite its Content-Encoding"};
 }
 
 // In UTF-16, every other byte of Latin text is zero.
@@ -142,9 +143,9 @@ std::string diagnose_non_json(std::string_view text) {
       looks_like_utf16(text, 0) || looks_like_utf16(text, 1))
     return "the body is UTF-16; send it as UTF-8";
   if (text.starts_with(gzip_magic))
-    return "the body is gzip; say so with Content-Encoding: gzip";
+    return "the body is gzip; declare it with Content-Encoding: gzip";
   if (text.starts_with(zstd_magic))
-    return "the body is zstd; say so with Content-Encoding: zstd";
+    return "the body is zstd; declare it with Content-Encoding: zstd";
   if (text.starts_with("QPB1") || text.starts_with("QTB1"))
     return "the body is binary (" + std::string{text.substr(0, 4)} +
            "), which this route does not read; send JSON";

@@ -1,9 +1,9 @@
-// A short way to write the types of requests and answers, which becomes JSON
+// A compact notation for the types of requests and responses, compiled to JSON
 // Schema:
 //
 //   any text int number bool null uuid time digits binary
-//   'word'                      this text and no other
-//   1..64   0..                 a whole number within bounds
+//   'word'                      a string literal
+//   1..64   0..                 an integer within bounds
 //   [type]                      a list
 //   {name: type, other?: type}  an object; with ? a member may be left out
 //   {*: type}                   an object with any names
@@ -11,7 +11,7 @@
 //   type "what it is"           with a description
 //   Name                        a type that has been defined: Name = type
 //
-// Members may stand on lines of their own, without commas.
+// Members may be separated by newlines instead of commas.
 
 #pragma once
 

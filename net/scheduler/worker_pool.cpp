@@ -18,21 +18,20 @@ using namespace std::chrono_literals;
 
 namespace {
 
-// Actors that wait for one of the threads that run others, before a further
-// thread is woken: some fifty microseconds. Threads that are woken for less
-// cost up to half of the work again.
+// Ready actors per running thread, about 50 microseconds of work, before
+// another thread is woken. Waking one for less adds up to 50% to the CPU time.
 constexpr size_t waiting_max = 16;
-// One thread has all lanes until it has worked so long without a pause, and
-// hardly waited for a processor: what comes in bursts, or while all processors
-// are busy, is done sooner by one that calls than by two that send.
-constexpr int64_t alone_ns = 10'000'000;
-constexpr double undisturbed = 0.9;
-// A thread runs so many actors before it hands on what they have woken in other
-// lanes, and looks for what has come.
+// One thread owns all lanes until it has worked for this long without a pause,
+// and had a processor for this share of the time. During a burst, or when all
+// processors are busy, direct calls are faster than messages between threads.
+constexpr int64_t single_thread_ns = 10'000'000;
+constexpr double cpu_share_min = 0.9;
+// After this many actors, a thread publishes those woken in other lanes and
+// fetches newly ready ones.
 constexpr size_t runs_max = 64;
-// To read a thread's time is a system call.
-constexpr size_t exchanges_an_account = 4;
-// An actor that still has mail after this long lets the others run.
+// Reading a thread's CPU time is a system call.
+constexpr size_t exchanges_per_sample = 4;
+// An actor that still has messages after this long lets the others run.
 constexpr auto time_slice = 500us;
 constexpr size_t messages_per_check = 2;
 
@@ -40,23 +39,23 @@ bool blocks(const caf::resumable& job) {
   return job.subtype() == caf::resumable::io_actor;
 }
 
-/// The lane that the actor has named; none: it does not care. Where it stands
-/// in an object depends on the object's type alone.
+/// The actor's lane, if it has one. The offset of the base class depends only
+/// on the dynamic type, so it is cached.
 std::optional<size_t> named_lane(const caf::resumable& job) {
-  constexpr ptrdiff_t nowhere = PTRDIFF_MIN;
-  thread_local std::unordered_map<const std::type_info*, ptrdiff_t> places;
+  constexpr ptrdiff_t no_offset = PTRDIFF_MIN;
+  thread_local std::unordered_map<const std::type_info*, ptrdiff_t> offsets;
   auto begin = reinterpret_cast<const char*>(&job);
-  auto [place, fresh] = places.try_emplace(&typeid(job), nowhere);
-  if (fresh)
+  auto [offset, inserted] = offsets.try_emplace(&typeid(job), no_offset);
+  if (inserted)
     if (auto named = dynamic_cast<const actors::on_lane*>(&job))
-      place->second = reinterpret_cast<const char*>(named) - begin;
-  if (place->second == nowhere)
+      offset->second = reinterpret_cast<const char*>(named) - begin;
+  if (offset->second == no_offset)
     return std::nullopt;
-  return reinterpret_cast<const actors::on_lane*>(begin + place->second)
+  return reinterpret_cast<const actors::on_lane*>(begin + offset->second)
     ->lane();
 }
 
-/// Time of the processor, of this thread alone.
+/// The calling thread's CPU time.
 int64_t used_ns() {
   timespec used{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
@@ -75,11 +74,11 @@ caf::resumable* take(std::deque<caf::resumable*>& from) {
 
 class worker_pool::worker : public executor {
 public:
-  worker(worker_pool& pool, sleeper& sleeps)
-    : executor(pool), sleeps_(sleeps) {}
+  worker(worker_pool& pool, sleeper& sleep_state)
+    : executor(pool), sleep_state_(sleep_state) {}
 
   void run() {
-    begun_ns_ = used_ns();
+    sampled_cpu_ns_ = used_ns();
     while (auto job = next())
       if (resume(job))
         runs_ = runs_max; // fetch what has arrived meanwhile
@@ -87,18 +86,18 @@ public:
 
 private:
   caf::resumable* next() {
-    bool go_on = has_ != none && !mine_.empty() && blocking_.empty();
-    if (has_ == every)
-      go_on = go_on && !pool_.any_waits();
-    if (go_on && ++runs_ < runs_max)
-      return take(mine_);
+    bool continues = owned_ != no_lane && !local_.empty() && blocking_.empty();
+    if (owned_ == all_lanes)
+      continues = continues && !pool_.any_ready();
+    if (continues && ++runs_ < runs_max)
+      return take(local_);
     runs_ = 0;
-    // Who spawns an actor here turns the log's bookkeeping on again.
+    // Spawning an actor turns CAF's log bookkeeping on again.
     caf::logger::set_current_actor_system(nullptr);
-    return pool_.exchange(*this, sleeps_);
+    return pool_.exchange(*this, sleep_state_);
   }
 
-  sleeper& sleeps_;
+  sleeper& sleep_state_;
   size_t runs_ = 0; // since the last exchange
 };
 
@@ -106,16 +105,16 @@ worker_pool::executor::executor(worker_pool& pool)
   : execution_unit(&pool.system()), pool_(pool) {}
 
 void worker_pool::executor::exec_later(caf::resumable* job) {
-  bool here = has_ == every || pool_.lane_count_ == 1 ||
-              (has_ != none && pool_.lane_of(*job) == has_);
-  (blocks(*job) ? blocking_ : here ? mine_ : others_).push_back(job);
+  bool here = owned_ == all_lanes || pool_.lane_count_ == 1 ||
+              (owned_ != no_lane && pool_.lane_of(*job) == owned_);
+  (blocks(*job) ? blocking_ : here ? local_ : remote_).push_back(job);
 }
 
 // Long work sends itself a message between its slices, so it never runs out of
-// mail. Requeueing every actor after a few messages would break up the batches
-// of the others; hence only an actor that has run for long yields.
+// messages. Requeueing every actor after a few messages would break up the
+// batches of the others; hence only an actor that has run for long yields.
 bool worker_pool::executor::resume(caf::resumable* job) {
-  // What it has woken goes on after each message of one that blocks.
+  // A blocking actor yields after each message, to those that it has woken.
   const bool blocking = blocks(*job);
   std::optional<std::chrono::steady_clock::time_point> slice_end;
   while (job->resume(this, blocking ? 1 : messages_per_check) ==
@@ -134,34 +133,34 @@ bool worker_pool::executor::resume(caf::resumable* job) {
 
 void worker_pool::inline_executor::run(
   std::chrono::steady_clock::time_point until) {
-  // One sync: the log's writer gets what to write, and then writes it.
+  // One sync takes two messages: the log writer receives entries, then syncs.
   int blocking_left = 2;
-  ++pool_.guests_;
+  ++pool_.inline_active_;
   bool runs = pool_.begin(*this);
   while (runs && std::chrono::steady_clock::now() < until) {
-    if (!mine_.empty()) {
-      resume(take(mine_));
+    if (!local_.empty()) {
+      resume(take(local_));
     } else if (!blocking_.empty() && blocking_left-- > 0) {
       auto job = take(blocking_);
-      pool_.change([this] { pool_.take_back(*this); }); // others may run
+      pool_.change([this] { pool_.release_lanes(*this); }); // others may run
       resume(job);
       runs = pool_.begin(*this);
     } else {
       break;
     }
   }
-  pool_.change([this] { pool_.take_back(*this); });
-  --pool_.guests_;
+  pool_.change([this] { pool_.release_lanes(*this); });
+  --pool_.inline_active_;
 }
 
-// -- what waits ---------------------------------------------------------------
+// -- ready queues -------------------------------------------------------------
 
 size_t worker_pool::lane_of(const caf::resumable& job) const {
   if (lane_count_ == 1)
     return 0;
   if (auto named = named_lane(job))
     return *named % lane_count_;
-  // One of them, and always the same.
+  // An arbitrary but stable choice.
   constexpr size_t spacing = 64;
   return reinterpret_cast<size_t>(&job) / spacing % lane_count_;
 }
@@ -170,7 +169,7 @@ void worker_pool::put(caf::resumable* job) {
   auto& to = lanes_[shared_ ? lane_of(*job) : 0];
   to.ready.push_back(job);
   ++actors_moved_;
-  to.any.store(true, std::memory_order_relaxed);
+  to.has_ready.store(true, std::memory_order_relaxed);
 }
 
 void worker_pool::put(jobs& from) {
@@ -190,7 +189,7 @@ void worker_pool::splice(lane& to, jobs& from) {
     to.ready.insert(to.ready.end(), from.begin(), from.end());
   }
   from.clear();
-  to.any.store(true, std::memory_order_relaxed);
+  to.has_ready.store(true, std::memory_order_relaxed);
 }
 
 uint64_t worker_pool::actors_moved() {
@@ -198,59 +197,61 @@ uint64_t worker_pool::actors_moved() {
   return actors_moved_;
 }
 
-void worker_pool::account(executor& by) {
-  if (!by.begun_ns_)
+void worker_pool::account(executor& owner) {
+  if (!owner.sampled_cpu_ns_)
     return;
   const auto now = used_ns();
-  const auto used = now - *by.begun_ns_;
-  by.begun_ns_ = now;
-  if (by.has_ == none) {
+  const auto used = now - *owner.sampled_cpu_ns_;
+  owner.sampled_cpu_ns_ = now;
+  if (owner.owned_ == no_lane) {
     blocked_ns_ += used;
     return;
   }
-  // Of one that had all lanes nobody knows for which of them it worked.
-  const auto parts = by.has_ == every ? static_cast<int64_t>(lane_count_) : 1;
+  // The time of a thread that owned all lanes is divided evenly among them.
+  const auto parts =
+    owner.owned_ == all_lanes ? static_cast<int64_t>(lane_count_) : 1;
   for (size_t i = 0; i < lane_count_; ++i)
-    if (by.has_ == i || by.has_ == every)
+    if (owner.owned_ == i || owner.owned_ == all_lanes)
       lanes_[i].busy_ns += used / parts;
   worked_ns_ += used;
-  if (shared_ || lane_count_ == 1 || worked_ns_ < alone_ns)
+  if (shared_ || lane_count_ == 1 || worked_ns_ < single_thread_ns)
     return;
-  const auto took = std::chrono::steady_clock::now() - since_;
+  const auto elapsed = std::chrono::steady_clock::now() - since_;
   shared_ = static_cast<double>(worked_ns_) >
-            undisturbed * static_cast<double>(took / 1ns);
-  begin_to_count();
+            cpu_share_min * static_cast<double>(elapsed / 1ns);
+  restart_sample();
   if (shared_) {
     auto waiting = std::exchange(lanes_[0].ready, {});
     put(waiting);
   }
 }
 
-void worker_pool::begin_to_count() {
+void worker_pool::restart_sample() {
   worked_ns_ = 0;
   since_ = std::chrono::steady_clock::now();
 }
 
-void worker_pool::take_back(executor& by) {
-  account(by);
+void worker_pool::release_lanes(executor& owner) {
+  account(owner);
   if (!shared_ || lane_count_ == 1)
-    splice(lanes_[0], by.mine_);
-  else if (by.has_ < lane_count_)
-    splice(lanes_[by.has_], by.mine_);
+    splice(lanes_[0], owner.local_);
+  else if (owner.owned_ < lane_count_)
+    splice(lanes_[owner.owned_], owner.local_);
   else
-    put(by.mine_);
-  put(by.others_);
-  blocking_.insert(blocking_.end(), by.blocking_.begin(), by.blocking_.end());
-  by.blocking_.clear();
+    put(owner.local_);
+  put(owner.remote_);
+  blocking_.insert(blocking_.end(), owner.blocking_.begin(),
+                   owner.blocking_.end());
+  owner.blocking_.clear();
   for (size_t i = 0; i < lane_count_; ++i)
-    if (by.has_ == i || by.has_ == every) {
+    if (owner.owned_ == i || owner.owned_ == all_lanes) {
       lanes_[i].taken = false;
       --taken_;
     }
-  if (by.has_ == every && tables_)
+  if (owner.owned_ == all_lanes && tables_)
     tables_->single_threaded = false;
-  by.has_ = none;
-  if (taken_ == 0 && free_lane(0) == none) {
+  owner.owned_ = no_lane;
+  if (taken_ == 0 && free_lane(0) == no_lane) {
     worked_ns_ = 0;
     shared_ = shares_always_;
   }
@@ -263,10 +264,10 @@ size_t worker_pool::free_lane(size_t after) const {
   for (size_t n = 1; n <= lane_count_; ++n)
     if (auto i = (after + n) % lane_count_; waits(i))
       return i;
-  return none;
+  return no_lane;
 }
 
-size_t worker_pool::threads_wanted() const {
+size_t worker_pool::threads_needed() const {
   size_t waiting = 0;
   for (size_t i = 0; i < lane_count_; ++i)
     waiting += lanes_[i].taken ? 0 : lanes_[i].ready.size();
@@ -274,20 +275,20 @@ size_t worker_pool::threads_wanted() const {
 }
 
 template <class Change>
-void worker_pool::change(Change what) {
+void worker_pool::change(Change update) {
   std::unique_lock lock{mutex_};
-  what();
+  update();
   wake_one(lock);
 }
 
 void worker_pool::wake_one(std::unique_lock<std::mutex>& lock) {
-  if (idle_.empty() || threads_wanted() <= called_)
+  if (idle_.empty() || threads_needed() <= woken_)
     return lock.unlock();
-  ++called_;
+  ++woken_;
   auto next = idle_.back();
   idle_.pop_back();
-  next->called = true;
-  lock.unlock(); // or it would wake up only to wait for that
+  next->woken = true;
+  lock.unlock(); // otherwise the thread would wake only to block
   next->wake.notify_one();
 }
 
@@ -300,93 +301,97 @@ void worker_pool::enqueue(caf::resumable* job) {
   });
 }
 
-bool worker_pool::begin(executor& by) {
+bool worker_pool::begin(executor& owner) {
   std::lock_guard lock{mutex_};
   if (taken_ != 0)
     return false;
-  take_all(by);
+  take_all(owner);
   return true;
 }
 
-bool worker_pool::any_waits() const {
+bool worker_pool::any_ready() const {
   for (size_t i = 0; i < lane_count_; ++i)
-    if (lanes_[i].any.load(std::memory_order_relaxed))
+    if (lanes_[i].has_ready.load(std::memory_order_relaxed))
       return true;
   return false;
 }
 
-void worker_pool::take_ready(executor& by) {
+void worker_pool::take_ready(executor& owner) {
   for (size_t i = 0; i < lane_count_; ++i) {
-    auto& one = lanes_[i];
-    by.mine_.insert(by.mine_.begin(), one.ready.begin(), one.ready.end());
-    one.ready.clear();
-    one.any.store(false, std::memory_order_relaxed);
+    auto& source = lanes_[i];
+    owner.local_.insert(owner.local_.begin(), source.ready.begin(),
+                        source.ready.end());
+    source.ready.clear();
+    source.has_ready.store(false, std::memory_order_relaxed);
   }
 }
 
-void worker_pool::take_all(executor& by) {
-  // Mail from before it had them.
-  by.mine_.insert(by.mine_.end(), by.others_.begin(), by.others_.end());
-  by.others_.clear();
+void worker_pool::take_all(executor& owner) {
+  // Actors that it woke before it owned the lanes.
+  owner.local_.insert(owner.local_.end(), owner.remote_.begin(),
+                      owner.remote_.end());
+  owner.remote_.clear();
   for (size_t i = 0; i < lane_count_; ++i)
     lanes_[i].taken = true;
   taken_ = lane_count_;
-  by.has_ = every;
+  owner.owned_ = all_lanes;
   if (worked_ns_ == 0)
-    begin_to_count();
+    restart_sample();
   if (tables_)
     tables_->single_threaded = true;
 }
 
-void worker_pool::take_lane(executor& by, size_t which) {
-  auto& from = lanes_[which];
+void worker_pool::take_lane(executor& owner, size_t index) {
+  auto& from = lanes_[index];
   from.taken = true;
   ++taken_;
-  by.has_ = which;
-  by.mine_.swap(from.ready);
-  from.any.store(false, std::memory_order_relaxed);
+  owner.owned_ = index;
+  owner.local_.swap(from.ready);
+  from.has_ready.store(false, std::memory_order_relaxed);
 }
 
-caf::resumable* worker_pool::exchange(executor& by, sleeper& sleeps) {
+caf::resumable* worker_pool::exchange(executor& owner, sleeper& sleep_state) {
   std::unique_lock lock{mutex_};
-  if (by.has_ == every && !shared_) {
-    take_ready(by);
-    if (!by.mine_.empty()) {
-      if (++by.exchanges_ % exchanges_an_account == 0)
-        account(by);
-      blocking_.insert(blocking_.end(), by.blocking_.begin(),
-                       by.blocking_.end());
-      by.blocking_.clear();
+  if (owner.owned_ == all_lanes && !shared_) {
+    take_ready(owner);
+    if (!owner.local_.empty()) {
+      if (++owner.exchanges_ % exchanges_per_sample == 0)
+        account(owner);
+      blocking_.insert(blocking_.end(), owner.blocking_.begin(),
+                       owner.blocking_.end());
+      owner.blocking_.clear();
       wake_one(lock);
-      return take(by.mine_);
+      return take(owner.local_);
     }
   }
-  auto had = by.has_;
-  take_back(by);
+  auto previous = owner.owned_;
+  release_lanes(owner);
   caf::resumable* job = nullptr;
   while (!job) {
-    auto next = free_lane(had == none || had == every ? 0 : had);
-    // Who ran until now goes on: what blocks is for a thread that would idle.
-    if (next != none && (had != none || blocking_.empty())) {
+    auto next =
+      free_lane(previous == no_lane || previous == all_lanes ? 0 : previous);
+    // A running thread continues; blocking actors go to one that was idle.
+    if (next != no_lane && (previous != no_lane || blocking_.empty())) {
       if (taken_ == 0 && !shared_) {
-        take_all(by);
-        take_ready(by);
+        take_all(owner);
+        take_ready(owner);
       } else {
-        take_lane(by, next);
+        take_lane(owner, next);
       }
-      job = take(by.mine_);
+      job = take(owner.local_);
     } else if (!blocking_.empty()) {
       job = take(blocking_);
-    } else if (over_) {
+    } else if (stopping_) {
       return nullptr;
     } else {
-      had = none;
-      idle_.push_back(&sleeps);
-      sleeps.wake.wait(lock, [&] { return sleeps.called || over_; });
-      if (std::exchange(sleeps.called, false))
-        --called_;
+      previous = no_lane;
+      idle_.push_back(&sleep_state);
+      sleep_state.wake.wait(lock,
+                            [&] { return sleep_state.woken || stopping_; });
+      if (std::exchange(sleep_state.woken, false))
+        --woken_;
       else
-        std::erase(idle_, &sleeps);
+        std::erase(idle_, &sleep_state);
     }
   }
   wake_one(lock);
@@ -407,33 +412,34 @@ void worker_pool::set_lane_tables(std::shared_ptr<actors::lane_tables> lanes) {
   tables_ = std::move(lanes);
 }
 
-// From the next moment on in which nothing waits in the first lane for another.
+// Takes effect when the pool is next idle.
 void worker_pool::share_always() {
   std::lock_guard lock{mutex_};
   shares_always_ = true;
 }
 
 void worker_pool::await_quiet() {
-  constexpr auto look_again = std::chrono::microseconds(20);
+  constexpr auto poll_interval = std::chrono::microseconds(20);
   auto quiet = [this] {
     std::lock_guard lock{mutex_};
-    return over_ || (idle_.size() == num_workers() + 1 && guests_ == 0 &&
-                     blocking_.empty() && free_lane(0) == none);
+    return stopping_ ||
+           (idle_.size() == num_workers() + 1 && inline_active_ == 0 &&
+            blocking_.empty() && free_lane(0) == no_lane);
   };
   while (!quiet())
-    std::this_thread::sleep_for(look_again);
+    std::this_thread::sleep_for(poll_interval);
 }
 
-// -- from start to end --------------------------------------------------------
+// -- start and stop -----------------------------------------------------------
 
 void worker_pool::start() {
   lane_count_ = num_workers();
   lanes_ = std::make_unique<lane[]>(lane_count_);
-  // One more than run at once, for who blocks.
+  // One extra thread for blocking actors.
   for (size_t n = 0; n <= num_workers(); ++n)
-    threads_.emplace_back([this, &sleeps = sleepers_.emplace_back()] {
+    threads_.emplace_back([this, &sleep_state = sleepers_.emplace_back()] {
       caf::detail::set_thread_name("actors");
-      worker{*this, sleeps}.run();
+      worker{*this, sleep_state}.run();
     });
   threads_.emplace_back([this] {
     caf::detail::set_thread_name("actors.clock");
@@ -445,9 +451,9 @@ void worker_pool::start() {
 void worker_pool::stop() {
   {
     std::lock_guard lock{mutex_};
-    over_ = true;
-    for (auto each : idle_)
-      each->wake.notify_one();
+    stopping_ = true;
+    for (auto thread_state : idle_)
+      thread_state->wake.notify_one();
   }
   stop_actors();
   clock_.cancel_dispatch_loop();

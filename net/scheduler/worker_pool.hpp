@@ -1,15 +1,18 @@
-// The threads that run actors, by lanes (actors/runtime/lanes.hpp): whoever has
-// a lane runs what waits there, one actor after the other. One thread has them
-// all, and its actors call each other, until it cannot keep up. CAF's own note
-// for its log which actor runs, even with logging off, and take a lock and a
-// list node for each that has mail; with some twenty messages a transaction
-// that is a tenth of the actors' time. Here a thread keeps what its actors wake
-// in their lane, and hands on the rest together.
+// The scheduler that runs actors. Each actor belongs to a lane
+// (actors/runtime/lanes.hpp), and the thread that owns a lane runs its ready
+// actors in order. One thread owns all lanes, so that actors can call each
+// other directly, until it cannot keep up.
 //
-// An actor that blocks (`resumable::io_actor`: the log's writer waits for the
-// disk) runs where it was woken when there is nothing else to do, so that a
-// quiet node wakes no thread for it. Otherwise a thread of its own takes it.
-// Whom it sends to meanwhile runs when it is through with its message.
+// It replaces CAF's scheduler, which records the current actor even when
+// logging is disabled, and takes a lock and allocates a list node for every
+// runnable actor. At about 20 messages per transaction, that costs 10% of the
+// actors' CPU time. Here a thread keeps the actors that it wakes in its own
+// lane, and publishes the others in batches.
+//
+// A blocking actor (`resumable::io_actor`, such as the log writer) runs on the
+// thread that woke it if that thread has no other work, so a quiet node wakes
+// no thread for it. Otherwise an idle thread takes it. Actors that it wakes run
+// after it has finished its current message.
 
 #pragma once
 
@@ -27,9 +30,8 @@
 
 namespace queen::net {
 
-/// For caf::actor_system_config::load(). `scheduler.max-threads` says how many
-/// lanes there are, and so how many threads run actors at once, those that
-/// block not counted.
+/// For caf::actor_system_config::load(). `scheduler.max-threads` is the number
+/// of lanes, and so of the threads that run non-blocking actors at once.
 class worker_pool : public caf::scheduler::abstract_coordinator {
 public:
   using abstract_coordinator::abstract_coordinator;
@@ -38,19 +40,19 @@ public:
     return new worker_pool(system);
   }
 
-  /// Told when one thread has all lanes, from now on.
+  /// The pool records in `lanes` whether one thread owns all lanes.
   void set_lane_tables(std::shared_ptr<actors::lane_tables> lanes);
-  /// Threads share the lanes however little there is to do, as those of a large
-  /// machine do under load.
+  /// Makes threads share the lanes even under light load, as they do on a
+  /// large, busy machine.
   void share_always();
 
-  /// From any thread.
+  /// Thread-safe.
   void enqueue(caf::resumable* job) override;
   caf::actor_clock& clock() noexcept override { return clock_; }
-  /// Returns once no actor runs and none has mail, for any other thread.
+  /// Blocks until no actor is running or ready. Not for the pool's threads.
   void await_quiet();
-  /// The processors' time that each lane took so far, in seconds, and behind
-  /// them that of all who block. One lane has one processor at most.
+  /// The CPU seconds used by each lane, followed by those of blocking actors.
+  /// A lane uses at most one processor.
   std::vector<double> busy() const;
   /// How often a waiting actor was moved to a lane's queue one by one.
   uint64_t actors_moved();
@@ -62,20 +64,20 @@ private:
     jobs ready;
     bool taken = false;
     std::atomic<int64_t> busy_ns{0};
-    // Looked at without the lock, again and again.
-    std::atomic<bool> any{false};
+    // Polled without the lock.
+    std::atomic<bool> has_ready{false};
   };
   struct sleeper {
     std::condition_variable wake;
-    bool called = false; // and no longer in `idle_`
+    bool woken = false; // and removed from `idle_`
   };
-  static constexpr size_t none = SIZE_MAX, every = SIZE_MAX - 1;
+  static constexpr size_t no_lane = SIZE_MAX, all_lanes = SIZE_MAX - 1;
 
   /// Runs actors on its thread.
   class executor : public caf::execution_unit {
   public:
     explicit executor(worker_pool& pool);
-    /// Only an actor that runs here, or the thread itself, calls this.
+    /// Only the executor's own thread calls this.
     void exec_later(caf::resumable* job) override;
 
   protected:
@@ -84,21 +86,21 @@ private:
     bool resume(caf::resumable* job);
 
     worker_pool& pool_;
-    std::optional<int64_t> begun_ns_; // its thread's time; a guest has none
+    std::optional<int64_t> sampled_cpu_ns_; // thread CPU time; unset if inline
     size_t exchanges_ = 0;
-    size_t has_ = none;             // this lane; every: all of them
-    jobs mine_, others_, blocking_; // woken: in its lane, elsewhere, to block
+    size_t owned_ = no_lane; // a lane, no_lane or all_lanes
+    // Actors that it has woken: in its lane, in other lanes, and blocking ones.
+    jobs local_, remote_, blocking_;
   };
 
 public:
-  /// For a thread that has other work, and now and then mail for an actor that
-  /// is better answered than passed on: no other thread has to be woken.
-  /// Mail that is sent with it as execution unit waits for `run`.
+  /// Lets a thread outside the pool run the actors that it sends to, which
+  /// saves waking a worker. Actors woken through it wait for `run`.
   class inline_executor : public executor {
   public:
     using executor::executor;
-    /// Returns when the pool's threads run actors, when there is nothing more
-    /// to run, or when the time is over; they have the rest.
+    /// Returns when a worker owns a lane, no actor is ready, or the deadline
+    /// has passed. The workers run the remaining actors.
     void run(std::chrono::steady_clock::time_point until);
   };
 
@@ -107,34 +109,34 @@ private:
 
   void start() override;
   void stop() override;
-  // With the lock.
+  // These require the lock.
   size_t lane_of(const caf::resumable& job) const;
   void put(caf::resumable* job);
   void put(jobs& from);
   /// Appends jobs that all belong to one lane, by moving the shorter queue.
   void splice(lane& to, jobs& from);
-  /// What `by` has woken goes where it belongs, and its lane back.
-  void take_back(executor& by);
+  /// Queues the actors that `owner` has woken, and releases its lanes.
+  void release_lanes(executor& owner);
   size_t free_lane(size_t after) const;
-  /// Beside those that run.
-  size_t threads_wanted() const;
-  /// An idle thread, if there is something for one. Unlocks.
+  /// In addition to the running ones.
+  size_t threads_needed() const;
+  /// Wakes an idle thread if there is work for one. Releases the lock.
   void wake_one(std::unique_lock<std::mutex>& lock);
 
-  /// Changes what waits; wakes a thread when there is something for one.
+  /// Calls `update` under the lock, then wakes a thread if there is work.
   template <class Change>
-  void change(Change what);
-  /// Waits while there is no job; at the end there is none for ever.
-  caf::resumable* exchange(executor& by, sleeper& sleeps);
-  /// All lanes for `by`, if nobody has any.
-  bool begin(executor& by);
-  // With the lock.
-  void account(executor& by);
-  void begin_to_count();
-  void take_ready(executor& by);
-  void take_all(executor& by);
-  void take_lane(executor& by, size_t which);
-  bool any_waits() const;
+  void change(Change update);
+  /// Blocks until there is a job. Returns null when the pool stops.
+  caf::resumable* exchange(executor& owner, sleeper& sleep_state);
+  /// Gives all lanes to `owner`, unless one is owned.
+  bool begin(executor& owner);
+  // These require the lock.
+  void account(executor& owner);
+  void restart_sample();
+  void take_ready(executor& owner);
+  void take_all(executor& owner);
+  void take_lane(executor& owner, size_t index);
+  bool any_ready() const;
 
   std::mutex mutex_;
   std::unique_ptr<lane[]> lanes_;
@@ -143,19 +145,19 @@ private:
   std::atomic<int64_t> blocked_ns_{0};
   size_t taken_ = 0; // lanes
   uint64_t actors_moved_ = 0;
-  // Several threads share the lanes, until none has anything to do. Else one
-  // has all of them, what waits is in the first, and so long the thread has
-  // worked since then without a pause.
+  // If set, several threads share the lanes until all are idle. Otherwise one
+  // thread owns them all, and ready actors wait in the first lane.
   bool shared_ = false, shares_always_ = false;
+  // CPU time used without a pause since `since_`.
   int64_t worked_ns_ = 0;
   std::chrono::steady_clock::time_point since_;
   std::shared_ptr<actors::lane_tables> tables_; // may be null
   std::deque<sleeper> sleepers_; // one for each thread, which they outlive
-  // Threads. Who came last is woken first: its caches are warm.
+  // The most recently idle thread is woken first, because its caches are warm.
   std::vector<sleeper*> idle_;
-  size_t called_ = 0;             // threads that are on their way
-  std::atomic<size_t> guests_{0}; // that are here, whatever they run
-  bool over_ = false;
+  size_t woken_ = 0;                     // woken, but not running yet
+  std::atomic<size_t> inline_active_{0}; // inline executors in `run`
+  bool stopping_ = false;
   std::vector<std::thread> threads_;
   caf::detail::thread_safe_actor_clock clock_;
 };

@@ -20,7 +20,7 @@ std::string parent_of(std::string_view path) {
 result<void> plain_disk::make_directory(const std::string& path) {
   const auto parent = parent_of(path);
   if (has_directory(path)) {
-    // Where somebody else made it, this process may not be able to.
+    // If another user created it, this process may lack the permission.
     std::ignore = sync_directory(parent);
     return {};
   }

@@ -34,7 +34,7 @@ http::response worker_context::send(channel& link, http::request request,
       return should_retry();
     });
   if (!is_transient(response) && in_outage_.exchange(false))
-    report("the broker answers again");
+    report("the broker is reachable again");
   return response;
 }
 

@@ -61,9 +61,9 @@ void add_option(json_value& options, const std::string& name,
   if (default_entry->value.IsBool() && !value.IsBool())
     expected = "true or false";
   else if (default_entry->value.IsNumber() && (!scalar || value.IsBool()))
-    expected = "a whole number";
+    expected = "an integer";
   else if (default_entry->value.IsNumber() && !client::is_number(value))
-    expected = "a whole number without quotes or a unit";
+    expected = "an integer without quotes or a unit";
   else if (!scalar)
     expected = "a string";
   if (!expected.empty() && !value.IsNull())
