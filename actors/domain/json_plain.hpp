@@ -31,7 +31,7 @@ inline size_t plain_prefix(const char* cursor, const char* end) {
       return static_cast<size_t>(cursor - start + std::countr_zero(bits));
 #else
     uint64_t halves[2];
-    std::memcpy(halves, &odd, sizeof halves);
+    std::memcpy(halves, &special, sizeof halves);
     if (halves[0] | halves[1])
       break;
 #endif
