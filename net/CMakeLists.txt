@@ -14,11 +14,10 @@ set_source_files_properties(peer/host_lookup.cpp
 
 add_executable(queend daemon/queend.cpp daemon/allocator.cpp)
 target_link_libraries(queend PRIVATE queen_net)
-# The sanitizers bring their own allocator. No code calls jemalloc by name, so
-# the linker must be told to keep it.
+# The sanitizers bring their own allocator.
 if(NOT QUEEN_SANITIZE)
-  target_link_options(queend PRIVATE -Wl,--no-as-needed)
-  target_link_libraries(queend PRIVATE ${JEMALLOC_LIBRARY})
+  target_link_libraries(queend PRIVATE
+    "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
 endif()
 
 add_executable(queen_docs daemon/queen_docs.cpp)

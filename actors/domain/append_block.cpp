@@ -14,11 +14,14 @@ namespace queen::domain {
 namespace {
 
 constexpr size_t header_bytes = 1 + 8 + 8 + 4;
+constexpr size_t prefetch_distance = 4; // messages
 
 } // namespace
 
-std::string encode_append_row(const append& what, time_us created_at,
-                              uint64_t index, format_level level) {
+[[gnu::flatten]] std::string encode_append_row(const append& what,
+                                               time_us created_at,
+                                               uint64_t index,
+                                               format_level level) {
   const auto& messages = what.messages;
   ENSURE(messages.size() <= UINT32_MAX);
   size_t bytes_max = header_bytes;
@@ -43,8 +46,8 @@ std::string encode_append_row(const append& what, time_us created_at,
   return out.done();
 }
 
-result<block_ptr> append_block::parse(persistence::shared_row row,
-                                      offset_t first) {
+[[gnu::flatten]] result<block_ptr>
+append_block::parse(persistence::shared_row row, offset_t first) {
   auto damaged = [&](const char* what) {
     return error{errc::damaged,
                  "append row at offset " + std::to_string(first) + ": " + what};
@@ -87,8 +90,10 @@ result<block_ptr> append_block::parse(persistence::shared_row row,
 }
 
 uint64_t append_block::hash(uint32_t i) const {
-  return field_reader{row_.bytes.substr(header_bytes + 8 * size_t{i}, 8)}
-    .fixed<uint64_t>();
+  ENSURE(i < records_.size());
+  uint64_t value = 0;
+  std::memcpy(&value, row_.bytes.data() + header_bytes + 8 * size_t{i}, 8);
+  return boost::endian::little_to_native(value);
 }
 
 std::string_view append_block::transaction_id(uint32_t i) const {
@@ -100,7 +105,13 @@ std::string_view append_block::transaction_id(uint32_t i) const {
   return in.text();
 }
 
-message_view append_block::view(const block_ptr& self, uint32_t i) {
+[[gnu::flatten]] message_view append_block::view(const block_ptr& self,
+                                                 uint32_t i) {
+  // Messages are read in order, and those of a backlog are not in the cache.
+  const auto ahead =
+    std::min<size_t>(i + prefetch_distance + 1, self->records_.size());
+  for (size_t next = i + 1; next < ahead; ++next)
+    __builtin_prefetch(self->row_.bytes.data() + self->records_[next].position);
   const record& entry = self->records_[i];
   field_reader in{self->row_.bytes.substr(entry.position)};
   message_fields message = read_message(in);

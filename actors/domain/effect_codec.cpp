@@ -25,7 +25,7 @@ void describe(Codec& field, ensure_partition& x) {
   field(x.name);
 }
 
-static void describe(field_writer& out, append& x) {
+[[gnu::flatten]] static void describe(field_writer& out, append& x) {
   out(x.queue);
   out(x.partition);
   out.number(x.messages.size());

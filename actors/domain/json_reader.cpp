@@ -55,6 +55,19 @@ bool is_structure(std::string_view name) {
            structure_names.end();
 }
 
+/// Member names are too short to repay a call of memcmp.
+bool same_bytes(const char* bytes, std::string_view name) {
+  auto same_word = [&](size_t at) {
+    return std::memcmp(bytes + at, name.data() + at, 4) == 0;
+  };
+  if (name.size() < 4)
+    return name == std::string_view{bytes, name.size()};
+  for (size_t at = 0; at + 4 < name.size(); at += 4)
+    if (!same_word(at))
+      return false;
+  return same_word(name.size() - 4);
+}
+
 bool is_space(char c) {
   return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
@@ -458,12 +471,10 @@ uint32_t json_value::member(std::string_view name) const {
   uint32_t found = 0;
   for (uint32_t i = index_ + 1; i < object.next; i = nodes[i].next) {
     const auto& entry = nodes[i];
-    bool same =
-      entry.key_escaped
-        ? json_value{document_, i}.key() == name
-        : entry.key_end - entry.key_begin == name.size() &&
-            text[entry.key_begin] == name[0] &&
-            std::memcmp(text + entry.key_begin, name.data(), name.size()) == 0;
+    bool same = entry.key_escaped
+                  ? json_value{document_, i}.key() == name
+                  : entry.key_end - entry.key_begin == name.size() &&
+                      same_bytes(text + entry.key_begin, name);
     if (same)
       found = i;
     if (same && object.names != any_name)

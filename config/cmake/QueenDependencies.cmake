@@ -41,4 +41,6 @@ find_library(PROMETHEUS_LIBRARY prometheus-cpp-core REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 find_library(XXHASH_LIBRARY xxhash REQUIRED)
 find_library(ZSTD_LIBRARY zstd REQUIRED)
-find_library(JEMALLOC_LIBRARY jemalloc REQUIRED)
+# Debian's shared jemalloc reaches its thread cache through __tls_get_addr on
+# every allocation, so the static one is faster.
+find_library(JEMALLOC_STATIC_LIBRARY jemalloc_pic REQUIRED)

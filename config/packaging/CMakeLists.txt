@@ -11,6 +11,9 @@ install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md
 # Debian looks for the licence under this name.
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}
   RENAME copyright)
+# queend contains jemalloc.
+install(FILES /usr/share/doc/libjemalloc-dev/copyright
+  DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.jemalloc OPTIONAL)
 
 # A service has one place on a machine, so only the package brings it.
 install(FILES queen.service queen-work@.service DESTINATION /lib/systemd/system

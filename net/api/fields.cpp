@@ -21,7 +21,8 @@ void fields::fail(std::string message) {
     problem_ = {field_problem::kind::malformed, std::move(message)};
 }
 
-void fields::fail(std::string_view name, std::string_view message) {
+[[gnu::noinline]] void fields::fail(std::string_view name,
+                                    std::string_view message) {
   fail(member_path(name) + " " + std::string{message});
 }
 
@@ -31,7 +32,7 @@ result<void> fields::status() const {
   return {};
 }
 
-std::string fields::required_text(std::string_view name) {
+[[gnu::flatten]] std::string fields::required_text(std::string_view name) {
   auto value = object_.find(name);
   if (auto plain = value ? value->plain_text() : std::nullopt)
     return std::string{*plain};
@@ -41,7 +42,8 @@ std::string fields::required_text(std::string_view name) {
   return {};
 }
 
-std::optional<std::string> fields::optional_text(std::string_view name) {
+[[gnu::flatten]] std::optional<std::string>
+fields::optional_text(std::string_view name) {
   auto value = object_.present(name);
   if (auto plain = value ? value->plain_text() : std::nullopt)
     return std::make_optional<std::string>(*plain);
@@ -55,8 +57,8 @@ std::optional<std::string> fields::optional_id(std::string_view name) {
   return id;
 }
 
-std::optional<std::string> fields::text_of(std::string_view name,
-                                           json_value value) {
+[[gnu::noinline]] std::optional<std::string>
+fields::text_of(std::string_view name, json_value value) {
   auto text = value.text();
   if (!text)
     fail(name, value.is(json_kind::string)

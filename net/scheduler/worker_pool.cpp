@@ -32,8 +32,8 @@ constexpr size_t runs_max = 64;
 // Reading a thread's CPU time is a system call.
 constexpr size_t exchanges_per_sample = 4;
 // An actor that still has messages after this long lets the others run.
-constexpr auto time_slice = 500us;
-constexpr size_t messages_per_check = 2;
+constexpr auto time_slice = 2ms;
+constexpr size_t messages_per_check = 4;
 
 bool blocks(const caf::resumable& job) {
   return job.subtype() == caf::resumable::io_actor;

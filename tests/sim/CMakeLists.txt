@@ -32,6 +32,10 @@ endforeach()
 
 add_executable(queen_sim queen_sim.cpp)
 target_link_libraries(queen_sim PRIVATE sim_world)
+if(NOT QUEEN_SANITIZE)
+  target_link_libraries(queen_sim PRIVATE
+    "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
+endif()
 queen_test(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp
   LIBS sim_world LABELS sim)
 queen_test(sim_proportion SOURCES proportion_test.cpp LIBS sim_world
