@@ -1,7 +1,8 @@
-# The load generator links nothing of the broker.
+# The load generator links nothing of the broker. The scenarios in sdk/ use the client
+# library; the others write their own requests, to leave the cores to the broker.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cpp)
 add_executable(queen_bench ${sources})
-target_link_libraries(queen_bench PRIVATE queen_options Boost::headers
+target_link_libraries(queen_bench PRIVATE queen_options queen_client Boost::headers
   Threads::Threads fmt::fmt)
 queen_unity_build(queen_bench)
 

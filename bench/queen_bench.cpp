@@ -37,7 +37,16 @@ struct entry {
 
 const entry scenarios[] = {
   {"txn", run_txn, "pop a batch, ack it and push as many in one transaction"},
-  {"latency", run_latency, "the same at a fixed rate, open loop"},
+  {"latency", run_latency, "txn at a fixed rate, open loop"},
+  {"steps", run_steps, "like txn, but each commit returns the next batch"},
+  {"sdk-worker",
+   run_sdk_worker,
+   "the C++ worker: state and one push for each of --count messages",
+   {.workers = 8, .partitions = 1000, .count = 50000}},
+  {"sdk-loop",
+   run_sdk_loop,
+   "the same with a pop, a get and a commit for each message",
+   {.workers = 8, .partitions = 1000, .count = 50000}},
   {"push", run_push, "push batches"},
   {"pop-ack", run_pop_ack, "pop batches and ack them", {.batch = 100}},
   {"longpoll", run_longpoll, "push to a parked consumer"},

@@ -54,6 +54,9 @@ struct rig {
 using scenario = outcome (*)(const settings&, const rig&);
 
 outcome run_txn(const settings&, const rig&);
+outcome run_steps(const settings&, const rig&);
+outcome run_sdk_worker(const settings&, const rig&);
+outcome run_sdk_loop(const settings&, const rig&);
 outcome run_latency(const settings&, const rig&);
 outcome run_push(const settings&, const rig&);
 outcome run_pop_ack(const settings&, const rig&);

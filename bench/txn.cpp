@@ -14,7 +14,10 @@ public:
       payload_(payload_of(s.payload_bytes)),
       pop_path_("/api/v1/pop/queue/" + from_ +
                 "?consumerGroup=bench&subscriptionMode=all&batch=" +
-                std::to_string(s.batch) + (s.frames ? "&frames=true" : "")) {}
+                std::to_string(s.batch) + (s.frames ? "&frames=true" : "")),
+      next_(R"("next":{"queue":")" + from_ +
+            R"(","consumerGroup":"bench","subscriptionMode":"all","batch":)" +
+            std::to_string(s.batch) + "}") {}
 
   void fill(double steps) {
     preload(s_, from_, static_cast<uint64_t>(steps * s_.batch));
@@ -36,6 +39,26 @@ public:
     got = co_await c.post("/api/v1/transaction", body_);
     expect(got, 200, "\"success\":true");
     commits_.add(micros(clock::now() - between));
+    co_return count;
+  }
+
+  /// One request per step: it commits a batch and leases the next one.
+  awaitable<uint64_t> commit_and_pop(connection& c) {
+    auto& held = held_[&c];
+    if (held.empty()) {
+      const auto first = co_await c.get(pop_path_);
+      held = first.body;
+      if (first.status == 204)
+        co_return 0;
+    }
+    const auto batch = read_popped(held);
+    const auto count = batch.transaction_ids.size();
+    write_step(batch);
+    body_.insert(0, R"({"steps":[)").append("],").append(next_).append("}");
+    const auto response = co_await c.post("/api/v1/steps", body_);
+    expect(response, 200, "\"acked\":");
+    const auto next = response.body.find(R"("next":{)");
+    held = response.body.substr(std::min(next, response.body.size()));
     co_return count;
   }
 
@@ -78,7 +101,8 @@ private:
   }
 
   const settings& s_;
-  std::string from_, to_, payload_, pop_path_, body_, head_;
+  std::string from_, to_, payload_, pop_path_, next_, body_, head_;
+  std::map<const connection*, std::string> held_; // leased batches, as JSON
   uint64_t empty_ = 0;
   histogram pops_, commits_; // microseconds
 };
@@ -91,6 +115,17 @@ outcome run_txn(const settings& s, const rig& watch) {
   steps.fill(steps_per_s_max * s.seconds);
   closed_loop(s, watch, out, std::ref(steps));
   steps.report(out);
+  return out;
+}
+
+outcome run_steps(const settings& s, const rig& watch) {
+  if (s.frames)
+    throw std::runtime_error("steps have no binary form");
+  outcome out;
+  stepper steps{s};
+  steps.fill(steps_per_s_max * s.seconds);
+  closed_loop(s, watch, out,
+              [&](connection& c) { return steps.commit_and_pop(c); });
   return out;
 }
 
