@@ -1,0 +1,64 @@
+// How the leader pauses and seeks consumer groups.
+
+#include "tests/unit/actors/diagnostics/test_node.hpp"
+
+namespace subscription_admin_test {
+
+using namespace queen;
+using namespace queen::actors;
+using namespace queen::domain;
+
+/// Pops with autoAck, and returns the number of messages.
+size_t consume(test_node& node) {
+  pop command;
+  command.request_id = node.pushes("q", {}).request_id;
+  command.tenant = default_tenant();
+  command.queue = "q";
+  command.group = "g";
+  command.mode = subscription_mode::all;
+  command.partitions = 64;
+  command.auto_ack = true;
+  const auto result = std::get<pop_reply>(node.execute(command));
+  size_t messages = 0;
+  for (const auto& partition : result.partitions)
+    messages += partition.messages.size();
+  return messages;
+}
+
+bool set_paused(test_node& node, bool paused) {
+  return std::get<count_reply>(
+           node.execute(pause_group{default_tenant(), "g", "q", paused, ""}))
+    .found;
+}
+
+TEST_CASE("only a subscribed group can be paused, and it resumes in place") {
+  test_node node;
+  node.push("q", {"a"});
+  CHECK_FALSE(set_paused(node, true));
+  CHECK(consume(node) == 1);
+  CHECK(set_paused(node, true));
+  node.push("q", {"a", "b"});
+  CHECK(consume(node) == 0);
+  CHECK(set_paused(node, false));
+  CHECK(consume(node) == 2);
+}
+
+TEST_CASE("a seek moves the cursors that its dry run reported") {
+  test_node node;
+  node.push("q", {"a", "a", "b"});
+  REQUIRE(consume(node) == 3);
+  move_group seek;
+  seek.tenant = default_tenant();
+  seek.group = "g";
+  seek.queue = "q";
+  seek.to = group_target::time;
+  seek.at = 1;
+  seek.dry_run = true;
+  CHECK(std::get<seek_preview_reply>(node.execute(seek)).redelivered == 3);
+  CHECK(consume(node) == 0);
+  seek.dry_run = false;
+  CHECK(std::get<count_reply>(node.execute(seek)).count == 2);
+  CHECK(consume(node) == 3);
+}
+
+} // namespace subscription_admin_test
