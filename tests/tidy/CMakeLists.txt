@@ -8,6 +8,6 @@ if(NOT QUEEN_SANITIZE)
   add_test(NAME clang_tidy COMMAND
     ${PROJECT_SOURCE_DIR}/config/scripts/run-clang-tidy
     --since ${QUEEN_LAST_RELEASE})
-  set_tests_properties(clang_tidy PROPERTIES LABELS lint RUN_SERIAL ON
+  set_tests_properties(clang_tidy PROPERTIES LABELS lint RUN_SERIAL ON COST -1
     TIMEOUT 3600)
 endif()
