@@ -164,6 +164,15 @@ const transactionColumns: Column<Transaction>[] = [
     cell: row =>
       row.verdict === "refused" ? <Badge tone="critical">aborted</Badge> : <Badge tone="warning">slow</Badge>,
   },
+  { key: "kind", title: "Request", minWidth: 100, grow: 0, value: row => row.kind },
+  {
+    key: "participants",
+    title: "Participants",
+    hint: "The partitions, leases, KV and timer actors that voted.",
+    priority: "optional",
+    value: row => row.participants,
+    format: formatCount,
+  },
   { key: "reason", title: "Reason", value: row => row.reason },
   { key: "error", title: "Error", grow: 5, value: row => row.error, cell: row => display(row.error, 200) },
   {

@@ -79,7 +79,7 @@ const columns: Column<ErrorSignature>[] = [
     title: "Error",
     priority: "essential",
     minWidth: 200,
-    grow: 5,
+    grow: 10,
     value: row => row.text,
     cell: row => displayError(row.text, 200),
   },

@@ -247,7 +247,7 @@ export function OverviewPage() {
           flush
           aside={
             <a href={link("alerts")}>
-              {alerts.data?.total ? `All ${formatCount(alerts.data.total)}` : "History"}
+              {alerts.data?.total ? `All alerts (${formatCount(alerts.data.total)})` : "History"}
             </a>
           }
         >
