@@ -1,7 +1,6 @@
 #include "actors/tenant_group/transaction_launcher.hpp"
 
 #include "actors/runtime/lane_actor.hpp"
-#include "config/ensure.hpp"
 
 namespace queen::actors {
 
@@ -57,7 +56,8 @@ void transaction_launcher::launch(transaction_draft draft) {
 
 void transaction_launcher::launch_in_series(transaction_draft draft,
                                             transaction_actor& coordinator) {
-  ENSURE(draft.size() > 0);
+  if (draft.size() == 0) // only pushes without items
+    return finish_without_votes(*draft.plan);
   if (!coordinator)
     coordinator = take_coordinator(draft.first_partition);
   draft.plan->in_series = true;
