@@ -132,9 +132,10 @@ private:
 void lease_impl::on_prepare(prepare request) {
   idle_.count();
   idle_.used();
-  if (is_free())
-    return vote_on_prepare(request);
-  waiting_.push_back(std::move(request));
+  if (!is_free())
+    return waiting_.push_back(std::move(request));
+  vote_on_prepare(request);
+  idle_.offer_if_evicting(self_, idle()); // a rejection reserves nothing
 }
 
 void lease_impl::process_waiting() {

@@ -84,6 +84,23 @@ TEST_CASE(
   CHECK(node.pop("g", 20).partitions.empty());
 }
 
+TEST_CASE("evicted leases leave after they have rejected an ack") {
+  constexpr size_t budget = 8, groups = 300;
+  entity_node node{budget};
+  node.push("q", {"p"});
+  const auto partition = node.pop("g", 1).partitions.at(0).id;
+  const auto limit = node.running_actors() + budget;
+  auto request = node.pushes("q", {});
+  request.kind = request_kind::transaction;
+  for (size_t i = 0; i < groups; ++i)
+    request.acks.push_back({"id", partition, "g" + std::to_string(i),
+                            std::nullopt, ack_status::completed, "",
+                            std::nullopt});
+  CHECK(std::get<transaction_reply>(node.execute(request)).reason ==
+        abort_reason::rejected_ack);
+  CHECK(node.running_actors() <= limit);
+}
+
 TEST_CASE("an evicted partition still deduplicates") {
   entity_node node{2};
   CHECK_FALSE(node.push_id("kept", "id").duplicate);
