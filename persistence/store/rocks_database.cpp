@@ -1,5 +1,6 @@
 #include "persistence/store/rocks_database.hpp"
 
+#include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_options.hpp"
 
 #include <rocksdb/sst_file_reader.h>
@@ -97,6 +98,7 @@ result<std::shared_ptr<rocks_database>>
 open_rocks_database(const std::string& directory,
                     const shared_resources& shared) {
   TRY(check_current(directory));
+  TRY(check_rocks_manifest(directory));
   auto options = rocks_options(shared);
   auto blobs = std::make_shared<blob_collector>();
   options.listeners.push_back(blobs);

@@ -1,6 +1,7 @@
 #include "persistence/store/rocks_scrub.hpp"
 
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/rocks_manifest.hpp"
 
 #include <fmt/format.h>
 #include <rocksdb/file_checksum.h>
@@ -74,6 +75,7 @@ result<data_file> open_data_file(rocksdb::DB& db, uint64_t number) {
 } // namespace
 
 result<void> scrub_files(rocksdb::DB& db, const scrubbable::pacer& pace) {
+  TRY(check_rocks_manifest(db.GetName()));
   const auto live = TRY(live_checksums(db));
   for (const auto& [number, expected] : live) {
     const auto data = TRY(open_data_file(db, number));

@@ -6,6 +6,7 @@
 #include "persistence/store/read_cancellation.hpp"
 #include "persistence/store/rocks_database.hpp"
 #include "persistence/store/rocks_keys.hpp"
+#include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_scrub.hpp"
 
 #include <rocksdb/db.h>
@@ -214,6 +215,7 @@ public:
 
   result<void> verify() override {
     const auto db = now();
+    TRY(reported(check_rocks_manifest((*db)->GetName())));
     return reported(
       db->outcome((*db)->VerifyFileChecksums(rocksdb::ReadOptions{})));
   }

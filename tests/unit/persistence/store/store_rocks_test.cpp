@@ -17,13 +17,13 @@ namespace fs = std::filesystem;
 
 namespace {
 
-void flip(const fs::path& path, uint64_t offset) {
+void flip(const fs::path& path, uint64_t offset, int mask = 0x10) {
   std::fstream file{path, std::ios::in | std::ios::out | std::ios::binary};
   file.seekg(static_cast<std::streamoff>(offset));
   char byte = 0;
   file.get(byte);
   file.seekp(static_cast<std::streamoff>(offset));
-  file.put(static_cast<char>(byte ^ 0x10));
+  file.put(static_cast<char>(byte ^ mask));
   REQUIRE(file.good());
 }
 
@@ -202,6 +202,63 @@ TEST_CASE("a flip in the manifest never gives a store with other rows") {
       CHECK(opened.reason().detail.find(trial) != std::string::npos);
     }
   }
+}
+
+TEST_CASE(
+  "a flip in a manifest record's header is not taken for a torn write") {
+  rocks_world w;
+  fill(w);
+  auto a = w.open("a");
+  const auto manifest = only(w.directory("a"), "MANIFEST-.*");
+  const auto record = fs::file_size(manifest);
+  put(*a, "newest", "v");
+  REQUIRE(a->flush());
+  a.reset();
+  // RocksDB reads a larger length or a recyclable type as the end of the file.
+  const auto [offset, mask] =
+    GENERATE(std::pair{5U, 0x10}, std::pair{6U, 0x04});
+  flip(manifest, record + offset, mask);
+  const auto opened =
+    open_rocks_store(w.directory("a"), make_shared_resources(1 << 20, 1 << 20));
+  REQUIRE_FALSE(opened);
+  CHECK(opened.reason().code == errc::damaged);
+  flip(manifest, record + offset, mask);
+  CHECK(get(*w.open("a"), "newest") == "v"); // no table was deleted
+}
+
+TEST_CASE("a store opens after a torn write to its manifest") {
+  rocks_world w;
+  fill(w);
+  const auto whole = rows(*w.open("a"));
+  auto a = w.open("a");
+  const auto manifest = only(w.directory("a"), "MANIFEST-.*");
+  const auto record = fs::file_size(manifest);
+  put(*a, "newest", "v");
+  REQUIRE(a->flush());
+  a.reset();
+  fs::resize_file(manifest, record + GENERATE(3U, 7U, 10U));
+  CHECK(rows(*w.open("a")) == whole);
+}
+
+TEST_CASE("verification and a scrub find a flip in an open store's manifest") {
+  rocks_world w;
+  fill(w);
+  auto a = w.open("a");
+  const auto manifest = only(w.directory("a"), "MANIFEST-.*");
+  std::vector<errc> reported;
+  a->on_read_failure(
+    [&](const error& reason) { reported.push_back(reason.code); });
+  const auto& files = dynamic_cast<const scrubbable&>(*a);
+  for (uint64_t offset = 0; offset < fs::file_size(manifest); ++offset) {
+    INFO("offset " << offset);
+    flip(manifest, offset);
+    CHECK_FALSE(a->verify());
+    CHECK_FALSE(files.scrub([](size_t) { return true; }));
+    CHECK(reported == std::vector<errc>(2, errc::damaged));
+    reported.clear();
+    flip(manifest, offset);
+  }
+  CHECK(a->verify());
 }
 
 TEST_CASE("a directory that cannot be made is an error with its name") {
