@@ -213,7 +213,11 @@ peer_options daemon::link_options() {
 result<void> daemon::resume_repair() {
   if (!std::filesystem::is_directory(settings_.directory))
     return {};
-  quarantine_ = TRY(repair_.resume());
+  auto resumed = repair_.resume();
+  // A corrupt marker hides how far the repair got, so it starts over.
+  if (!resumed && resumed.reason().code == errc::damaged)
+    on_store_failure(resumed.reason());
+  quarantine_ = TRY(std::move(resumed));
   if (!quarantine_)
     return {};
   if (!has_peers())

@@ -215,4 +215,15 @@ TEST_CASE("a node stops when the log proves its encryption key wrong") {
         std::string::npos);
 }
 
+TEST_CASE("a member with a corrupt REPAIR file starts its repair over") {
+  cluster nodes{3};
+  auto& member = nodes.node(1);
+  write_messages(member);
+  REQUIRE(member.terminate() == 0);
+  std::ofstream{member.directory() + "/data/REPAIR"} << "sejoining corrupt-1\n";
+  member.launch();
+  wait_until_repaired(member);
+  check_messages(member);
+}
+
 } // namespace repair_test
