@@ -12,6 +12,7 @@
 #include "net/daemon/system_environment.hpp"
 #include "net/daemon/wiring.hpp"
 #include "net/gateway/frontend.hpp"
+#include "net/metrics/history_store.hpp"
 #include "net/metrics/node_metrics.hpp"
 #include "net/peer/peer_network.hpp"
 #include "net/scheduler/cores.hpp"
@@ -38,20 +39,9 @@ namespace {
 constexpr size_t write_behind_bytes = 2 << 20;
 constexpr std::chrono::seconds maintenance_interval{1};
 
-/// Metrics history is not worth a failed boot: an unreadable one is reset.
+/// Metrics history is not worth a failed boot: null if it cannot be opened.
 std::shared_ptr<metrics_history> open_history(const std::string& directory) {
-  auto shared = persistence::make_shared_resources(2 << 20, 4 << 20, 64);
-  auto opened = persistence::open_rocks_store(directory, shared);
-  if (opened)
-    if (auto verified = (*opened)->verify(); !verified)
-      opened = verified.reason();
-  if (!opened) {
-    spdlog::warn("the metrics history is unreadable and was reset: {}",
-                 opened.reason().detail);
-    std::error_code failed;
-    std::filesystem::remove_all(directory, failed);
-    opened = persistence::open_rocks_store(directory, shared);
-  }
+  auto opened = open_history_store(directory);
   return opened ? std::make_shared<metrics_history>(std::move(*opened))
                 : nullptr;
 }

@@ -55,7 +55,12 @@ std::optional<period> metrics_history::row(char table, int64_t number) const {
 
 result<void> metrics_history::append(period minute) {
   std::lock_guard lock{mutex_};
-  if (auto existing = row(minutes_table, minute.start_minute)) {
+  // An exception would skip the rest of `finish_append` and block all readers.
+  auto existing =
+    TRY(persistence::catch_read_failure([&]() -> result<std::optional<period>> {
+      return row(minutes_table, minute.start_minute);
+    }));
+  if (existing) {
     existing->add(minute);
     existing->minutes = 1;
     minute = std::move(*existing);

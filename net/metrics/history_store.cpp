@@ -1,0 +1,70 @@
+#include "net/metrics/history_store.hpp"
+
+#include "persistence/store/rocks_store.hpp"
+#include "persistence/store/shared_resources.hpp"
+
+#include <spdlog/spdlog.h>
+
+#include <filesystem>
+#include <mutex>
+
+namespace queen::net {
+
+namespace {
+
+/// Removes `directory`, and `directory.<n>`, its name after the nth reset.
+void remove_history_store(const std::filesystem::path& directory) {
+  const auto prefix = directory.filename().string() + ".";
+  std::error_code failed;
+  std::filesystem::remove_all(directory, failed);
+  for (const auto& entry :
+       std::filesystem::directory_iterator{directory.parent_path(), failed})
+    if (const auto name = entry.path().filename().string();
+        name.starts_with(prefix) &&
+        name.find_first_not_of("0123456789", prefix.size()) ==
+          std::string::npos)
+      std::filesystem::remove_all(entry.path(), failed);
+}
+
+result<void> reset_history_store(persistence::store& history,
+                                 const std::string& directory,
+                                 const persistence::shared_resources& shared) {
+  static std::mutex resetting; // several threads may find the corruption
+  const std::lock_guard lock{resetting};
+  const auto empty = directory + "-empty";
+  remove_history_store(empty);
+  if (auto created = persistence::open_rocks_store(empty, shared); !created)
+    return created.reason();
+  return history.replace_by(empty);
+}
+
+} // namespace
+
+result<std::unique_ptr<persistence::store>>
+open_history_store(const std::string& directory) {
+  auto shared = persistence::make_shared_resources(2 << 20, 4 << 20, 64);
+  auto opened = persistence::open_rocks_store(directory, shared);
+  if (opened)
+    if (auto verified = (*opened)->verify(); !verified)
+      opened = verified.reason();
+  if (!opened) {
+    spdlog::warn("the metrics history is unreadable and was reset: {}",
+                 opened.reason().detail);
+    remove_history_store(directory);
+    opened = persistence::open_rocks_store(directory, shared);
+  }
+  if (!opened)
+    return opened;
+  auto* history = opened->get();
+  history->on_read_failure([history, directory, shared](const error& failure) {
+    if (failure.code != errc::damaged)
+      return;
+    spdlog::warn("resetting the corrupt metrics history: {}", failure.detail);
+    if (auto reset = reset_history_store(*history, directory, shared); !reset)
+      spdlog::warn("failed to reset the metrics history: {}",
+                   reset.reason().detail);
+  });
+  return opened;
+}
+
+} // namespace queen::net
