@@ -13,6 +13,17 @@ namespace {
 constexpr int64_t slew_interval_max_us = 1'000'000;
 // A shrinking lag is recorded again once it has dropped by this much.
 constexpr int64_t lag_record_step_us = 1'000'000;
+// Deadlines that were set before the wall clocks jumped ahead have no padding,
+// so slewing waits until the short ones have passed. The wait is a value of
+// `adjusted_at_us_` in the future.
+constexpr int64_t slew_delay_us = 60'000'000;
+constexpr int64_t jump_min_us = 250'000;
+
+int64_t offset_from(const time_bounds& wall, domain::time_us time) {
+  return wall.latest_us
+           ? time - std::clamp(time, wall.earliest_us, *wall.latest_us)
+           : 0;
+}
 
 } // namespace
 
@@ -112,7 +123,10 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   leader_term_ = 0;
   leads_ = true;
   slewing_ = false;
-  adjusted_at_us_ = steady_us;
+  offset_us_ = env.manual() ? 0 : offset_from(wall, time);
+  const bool jumped = -offset_us_ > recorded_lag_us + jump_min_us;
+  adjusted_at_us_ =
+    std::max(adjusted_at_us_, steady_us + (jumped ? slew_delay_us : 0));
   recorded_lag_us_ = recorded_lag_us;
   lag_us_ = 0;
   if (!env.manual())
@@ -131,14 +145,16 @@ void cluster_clock::adjust(environment& env) {
     return;
   const auto steady_us = env.steady_us();
   const auto wall = bounds(env, steady_us);
-  const auto elapsed_us = steady_us - std::exchange(adjusted_at_us_, steady_us);
-  const auto time = steady_us + ahead_us_.load();
-  offset_us_ = wall.latest_us
-                 ? time - std::clamp(time, wall.earliest_us, *wall.latest_us)
-                 : 0;
+  const auto offset_us = offset_from(wall, steady_us + ahead_us_.load());
+  const auto previous_us = std::min<int64_t>(offset_us_.exchange(offset_us), 0);
+  if (offset_us < previous_us - jump_min_us)
+    adjusted_at_us_ = steady_us + slew_delay_us;
+  const auto elapsed_us =
+    std::clamp<int64_t>(steady_us - adjusted_at_us_, 0, slew_interval_max_us);
+  adjusted_at_us_ = std::max(adjusted_at_us_, steady_us);
   if (!leads_)
     return;
-  slew(offset_us_, std::min(elapsed_us, slew_interval_max_us));
+  slew(offset_us, elapsed_us);
   measure_lag(wall, steady_us + ahead_us_.load());
 }
 

@@ -143,7 +143,7 @@ TEST_CASE("an offset is slewed away, and the clock neither jumps nor goes "
   node.report(2, 0);
   node.report(3, 0);
   node.clock.on_leader_clock(node, 2, 1, node.true_us + offset_us);
-  node.clock.start(node, 0, 0);
+  node.clock.start(node, 0, std::max<int64_t>(-offset_us, 0));
   node.run(tick_us);
   CHECK(node.clock.offset_us() == offset_us);
   bool steady = true;
@@ -157,6 +157,33 @@ TEST_CASE("an offset is slewed away, and the clock neither jumps nor goes "
   CHECK(steady);
   CHECK(node.error_us() == 0);
   CHECK(node.clock.offset_us() == 0);
+}
+
+TEST_CASE("a deadline from before a majority's wall clocks jumped ahead does "
+          "not come early") {
+  enum class leads : uint8_t { before, after, after_recording };
+  const auto when =
+    GENERATE(leads::before, leads::after, leads::after_recording);
+  clocked_node node;
+  node.report(2, 0);
+  node.report(3, 0);
+  node.clock.on_leader_clock(node, 2, 1, node.true_us);
+  if (when == leads::before)
+    node.clock.start(node, 0, 0);
+  node.run(second_us);
+  node.report(2, 5 * second_us);
+  node.report(3, 5 * second_us);
+  if (when == leads::after_recording) {
+    node.run(second_us);
+    node.clock.start(node, 0, 5 * second_us);
+  } else if (when == leads::after) {
+    node.clock.start(node, 0, 0);
+  }
+  node.run(50 * second_us);
+  CHECK(node.error_us() == 0);
+  CHECK(node.clock.lag_us() == 5 * second_us); // new deadlines are padded
+  node.run(270 * second_us);
+  CHECK(node.error_us() == 5 * second_us);
 }
 
 TEST_CASE("a padded duration does not end early while the clock catches up") {
