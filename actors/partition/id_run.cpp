@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <span>
+#include <stdexcept>
 
 namespace queen::actors {
 
@@ -30,10 +31,13 @@ std::vector<id_slot> id_run::read(size_t from, size_t end) const {
     return {slots_.begin() + static_cast<long>(from),
             slots_.begin() + static_cast<long>(end)};
   std::vector<id_slot> out(end - from);
-  // Without these slots, deduplication cannot be correct.
-  ENSURE(
+  const auto loaded =
     extent_->read(from * sizeof(id_slot), {reinterpret_cast<char*>(out.data()),
-                                           out.size() * sizeof(id_slot)}));
+                                           out.size() * sizeof(id_slot)});
+  // The partition's actor fails, and the next one reloads the ids from the
+  // store.
+  if (!loaded)
+    throw std::runtime_error(loaded.reason().detail);
   return out;
 }
 

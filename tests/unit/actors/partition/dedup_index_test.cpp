@@ -119,6 +119,26 @@ TEST_CASE("old ids cost ten bits each, and less when over budget") {
   }
 }
 
+TEST_CASE("a lookup in a corrupt scratch file throws instead of missing") {
+  struct keeps_names : persistence::simulated_disk {
+    result<void> remove(const std::string&) override { return {}; }
+  } disk;
+  id_budget budget;
+  budget.bytes_max = 100000;
+  budget.scratch =
+    std::make_shared<persistence::scratch_file>(disk, "/node/ids");
+  dedup_index index{budget};
+  index.keep(1000 * second);
+  for (offset_t next = 0; next < 50000; next += 1000)
+    index.add(*block_of(next, 1000, second));
+  REQUIRE(occurrences(index, 0) == 1);
+  auto* bytes = disk.bytes("/node/ids");
+  REQUIRE(bytes);
+  for (size_t position = 0; position < bytes->size(); position += 512)
+    (*bytes)[position] ^= 1;
+  CHECK_THROWS_AS(occurrences(index, 0), std::runtime_error);
+}
+
 TEST_CASE("the ids of many partitions share one budget") {
   scratch storage{200000};
   std::deque<dedup_index> indexes;
