@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 
 import pytest
 from support import ROOT
@@ -51,6 +52,11 @@ def project(tmp_path_factory):
     shutil.rmtree(directory / "source")
     run("-m", "pip", "install", "--no-index", "--no-compile", *directory.glob("*.whl"))
     return directory, run
+
+
+def test_the_package_has_the_version_of_the_broker():
+    package = tomllib.loads((ROOT / "net/sdk/python/pyproject.toml").read_text())["project"]
+    assert f"project(queen VERSION {package['version']} " in (ROOT / "CMakeLists.txt").read_text()
 
 
 def test_the_installed_package_runs_the_readme(project):
