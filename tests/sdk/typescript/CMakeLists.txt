@@ -25,4 +25,4 @@ set_tests_properties(sdk_typescript_lint PROPERTIES LABELS sdk TIMEOUT 900
   FIXTURES_REQUIRED sdk_typescript_tree)
 set_tests_properties(sdk_typescript PROPERTIES LABELS sdk TIMEOUT 1800
   PROCESSORS 2 FIXTURES_REQUIRED sdk_typescript_tree
-  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>")
