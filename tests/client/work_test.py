@@ -20,6 +20,7 @@ from processes import DEADLINE_S, JWT_SECRET, Broker, Cluster, eventually, free_
 
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 OK = (200, b"", {})
+FULL_SIZE = bool(os.environ.get("QUEEN_FULL_SIZE"))
 
 
 @pytest.fixture
@@ -176,6 +177,7 @@ def test_429_and_503_wait_as_asked_and_spend_no_retry(processes, work, queue):
 
 
 def test_an_endpoint_that_is_down_is_probed_and_causes_no_dead_letter(work, broker, queue):
+    """QUEEN_FULL_SIZE=1 keeps the endpoint down for two minutes."""
     broker.configure(queue, retryLimit=0)
     for partition in range(20):
         broker.push(queue, [1], f"p{partition}")
@@ -184,7 +186,12 @@ def test_an_endpoint_that_is_down_is_probed_and_causes_no_dead_letter(work, brok
     command = work(f"http://127.0.0.1:{port}", "--concurrency", "2")
     assert set(outcomes(command, 3)) == {"retry"}
     assert time.monotonic() - began >= 1  # a third attempt can only be a probe
-    with Endpoint(lambda request: OK, port):
+    if FULL_SIZE:
+        time.sleep(max(0, began + 120 - time.monotonic()))
+    with Endpoint(lambda request: OK, port) as endpoint:
+        recovered = time.monotonic()
+        eventually(lambda: endpoint.requests)
+        assert time.monotonic() - recovered <= 35
         eventually(lambda: outcomes(command, 1).count("completed") == 20)
     assert broker.dead_letters(queue) == []
 
@@ -251,7 +258,7 @@ def test_a_signal_under_load_leaves_no_lease(work, broker, queue, number, code):
 
 def test_counts_are_exact_when_leader_command_and_endpoint_fail(processes, work, queue):
     """QUEEN_FULL_SIZE=1 runs 20,000 messages with ten failures of each kind."""
-    partitions, each, rounds = (200, 100, 10) if os.environ.get("QUEEN_FULL_SIZE") else (10, 20, 1)
+    partitions, each, rounds = (200, 100, 10) if FULL_SIZE else (10, 20, 1)
     cluster = Cluster(processes)
     leader = cluster.leader()
     leader.configure(queue, retryLimit=1000)
@@ -259,12 +266,9 @@ def test_counts_are_exact_when_leader_command_and_endpoint_fail(processes, work,
     for name in names:
         leader.push(queue, range(each), name)
     stride = partitions * each // (rounds + 1)
-    slow_request_may_end = threading.Event()
 
     def respond(request):
-        if request.json["data"] == "slow":
-            slow_request_may_end.wait(DEADLINE_S)
-        elif len(endpoint.requests) % stride == 0:
+        if len(endpoint.requests) % stride == 0:
             return None
         return count_and_push(request)
 
@@ -285,14 +289,31 @@ def test_counts_are_exact_when_leader_command_and_endpoint_fail(processes, work,
             eventually(lambda: leader.value("counts", name) == each)
             assert leader.payloads(queue + ".out", name) == [[n + 1, n] for n in range(each)]
 
-        # A request that spans a leader change is sent once.
-        leader.push(queue, ["slow"], "slow")
-        eventually(lambda: endpoint.requests[-1].json["data"] == "slow")
-        leader.restart()
+
+def test_a_slow_request_is_sent_once_across_a_leader_change(processes, work, queue):
+    """QUEEN_FULL_SIZE=1 makes the request take 90 seconds, which is three leases."""
+    cluster = Cluster(processes)
+    cluster.leader().push(queue, ["slow"])
+    leader_changed = threading.Event()
+
+    def respond(request):
+        began = time.monotonic()
+        leader_changed.wait(DEADLINE_S)
+        if FULL_SIZE:
+            time.sleep(max(0, began + 90 - time.monotonic()))
+        return count_and_push(request)
+
+    with Endpoint(respond) as endpoint:
+        # The second copy would receive the message if the first one lost its lease.
+        flags = [endpoint.url, "--state", "counts", "--timeout", "2m"]
+        copies = [work(*flags, server=cluster.url) for _ in range(2)]
+        eventually(lambda: endpoint.requests)
+        cluster.leader().restart()
         leader = cluster.leader()
-        slow_request_may_end.set()
-        eventually(lambda: leader.value("counts", "slow") == 1)
-    assert [r.json["data"] for r in endpoint.requests].count("slow") == 1
+        leader_changed.set()
+        (line,) = eventually(lambda: [line for copy in copies for line in copy.lines()])
+    assert json.loads(line)["outcome"] == "completed"
+    assert len(endpoint.requests) == leader.value("counts", queue) == 1
 
 
 @pytest.mark.skipif(not NGINX, reason="needs nginx")
