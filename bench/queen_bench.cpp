@@ -42,7 +42,7 @@ const entry scenarios[] = {
   {"sdk-worker",
    run_sdk_worker,
    "the C++ worker: state and one push for each of --count messages",
-   {.workers = 8, .partitions = 1000, .count = 50000}},
+   {.workers = 8, .batch = 50, .partitions = 1000, .count = 50000}},
   {"sdk-loop",
    run_sdk_loop,
    "the same with a pop, a get and a commit for each message",

@@ -90,6 +90,7 @@ outcome run_sdk_worker(const settings& s, const rig& watch) {
   options.group = "bench";
   options.state = sdk::state_options{job.state, sdk::forever, "0"};
   options.concurrency = s.workers;
+  options.batch = s.batch;
   options.handle_signals = false;
   options.on_event = [&](const sdk::worker_event& event) {
     if (event.type == sdk::worker_event::kind::committed &&

@@ -1,6 +1,7 @@
 """The C++ client and worker, through scenario_worker.cpp."""
 
 import datetime
+import itertools
 import os
 import signal
 import time
@@ -10,6 +11,7 @@ from endpoints import Endpoint, forward
 from processes import JWT_SECRET, Broker, Cluster, eventually
 
 GROUP = "g/1"
+FULL_SIZE = bool(os.environ.get("QUEEN_FULL_SIZE"))
 
 
 @pytest.fixture
@@ -127,8 +129,8 @@ def test_a_blocked_handler_keeps_its_lease_and_delays_no_finished_step(
     program = worker("lease_s=3")
     wait_for(program, "committed")
     granted = broker.waiting(queue, GROUP)[0]["until"]
-    past_first_lease = datetime.datetime.fromisoformat(granted).timestamp() + 0.5
-    eventually(lambda: time.time() > past_first_lease)
+    past_three_leases = datetime.datetime.fromisoformat(granted).timestamp() + 2 * 3 + 0.5
+    eventually(lambda: time.time() > past_three_leases)
     gate.touch()
     wait_for(program, "committed", 2)
     assert program.lines().count("waiting") == 1
@@ -195,11 +197,13 @@ def test_a_repeated_once_key_has_one_effect(worker, broker, queue):
 
 def test_large_integers_and_the_trace_reach_a_reminder_a_day_later(worker, manual, queue):
     trace = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01"}
+    started = time.monotonic()
     manual.push(queue, [{"remind": 9007199254740993}, {"do": "recur"}], headers=trace)
     wait_for(worker(server=manual.url), "committed", 2)
     assert manual.api(f"timers/{queue}.out/tick")["every"] == 3600_000
     manual.api("admin/clock", {"advanceMs": 24 * 3600_000})
     (reminder,) = eventually(lambda: manual.records(queue + ".reminders", queue))
+    assert not FULL_SIZE or time.monotonic() - started < 1
     assert reminder["payload"] == manual.value("values", queue) == 9007199254740993
     assert reminder["headers"] == manual.records(queue + ".out", queue)[0]["headers"] == trace
 
@@ -217,20 +221,43 @@ def test_refused_access_ends_the_worker(processes, worker):
     assert worker(server=node.url).exit_code() == 1
 
 
+def test_sigterm_under_load_leaves_no_lease_and_spends_no_retry(worker, broker, queue):
+    partitions = [f"p{n}" for n in range(10)]
+    broker.configure(queue, retryLimit=0)
+    for partition in partitions:
+        broker.push(queue, numbered(300), partition)
+    program = worker("batch=5")
+    wait_for(program, "committed", 50)
+    program.terminate()
+    assert program.exit_code() == 0
+    assert {row["state"] for row in broker.waiting(queue, GROUP)} <= {"ready"}
+    assert broker.dead_letters(queue) == []
+    counts = [broker.value("counts", partition) for partition in partitions]
+    assert sum(count or 0 for count in counts) >= 50
+
+
 def test_state_is_exact_when_workers_and_the_leader_are_killed(processes, worker, queue):
     """QUEEN_FULL_SIZE=1 runs 100,000 messages over 1,000 partitions."""
-    partitions = [f"p{n}" for n in range(1000 if os.environ.get("QUEEN_FULL_SIZE") else 20)]
+    partitions = [f"p{n}" for n in range(1000 if FULL_SIZE else 20)]
     cluster = Cluster(processes)
     leader = cluster.leader()
     for partition in partitions:
         leader.push(queue, numbered(100), partition)
+    numbers = itertools.count()
+
+    def lossy_proxy(request):
+        number = next(numbers)
+        response = forward(cluster.nodes[number % len(cluster.nodes)], request)
+        return None if number % 50 == 49 else response
+
     options = ["lease_s=2", "batch=10"]
-    doomed = worker(*options, server=cluster.url)
-    wait_for(doomed, "committed", 100)
-    doomed.kill()
-    wait_for(worker(*options, server=cluster.url), "committed", 100)
-    leader.restart()
-    leader = cluster.leader()
-    for partition in partitions:
-        eventually(lambda: leader.value("counts", partition) == 100)
-        assert outputs(leader, queue, partition) == in_order(100)
+    with Endpoint(lossy_proxy) as front:
+        doomed = worker(*options, server=cluster.url)
+        wait_for(doomed, "committed", 100)
+        doomed.kill()
+        wait_for(worker(*options, server=front.url), "committed", 100)
+        leader.restart()
+        leader = cluster.leader()
+        for partition in partitions:
+            eventually(lambda: leader.value("counts", partition) == 100)
+            assert outputs(leader, queue, partition) == in_order(100)
