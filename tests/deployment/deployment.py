@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 import subprocess
 import time
 import urllib.error
@@ -23,13 +24,14 @@ def eventually(condition, description):
     return value
 
 
-def http(url, body=None, headers=None, tls=None):
+def http(url, body=None, headers=None, tls=None, method=None):
     """Returns the status and the text of the response; status 0 if there is none."""
     data = None if body is None else json.dumps(body).encode()
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                          urllib.request.HTTPSHandler(context=tls))
+    request = urllib.request.Request(url, data, headers or {}, method=method)
     try:
-        with opener.open(urllib.request.Request(url, data, headers or {}), timeout=60) as reply:
+        with opener.open(request, timeout=60) as reply:
             return reply.status, reply.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
@@ -51,3 +53,22 @@ def compose_project(name):
     path = PACKAGING / "compose" / name
     subprocess.run(["docker-compose", "-f", path, "config", "--quiet"], check=True)
     return yaml.safe_load(path.read_text())
+
+
+def is_healthy(node):
+    return subprocess.run([QUEEND, "--health"], env=node.environment).returncode == 0
+
+
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+def write_certificate(directory, days):
+    """A self-signed certificate, which is also its own authority."""
+    subprocess.run(
+        f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days {days} "
+        "-subj /CN=queen -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt".split(),
+        cwd=directory, check=True, capture_output=True)
+    return str(directory / "tls.crt"), str(directory / "tls.key")

@@ -3,65 +3,14 @@
 import json
 import os
 import signal
-import socket
 import ssl
 import subprocess
 import time
-from pathlib import Path
 
-import pytest
-from deployment import QUEENCTL, QUEEND, code_blocks, eventually, http
+from deployment import (QUEENCTL, code_blocks, eventually, free_port, http, is_healthy,
+                        write_certificate)
 
-TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "queen-tools"
 DAY_S = 86400
-
-
-@pytest.fixture
-def spawn():
-    processes = []
-
-    def start(*command, **options):
-        processes.append(subprocess.Popen(command, **options))
-        return processes[-1]
-
-    yield start
-    for process in processes:
-        process.terminate()
-    for process in processes:
-        process.wait(60)
-
-
-@pytest.fixture
-def start_node(spawn, tmp_path):
-    def start(name="data", **settings):
-        environment = {"PORT": "0", "QUEEN_BIND_ADDR": "127.0.0.1", "LOG_LEVEL": "Error",
-                       "QUEEN_RAFT_DIR": str(tmp_path / name), **settings}
-        node = spawn(QUEEND, env=environment, stdout=subprocess.PIPE, text=True)
-        node.port = int(node.stdout.readline().removeprefix("PORT="))
-        node.environment = environment | {"PORT": str(node.port)}
-        node.url = f"http://127.0.0.1:{node.port}"
-        return node
-
-    return start
-
-
-def is_healthy(node):
-    return subprocess.run([QUEEND, "--health"], env=node.environment).returncode == 0
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
-
-
-def write_certificate(directory, days):
-    """A self-signed certificate, which is also its own authority."""
-    subprocess.run(
-        f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days {days} "
-        "-subj /CN=queen -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt".split(),
-        cwd=directory, check=True, capture_output=True)
-    return str(directory / "tls.crt"), str(directory / "tls.key")
 
 
 def days_left(node, scheme="http", tls=None):
@@ -71,7 +20,8 @@ def days_left(node, scheme="http", tls=None):
 
 
 def findings(url, tls=None):
-    return {finding["id"] for finding in json.loads(http(url + "/api/v1/needs", tls=tls)[1])["needs"]}
+    report = json.loads(http(url + "/api/v1/needs", tls=tls)[1])
+    return {finding["id"] for finding in report["needs"]}
 
 
 def test_the_expiry_of_the_client_certificate_is_a_metric_and_a_finding(start_node, tmp_path):
@@ -138,27 +88,11 @@ def test_queenctl_lists_and_verifies_backups(start_node, tmp_path):
     assert corrupt.returncode == 2 and f"{current} is corrupt" in corrupt.stderr
 
 
-def test_the_nginx_configuration_of_the_guide(start_node, spawn, tmp_path):
+def test_the_nginx_configuration_of_the_guide(start_node, start_nginx, tmp_path):
     node = start_node()
     eventually(lambda: is_healthy(node), "the node is healthy")
     certificate, _ = write_certificate(tmp_path, 2)
-    port = free_port()
-    site = code_blocks("reverse-proxy.md", "nginx")[0]
-    # Two of the three nodes are down.
-    for old, new in {"a:6632": f"127.0.0.1:{free_port()}", "b:6632": f"127.0.0.1:{node.port}",
-                     "c:6632": f"127.0.0.1:{free_port()}", "/etc/nginx/queen": f"{tmp_path}/tls",
-                     "listen 443": f"listen 127.0.0.1:{port}"}.items():
-        assert old in site
-        site = site.replace(old, new)
-    paths = "".join(f"{kind}_temp_path {tmp_path}/{kind};"
-                    for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    (tmp_path / "nginx.conf").write_text(
-        f"daemon off; master_process off; pid {tmp_path}/pid; events {{}} "
-        f"http {{ access_log off; {paths} {site} }}")
-    spawn(TOOLS / "usr/sbin/nginx", "-e", "stderr", "-c", tmp_path / "nginx.conf")
-    url, tls = f"https://127.0.0.1:{port}", ssl.create_default_context(cafile=certificate)
-    eventually(lambda: http(url + "/health", tls=tls)[0] == 200, "nginx serves")
-
+    url, tls = start_nginx([free_port(), node.port, free_port()])  # two nodes are down
     for block in code_blocks("reverse-proxy.md", "bash"):
         subprocess.run(["bash", "-euo", "pipefail", "-c", block], check=True,
                        env={"URL": url, "CURL_CA_BUNDLE": certificate, "PATH": os.environ["PATH"]})
