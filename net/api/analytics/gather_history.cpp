@@ -82,7 +82,10 @@ time_window read_window(query_reader& in, domain::time_us now) {
   // The history holds nothing older.
   out.from = std::max(out.from, now - (metrics_history::retention_minutes + 1) *
                                         minute_us);
-  out.to = std::max(out.to, out.from);
+  // Responses have an element per bucket, even for buckets in the future.
+  out.to = std::clamp(out.to, out.from,
+                      std::max(out.from, now) +
+                        metrics_history::retention_minutes * minute_us);
   // A client's "last hour" is slightly longer than an hour by the time its
   // request arrives.
   out.bucket_minutes =
