@@ -51,7 +51,9 @@ private:
 
   std::vector<sequence_number>
   writers_to(const std::set<std::string>& spaces) const;
-  void judge(const prepare& b);
+  /// Returns the transaction if it needs its keys no longer; the caller
+  /// releases them.
+  std::optional<sequence_number> judge(const prepare& b);
   void leave(sequence_number id);
 
   kv_actor::pointer self_;
@@ -83,10 +85,11 @@ void running_kv::asked(prepare b) {
   calls_[id].written_spaces = std::move(footprint.written_spaces);
   if (auto now =
         keys_.enter(id, std::move(footprint.keys), std::move(b), after))
-    judge(*now);
+    if (auto finished = judge(*now))
+      leave(*finished);
 }
 
-void running_kv::judge(const prepare& b) {
+std::optional<sequence_number> running_kv::judge(const prepare& b) {
   auto verdict =
     state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
   auto out = vote_on(b, verdict);
@@ -100,14 +103,15 @@ void running_kv::judge(const prepare& b) {
                !(alone && verdict.writes.empty());
   calls_.at(b.sequence).writes = std::move(verdict.writes);
   self_->send(b.collector, std::move(out));
-  if (!keeps)
-    leave(b.sequence);
+  if (keeps)
+    return std::nullopt;
+  calls_.erase(b.sequence);
+  return b.sequence;
 }
 
 void running_kv::leave(sequence_number id) {
   calls_.erase(id);
-  for (auto& next : keys_.leave(id))
-    judge(next);
+  keys_.leave(id, [this](const prepare& next) { return judge(next); });
 }
 
 void running_kv::decided(const queen::actors::decided& d) {

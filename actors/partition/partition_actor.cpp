@@ -46,6 +46,8 @@ public:
 
 private:
   void vote_on_prepare(prepare request);
+  /// Returns the transaction if it was rejected; the caller releases it.
+  std::optional<sequence_number> cast_vote(prepare request);
   void release(sequence_number sequence);
   bool idle() const { return reservations_.empty() && loads_ == 0; }
   /// Whether no other transaction is in flight on this partition.
@@ -86,13 +88,18 @@ void partition_impl::continue_loading_window() {
 }
 
 void partition_impl::vote_on_prepare(prepare request) {
+  if (auto rejected = cast_vote(std::move(request)))
+    release(*rejected);
+}
+
+std::optional<sequence_number> partition_impl::cast_vote(prepare request) {
   if (!waiting_for_window_.empty() ||
       !state_.knows_ids_for(request.transaction(), request.items,
                             request.options)) {
     waiting_for_window_.push_back(std::move(request));
     if (waiting_for_window_.size() == 1)
       continue_loading_window();
-    return;
+    return std::nullopt;
   }
   auto prepared = state_.prepare_pushes(request.transaction(), request.items,
                                         request.options, request.now);
@@ -109,13 +116,12 @@ void partition_impl::vote_on_prepare(prepare request) {
   out.awaited = !aborted && is_only_transaction(request.sequence) &&
                 !context_->consumers->waiting(queue_).empty();
   send_or_call(dispatch_table(), self_, request.collector, std::move(out));
-  if (aborted)
-    release(request.sequence);
+  return aborted ? std::optional{request.sequence} : std::nullopt;
 }
 
 void partition_impl::release(sequence_number sequence) {
-  for (auto& next : reservations_.leave(sequence))
-    vote_on_prepare(std::move(next));
+  reservations_.leave(
+    sequence, [this](prepare next) { return cast_vote(std::move(next)); });
   idle_.offer_if_evicting(self_, idle());
 }
 

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
@@ -86,6 +87,24 @@ public:
           waiter != positions_.end() && --waiter->second.blockers == 0)
         ready.push_back(std::move(waiting_.extract(id).mapped()));
     return ready;
+  }
+
+  /// Releases the transaction and passes each job that this unblocks to `run`,
+  /// which returns the job's transaction if that is to leave at once. Such a
+  /// chain is as long as a key's queue, so `run` must not recurse instead.
+  template <class Run>
+  void leave(uint64_t sequence, Run run) {
+    auto stack = leave(sequence);
+    std::reverse(stack.begin(), stack.end());
+    while (!stack.empty()) {
+      auto job = std::move(stack.back());
+      stack.pop_back();
+      if (const std::optional<uint64_t> finished = run(std::move(job))) {
+        auto unblocked = leave(*finished);
+        std::move(unblocked.rbegin(), unblocked.rend(),
+                  std::back_inserter(stack));
+      }
+    }
   }
 
   size_t size() const { return positions_.size() + (sole_ ? 1 : 0); }

@@ -70,10 +70,13 @@ private:
 
   void start_fire(const timer_ref& which);
   void go_on(const job& what);
-  void judge(const prepare& b);
+  /// These return the transaction if it needs its timers no longer; the caller
+  /// releases them.
+  std::optional<sequence_number> run_job(const job& next);
+  std::optional<sequence_number> judge(const prepare& b);
+  std::optional<sequence_number> record_refusal(const refused_fire& what);
   bool seals(const domain::transaction& call,
              const std::vector<domain::effect>& effects) const;
-  void record_refusal(const refused_fire& what);
   void leave(sequence_number call);
 
   timer_wheel_actor::pointer self_;
@@ -98,10 +101,14 @@ void running_wheel::asked(prepare b) {
 }
 
 void running_wheel::go_on(const job& what) {
-  if (auto b = std::get_if<prepare>(&what))
-    judge(*b);
-  else
-    record_refusal(std::get<refused_fire>(what));
+  if (auto finished = run_job(what))
+    leave(*finished);
+}
+
+std::optional<sequence_number> running_wheel::run_job(const job& next) {
+  if (auto request = std::get_if<prepare>(&next))
+    return judge(*request);
+  return record_refusal(std::get<refused_fire>(next));
 }
 
 /// Whether one of the timers is for an encrypted queue.
@@ -117,7 +124,7 @@ bool running_wheel::seals(const domain::transaction& call,
   });
 }
 
-void running_wheel::judge(const prepare& b) {
+std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   auto verdict =
     state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
   if (seals(b.transaction(), verdict.effects))
@@ -130,13 +137,11 @@ void running_wheel::judge(const prepare& b) {
   out.timers = std::move(verdict.results);
   bool refused = out.reason != domain::abort_reason::none;
   self_->send(b.collector, std::move(out));
-  if (refused)
-    leave(b.sequence);
+  return refused ? std::optional{b.sequence} : std::nullopt;
 }
 
 void running_wheel::leave(sequence_number call) {
-  for (auto& next : timers_.leave(call))
-    go_on(next);
+  timers_.leave(call, [this](const job& next) { return run_job(next); });
 }
 
 void running_wheel::decided(const queen::actors::decided& d) {
@@ -237,12 +242,11 @@ void running_wheel::ended(const fire_ended& what) {
 
 // Counts the attempt in the timer itself, so that it survives the node; after
 // the last one the timer becomes a dead letter of its queue.
-void running_wheel::record_refusal(const refused_fire& what) {
+std::optional<sequence_number>
+running_wheel::record_refusal(const refused_fire& what) {
   auto record = state_.stored(what.what.which);
-  if (!record || record->message_id != what.what.message_id) {
-    leave(what.call); // cancelled or scheduled anew meanwhile
-    return;
-  }
+  if (!record || record->message_id != what.what.message_id)
+    return what.call; // cancelled or scheduled anew meanwhile
   auto now = context_->now();
   auto next = after_run(*record, now, context_->env->new_uuid());
   ++record->attempts;
@@ -277,6 +281,7 @@ void running_wheel::record_refusal(const refused_fire& what) {
   waiting->listener = self_;
   self_->send(context_->raft,
               propose{context_->epoch, std::move(entry), std::move(waiting)});
+  return std::nullopt;
 }
 
 actor_status running_wheel::inspect(bool whole) const {

@@ -88,4 +88,23 @@ TEST_CASE("no key is held twice, and every transaction is served in order") {
   CHECK(table.empty());
 }
 
+TEST_CASE("a long chain of rejected transactions leaves without recursion") {
+  constexpr uint64_t total = 100'000;
+  reservations<uint64_t, uint64_t> table;
+  // Each waits for its predecessor.
+  for (uint64_t sequence = 1; sequence <= total; ++sequence)
+    table.enter(sequence, {sequence, sequence + 1}, sequence);
+  uint64_t last_run = 1;
+  bool in_order = true;
+  table.leave(1, [&](uint64_t sequence) {
+    in_order = in_order && sequence == last_run + 1;
+    last_run = sequence;
+    return sequence < total ? std::optional{sequence} : std::nullopt;
+  });
+  CHECK(in_order);
+  CHECK(last_run == total);
+  CHECK(table.size() == 1);
+  CHECK(table.contains(total));
+}
+
 } // namespace reservations_test
