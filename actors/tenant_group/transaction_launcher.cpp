@@ -89,8 +89,10 @@ transaction_launcher::take_coordinator(domain::partition_id partition) {
 }
 
 void transaction_launcher::finish_without_votes(transaction_plan& plan) {
-  auto reply = transaction_state{plan.command, {}, {}}.reply(nullptr);
-  if (plan.preamble.empty())
+  transaction_state state{plan.command, {}, {}};
+  const bool commits = state.decide().commit; // a required lease may be lost
+  auto reply = state.reply(nullptr);
+  if (!commits || plan.preamble.empty())
     log_.reply_after_barrier(std::move(plan.client), std::move(reply));
   else
     log_.append(std::move(plan.preamble), std::move(plan.client),
