@@ -108,6 +108,33 @@ TEST_CASE("an evicted partition still deduplicates") {
   CHECK(node.push_id("kept", "id").duplicate);
 }
 
+TEST_CASE("a partition stays loaded while its write waits for the disk") {
+  entity_node node;
+  node.push("q", {"p"});
+  auto send_push = [&] {
+    auto request = node.pushes("q", {"p"});
+    request.kind = request_kind::push;
+    request.pushes[0].transaction_id = "id";
+    auto receiver = std::make_shared<test_node::port>();
+    node.send(request, receiver);
+    return receiver;
+  };
+  node.disk_hangs = true;
+  const auto first = send_push();
+  for (int step = 0; step < 100; ++step) // well beyond the idle timeout
+    node.advance(std::chrono::seconds{20});
+  const auto second = send_push();
+  node.run();
+  node.disk_hangs = false;
+  node.run();
+  auto is_duplicate = [](const auto& receiver) {
+    const auto& result = std::get<transaction_reply>(receiver->reply.value());
+    return result.pushes.at(0).duplicate;
+  };
+  CHECK_FALSE(is_duplicate(first));
+  CHECK(is_duplicate(second));
+}
+
 TEST_CASE("partitions that fall idle together leave in bounded steps") {
   constexpr size_t entities = 1000;
   entity_node node;
