@@ -30,14 +30,14 @@ public:
     }
   }
 
-  /// Times `consume`, and checks that it counted every message once.
+  /// `consume` returns the time of its last commit, because a worker takes a
+  /// while to stop. Checks that it counted every message once.
   outcome measure(const rig& watch,
-                  const std::function<void()>& consume) const {
+                  const std::function<clock::time_point()>& consume) const {
     outcome out;
     watch.begin();
     const auto start = clock::now();
-    consume();
-    out.seconds = seconds_since(start);
+    out.seconds = std::chrono::duration<double>(consume() - start).count();
     watch.end();
     for (auto page = broker.get_prefix(state, "p"); !page.empty();
          page = broker.get_prefix(state, "p", page.back().key))
@@ -86,6 +86,7 @@ outcome run_sdk_worker(const settings& s, const rig& watch) {
   const counting_job job{s};
   std::stop_source done;
   std::atomic<uint64_t> committed{0};
+  clock::time_point last_commit;
   sdk::worker_options options;
   options.group = "bench";
   options.state = sdk::state_options{job.state, sdk::forever, "0"};
@@ -94,8 +95,10 @@ outcome run_sdk_worker(const settings& s, const rig& watch) {
   options.handle_signals = false;
   options.on_event = [&](const sdk::worker_event& event) {
     if (event.type == sdk::worker_event::kind::committed &&
-        ++committed == s.count)
+        ++committed == s.count) {
+      last_commit = clock::now();
       done.request_stop();
+    }
   };
   auto count = [&](const sdk::message& input, sdk::step& step) {
     step.set_state(std::to_string(std::stoull(step.state().value()) + 1));
@@ -103,6 +106,7 @@ outcome run_sdk_worker(const settings& s, const rig& watch) {
   };
   return job.measure(watch, [&] {
     sdk::worker{job.broker, job.input, options, count}.run(done.get_token());
+    return last_commit;
   });
 }
 
@@ -115,6 +119,7 @@ outcome run_sdk_loop(const settings& s, const rig& watch) {
         std::async(std::launch::async, consume_one_by_one, std::cref(job)));
     for (auto& loop : loops)
       loop.get();
+    return clock::now();
   });
 }
 
