@@ -21,9 +21,14 @@ def live_row(state, key):
     return row if row and (row.expires_at is None or row.expires_at > state.now) else None
 
 
-def follow_version(state, version):
-    require(version > state.last_version, "version order", f"{version} <= {state.last_version}")
-    state.last_version = version
+def follow_version(state, version, replaced=None):
+    """Within a steps request, only the versions of one key must rise with the steps."""
+    floor = state.last_version if state.version_before_steps is None else state.version_before_steps
+    floor = max(floor, replaced.version if replaced else 0)
+    require(version > floor, "version order", f"{version} <= {floor}")
+    require(version not in state.used_versions, "version reuse", str(version))
+    state.used_versions.add(version)
+    state.last_version = max(state.last_version, version)
     return version
 
 
@@ -104,7 +109,8 @@ def follow(context, operations, results, short=False):
                 expires_at = row.expires_at if row else expires_at
             echo = None if short and op != "incr" else Exactly(value)
             expect("kv write", {"value": echo, "expiresAt": iso(expires_at)}, result)
-            state.keys[key] = Row(value, follow_version(state, result["version"]), expires_at)
+            version = follow_version(state, result["version"], state.keys.get(key))
+            state.keys[key] = Row(value, version, expires_at)
             state.versions[context.step_id, key] = result["version"]
 
 

@@ -107,6 +107,8 @@ class State:
     pops: dict = field(default_factory=dict)  # by step id
     keys: dict = field(default_factory=dict)
     last_version: int = 0
+    used_versions: set[int] = field(default_factory=set)
+    version_before_steps: Optional[int] = None
     versions: dict = field(default_factory=dict)  # by step id
     permits: dict = field(default_factory=dict)  # by lock name
     grants: dict = field(default_factory=dict)  # by step id

@@ -57,8 +57,10 @@ def steps(context, step):
         body["next"] = pops.parameters_of(state, pop)
         body["next"] |= {name: pop[name] for name in ("queue", "partition") if name in pop}
     response = context.call("POST", "/steps", body)
+    state.version_before_steps = state.last_version
     for each, result in zip(transactions, response["results"], strict=True):
         each.follow(context, result, short=True)
+    context.state.version_before_steps = None
     if not pop:
         expect("next without a pop", None, response["next"])
         return
