@@ -170,10 +170,18 @@ bool world::step() {
     }
   }
   note(static_cast<uint64_t>(now_));
-  for (auto fallen = std::exchange(fallen_, {}); auto id : fallen)
-    // When all is well again, somebody reads why a node with another cluster's
-    // data ends, and leaves it.
-    crash(id, calm(now_) && at_node(id).foreign() ? never : restart_us);
+  for (auto fallen = std::exchange(fallen_, {}); auto id : fallen) {
+    // After the faults, an operator leaves a node with another cluster's data
+    // down. If a node with a torn log waits for it, it gets an empty disk.
+    const bool rejected = calm(now_) && at_node(id).foreign();
+    const bool awaited =
+      rejected && std::any_of(order_.begin(), order_.end(), [](auto other) {
+        return !other->foreign() && !other->whole();
+      });
+    crash(id, rejected && !awaited ? never : restart_us);
+    if (awaited)
+      at_node(id).wipe();
+  }
   return true;
 }
 
