@@ -78,6 +78,9 @@ std::optional<size_t> find_corrupt_record(std::string_view manifest) {
 } // namespace
 
 result<void> check_rocks_manifest(const std::string& directory) {
+  if (std::error_code failed;
+      !std::filesystem::exists(directory, failed) && !failed)
+    return {}; // a new store
   posix_disk files;
   const auto current = TRY(read_file(files, directory, "CURRENT"));
   if (!current || !current->starts_with("MANIFEST-"))
