@@ -27,7 +27,7 @@ fs::path data_of(const broker& node) {
   return fs::path{node.directory()} / "data";
 }
 
-/// Files that are not empty, by their relative path without digits.
+/// Files that are not empty, by their relative path without digits and dots.
 std::map<std::string, std::vector<fs::path>> files_by_kind(const broker& node) {
   std::map<std::string, std::vector<fs::path>> kinds;
   std::error_code vanished; // a running node deletes files
@@ -37,7 +37,7 @@ std::map<std::string, std::vector<fs::path>> files_by_kind(const broker& node) {
     if (vanished || size == 0)
       continue;
     auto kind = entry->path().lexically_relative(data_of(node)).string();
-    std::erase_if(kind, [](char c) { return c >= '0' && c <= '9'; });
+    std::erase_if(kind, [](char c) { return std::isdigit(c) || c == '.'; });
     kinds[kind].push_back(entry->path());
   }
   return kinds;
@@ -61,10 +61,11 @@ public:
     const auto& path = kinds.at(kind).at(random_() % kinds.at(kind).size());
     std::fstream file{path, std::ios::in | std::ios::out | std::ios::binary};
     const std::string bytes{std::istreambuf_iterator<char>{file}, {}};
-    // Log segments are preallocated, and a flip in their zeros tests little.
-    const auto last_used = bytes.find_last_not_of('\0');
-    if (last_used == std::string::npos)
+    if (bytes.empty())
       return std::nullopt;
+    // Log segments are preallocated, and a flip in their zeros tests little.
+    const auto last_used =
+      std::min(bytes.find_last_not_of('\0'), bytes.size() - 1);
     const auto position = random_() % (last_used + 1);
     const auto bit = random_() % 8;
     file.seekp(static_cast<std::streamoff>(position))

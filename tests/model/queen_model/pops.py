@@ -152,7 +152,10 @@ def follow_batch(context, step, partition, offered, batch, budget):
 
 def check_turns(state, step, ready, served):
     key = step["namespace"], step["group"]
-    before = state.passed_over.get(key, {})
+    # The turns are kept in memory, and a group that has been idle for long is unloaded.
+    polling = state.now - state.label_popped_at.get(key, 0) < POLLING_US
+    before = state.passed_over.get(key, {}) if polling else {}
+    state.label_popped_at[key] = state.now
     waiting = {each.queue.name for each in ready} - {each.queue.name for each in served}
     state.passed_over[key] = counts = {name: before.get(name, 0) + 1 for name in waiting}
     require(max(counts.values(), default=0) <= PASSED_OVER_MAX, "queues in turn", counts)

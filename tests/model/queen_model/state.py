@@ -103,6 +103,7 @@ class State:
     queues: dict = field(default_factory=dict)
     label_subscriptions: dict = field(default_factory=dict)  # by (namespace, group)
     passed_over: dict = field(default_factory=dict)  # by (namespace, group), then by queue
+    label_popped_at: dict = field(default_factory=dict)  # by (namespace, group)
     interrupted: dict = field(default_factory=dict)  # by (queue, group): when the queue was deleted
     pops: dict = field(default_factory=dict)  # by step id
     keys: dict = field(default_factory=dict)
