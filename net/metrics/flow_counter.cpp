@@ -32,6 +32,38 @@ flow_count read_count(const rolling_count& count, int64_t second) {
   return {count.total(), count.recent(second)};
 }
 
+/// Consecutive acks of one partition and consumer group.
+struct ack_run {
+  size_t end = 0;
+  uint64_t acked = 0, failed = 0;
+  std::string_view last_error;
+  bool released = false; // never known for a short reply
+};
+
+ack_run sum_acks(const domain::transaction& command,
+                 const domain::transaction_reply& reply, size_t begin) {
+  const auto& acks = command.acks;
+  ack_run run;
+  for (run.end = begin; run.end < acks.size(); ++run.end) {
+    const auto& ack = acks[run.end];
+    if (ack.partition != acks[begin].partition ||
+        ack.group != acks[begin].group)
+      break;
+    const auto effect = effect_of_ack(reply, run.end);
+    if (!effect.applied)
+      continue;
+    const bool completed = ack.status == domain::ack_status::completed;
+    run.acked += effect.also_completed + completed;
+    if (!completed && ack.status != domain::ack_status::retry) {
+      ++run.failed;
+      run.last_error = ack.error;
+    }
+    run.released |=
+      run.end < reply.acks.size() && reply.acks[run.end].lease_released;
+  }
+  return run;
+}
+
 } // namespace
 
 consumption flow_counter::consumption_counts::read(int64_t second) const {
@@ -88,23 +120,32 @@ flow_counter::worker* flow_counter::worker_for(stream& stage,
 
 flow_counter::worker* flow_counter::lease_holder(stream& stage,
                                                  const domain::ack_item& ack,
+                                                 bool released,
                                                  flow_time time) {
   auto lease = ack.lease_id ? domain::parse_uuid(*ack.lease_id) : std::nullopt;
   if (!lease)
     return nullptr;
-  for (auto* leases : {&leases_, &previous_leases_})
-    if (auto found = leases->find(*lease); found != leases->end())
-      return worker_for(stage, found->second->name, found->second->address,
-                        time);
+  for (auto* leases : {&leases_, &previous_leases_}) {
+    const auto found = leases->find(*lease);
+    if (found == leases->end())
+      continue;
+    auto& [id, partitions] = found->second;
+    auto* holder = worker_for(stage, id->name, id->address, time);
+    if (released && --partitions == 0)
+      leases->erase(found);
+    return holder;
+  }
   return nullptr;
 }
 
-void flow_counter::remember_lease(const domain::uuid& lease, worker& holder) {
+void flow_counter::remember_lease(const domain::pop_reply& reply,
+                                  worker& holder) {
   if (leases_.size() >= limits_.leases) {
     leases_.swap(previous_leases_);
     leases_.clear();
   }
-  leases_.try_emplace(lease, holder.id);
+  const auto& lease = reply.lease_id;
+  leases_.try_emplace(lease, open_lease{holder.id, reply.partitions.size()});
   if (!holder.id->name.empty())
     return;
   if (holder.leases.size() < worker_leases_max)
@@ -137,7 +178,7 @@ void flow_counter::count(const domain::pop& command,
     if (holder->address != client_address)
       holder->address = client_address;
     if (messages > 0 && !reply.lease_id.nil())
-      remember_lease(reply.lease_id, *holder);
+      remember_lease(reply, *holder);
   };
   auto& batches = reply.partitions;
   if (batches.empty() && command.queue)
@@ -154,37 +195,32 @@ void flow_counter::count_acks(const domain::transaction& command,
                               const domain::transaction_reply& reply,
                               const queue_lookup& queue_of, flow_time time) {
   auto& acks = command.acks;
-  stream* stage = nullptr;
-  worker* holder = nullptr;
-  for (size_t i = 0; i < acks.size(); ++i) {
-    auto& ack = acks[i];
-    // Most requests ack one batch, which needs only one lookup.
-    if (i == 0 || ack.partition != acks[i - 1].partition ||
-        ack.group != acks[i - 1].group) {
-      stage =
-        stream_for(command.tenant, queue_of(ack.partition), ack.group, time);
-      holder = stage ? lease_holder(*stage, ack, time) : nullptr;
-      if (stage &&
-          std::find(inputs_.begin(), inputs_.end(), stage) == inputs_.end() &&
-          within(inputs_.size(), transaction_inputs_max, time))
-        inputs_.push_back(stage);
-    }
-    const auto effect = effect_of_ack(reply, i);
-    if (!stage || !effect.applied)
+  // Most requests ack one batch, which is looked up and counted as a whole.
+  for (size_t begin = 0, end = 0; begin < acks.size(); begin = end) {
+    const auto& first = acks[begin];
+    const auto run = sum_acks(command, reply, begin);
+    end = run.end;
+    auto* stage =
+      stream_for(command.tenant, queue_of(first.partition), first.group, time);
+    if (!stage)
       continue;
-    const bool completed = ack.status == domain::ack_status::completed;
-    const bool failed = !completed && ack.status != domain::ack_status::retry;
+    if (std::find(inputs_.begin(), inputs_.end(), stage) == inputs_.end() &&
+        within(inputs_.size(), transaction_inputs_max, time))
+      inputs_.push_back(stage);
     auto add_to = [&](consumption_counts& counts) {
-      counts.acked.add(effect.also_completed + completed, time.second);
-      if (failed)
-        counts.failed.add(1, time.second);
+      counts.acked.add(run.acked, time.second);
+      if (run.failed > 0)
+        counts.failed.add(run.failed, time.second);
     };
     add_to(stage->counts);
+    // With several runs, a later one may belong to the same partition.
+    const bool released = run.released && end - begin == acks.size();
+    auto* holder = lease_holder(*stage, first, released, time);
     if (!holder)
       continue;
     add_to(holder->counts);
-    if (failed) {
-      holder->last_error = ack.error.substr(0, worker_error_bytes_max);
+    if (run.failed > 0) {
+      holder->last_error = run.last_error.substr(0, worker_error_bytes_max);
       holder->last_failed = time.now;
     }
   }

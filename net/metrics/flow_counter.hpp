@@ -90,16 +90,21 @@ private:
       return random_part;
     }
   };
+  struct open_lease {
+    worker_ref holder;
+    size_t partitions = 0; // that no ack is known to have released
+  };
   using lease_map =
-    boost::unordered_flat_map<domain::uuid, worker_ref, lease_hash>;
+    boost::unordered_flat_map<domain::uuid, open_lease, lease_hash>;
 
   // These find or add an entry, and return null at the limit.
   stream* stream_for(const domain::uuid& tenant, std::string_view queue,
                      std::string_view group, flow_time time);
   worker* worker_for(stream& stage, std::string_view name,
                      std::string_view address, flow_time time);
+  /// `released`: the acks end the lease of their partition.
   worker* lease_holder(stream& stage, const domain::ack_item& ack,
-                       flow_time time);
+                       bool released, flow_time time);
   bool within(size_t used, size_t limit, flow_time time);
 
   void count_acks(const domain::transaction& command,
@@ -107,7 +112,7 @@ private:
                   const queue_lookup& queue_of, flow_time time);
   void count_output(std::string_view queue, bool via_timer, uint64_t messages,
                     flow_time time);
-  void remember_lease(const domain::uuid& lease, worker& holder);
+  void remember_lease(const domain::pop_reply& reply, worker& holder);
 
   flow_limits limits_;
   /// By tenant, queue and group.
@@ -115,7 +120,8 @@ private:
            std::less<>>
     streams_;
   size_t edges_ = 0, workers_ = 0;
-  // A full map becomes the previous one, so no ack has to remove an entry.
+  // Removing released leases keeps the map in the cache. Others stay until it
+  // is full and becomes the previous one.
   lease_map leases_, previous_leases_;
   std::vector<stream*> inputs_; // of the transaction that is being counted
   int64_t expired_at_ = 0;

@@ -135,7 +135,7 @@ def test_a_description_can_be_applied(ctl, broker, queue, form):
         ("kind: Queue\nname: a\nkind: Queue\nname: b\n", "twice"),
         ('kind: Queue\nname: "a\nconfig:\n  leaseTime: 5\n', "closing quote"),
         ("kind: Queue\nname: 'a\n", "closing quote"),
-        ("kind: Queue\nname: a\nconfig: {leaseTime: 30s}\n", "whole number"),
+        ("kind: Queue\nname: a\nconfig: {leaseTime: 30s}\n", "an integer"),
         ("kind: ConsumerGroup\nname: g\nqueue: absent\n", "neither in the file"),
     ],
 )

@@ -190,6 +190,23 @@ TEST_CASE("acks count for the worker that holds the lease") {
   CHECK(workers.at({billing, worker_id{}}).leases == 1);
 }
 
+TEST_CASE("released leases do not displace the holders of open ones") {
+  flow_limits limits;
+  limits.leases = 4;
+  flow_counter counter{limits};
+  count_pop(counter, "slow", "", 1);
+  for (uint8_t lease = 2; lease < 50; ++lease) {
+    count_pop(counter, "fast", "", lease);
+    step done{{}, lease};
+    done.reply.acks.back().lease_released = true;
+    done.count(counter);
+  }
+  step{{}, 1}.count(counter);
+  const auto workers = join_workers(counter.report(tenant, 101), {});
+  CHECK(workers.at({billing, {"fast"}}).flow.counts.acked.total == 96);
+  CHECK(workers.at({billing, {"slow"}}).flow.counts.acked.total == 2);
+}
+
 TEST_CASE("flow reports survive encoding and add up") {
   flow_counter counter;
   count_pop(counter, "", "10.0.0.2", 1);
