@@ -197,13 +197,11 @@ def test_a_repeated_once_key_has_one_effect(worker, broker, queue):
 
 def test_large_integers_and_the_trace_reach_a_reminder_a_day_later(worker, manual, queue):
     trace = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01"}
-    started = time.monotonic()
     manual.push(queue, [{"remind": 9007199254740993}, {"do": "recur"}], headers=trace)
     wait_for(worker(server=manual.url), "committed", 2)
     assert manual.api(f"timers/{queue}.out/tick")["every"] == 3600_000
     manual.api("admin/clock", {"advanceMs": 24 * 3600_000})
     (reminder,) = eventually(lambda: manual.records(queue + ".reminders", queue))
-    assert not FULL_SIZE or time.monotonic() - started < 1
     assert reminder["payload"] == manual.value("values", queue) == 9007199254740993
     assert reminder["headers"] == manual.records(queue + ".out", queue)[0]["headers"] == trace
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import inspect
-import os
 import threading
 import time
 from pathlib import Path
@@ -11,7 +10,6 @@ from queen_sdk import AsyncQueen, Backoff, Queen
 from queen_sdk.runtime.blocking import run_to_end
 
 ROOT = Path(__file__).resolve().parents[3]
-FULL_SIZE = bool(os.environ.get("QUEEN_SDK_FULL_SIZE"))
 
 
 def wait_until(condition, seconds=60):

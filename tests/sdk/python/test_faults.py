@@ -9,12 +9,14 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from support import FULL_SIZE, is_healthy, payloads, wait_until
+from support import is_healthy, payloads, wait_until
 
 from queen_sdk import Item, Queen
 from queen_sdk.testing import Broker
 from queen_sdk.testing.process import BrokerProcess, free_port
 from queen_sdk.testing.proxy import FaultProxy
+
+FULL_SIZE = bool(os.environ.get("QUEEN_SDK_FULL_SIZE"))
 
 
 @pytest.fixture

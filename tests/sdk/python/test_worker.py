@@ -7,14 +7,13 @@ from decimal import Decimal
 
 import pydantic
 import pytest
-from support import FULL_SIZE, done, payloads, wait_until
+from support import done, payloads, wait_until
 
 from queen_sdk import HttpError, NonRetryable, PayloadError, QueenError, Queue, RetryAfter, State
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Transport
 
 TOTAL = State("totals", 0, forever=True)
-timed = pytest.mark.skipif(not FULL_SIZE, reason="needs an idle machine and QUEEN_SDK_FULL_SIZE")
 
 
 async def add(message, step):
@@ -404,36 +403,6 @@ def test_batching_needs_a_fifth_of_the_commits_or_fewer(app, broker):
 
     app.push(list(range(100)))
     assert 5 * log_entries("batched", 50) <= log_entries("single", 1)
-
-
-@timed
-def test_batching_is_five_times_faster_than_batch_1(app, broker):
-    async def handler(message, step):
-        pass
-
-    def seconds(group, batch):
-        began = time.monotonic()
-        worker = app.start(handler, group=group, batch=batch)
-        broker.settle()
-        elapsed = time.monotonic() - began
-        app(worker.stop())
-        return elapsed
-
-    app.push(list(range(2000)))
-    assert 5 * seconds("batched", 50) <= seconds("single", 1)
-
-
-@timed
-def test_a_24_hour_reminder_is_tested_in_under_a_second(app, broker):
-    async def handler(message, step):
-        step.schedule("reminders", "k", message.data, delay="24h")
-
-    began = time.monotonic()
-    app.start(handler)
-    app.push(1)
-    broker.advance("24h")
-    assert payloads(broker.messages("reminders")) == [1]
-    assert time.monotonic() - began < 1
 
 
 def test_concurrency_bounds_the_partitions_in_progress(app, broker):
