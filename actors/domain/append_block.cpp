@@ -18,11 +18,11 @@ constexpr size_t prefetch_distance = 4; // messages
 
 } // namespace
 
-[[gnu::flatten]] std::string encode_append_row(const append& what,
+[[gnu::flatten]] std::string encode_append_row(const append& effect,
                                                time_us created_at,
                                                uint64_t index,
                                                format_level level) {
-  const auto& messages = what.messages;
+  const auto& messages = effect.messages;
   ENSURE(messages.size() <= UINT32_MAX);
   size_t bytes_max = header_bytes;
   for (const auto& message : messages)

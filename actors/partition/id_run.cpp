@@ -1,7 +1,5 @@
 #include "actors/partition/id_run.hpp"
 
-#include "config/ensure.hpp"
-
 #include <algorithm>
 #include <cmath>
 #include <span>
