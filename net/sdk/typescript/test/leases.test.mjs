@@ -1,8 +1,17 @@
 // Leases expire in real time here.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { dataOf, eventually, range, testBroker, workerProcess } from './support/helpers.mjs'
+import {
+  dataOf,
+  eventually,
+  range,
+  secured,
+  testBroker,
+  token,
+  workerProcess,
+} from './support/helpers.mjs'
 
 let broker, queen
 before(async () => ({ queen } = broker = await testBroker({ env: { QUEEN_CLOCK: 'system' } })))
@@ -23,14 +32,45 @@ function start(t, queue, options, handler) {
   return events
 }
 
-test('a handler that blocks for three leases commits once', async (t) => {
+/** Returns when the lease on `queue` has been renewed twice, without running the event loop. */
+function blockForTwoRenewals(queue) {
+  const script = `
+    const expiries = new Set()
+    while (expiries.size < 3) {
+      const groups = await (await fetch('${broker.url}/api/v1/consumer-groups/g')).json()
+      expiries.add(groups.${queue}.partitions[0].until)
+      await new Promise((resolve) => setTimeout(resolve, 100))
+    }`
+  execFileSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
+}
+
+test('the keeper renews while a handler blocks the event loop', async (t) => {
   await queen.queue('blocked').push(1)
-  const events = start(t, 'blocked', { lease: '2s' }, (message, step) => {
-    block(6000)
+  const events = start(t, 'blocked', { lease: '9s' }, (message, step) => {
+    blockForTwoRenewals('blocked')
     step.push('blocked.out', message.deliveryAttempt)
   })
   await eventually(() => events.includes('committed') && events.includes('blocked'))
   assert.deepEqual(await stored('blocked.out'), [1])
+})
+
+test('the keeper renews over TLS with a refreshed token', async (t) => {
+  const { env, client } = secured()
+  const tlsBroker = await testBroker({ env: { ...env, QUEEN_CLOCK: 'system' }, client })
+  t.after(() => tlsBroker.stop())
+  const expiry = async () =>
+    (await tlsBroker.queen.admin.getConsumerGroup('g')).renewed.partitions[0].until
+  await tlsBroker.queen.queue('renewed').push(1)
+  void tlsBroker
+    .client({ bearerToken: ({ refresh }) => (refresh ? token('admin') : 'expired') })
+    .worker('renewed', { group: 'g', lease: '9s' }, async (message, step) => {
+      const first = await expiry()
+      await eventually(async () => (await expiry()) > first)
+      step.push('renewed.out', message.deliveryAttempt)
+    })
+    .run()
+  await tlsBroker.settle()
+  assert.deepEqual(dataOf(await tlsBroker.messages('renewed.out')), [1])
 })
 
 test('the keeper stops renewing for a handler that blocks past its timeout', async (t) => {
@@ -50,14 +90,12 @@ test('a frozen worker commits nothing after losing its lease', async (t) => {
     url: broker.url,
     queue: 'frozen',
     options: { group: 'g', lease: '1s', concurrency: 1 },
-    handlerMillis: 1500,
+    freezes: true,
   })
   await eventually(() => reports.includes('started'))
-  child.kill('SIGSTOP')
   const events = start(t, 'frozen', {}, (_, step) => step.push('frozen.out', 'successor'))
   await eventually(() => events.includes('committed'))
-  child.kill('SIGCONT')
-  await eventually(() => reports.includes('leaseLost'))
+  await eventually(() => child.kill('SIGCONT') && reports.includes('leaseLost'))
   assert.deepEqual(await stored('frozen.out'), ['successor'])
 })
 

@@ -1,8 +1,19 @@
 import assert from 'node:assert/strict'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { NonRetryable, Queen } from 'queen-sdk'
 import { startBroker } from 'queen-sdk/testing'
-import { dataOf, gate, quiet, range, scriptedServer, testBroker } from './support/helpers.mjs'
+import {
+  dataOf,
+  eventually,
+  gate,
+  quiet,
+  range,
+  scriptedServer,
+  temporaryDirectory,
+  testBroker,
+} from './support/helpers.mjs'
 
 function client(t, options) {
   const queen = new Queen({ handleSignals: false, retryDelayMillis: 1, ...options })
@@ -108,4 +119,31 @@ test('settle names the partition that is still busy', async (t) => {
   await started
   await assert.rejects(broker.settle(), /group "g" on "stuck": partition "p"/)
   release.open()
+})
+
+/** A program for `startBroker` that runs shell commands. */
+function script(commands) {
+  const program = join(temporaryDirectory(), 'queend')
+  writeFileSync(program, `#!/bin/sh\n${commands}\n`, { mode: 0o755 })
+  return program
+}
+
+test('a test broker has the port that its own process reports, or fails to start', async (t) => {
+  const { port } = new URL((await scriptedServer(t, () => [200, {}])).url)
+  const broker = await startBroker({ program: script(`echo PORT=${port}; exec sleep 600`) })
+  await broker.stop()
+  assert.equal(broker.url, `http://127.0.0.1:${port}`)
+  await assert.rejects(
+    startBroker({ program: script('echo address in use >&2; exit 1') }),
+    /could not start.*\naddress in use/,
+  )
+})
+
+test('stop reports a broker that crashed, with its log', async () => {
+  const program = script(`echo $$ >"$0.pid"; exec "${process.env.QUEEND ?? 'queend'}"`)
+  const broker = await startBroker({ program })
+  const pid = Number(readFileSync(`${program}.pid`, 'utf8'))
+  process.kill(pid, 'SIGKILL')
+  await eventually(() => !existsSync(`/proc/${pid}`))
+  await assert.rejects(broker.stop(), /exited with SIGKILL\n.*listens on/s)
 })

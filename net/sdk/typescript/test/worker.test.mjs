@@ -330,26 +330,6 @@ test('a replayed dead letter reaches only its group and keeps its step key', asy
   assert.deepEqual([keys, others], [[keys[0], keys[0]], 1])
 })
 
-test('the keeper renews over TLS with a refreshed token', async (t) => {
-  const handled = gate()
-  const client = broker.client({
-    bearerToken: ({ refresh }) => (refresh ? token('admin') : 'expired'),
-  })
-  const { events } = await start(
-    t,
-    'renewed',
-    1,
-    async (_, step) => {
-      await sleep(4000)
-      handled.open(step.signal.aborted)
-    },
-    { client, lease: '3s' },
-  )
-  assert.equal(await handled, false)
-  await broker.settle()
-  assert.equal(events('committed').length, 1)
-})
-
 test('a busy worker commits and leases its next batch with state in one request', async (t) => {
   const paths = []
   const record = ({ request }) => paths.push(request.path.split(/[/?]/)[3])

@@ -1,43 +1,30 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
-import { sleep } from '../support/async.js'
+import { createInterface } from 'node:readline'
 
 const startMillis = 60_000
 const keptLogChars = 16_384
 
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
-}
-
-function accepts(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1', () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.on('error', () => resolve(false))
-  })
-}
-
-/** A `queend` on loopback. It is killed when this process exits. */
+/**
+ * A `queend` on loopback. It is killed when this process exits.
+ *
+ * The broker chooses its port. One that was chosen here could be taken before the broker binds it,
+ * and the test would then talk to another test's broker.
+ */
 export class BrokerProcess {
   readonly #child: ChildProcess
+  readonly #port: Promise<number>
   readonly #exited: Promise<void>
-  #running = true
+  #killed = false
+  /** The exit status or signal, if the broker ended by itself. */
+  #crash?: string
   #log = ''
 
   constructor(
     private readonly program: string,
-    private readonly port: number,
     env: Record<string, string>,
   ) {
     const child = spawn(program, {
-      env: { PATH: process.env.PATH, ...env, PORT: String(port), QUEEN_BIND_ADDR: '127.0.0.1' },
+      env: { PATH: process.env.PATH, ...env, PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1' },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const record = (text: unknown) => (this.#log = (this.#log + String(text)).slice(-keptLogChars))
@@ -46,30 +33,40 @@ export class BrokerProcess {
     for (const stream of [child.stdout, child.stderr]) stream.on('data', record)
     process.on('exit', kill)
     this.#child = child
+    this.#port = new Promise((resolve) =>
+      createInterface(child.stdout).on('line', (line) => {
+        const port = /^PORT=(\d+)$/.exec(line)?.[1]
+        if (port) resolve(Number(port))
+      }),
+    )
     this.#exited = new Promise((resolve) =>
-      child.on('close', () => {
-        this.#running = false
+      child.on('close', (status, signal) => {
+        if (!this.#killed || signal !== 'SIGKILL') this.#crash = signal ?? `status ${status}`
         process.off('exit', kill)
         resolve()
       }),
     )
   }
 
-  async listening(): Promise<void> {
-    for (
-      const deadline = performance.now() + startMillis;
-      this.#running && performance.now() < deadline;
-      await sleep(20)
-    ) {
-      if (await accepts(this.port)) return
-    }
+  /** Resolves with the port once the broker listens. */
+  async listening(): Promise<number> {
+    const timer = setTimeout(() => void this.kill(), startMillis)
+    const port = await Promise.race([this.#port, this.#exited])
+    clearTimeout(timer)
+    if (port) return port
     throw new Error(
       `could not start "${this.program}"; set QUEEND to the broker's path\n${this.#log}`,
     )
   }
 
   kill(): Promise<void> {
-    this.#child.kill('SIGKILL')
+    // False if the process has ended already.
+    if (this.#child.kill('SIGKILL')) this.#killed = true
     return this.#exited
+  }
+
+  /** Throws with the broker's log if it ended without `kill`. */
+  assertNoCrash(): void {
+    if (this.#crash) throw new Error(`the broker exited with ${this.#crash}\n${this.#log}`)
   }
 }

@@ -15,7 +15,7 @@ import { sleep } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { Log } from '../support/log.js'
 import { rejectUnknown } from '../support/options.js'
-import { BrokerProcess, freePort } from './broker-process.js'
+import { BrokerProcess } from './broker-process.js'
 
 /** Options of `startBroker`. */
 export interface BrokerOptions {
@@ -157,7 +157,7 @@ export class TestBroker {
     this.#faults.leases++
   }
 
-  /** Stops the workers, the clients and the broker, and removes its data. */
+  /** Stops the workers, the clients and the broker, and removes its data. Throws if it crashed. */
   async stop(): Promise<void> {
     try {
       await Promise.all([...this.#workers].map((worker) => worker.stop()))
@@ -218,19 +218,18 @@ export class TestBroker {
 export async function startBroker(options: BrokerOptions = {}): Promise<TestBroker> {
   rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout'], 'startBroker()')
   const directory = await mkdtemp(join(tmpdir(), 'queen-test-'))
-  const port = await freePort()
   const env = { QUEEN_CLOCK: 'manual', ...options.env, QUEEN_RAFT_DIR: directory }
-  const broker = new BrokerProcess(options.program ?? process.env.QUEEND ?? 'queend', port, env)
+  const broker = new BrokerProcess(options.program ?? process.env.QUEEND ?? 'queend', env)
   const cleanUp = async () => {
     await broker.kill()
     await rm(directory, { recursive: true, force: true })
   }
   try {
-    await broker.listening()
+    const port = await broker.listening()
     return new TestBroker(
       `${options.env?.QUEEN_TLS_CERT ? 'https' : 'http'}://127.0.0.1:${port}`,
       options,
-      cleanUp,
+      () => cleanUp().then(() => broker.assertNoCrash()),
     )
   } catch (error) {
     await cleanUp()
