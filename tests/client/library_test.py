@@ -2,6 +2,7 @@
 
 import datetime
 import itertools
+import math
 import os
 import signal
 import time
@@ -116,8 +117,11 @@ def test_backoff_doubles_and_retry_after_spends_nothing(worker, manual, queue):
     program = worker(server=manual.url)
     for count, longest_s in enumerate([1, 2, 4], 1):
         wait_for(program, "retried", count)
-        assert longest_s / 2 - 0.01 <= delay_s(queue) <= longest_s
-        manual.api("admin/clock", {"advanceMs": longest_s * 1000})
+        remaining_s = delay_s(queue)
+        assert longest_s / 2 - 0.01 <= remaining_s <= longest_s
+        # An advance delivers the message when it passes its due time. Going further would race
+        # with the worker's next ack, and use up part of the next delay.
+        manual.api("admin/clock", {"advanceMs": math.ceil(remaining_s * 1000)})
     wait_for(program, "dead_lettered")
 
 
