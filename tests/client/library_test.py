@@ -93,7 +93,7 @@ def test_a_failed_step_writes_nothing_and_the_others_commit(worker, broker, queu
     spends_retries = reason in ("card declined", "step.outside", "timed out")
     broker.configure(queue, retryLimit=0 if spends_retries else 100)
     broker.push(queue, [{"n": 0}, {"n": 1}, third, {"n": 2}, {"n": 3}])
-    program = worker("timeout_ms=2000")
+    program = worker("timeout_ms=2000") if reason == "timed out" else worker()
     wait_for(program, "committed", 4)
     assert outputs(broker, queue) == in_order(4)
     (letter,) = broker.dead_letters(queue)

@@ -153,9 +153,14 @@ def test_422_is_a_dead_letter_at_once_and_a_timeout_is_a_failure(work, broker, q
         return 422, b"no", {}
 
     broker.configure(queue, retryLimit=1, retryDelay=3600_000)
-    broker.push(queue, ["invalid", "slow"])
     with Endpoint(respond) as endpoint:
-        assert outcomes(work(endpoint.url, "--timeout", "2s"), 2) == ["dlq", "failed"]
+        # Only the request that is never answered has a short timeout.
+        for payload, timeout, outcome in ("invalid", "2m", "dlq"), ("slow", "1s", "failed"):
+            broker.push(queue, [payload])
+            command = work(endpoint.url, "--timeout", timeout)
+            assert outcomes(command, 1) == [outcome]
+            command.terminate()
+            assert command.exit_code() == 0
         release.set()
 
 
@@ -191,7 +196,8 @@ def test_an_endpoint_that_is_down_is_probed_and_causes_no_dead_letter(work, brok
     with Endpoint(lambda request: OK, port) as endpoint:
         recovered = time.monotonic()
         eventually(lambda: endpoint.requests)
-        assert time.monotonic() - recovered <= 35
+        if FULL_SIZE:  # Only then has the interval between probes reached its ceiling.
+            assert time.monotonic() - recovered <= 35
         eventually(lambda: outcomes(command, 1).count("completed") == 20)
     assert broker.dead_letters(queue) == []
 

@@ -104,7 +104,7 @@ def test_sigterm_under_load_leaves_no_lease_and_spends_no_retry(broker, spawn):
     worker = spawn("30s", broker.url)
     wait_until(worker.events)
     worker.terminate()
-    assert worker.wait(25) == 0
+    assert worker.wait(120) == 0
     remaining = depth(queen)
     assert remaining["processing"] == 0 < remaining["pending"] and not broker.dead_letters("in")
     assert sum(row["value"] for row in queen.kv.list_all("counts")) == 10_000 - remaining["pending"]

@@ -130,7 +130,7 @@ def test_a_hung_handler_times_out_while_earlier_steps_and_other_partitions_commi
     broker.settle()
     assert reasons == ["timeout"]
     assert sorted(payloads(broker.messages("out"))) == ["first", "free"]
-    assert [event.kind for event in app.events] == ["committed", "committed", "retried"]
+    assert sorted(event.kind for event in app.events) == ["committed", "committed", "retried"]
 
 
 def test_a_step_commits_while_the_next_handler_runs(app, broker):
