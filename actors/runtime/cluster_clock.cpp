@@ -14,8 +14,7 @@ constexpr int64_t slew_interval_max_us = 1'000'000;
 // A shrinking lag is recorded again once it has dropped by this much.
 constexpr int64_t lag_record_step_us = 1'000'000;
 // Deadlines that were set before the wall clocks jumped ahead have no padding,
-// so slewing waits until the short ones have passed. The wait is a value of
-// `adjusted_at_us_` in the future.
+// so slewing waits until the short ones have passed.
 constexpr int64_t slew_delay_us = 60'000'000;
 constexpr int64_t jump_min_us = 250'000;
 
@@ -100,7 +99,7 @@ time_bounds cluster_clock::bounds(environment& env, int64_t steady_us) const {
 }
 
 void cluster_clock::start(environment& env, domain::time_us last_stamp,
-                          int64_t recorded_lag_us) {
+                          int64_t recorded_lag_us, bool records_lag) {
   std::lock_guard lock{mutex_};
   const auto steady_us = env.broker_us();
   const auto wall = bounds(env, env.steady_us());
@@ -113,6 +112,9 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   else if (source_ == source::peer && wall.latest_us)
     // That peer may have been cut off since before the clock fell behind.
     time = std::min(time, *wall.latest_us - lag_us);
+  // The peer's message may have waited through a pause of this process.
+  if (source_ == source::peer && records_lag && !env.manual())
+    time = std::max(time, wall.earliest_us - lag_us - tolerance_us);
   time = std::max(time, last_stamp);
   if (source_ == source::leader && guarded_)
     time = std::max(time, std::min(high_water_.load(), time + tolerance_us));
@@ -125,8 +127,9 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   slewing_ = false;
   offset_us_ = env.manual() ? 0 : offset_from(wall, time);
   const bool jumped = -offset_us_ > recorded_lag_us + jump_min_us;
-  adjusted_at_us_ =
-    std::max(adjusted_at_us_, steady_us + (jumped ? slew_delay_us : 0));
+  adjusted_at_us_ = steady_us;
+  if (jumped)
+    slew_from_us_ = steady_us + slew_delay_us;
   recorded_lag_us_ = recorded_lag_us;
   lag_us_ = 0;
   if (!env.manual())
@@ -148,10 +151,11 @@ void cluster_clock::adjust(environment& env) {
   const auto offset_us = offset_from(wall, steady_us + ahead_us_.load());
   const auto previous_us = std::min<int64_t>(offset_us_.exchange(offset_us), 0);
   if (offset_us < previous_us - jump_min_us)
-    adjusted_at_us_ = steady_us + slew_delay_us;
+    slew_from_us_ = steady_us + slew_delay_us;
   const auto elapsed_us =
-    std::clamp<int64_t>(steady_us - adjusted_at_us_, 0, slew_interval_max_us);
-  adjusted_at_us_ = std::max(adjusted_at_us_, steady_us);
+    std::clamp<int64_t>(steady_us - std::max(adjusted_at_us_, slew_from_us_), 0,
+                        slew_interval_max_us);
+  adjusted_at_us_ = steady_us;
   if (!leads_)
     return;
   slew(offset_us, elapsed_us);

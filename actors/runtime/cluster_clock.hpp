@@ -53,8 +53,9 @@ public:
   void on_peer_clock(environment& env, domain::time_us clock);
 
   /// Call when this node becomes the leader, with the group's replicated state.
+  /// `records_lag`: the group's format level can record a lag.
   void start(environment& env, domain::time_us last_stamp,
-             int64_t recorded_lag_us);
+             int64_t recorded_lag_us, bool records_lag = true);
   void stop();
   /// Measures the offset and, on the leader, slews. Call several times a
   /// second.
@@ -90,6 +91,7 @@ private:
   bool leads_ = false;
   bool slewing_ = false;
   int64_t adjusted_at_us_ = 0;
+  int64_t slew_from_us_ = 0;
   int64_t recorded_lag_us_ = 0;
 };
 

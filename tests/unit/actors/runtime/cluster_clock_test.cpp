@@ -128,6 +128,17 @@ TEST_CASE("a follower adopts the clock of a leader that is behind") {
   CHECK(node.error_us() == -20 * second_us);
 }
 
+TEST_CASE("a peer's clock that waited through a pause is not continued") {
+  const bool records_lag = GENERATE(false, true);
+  clocked_node node;
+  node.report(2, 0);
+  node.clock.on_peer_clock(node, node.true_us - 4 * second_us);
+  node.clock.start(node, 0, 0, records_lag);
+  // Without a record, the peer may know of a real lag.
+  CHECK(node.error_us() ==
+        (records_lag ? -cluster_clock::tolerance_us : -4 * second_us));
+}
+
 TEST_CASE("the clock of a peer that was cut off does not skip a recorded lag") {
   clocked_node node;
   node.report(2, 0);
