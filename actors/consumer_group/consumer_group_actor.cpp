@@ -1,5 +1,6 @@
 #include "actors/consumer_group/consumer_group_actor.hpp"
 
+#include "actors/consumer_group/flow_binding.hpp"
 #include "actors/consumer_group/granted_claim.hpp"
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/consumer_group/partition_progress.hpp"
@@ -20,10 +21,6 @@ using domain::time_us;
 
 namespace {
 
-// One slice of a scan takes about a millisecond; pops and claims are served
-// between slices.
-constexpr int scan_rows = 1024;
-
 // The sequence number of the entry that stores the subscription.
 constexpr sequence_number subscription_sequence = foreign_sequence - 1;
 
@@ -32,6 +29,7 @@ struct open_pop {
   bool cancelled = false; // the client has disconnected
   domain::reply_to done;
   std::vector<granted_claim> granted;
+  uint32_t partitions_max = 0; // see pop_reply
 };
 
 class consumer_group_impl : public direct_receiver {
@@ -47,7 +45,10 @@ public:
       tenant_group_(std::move(tenant_group)), identity_(std::move(identity)),
       stored_(*context_->store, identity_.group),
       subscription_(*context_->store, identity_.tenant, identity_.queue,
-                    identity_.group) {}
+                    identity_.group),
+      state_(context_->limits.candidates_max),
+      flow_(*context_, stored_, state_,
+            {identity_.tenant, identity_.queue, identity_.group}) {}
 
   using direct_receiver::take;
   void take(serve_pop& pop) override {
@@ -65,17 +66,21 @@ public:
   void on_queue_configured();
   void
   on_subscription_changed(const queen::actors::subscription_changed& event);
+  void on_flow_changing(const flow_changing& event);
+  void report(report_flow request);
   void on_claim_reply(claim_reply reply);
   void on_planned_append(const planned_append& next);
   void on_applied(const applied& notification);
   void wake(domain::time_us scheduled_at);
-  void scan_next_slice();
+  void scan_next_slice(const continue_scan& scan);
   void passivate();
   void count_message() { ++messages_received_; }
   actor_status inspect(bool detailed) const;
   void rest() {
-    self_->send(tenant_group_, offer_passivation{context_->epoch, identity_.key,
-                                                 messages_received_});
+    if (flow_.can_unload())
+      self_->send(
+        tenant_group_,
+        offer_passivation{context_->epoch, identity_.key, messages_received_});
   }
 
 private:
@@ -91,7 +96,8 @@ private:
   void open(serve_pop pop);
   bool reject_filter_mismatch(const serve_pop& pop) const;
   domain::pop_reply empty_reply(const domain::pop& request) const;
-  void add_candidate(const partition_progress& progress);
+  void add_candidate(const partition_progress& progress,
+                     bool may_defer = false);
   void load_partition(domain::partition_id id);
   void find_partition(const std::string& partition);
   void on_partition_found(const std::string& name, domain::partition_id id);
@@ -99,6 +105,9 @@ private:
   void publish_waiting(bool waiting);
   void notify_watchers();
   void claim_for(const start_claim& action, const sync_hold_ptr& pause);
+  route_claim route_to(domain::partition_id partition, ticket_id ticket) const;
+  void probe(domain::partition_id partition);
+  void release_hold_if_parked(ticket_id id);
   void commit(ticket_id id);
   void roll_back_claims(pop_position position);
   void send_empty_reply(const serve_pop& pop);
@@ -109,6 +118,7 @@ private:
   void schedule_wakeup();
   void register_queue();
   void on_entry(const applied_entry& entry);
+  void on_flow_changed(const domain::put_flow& change);
 
   consumer_group_actor::pointer self_;
   context_ptr context_;
@@ -117,6 +127,7 @@ private:
   progress_reader stored_;
   subscription_tracker subscription_;
   consumer_group_state state_;
+  flow_binding flow_;
   bool waits_ = false; // as published to the consumer directory
   std::vector<serve_pop> before_subscription_;
   std::map<ticket_id, open_pop> pops_;
@@ -130,6 +141,7 @@ private:
 };
 
 void consumer_group_impl::register_queue() {
+  flow_.set_queue(identity_.queue_id);
   if (identity_.queue_id != 0)
     context_->consumers->add(identity_.queue_id, self_, identity_.group);
 }
@@ -191,6 +203,7 @@ void consumer_group_impl::on_queue_created(
   on_queue_deleted();
   identity_.queue_id = event.id;
   register_queue();
+  flow_.load();
   // Its first messages may already have been applied.
   state_.start_scan();
   for (auto& name : state_.unknown())
@@ -205,6 +218,7 @@ void consumer_group_impl::on_queue_deleted() {
   context_->consumers->remove(identity_.queue_id, self_, identity_.group);
   publish_waiting(false);
   identity_.queue_id = 0;
+  flow_.set_queue(0);
   state_.forget_all();
   state_.pause(false);
   store_subscription(
@@ -226,11 +240,37 @@ void consumer_group_impl::on_queue_configured() {
   run_actions();
 }
 
+// -- the flow policy ----------------------------------------------------------
+
+void consumer_group_impl::on_flow_changing(const flow_changing& event) {
+  last_used_ = context_->now();
+  load_subscription();
+  flow_.load(event.current);
+  run_actions();
+}
+
+void consumer_group_impl::on_flow_changed(const domain::put_flow& change) {
+  std::set<ticket_id> busy;
+  for (auto& [ticket, pop] : pops_)
+    if (!state_.is_parked(ticket))
+      busy.insert(ticket);
+  flow_.on_changed(change.policy, std::move(busy));
+}
+
+void consumer_group_impl::report(report_flow request) {
+  last_used_ = context_->now();
+  load_subscription();
+  flow_.load();
+  flow_.add_report(std::move(request));
+  run_actions();
+}
+
 // -- pops ---------------------------------------------------------------------
 
 void consumer_group_impl::serve(serve_pop pop) {
   last_used_ = context_->now();
   load_subscription();
+  flow_.load();
   if (subscription_.ready())
     return open(std::move(pop));
   if (!subscription_.creating())
@@ -238,12 +278,13 @@ void consumer_group_impl::serve(serve_pop pop) {
   before_subscription_.push_back(std::move(pop));
 }
 
-void consumer_group_impl::add_candidate(const partition_progress& progress) {
+void consumer_group_impl::add_candidate(const partition_progress& progress,
+                                        bool may_defer) {
   auto& row = progress.row;
   if (progress.cursor || may_have_messages(subscription_.current(), row))
     state_.scanned(progress.id, row.log_start, row.next, row.last_at,
                    progress.cursor ? &*progress.cursor : nullptr,
-                   context_->now());
+                   context_->now(), may_defer);
 }
 
 // A pop of one partition does not wait for the scan to reach it.
@@ -274,10 +315,15 @@ void consumer_group_impl::open(serve_pop pop) {
   pop_limits limits;
   limits.batch = std::max<uint32_t>(1, pop.command->batch);
   limits.partitions = std::max<uint32_t>(1, pop.command->partitions);
+  // Every job is a partition of its own.
+  if (pop.unordered && pop.command->autopilot)
+    pops_[id].partitions_max = limits.partitions =
+      std::min(limits.batch, domain::pop_partitions_max);
   limits.bytes = context_->limits.reply_bytes_max;
   if (pop.command->per_partition != 0)
     limits.per_partition = pop.command->per_partition;
   limits.wait = pop.command->wait && !pop.label_group;
+  limits.leases = !pop.command->auto_ack;
   limits.deadline = pop.deadline;
   limits.name = pop.command->partition;
   if (limits.name)
@@ -286,11 +332,19 @@ void consumer_group_impl::open(serve_pop pop) {
     load_partition(*limits.only);
   for (auto& released : pop.released)
     if (released.group == identity_.group)
-      state_.released(released.partition, released.cursor, context_->now());
+      state_.released(released.partition, released.cursor, context_->now(),
+                      released.lease);
   by_request_[pop.command->request_id] = id;
   pops_[id].request = std::move(pop);
   state_.open(id, limits);
   run_actions();
+  release_hold_if_parked(id);
+}
+
+// The steps that precede a pop must not wait for it to find messages.
+void consumer_group_impl::release_hold_if_parked(ticket_id id) {
+  if (state_.is_parked(id))
+    pops_.at(id).request.hold.reset();
 }
 
 void consumer_group_impl::close(pop_position position) {
@@ -337,9 +391,13 @@ void consumer_group_impl::run_actions(sync_hold_ptr pause) {
         commit(done->ticket);
       else if (auto empty = std::get_if<reply_empty>(&action))
         finish_empty(pops_.find(empty->ticket));
+      else if (auto due = std::get_if<probe_lease>(&action))
+        probe(due->partition);
       else
-        self_->send(self_, continue_scan{});
+        self_->send(
+          self_, continue_scan{std::holds_alternative<scan_for_flow>(action)});
     }
+  flow_.publish();
   publish_waiting(identity_.queue_id != 0 && state_.waits());
   notify_watchers();
   schedule_wakeup();
@@ -350,16 +408,28 @@ void consumer_group_impl::publish_waiting(bool waiting) {
     context_->consumers->set_waiting(identity_.queue_id, self_, waiting);
 }
 
-void consumer_group_impl::claim_for(const start_claim& claim_action,
-                                    const sync_hold_ptr& pause) {
-  auto& command = *pops_.at(claim_action.ticket).request.command;
+route_claim consumer_group_impl::route_to(partition_id partition,
+                                          ticket_id ticket) const {
   route_claim route;
   route.epoch = context_->epoch;
   route.queue = identity_.queue_id;
-  route.partition = claim_action.partition;
+  route.partition = partition;
   route.group = identity_.group;
-  route.request.ticket = claim_action.ticket;
+  route.request.ticket = ticket;
   route.request.claimant = self_;
+  return route;
+}
+
+void consumer_group_impl::probe(partition_id partition) {
+  auto route = route_to(partition, probe_ticket);
+  route.request.probe = true;
+  self_->send(tenant_group_, std::move(route));
+}
+
+void consumer_group_impl::claim_for(const start_claim& claim_action,
+                                    const sync_hold_ptr& pause) {
+  auto& command = *pops_.at(claim_action.ticket).request.command;
+  auto route = route_to(claim_action.partition, claim_action.ticket);
   // One pop has one lease id, whatever it claims.
   if (!command.auto_ack)
     route.request.lease_id = command.request_id;
@@ -375,7 +445,13 @@ void consumer_group_impl::claim_for(const start_claim& claim_action,
 }
 
 void consumer_group_impl::on_claim_reply(claim_reply reply) {
-  auto i = pops_.find(reply.ticket);
+  const auto ticket = reply.ticket;
+  if (ticket == probe_ticket) {
+    if (auto flow = state_.flow())
+      flow->on_probed(reply.partition, reply.outcome.retry_at);
+    return run_actions();
+  }
+  auto i = pops_.find(ticket);
   ENSURE(i != pops_.end()); // a pop stays open until its claim is answered
   auto& pop = i->second;
   state_.claimed(reply.ticket, reply.partition, reply.outcome, context_->now());
@@ -399,6 +475,7 @@ void consumer_group_impl::on_claim_reply(claim_reply reply) {
   else if (partition && state_.awaits(*partition))
     find_partition(*partition);
   run_actions(std::move(pause));
+  release_hold_if_parked(ticket);
 }
 
 // Nothing was logged, so the partitions are as claimable as before.
@@ -408,7 +485,7 @@ void consumer_group_impl::roll_back_claims(pop_position position) {
     free.push_back(granted.partition());
   finish_empty(position);
   for (auto partition : free)
-    state_.cursor_moved(partition, {}, context_->now());
+    state_.rolled_back(partition, context_->now());
 }
 
 // The lease entry follows the append through the log in the same disk sync, so
@@ -480,6 +557,7 @@ void consumer_group_impl::deliver(ticket_id id) {
     auto reply = empty_reply(command);
     if (!command.auto_ack)
       reply.lease_id = command.request_id;
+    reply.partitions_max = pop.partitions_max;
     for (auto& granted : pop.granted)
       reply.partitions.push_back(std::move(granted.batch()));
     pop.request.client(std::move(reply));
@@ -503,7 +581,8 @@ void consumer_group_impl::release_undelivered(const domain::uuid& lease,
 void consumer_group_impl::on_entry(const applied_entry& entry) {
   auto now = context_->now();
   for (auto& partition : entry.partitions)
-    if (partition.queue == identity_.queue_id && state_.awaits(partition.name))
+    if (partition.queue == identity_.queue_id &&
+        state_.is_named(partition.name))
       on_partition_found(partition.name, partition.partition);
   for (auto& append : entry.appends)
     if (append.queue == identity_.queue_id)
@@ -511,6 +590,9 @@ void consumer_group_impl::on_entry(const applied_entry& entry) {
   for (auto& cursor : entry.cursors)
     if (cursor.queue == identity_.queue_id && cursor.group == identity_.group)
       state_.cursor_moved(cursor.partition, cursor.cursor, now);
+  for (auto& change : entry.flows)
+    if (change.queue == identity_.queue_id && change.group == identity_.group)
+      on_flow_changed(change);
   for (auto id : entry.erased_queues)
     if (id == identity_.queue_id)
       on_queue_deleted();
@@ -520,6 +602,9 @@ void consumer_group_impl::on_applied(const applied& notification) {
   for (auto& item : notification.items) {
     if (item.sequence == subscription_sequence) {
       subscription_.created(item.entry->index);
+      // A policy makes it collect candidates before it knows where it starts.
+      if (state_.flow())
+        state_.rescan();
       for (auto& pop : std::exchange(before_subscription_, {}))
         open(std::move(pop));
     } else if (item.sequence == foreign_sequence) {
@@ -542,10 +627,15 @@ void consumer_group_impl::on_partition_found(const std::string& name,
   load_partition(id);
 }
 
-void consumer_group_impl::scan_next_slice() {
-  auto step = stored_.scan(identity_.queue_id, state_.scan_from(), scan_rows,
-                           [this](auto& progress) { add_candidate(progress); });
-  state_.scan_ended(step.next, step.done);
+void consumer_group_impl::scan_next_slice(const continue_scan& scan) {
+  if (scan.for_flow) {
+    flow_.scan_slice([this](auto& progress) { add_candidate(progress); });
+    return run_actions();
+  }
+  auto step = stored_.scan(
+    identity_.queue_id, state_.scan_from(), candidate_scan::slice_rows,
+    [this](auto& progress) { add_candidate(progress, true); });
+  state_.scan_ended(step.next, step.done, context_->now());
   run_actions();
 }
 
@@ -558,6 +648,7 @@ void consumer_group_impl::watch(const watch_queue& request) {
     watchers_.push_back(request.listener);
   notified_empty_ = false;
   load_subscription();
+  flow_.load();
   state_.watch(true);
   run_actions();
 }
@@ -612,7 +703,7 @@ void consumer_group_impl::passivate() {
 }
 
 actor_status consumer_group_impl::inspect(bool detailed) const {
-  actor_status out{!idle(), last_used_};
+  actor_status out{!idle() || !flow_.can_unload(), last_used_};
   if (!detailed)
     return out;
   out.state.text("queue", identity_.queue)
@@ -672,7 +763,15 @@ consumer_group(consumer_group_actor::pointer self, context_ptr context,
       impl->on_queue_configured();
     },
     [impl](const wake& alarm) { impl->wake(alarm.at); },
-    [impl](const continue_scan&) { impl->scan_next_slice(); },
+    [impl](const continue_scan& scan) { impl->scan_next_slice(scan); },
+    [impl](const flow_changing& event) {
+      impl->count_message();
+      impl->on_flow_changing(event);
+    },
+    [impl](report_flow& request) {
+      impl->count_message();
+      impl->report(std::move(request));
+    },
     [impl](const passivate&) { impl->passivate(); },
   };
 }

@@ -13,7 +13,9 @@
 
 namespace queen::actors {
 
-struct continue_scan {};
+struct continue_scan {
+  bool for_flow = false; // see scan_for_flow
+};
 
 /// The tenant group's interface for a consumer group.
 using claim_router =
@@ -33,6 +35,8 @@ using consumer_group_actor = caf::typed_actor<
   caf::reacts_to<queue_configured>,
   // A command has changed the subscription.
   caf::reacts_to<subscription_changed>,
+  // Commands on the flow policy.
+  caf::reacts_to<flow_changing>, caf::reacts_to<report_flow>,
   // A lease has granted or declined a claim.
   caf::reacts_to<claim_reply>,
   // Its own entries, or entries that affect the queue, have been applied.

@@ -27,6 +27,8 @@ struct claim_reply {
 
 using claimant_actor = caf::typed_actor<caf::reacts_to<claim_reply>>;
 
+inline constexpr ticket_id probe_ticket = 0;
+
 struct claim {
   sequence_number sequence = 0;
   ticket_id ticket = 0;
@@ -43,6 +45,9 @@ struct claim {
   domain::time_us now = 0;
   sync_hold_ptr pause;       // of the messages that it is for, or null
   bool joins_others = false; // the pop has messages of other partitions
+  /// Claims nothing. Once no extension is in flight, the reply has
+  /// `probe_ticket`, and in `retry_at` the end of the lease, or 0.
+  bool probe = false;
 };
 
 /// Consumer group to tenant group: pass this claim to the lease of that
@@ -87,6 +92,7 @@ struct serve_pop {
   /// hold that lets its lease share their sync.
   std::vector<released_partition> released = {};
   sync_hold_ptr hold = nullptr;
+  bool unordered = false; // the queue is
 };
 
 /// The client has disconnected. Claims that are not proposed yet are rolled
@@ -115,6 +121,17 @@ struct subscription_changed {
 /// now.
 struct queue_configured {};
 
+/// An entry that replaces this policy is about to be proposed.
+struct flow_changing {
+  std::optional<domain::flow_policy> current;
+};
+
+/// Requests a flow_reply.
+struct report_flow {
+  domain::describe_flow request;
+  domain::reply_to client;
+};
+
 } // namespace queen::actors
 
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::claim_reply)
@@ -128,3 +145,5 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::cancel_pop)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::queue_created)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::subscription_changed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::queue_configured)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::flow_changing)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::report_flow)

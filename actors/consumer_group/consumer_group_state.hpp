@@ -2,15 +2,17 @@
 // oldest first, and which pops wait for them. Its entries are only hints: a
 // claim asks the lease, so a wrong hint costs one claim. Beyond
 // `candidates_max` the newest hints are dropped and later found again by a scan
-// of the store.
+// of the store. With a flow policy, a flow_control chooses among them.
 
 #pragma once
 
+#include "actors/consumer_group/candidate_scan.hpp"
 #include "actors/domain/commands.hpp"
 #include "actors/domain/effects.hpp"
+#include "actors/flow/flow_control.hpp"
 
-#include <deque>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <variant>
@@ -26,6 +28,7 @@ struct pop_limits {
   uint64_t bytes = 1;                  // payload bytes left in its budget
   uint32_t per_partition = UINT32_MAX; // messages from one partition
   bool wait = false;
+  bool leases = true;           // false: autoAck
   domain::time_us deadline = 0; // parked until then
   // For a pop of one partition: its name, and its id if it exists.
   std::optional<std::string> name;
@@ -52,8 +55,14 @@ struct reply_empty {
 };
 /// Read partitions of the queue from scan_from() on and report them.
 struct scan_partitions {};
-using group_action =
-  std::variant<start_claim, commit_claims, reply_empty, scan_partitions>;
+/// Read the slice that `next_key_scan` names, or the next one of the leases.
+struct scan_for_flow {};
+/// Ask the partition's lease whether it has expired.
+struct probe_lease {
+  domain::partition_id partition;
+};
+using group_action = std::variant<start_claim, commit_claims, reply_empty,
+                                  scan_partitions, scan_for_flow, probe_lease>;
 
 /// A lease's decision on a claim.
 struct claim_outcome {
@@ -75,41 +84,64 @@ struct claim_outcome {
 class consumer_group_state {
 public:
   explicit consumer_group_state(size_t candidates_max = 65536)
-    : candidates_max_(candidates_max) {}
+    : candidates_max_(candidates_max), scan_(candidates_max) {}
 
   // -- facts ------------------------------------------------------------------
   void appended(domain::partition_id, domain::offset_t end, domain::time_us at);
   void cursor_moved(domain::partition_id, const domain::cursor_record&,
                     domain::time_us now);
+  /// A granted claim was never logged, so the partition is claimable again.
+  void rolled_back(domain::partition_id id, domain::time_us now);
   /// A step that has not applied yet ends the partition's lease at `cursor`.
   /// Partitions that are not known to be held are ignored.
   void released(domain::partition_id, domain::offset_t cursor,
-                domain::time_us now);
-  /// A row of the scan; `cursor` is null when the group has none there.
+                domain::time_us now, const domain::uuid& lease = {});
+  /// A row of the scan; `cursor` is null when the group has none there. With
+  /// `may_defer`, a flow policy may leave it to the scan of its key.
   void scanned(domain::partition_id, domain::offset_t log_start,
                domain::offset_t next, domain::time_us last_at,
-               const domain::cursor_record* cursor, domain::time_us now);
-  domain::partition_id scan_from() const { return scan_from_; }
+               const domain::cursor_record* cursor, domain::time_us now,
+               bool may_defer = false);
+  domain::partition_id scan_from() const { return scan_.from(); }
   /// The scan read up to before `next_from`; `done` when the queue has no
   /// further partition.
-  void scan_ended(domain::partition_id next_from, bool done);
+  void scan_ended(domain::partition_id next_from, bool done,
+                  domain::time_us now = 0);
   /// The queue has been created and may already have partitions.
-  void start_scan() {
-    scan_from_ = 0;
-    scan_done_ = false;
-  }
+  void start_scan() { scan_.restart(); }
+  /// Drops the candidates, and finds them again.
+  void rescan();
   /// The queue does not exist, or was deleted. Pops of one partition wait for
   /// its name from now on.
   void forget_all();
   /// The queue's options have changed, so delayed partitions may be ready.
   void end_delays(domain::time_us now);
 
+  // -- flow policy ------------------------------------------------------------
+  /// Nothing is claimed until `leases_counted`, and until the claims of the
+  /// `busy` pops have ended, because their leases are not counted yet.
+  void start_flow(std::unique_ptr<flow_control> flow, std::set<ticket_id> busy);
+  void change_flow(const domain::flow_policy& policy, domain::time_us now);
+  void end_flow();
+  /// Null without a policy.
+  flow_control* flow() const { return flow_.get(); }
+  bool counts_leases() const { return flow_ && counting_leases_; }
+  void leases_counted() { counting_leases_ = false; }
+  /// Call after the slice that `scan_for_flow` asked for.
+  void flow_scan_ended();
+  /// Whether the flow_control has all facts for a report.
+  bool flow_is_settled() const;
+  /// The limit that holds back a waiting pop; `ready` if none does.
+  domain::hold_reason throttled_by() const;
+
   // -- pops -------------------------------------------------------------------
   void open(ticket_id, pop_limits);
   /// The names of partitions that pops wait for and that do not exist yet.
   std::vector<std::string> unknown() const;
   bool awaits(const std::string& name) const { return unknown_.contains(name); }
-  /// The partition with this name now exists.
+  bool is_named(const std::string& name) const { return named_.contains(name); }
+  /// The partition with this name now exists, perhaps after an earlier one was
+  /// removed.
   void found(const std::string& name, domain::partition_id);
   void claimed(ticket_id, domain::partition_id, const claim_outcome&,
                domain::time_us now);
@@ -117,6 +149,8 @@ public:
   /// which the caller must roll back.
   bool cancel(ticket_id);
   void close(ticket_id);
+  /// Whether the pop waits for a candidate and has no claim.
+  bool is_parked(ticket_id) const;
   /// A paused group starts no claims.
   void pause(bool enabled);
 
@@ -128,7 +162,7 @@ public:
   /// Whether a label group is waiting for candidates.
   void watch(bool enabled) { watched_ = enabled; }
   /// All partitions have been scanned; applied entries report the rest.
-  bool scan_complete() const { return scan_done_ && !scanning_; }
+  bool scan_complete() const { return !may_find_more() && !scanning_; }
   domain::time_us first_candidate() const {
     return ready_.empty() ? 0 : ready_.begin()->first;
   }
@@ -141,7 +175,10 @@ public:
   bool waits() const {
     return !paused_ && (!seekers_.empty() || !pinned_.empty());
   }
-  size_t candidates() const { return paused_ ? 0 : ready_.size(); }
+  /// The partitions that a pop could claim now, or 0 if it could claim none.
+  size_t candidates() const;
+  /// The deliverable partitions in memory, whatever holds them back.
+  size_t known_candidates() const { return ready_.size(); }
   size_t parked() const { return tickets_.size(); }
 
 private:
@@ -158,6 +195,12 @@ private:
     pop_limits limits;
     uint32_t granted = 0;
     phase state = phase::seeking;
+    /// The last claim that had begun when a limit first held this pop back.
+    std::optional<uint64_t> held_after_claim = std::nullopt;
+  };
+  struct candidate {
+    domain::partition_id partition = 0;
+    uint32_t messages_max = UINT32_MAX;
   };
 
   void set(domain::partition_id, hint&, status, domain::time_us at);
@@ -166,8 +209,20 @@ private:
   void release_due(domain::time_us now);
   void seek(ticket_id, ticket&);
   void stop_seeking(ticket_id, const ticket&);
-  std::optional<domain::partition_id> pick(const ticket&) const;
+  void remove_ticket(ticket_id);
+  void reconsider_all();
+  bool defers(domain::partition_id);
+  bool is_ready(domain::partition_id) const;
+  bool flow_is_starting() const;
+  bool may_find_more() const;
+  std::optional<candidate> pick_any(bool leases) const;
+  std::optional<candidate> pick(const ticket&) const;
+  void begin_claim(ticket_id, ticket&, const candidate&,
+                   std::vector<group_action>&);
+  bool is_exhausted(ticket_id, ticket&);
   void evaluate(ticket_id, domain::time_us now, std::vector<group_action>&);
+  void serve_seekers(domain::time_us now, std::vector<group_action>&);
+  bool wants_scan() const;
 
   size_t candidates_max_;
   std::map<domain::partition_id, hint> hints_;
@@ -178,15 +233,22 @@ private:
   // waits in `pinned_` instead, so that a push evaluates only the pops that it
   // can serve.
   std::set<ticket_id> seekers_;
+  std::set<ticket_id> auto_ack_seekers_; // a subset
   std::map<domain::partition_id, std::set<ticket_id>> pinned_;
   std::map<std::string, std::set<ticket_id>> unknown_; // those without an id
+  std::map<std::string, std::set<ticket_id>> named_;   // in any phase
   std::set<std::pair<domain::time_us, ticket_id>> deadlines_;
   std::set<ticket_id> changed_; // to be evaluated by next()
-  domain::partition_id scan_from_ = 0;
-  bool scan_done_ = false;
+  candidate_scan scan_;
+  domain::time_us now_ = 0; // of the last call of next()
   bool scanning_ = false;
   bool watched_ = false;
   bool paused_ = false;
+
+  std::unique_ptr<flow_control> flow_;
+  bool counting_leases_ = false, scanning_for_flow_ = false;
+  std::set<ticket_id> uncounted_; // pops whose claims precede the policy
+  std::set<ticket_id> held_;      // evaluated whenever a limit may have opened
 };
 
 } // namespace queen::actors

@@ -60,4 +60,50 @@ progress_reader::scan_result progress_reader::scan(
   return out;
 }
 
+// A key's partitions are the one of its name, and a range of the name index.
+std::optional<std::string> progress_reader::scan_key(
+  queue_id queue, const std::string& key_name, const std::string& separator,
+  const std::string& from, size_t rows_max,
+  const std::function<void(const partition_progress&)>& visit) const {
+  const auto visit_id = [&](std::optional<partition_id> id) {
+    if (auto progress = id ? read(queue, *id) : std::nullopt)
+      visit(*progress);
+  };
+  if (from <= key_name)
+    visit_id(find(queue, key_name));
+  if (separator.empty())
+    return std::nullopt;
+  const auto prefix = key::partition_by_name(queue, key_name + separator);
+  const auto first = std::max(prefix, key::partition_by_name(queue, from));
+  const auto names = store_.scan(prefix, key::prefix_end(prefix));
+  for (names->seek(first); names->valid(); names->next()) {
+    if (rows_max-- == 0)
+      return std::string{
+        names->key().substr(key::partition_names_of(queue).size())};
+    visit_id(domain::stored_row<uint64_t>(names->value()));
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string>
+progress_reader::scan_leases(queue_id queue, const std::string& from,
+                             int rows_max, const lease_visitor& visit) const {
+  const auto prefix = key::all_leases();
+  const auto leases = store_.scan_index(prefix, key::prefix_end(prefix));
+  for (leases->seek(std::max(prefix, from)); leases->valid(); leases->next()) {
+    if (rows_max-- == 0)
+      return std::string{leases->key()};
+    const auto row = domain::stored_row<domain::lease_row>(leases->value());
+    domain::uuid lease;
+    partition_id partition = 0;
+    if (row.queue != queue || row.group != group_ ||
+        !key::parse_lease(leases->key(), lease, partition))
+      continue;
+    if (auto cursor = domain::read_row<domain::cursor_record>(
+          store_, key::cursor(queue, group_, partition)))
+      visit(partition, *cursor);
+  }
+  return std::nullopt;
+}
+
 } // namespace queen::actors

@@ -35,6 +35,21 @@ public:
   scan_result
   scan(domain::queue_id queue, domain::partition_id from, int rows_max,
        const std::function<void(const partition_progress&)>& visit) const;
+  /// The same for the partitions of one flow key, by name. Returns the name at
+  /// which to resume, or none.
+  std::optional<std::string>
+  scan_key(domain::queue_id queue, const std::string& key,
+           const std::string& separator, const std::string& from,
+           size_t rows_max,
+           const std::function<void(const partition_progress&)>& visit) const;
+
+  using lease_visitor =
+    std::function<void(domain::partition_id, const domain::cursor_record&)>;
+  /// Visits the group's leases, live or not, among the next `rows_max` of the
+  /// Raft group. Returns the key at which to resume, or none.
+  std::optional<std::string> scan_leases(domain::queue_id queue,
+                                         const std::string& from, int rows_max,
+                                         const lease_visitor& visit) const;
 
 private:
   const persistence::store& store_;

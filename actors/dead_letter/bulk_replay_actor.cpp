@@ -203,8 +203,9 @@ void bulk_replay_impl::on_write_done(dead_letter_write_done& message) {
   auto reply = std::get_if<domain::transaction_reply>(&message.reply);
   if (!reply || reply->reason != domain::abort_reason::none) {
     auto failure = std::get_if<error>(&message.reply);
-    failure_ =
-      failure ? *failure : error{errc::bad_request, reply ? reply->error : ""};
+    failure_ = failure ? *failure
+               : reply ? queries::replay_failure(*reply)
+                       : error{errc::internal, "unexpected reply type"};
   } else if (queries::replayed_concurrently(
                *reply, partitions_[message.tag].request_id)) {
     --reply_.matched;

@@ -114,11 +114,13 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   auto event = event_for(letter);
   event.group = row.group;
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
+  const queries::replay_target target{
+    replay_->tenant, replayed_.queue, replayed_.partition,
+    replay_->own_group_only, context_->can_write(domain::replay_origin_level)};
+  replayed_.partition =
+    queries::partition_of_copy(*context_->store, letter, target);
   auto transaction = queries::replay_transaction(
-    *context_->store, std::move(letter),
-    {replay_->tenant, replayed_.queue, replayed_.partition,
-     replay_->own_group_only, context_->can_write(domain::replay_origin_level)},
-    replay_->request_id);
+    *context_->store, std::move(letter), target, replay_->request_id);
   if (!transaction)
     return finish(transaction.reason());
   transaction->kv.push_back(events::to_kv_op(event, event_id_));
@@ -169,7 +171,7 @@ void dead_letter_impl::on_write_done(dead_letter_write_done& message) {
   if (!outcome)
     return finish(std::move(message.reply));
   if (outcome->reason != domain::abort_reason::none)
-    return finish(error{errc::bad_request, outcome->error});
+    return finish(queries::replay_failure(*outcome));
   if (replay_ && (confirming_ || queries::replayed_concurrently(
                                    *outcome, replay_->request_id)))
     return finish(domain::replay_reply{});

@@ -93,7 +93,35 @@ result<void> check_plain_copy(const persistence::store& store,
                  std::to_string(replay_origin_level)};
 }
 
+std::string copy_id(const found_dead_letter& letter) {
+  return "dlq:" + to_string(letter.ref.id);
+}
+
+/// The message of a timer has not been in a partition.
+bool returns_to_its_partition(const found_dead_letter& letter,
+                              const replay_target& target) {
+  return letter.row.offset && target.queue == letter.queue &&
+         target.partition == letter.row.partition_name;
+}
+
 } // namespace
+
+std::string partition_of_copy(const persistence::store& store,
+                              const found_dead_letter& letter,
+                              const replay_target& target) {
+  auto queue =
+    read_row<queue_record>(store, key::queue(target.tenant, target.queue));
+  return queue && queue->options.unordered &&
+             !returns_to_its_partition(letter, target)
+           ? job_partition(target.partition, copy_id(letter))
+           : target.partition;
+}
+
+error replay_failure(const transaction_reply& aborted) {
+  return {aborted.reason == abort_reason::queue_full ? errc::queue_full
+                                                     : errc::bad_request,
+          aborted.error};
+}
 
 result<transaction> replay_transaction(const persistence::store& store,
                                        found_dead_letter letter,
@@ -103,7 +131,8 @@ result<transaction> replay_transaction(const persistence::store& store,
   push_item item;
   item.queue = target.queue;
   item.partition = target.partition;
-  item.transaction_id = "dlq:" + to_string(letter.ref.id);
+  item.exact_partition = returns_to_its_partition(letter, target);
+  item.transaction_id = copy_id(letter);
   item.message_id = request_id;
   item.trace_id = letter.row.trace_id;
   item.payload = slice::own(std::move(letter.row.payload));

@@ -30,4 +30,11 @@ inline bool replayed_concurrently(const domain::transaction_reply& reply,
   return !reply.first_request_id.nil() && reply.first_request_id != request_id;
 }
 
+/// The target's partition, or the one that an unordered queue makes of it.
+std::string partition_of_copy(const persistence::store& store,
+                              const found_dead_letter& letter,
+                              const replay_target& target);
+
+error replay_failure(const domain::transaction_reply& aborted);
+
 } // namespace queen::actors::queries

@@ -131,4 +131,14 @@ std::string_view append_block::transaction_id(uint32_t i) const {
   return view;
 }
 
+uint64_t stored_bytes_of(const block_ptr& block) {
+  uint64_t bytes = 0;
+  for (uint32_t i = 0; i < block->count(); ++i) {
+    const auto message = append_block::view(block, i);
+    bytes += message.payload.size() + message.transaction_id.size() +
+             message.headers.size();
+  }
+  return bytes;
+}
+
 } // namespace queen::domain

@@ -112,7 +112,10 @@ struct applied_entry {
   std::vector<applied_kv> kv;
   std::vector<applied_timer> timers;
   std::vector<applied_trim> trims;
-  bool keys_expired = false; // watched keys have expired
+  std::vector<domain::put_flow> flows;
+  std::vector<domain::erase_partitions> erased_partitions;
+  std::vector<domain::queue_id> queues_with_idle; // whose idle index has grown
+  bool keys_expired = false;                      // watched keys have expired
 
   /// Call once, after the fields above are complete.
   void build_indexes() {

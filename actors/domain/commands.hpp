@@ -20,6 +20,7 @@
 #include "actors/domain/resources/consumer_groups.hpp"
 #include "actors/domain/resources/dead_letters.hpp"
 #include "actors/domain/resources/fetch.hpp"
+#include "actors/domain/resources/flow.hpp"
 #include "actors/domain/resources/kv.hpp"
 #include "actors/domain/resources/messages.hpp"
 #include "actors/domain/resources/pop.hpp"

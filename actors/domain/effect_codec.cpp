@@ -147,6 +147,7 @@ void describe(Codec& field, trim_partition& x) {
   field(x.rows_from);
   field(x.next);
   field(x.list_at);
+  field.since(7, x.erased_bytes);
 }
 
 template <class Codec>
@@ -227,6 +228,32 @@ void describe(Codec& field, record_clock_lag& x) {
 template <class Codec>
 void describe(Codec& field, skip_versions& x) {
   field(x.from);
+}
+
+template <class Codec>
+void describe(Codec& field, put_flow& x) {
+  field(x.queue);
+  field(x.group);
+  field(x.policy);
+}
+
+template <class Codec>
+void describe(Codec& field, survey_queue& x) {
+  field(x.queue);
+}
+
+template <class Codec>
+void describe(Codec& field, idle_partition& x) {
+  field(x.id);
+  field(x.name);
+  field(x.next);
+}
+
+template <class Codec>
+void describe(Codec& field, erase_partitions& x) {
+  field(x.tenant);
+  field(x.queue);
+  field(x.partitions);
 }
 
 template <class Codec>

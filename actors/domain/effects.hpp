@@ -39,18 +39,20 @@ struct cursor_record {
   /// After a seek in this partition, messages of earlier entries are filtered
   /// as if the entry of this index had pushed them.
   uint64_t filter_floor = 0;
+  uint32_t jitter_draw = 0; // of the retry delay: see retry_delay_us
 
   bool operator==(const cursor_record&) const = default;
 };
 
-/// When the retry delay ends, or 0. Shortening the queue's retryDelay also
-/// shortens a running delay.
+/// When the retry delay ends, or 0. Options that shorten the queue's delays
+/// also shorten a running one.
 inline time_us held_until(const cursor_record& row,
                           const queue_options& options) {
   if (row.held_since == 0)
     return row.held_until;
   return std::min(row.held_until,
-                  row.held_since + int64_t{options.retry_delay} * 1000);
+                  row.held_since +
+                    retry_delay_us(options, row.retries, row.jitter_draw));
 }
 
 /// A replaced filter. It applies to messages pushed up to the entry `until`.
@@ -185,8 +187,9 @@ struct trim_partition {
   partition_id partition = 0;
   offset_t upto = 0;
   offset_t rows_from = 0;
-  offset_t next = 0;   // of the partition when this was decided
-  time_us list_at = 0; // in the list of aging ones, while it has rows
+  offset_t next = 0;         // of the partition when this was decided
+  time_us list_at = 0;       // in the list of aging ones, while it has rows
+  uint64_t erased_bytes = 0; // of a queue that counts them: see queue_accounts
 };
 /// Erases the rows that `key::expiry_index` lists as expired at the entry's
 /// stamp, oldest first, at most `limit`.
@@ -271,6 +274,28 @@ struct record_clock_lag {
 /// members may have issued versions that this log lacks.
 struct skip_versions {
   version_t from = 0;
+};
+
+/// Stores a consumer group's flow policy, or removes it if there is none.
+struct put_flow {
+  queue_id queue = 0;
+  std::string group;
+  std::optional<flow_policy> policy;
+};
+/// Adds the next slice of a queue's older rows to its accounts.
+struct survey_queue {
+  queue_id queue = 0;
+};
+struct idle_partition {
+  partition_id id = 0;
+  std::string name;
+  offset_t next = 0; // when this was decided
+};
+/// Removes partitions that have no rows, with their cursors and traces.
+struct erase_partitions {
+  uuid tenant;
+  queue_id queue = 0;
+  std::vector<idle_partition> partitions;
 };
 
 // clang-format off

@@ -16,5 +16,7 @@ inline constexpr format_level result_expiry_level = 4;
 inline constexpr format_level approximate_counts_level = 7;
 /// Replies carry `failedIndex`, `retryCount` and renewed partitions.
 inline constexpr format_level reply_details_level = 7;
+/// The log records how far the cluster clock lags.
+inline constexpr format_level recorded_lag_level = 7;
 
 } // namespace queen::domain

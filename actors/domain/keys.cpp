@@ -384,6 +384,35 @@ std::string expiry_index_prefix() {
   return builder('e', 0).done();
 }
 
+std::string accounts(queue_id queue) {
+  return builder('A', 8).number(queue).done();
+}
+
+std::string all_accounts() {
+  return builder('A', 0).done();
+}
+
+std::string idle_index(queue_id queue, time_us last_at,
+                       partition_id partition) {
+  return builder('z', 24).number(queue).time(last_at).number(partition).done();
+}
+
+std::string idle_index_of(queue_id queue) {
+  return builder('z', 8).number(queue).done();
+}
+
+std::string flow(queue_id queue, std::string_view group) {
+  return builder('F', 8 + group.size()).number(queue).last_text(group).done();
+}
+
+std::string flows_of(queue_id queue) {
+  return builder('F', 8).number(queue).done();
+}
+
+std::string traces_of_partition(const uuid& tenant, partition_id partition) {
+  return builder('T', 24).id(tenant).number(partition).done();
+}
+
 std::string prefix_end(std::string_view prefix) {
   std::string end{prefix};
   while (!end.empty() && static_cast<uint8_t>(end.back()) == 0xff)
@@ -461,6 +490,15 @@ bool parse_retention_index(std::string_view key, queue_id& queue,
 bool parse_expiry_index(std::string_view key, time_us& at,
                         std::string& row_key) {
   return parser(key, 'e').time(at).last_text(row_key);
+}
+
+bool parse_accounts(std::string_view key, queue_id& queue) {
+  return parser(key, 'A').number(queue).done();
+}
+
+bool parse_idle_index(std::string_view key, queue_id& queue, time_us& last_at,
+                      partition_id& partition) {
+  return parser(key, 'z').number(queue).time(last_at).number(partition).done();
 }
 
 } // namespace queen::domain::key

@@ -1,6 +1,31 @@
 #include "actors/domain/queue_options.hpp"
 
+#include <algorithm>
+
 namespace queen::domain {
+
+// Only basic operations, which give the same result on every machine.
+time_us retry_delay_us(const queue_options& options, uint32_t failures,
+                       uint32_t draw) {
+  const double ceiling_ms = options.retry_delay_max;
+  double delay_ms = options.retry_delay;
+  double factor = options.retry_backoff;
+  for (auto exponent = std::max(failures, 1U) - 1; exponent != 0;
+       exponent /= 2) {
+    if (exponent % 2 != 0)
+      delay_ms = std::min(delay_ms * factor, ceiling_ms);
+    factor = std::min(factor * factor, double{week_ms});
+  }
+  const double share = 1 - options.retry_jitter * (draw / 4294967296.0);
+  return static_cast<time_us>(std::min(delay_ms, ceiling_ms) * share * 1000);
+}
+
+std::string job_partition(std::string_view partition,
+                          std::string_view transaction_id) {
+  std::string name;
+  name.reserve(partition.size() + 1 + transaction_id.size());
+  return name.append(partition).append("/").append(transaction_id);
+}
 
 void label_from_name(queue_record& queue) {
   // The second part ends at the next dot: `a.b.c` has task `b`.

@@ -9,6 +9,7 @@
 namespace queen::domain {
 
 inline constexpr uint32_t week_seconds = 7 * 86400;
+inline constexpr uint32_t week_ms = week_seconds * 1000;
 
 /// Seconds unless the name says otherwise. All are echoed by configure; the
 /// ones the spec calls stored-only have no other use.
@@ -34,6 +35,12 @@ struct queue_options {
   uint32_t max_queue_size = 0;
   std::string retention_sink_hold;
   uint32_t retention_sink_hold_max_seconds = week_seconds;
+  bool unordered = false;              // every message gets its own partition
+  uint32_t idle_partition_seconds = 0; // 0: partitions are never removed
+  double retry_backoff = 1;
+  uint32_t retry_delay_max = week_ms; // milliseconds
+  double retry_jitter = 0;
+  uint64_t max_stored_bytes = 0; // 0: no limit
 
   bool operator==(const queue_options&) const = default;
 };
@@ -51,6 +58,15 @@ inline uint32_t recognised_seconds(const queue_options& options) {
 inline bool keeps_dead_letters(const queue_options& options) {
   return options.dead_letter_queue || options.dlq_after_max_retries;
 }
+
+/// The wait after a message's `failures`-th failed ack. `draw`, as a fraction
+/// of 2^32, is the share of the jitter that is taken off.
+time_us retry_delay_us(const queue_options& options, uint32_t failures,
+                       uint32_t draw);
+
+/// The partition of a message in an unordered queue.
+std::string job_partition(std::string_view partition,
+                          std::string_view transaction_id);
 
 struct queue_record {
   queue_id id = 0;

@@ -36,6 +36,12 @@ void describe(Codec& field, queue_record& record) {
   field.since(6, record.options.max_queue_size);
   field.since(6, record.options.retention_sink_hold);
   field.since(6, record.options.retention_sink_hold_max_seconds, week_seconds);
+  field.since(7, record.options.unordered);
+  field.since(7, record.options.idle_partition_seconds);
+  field.since(7, record.options.retry_backoff, 1.0);
+  field.since(7, record.options.retry_delay_max, week_ms);
+  field.since(7, record.options.retry_jitter);
+  field.since(7, record.options.max_stored_bytes);
 }
 
 template <class Codec>
@@ -65,6 +71,7 @@ void describe(Codec& field, cursor_record& record) {
   field.since(5, record.last_error);
   field.since(7, record.suspect_end);
   field.since(7, record.filter_floor);
+  field.since(7, record.jitter_draw);
 }
 
 template <class Codec>

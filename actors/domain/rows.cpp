@@ -14,6 +14,21 @@ void describe(Codec& field, partition_row& x) {
   field(x.last_at);
   field(x.last_index);
   field(x.listed);
+  field.since(7, x.stored_bytes);
+  field.since(7, x.dead_letters);
+  field.since(7, x.listed_idle);
+}
+
+template <class Codec>
+void describe(Codec& field, queue_accounts& x) {
+  field(x.counts_bytes);
+  field(x.stored_bytes);
+  field(x.counted_from_index);
+  field(x.surveyed_end);
+  field(x.appends_from);
+  field(x.lists_idle);
+  field(x.dead_letters_from);
+  field(x.partitions_from);
 }
 
 template <class Codec>
@@ -184,6 +199,22 @@ std::string encode(const outcome_row& row, format_level level) {
 
 std::string encode(const queue_address& row, format_level level) {
   return encode_row(row, level, 32 + row.name.size());
+}
+
+std::string encode(const queue_accounts& row, format_level level) {
+  return encode_row(row, level, 96);
+}
+
+std::string encode(const flow_policy& row, format_level level) {
+  return encode_row(row, level, 64 + 48 * row.keys.size());
+}
+
+result<queue_accounts> decode_accounts(std::string_view bytes) {
+  return decode_row<queue_accounts>(bytes, "queue accounts");
+}
+
+result<flow_policy> decode_flow(std::string_view bytes) {
+  return decode_row<flow_policy>(bytes, "flow policy");
 }
 
 result<queue_record> decode_queue(std::string_view bytes) {

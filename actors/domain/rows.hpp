@@ -28,6 +28,9 @@
 //   kept outcome 'i' request_id                         outcome_row
 //   trace        'T' tenant partition txn_hash trace_id trace_row
 //   trace name   'y' tenant name trace_id               trace_location
+//   accounts     'A' queue                              queue_accounts
+//   idle         'z' queue last_at partition            (empty)
+//   flow policy  'F' queue group                        flow_policy
 
 #pragma once
 
@@ -48,8 +51,37 @@ struct partition_row {
   time_us last_at = 0;     // createdAt of the newest message: monotone
   uint64_t last_index = 0; // raft index of the newest append
   time_us listed = 0;      // as aging, under this time; 0: it has no rows
+  // These are kept only as far as the queue's accounts say.
+  uint64_t stored_bytes = 0;
+  uint64_t dead_letters = 0;
+  bool listed_idle = false; // in the idle index, under `last_at`
 
   bool operator==(const partition_row&) const = default;
+};
+
+/// A consumer group keeps a cursor under this id once one of its partitions has
+/// been removed, so that it is still known to read the queue.
+inline constexpr partition_id no_partition = 0;
+
+/// What apply counts for a queue, from the first use of `maxStoredBytes` or
+/// `idlePartitionSeconds` on. Older rows are added by `survey_queue`. Its
+/// positions are the keys at which it continues; empty: it has finished.
+struct queue_accounts {
+  bool counts_bytes = false;
+  uint64_t stored_bytes = 0;
+  uint64_t counted_from_index = 0; // appends of earlier entries are surveyed
+  partition_id surveyed_end = 0;   // later partitions have no such appends
+  std::string appends_from;
+  /// Dead letters are counted by partition, and partitions that have neither
+  /// rows nor dead letters are in the idle index.
+  bool lists_idle = false;
+  std::string dead_letters_from, partitions_from;
+
+  bool knows_bytes() const { return counts_bytes && appends_from.empty(); }
+  bool needs_survey() const {
+    return !appends_from.empty() || !partitions_from.empty();
+  }
+  bool operator==(const queue_accounts&) const = default;
 };
 
 struct dead_letter_row {
@@ -141,6 +173,9 @@ private:
 };
 using block_ptr = std::shared_ptr<const append_block>;
 
+/// The size of the block's payloads, transaction ids and headers.
+uint64_t stored_bytes_of(const block_ptr& block);
+
 std::string encode_append_row(const append& effect, time_us created_at,
                               uint64_t index, format_level level);
 
@@ -154,6 +189,8 @@ std::string encode(const timer_record&, format_level);
 std::string encode(const namespace_row&, format_level);
 std::string encode(const trace_row&, format_level);
 std::string encode(const trace_location&, format_level);
+std::string encode(const queue_accounts&, format_level);
+std::string encode(const flow_policy&, format_level);
 result<queue_record> decode_queue(std::string_view);
 result<partition_row> decode_partition(std::string_view);
 result<cursor_record> decode_cursor(std::string_view);
@@ -164,6 +201,8 @@ result<timer_record> decode_timer(std::string_view);
 result<namespace_row> decode_namespace(std::string_view);
 result<trace_row> decode_trace(std::string_view);
 result<trace_location> decode_trace_location(std::string_view);
+result<queue_accounts> decode_accounts(std::string_view);
+result<flow_policy> decode_flow(std::string_view);
 
 // -- keys ---------------------------------------------------------------------
 
@@ -235,6 +274,14 @@ std::string retention_index_of(queue_id); // prefix
 /// Lists an expiring row by its expiry time.
 std::string expiry_index(time_us at, std::string_view row_key);
 std::string expiry_index_prefix(); // prefix
+std::string accounts(queue_id);
+std::string all_accounts(); // prefix
+/// Lists a partition without rows by the time of its last push.
+std::string idle_index(queue_id, time_us last_at, partition_id);
+std::string idle_index_of(queue_id); // prefix
+std::string flow(queue_id, std::string_view group);
+std::string flows_of(queue_id);                                    // prefix
+std::string traces_of_partition(const uuid& tenant, partition_id); // prefix
 /// The end of the range that a prefix covers.
 std::string prefix_end(std::string_view prefix);
 
@@ -263,6 +310,9 @@ bool parse_timer_due(std::string_view key, time_us&, uuid& tenant,
 bool parse_retention_index(std::string_view key, queue_id&, time_us& since,
                            partition_id&);
 bool parse_expiry_index(std::string_view key, time_us&, std::string& row_key);
+bool parse_accounts(std::string_view key, queue_id&);
+bool parse_idle_index(std::string_view key, queue_id&, time_us& last_at,
+                      partition_id&);
 } // namespace key
 
 /// The stored reply to a request, kept for a while under its request id.

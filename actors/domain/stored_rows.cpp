@@ -24,6 +24,8 @@ STORED_ROW(trace_location, decode_trace_location)
 STORED_ROW(outcome_row, decode_outcome)
 STORED_ROW(lease_row, decode_lease)
 STORED_ROW(queue_address, decode_queue_address)
+STORED_ROW(queue_accounts, decode_accounts)
+STORED_ROW(flow_policy, decode_flow)
 STORED_ROW(uint64_t, decode_number)
 
 #undef STORED_ROW

@@ -6,6 +6,7 @@
 
 #include <caf/send.hpp>
 
+#include <algorithm>
 #include <chrono>
 
 namespace queen::actors {
@@ -17,8 +18,10 @@ constexpr sequence_number own_request =
 
 class janitor_impl {
 public:
-  janitor_impl(janitor_actor::pointer self, context_ptr context)
+  janitor_impl(janitor_actor::pointer self, context_ptr context,
+               removal_proposer tenant_group)
     : self_(self), context_(std::move(context)),
+      tenant_group_(std::move(tenant_group)),
       state_(*context_->store, context_->limits.retention_interval_us,
              context_->now()) {}
 
@@ -49,8 +52,10 @@ private:
 
   janitor_actor::pointer self_;
   context_ptr context_;
+  removal_proposer tenant_group_;
   janitor_state state_;
   bool armed_ = false;
+  bool in_flight_ = false;   // its entry
   bool catching_up_ = false; // until nothing is due
 };
 
@@ -64,6 +69,8 @@ void janitor_impl::schedule() {
 }
 
 void janitor_impl::step() {
+  if (in_flight_)
+    return;
   auto now = context_->now();
   if (auto rotation = key_rotation(*context_))
     return submit(std::move(*rotation));
@@ -79,27 +86,42 @@ void janitor_impl::step() {
 }
 
 void janitor_impl::submit(domain::log_entry planned) {
+  in_flight_ = true;
   auto entry = std::make_shared<domain::log_entry>(std::move(planned));
   auto waiting = std::make_shared<in_flight>();
   waiting->sequence = own_request;
   waiting->listener = self_;
-  self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), std::move(waiting)});
+  const bool removes =
+    std::any_of(entry->effects.begin(), entry->effects.end(), [](auto& effect) {
+      return std::holds_alternative<domain::erase_partitions>(effect);
+    });
+  if (removes)
+    self_->send(
+      tenant_group_,
+      propose_removal{context_->epoch, std::move(entry), std::move(waiting)});
+  else
+    self_->send(context_->raft,
+                propose{context_->epoch, std::move(entry), std::move(waiting)});
 }
 
 void janitor_impl::on_applied(const applied& batch) {
-  for (auto& call : batch.items)
-    if (call.sequence == own_request)
-      catching_up_ ? step() : schedule();
-    else if (call.entry)
-      state_.applied(*call.entry, context_->now());
+  for (auto& item : batch.items) {
+    if (item.entry)
+      state_.applied(*item.entry, context_->now());
+    if (item.sequence != own_request)
+      continue;
+    in_flight_ = false;
+    catching_up_ ? step() : schedule();
+  }
 }
 
 } // namespace
 
 janitor_actor::behavior_type janitor(janitor_actor::pointer self,
-                                     context_ptr context) {
-  auto impl = std::make_shared<janitor_impl>(self, std::move(context));
+                                     context_ptr context,
+                                     removal_proposer tenant_group) {
+  auto impl = std::make_shared<janitor_impl>(self, std::move(context),
+                                             std::move(tenant_group));
   self->send(self, wake{});
   enable_inspection(self, impl.get());
   if (auto clock = impl->context().env->manual())

@@ -13,6 +13,15 @@ namespace queen::actors {
 /// To itself: a test has advanced the manual clock.
 struct time_moved {};
 
+/// To the tenant group: propose this entry, without those of its idle
+/// partitions that are in use.
+struct propose_removal {
+  uint64_t epoch = 0;
+  std::shared_ptr<domain::log_entry> entry;
+  std::shared_ptr<const in_flight> waiting;
+};
+using removal_proposer = caf::typed_actor<caf::reacts_to<propose_removal>>;
+
 using janitor_actor = caf::typed_actor<
   // Queues have changed, or its own entry was applied.
   caf::reacts_to<applied>,
@@ -20,8 +29,10 @@ using janitor_actor = caf::typed_actor<
   caf::reacts_to<wake>, caf::reacts_to<time_moved>>;
 
 janitor_actor::behavior_type janitor(janitor_actor::pointer self,
-                                     context_ptr context);
+                                     context_ptr context,
+                                     removal_proposer tenant_group);
 
 } // namespace queen::actors
 
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::time_moved)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::propose_removal)

@@ -15,8 +15,12 @@ constexpr time_us second = 1000000;
 // A step takes a few milliseconds. If more is due, the next one follows after
 // `busy_interval`.
 constexpr size_t partitions_per_step = 128;
-// Reading this many bytes of messages counts as examining one more partition.
-constexpr uint64_t bytes_per_partition = 16 << 10;
+// A step's budget is counted in jobs: partitions with a single message.
+constexpr size_t jobs_per_partition = 4;
+// Reading this many bytes of messages counts as examining one more job.
+constexpr uint64_t bytes_per_job = 4 << 10;
+// Of a partition that is erased in part, to learn the size of that part.
+constexpr uint64_t counted_bytes_max = 4 << 20;
 constexpr uint32_t rows_per_step = 1024;
 constexpr size_t leases_per_step = 256;
 constexpr time_us busy_interval = 10000;
@@ -44,6 +48,36 @@ offset_t consumed_offset(const group_progress& group, const partition_row& row,
     return group.cursor->cursor;
   return group.subscription ? start_of(*group.subscription, row, blocks)
                             : row.log_start;
+}
+
+std::string_view group_name(const group_progress& group) {
+  return group.subscription ? std::string_view{group.subscription->group}
+                            : queue_mode_group;
+}
+
+void spend_budget(size_t& budget, uint64_t cost) {
+  budget -= std::min<uint64_t>(budget, cost);
+}
+
+/// Fills in the size of the rows that the trim erases. Returns false if it had
+/// to shorten the trim to bound the reading.
+bool count_erased(const block_reader& blocks, const partition_row& row,
+                  trim_partition& trim) {
+  if (trim.rows_from == row.next)
+    trim.erased_bytes = row.stored_bytes;
+  if (trim.rows_from == row.next || trim.rows_from == row.rows_from)
+    return true;
+  bool complete = true;
+  blocks.forward(row.rows_from, [&](const block_ptr& block) {
+    if (block->end() > trim.rows_from)
+      return false;
+    trim.erased_bytes += stored_bytes_of(block);
+    complete = trim.erased_bytes < counted_bytes_max;
+    if (!complete)
+      trim.rows_from = block->end();
+    return complete;
+  });
+  return complete;
 }
 
 } // namespace
@@ -119,12 +153,17 @@ janitor_state::janitor_state(const persistence::store& store, time_us interval,
 }
 
 void janitor_state::configure(const queue_record& record, time_us now) {
-  auto policy = retention_of(record.options);
-  if (policy.shortest_age() == 0)
+  const auto& options = record.options;
+  queue state{record.tenant, record.name, labels_of(record),
+              retention_of(options), now};
+  state.unordered = options.unordered;
+  state.idle_age = options.idle_partition_seconds * second;
+  state.next_idle_scan = state.idle_age != 0 ? now : INT64_MAX;
+  state.needs_accounts = state.idle_age != 0 || options.max_stored_bytes != 0;
+  if (state.policy.shortest_age() == 0 && !state.needs_accounts)
     queues_.erase(record.id);
   else
-    queues_[record.id] = {record.tenant, record.name, labels_of(record), policy,
-                          now};
+    queues_[record.id] = std::move(state);
 }
 
 void janitor_state::applied(const applied_entry& entry, time_us now) {
@@ -132,6 +171,10 @@ void janitor_state::applied(const applied_entry& entry, time_us now) {
     configure(record, now);
   for (auto id : entry.erased_queues)
     queues_.erase(id);
+  for (auto id : entry.queues_with_idle)
+    if (auto found = queues_.find(id);
+        found != queues_.end() && found->second.idle_age != 0)
+      found->second.next_idle_scan = now;
 }
 
 std::vector<effect> janitor_state::step(time_us now) {
@@ -140,14 +183,12 @@ std::vector<effect> janitor_state::step(time_us now) {
   if (next_lease_scan_ <= now)
     more = expire_leases(now, out) || more;
   // Round robin: a queue that exhausts the budget goes last in the next step.
-  size_t budget = partitions_per_step;
+  size_t budget = partitions_per_step * jobs_per_partition;
   auto current = queues_.lower_bound(next_queue_);
   for (size_t i = 0; i < queues_.size(); ++i, ++current) {
     if (current == queues_.end())
       current = queues_.begin();
-    if (current->second.next_scan > now)
-      continue;
-    if (!scan_queue(current->first, current->second, now, budget, out)) {
+    if (!serve_queue(current->first, current->second, now, budget, out)) {
       next_queue_ = current->first + 1;
       more = true;
       break;
@@ -155,6 +196,69 @@ std::vector<effect> janitor_state::step(time_us now) {
   }
   next_step_ = now + (more ? std::min(busy_interval, interval_) : interval_);
   return out;
+}
+
+/// Returns false if the queue has more that is due.
+bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
+                                size_t& budget,
+                                std::vector<effect>& out) const {
+  if (state.next_scan > now && state.next_idle_scan > now)
+    return true;
+  // Nothing is erased during a survey, so it counts every row exactly once.
+  const auto accounts = read_row<queue_accounts>(store_, key::accounts(id))
+                          .value_or(queue_accounts{});
+  if (accounts.needs_survey()) {
+    out.emplace_back(survey_queue{id});
+    return false;
+  }
+  if (state.next_idle_scan <= now && !scan_idle(id, state, now, budget, out))
+    return false;
+  if (state.policy.shortest_age() == 0)
+    state.next_scan = INT64_MAX;
+  return state.next_scan > now ||
+         scan_queue(id, state, accounts.counts_bytes, now, budget, out);
+}
+
+// -- idle partitions ----------------------------------------------------------
+
+// The tenant group leaves out partitions that are in use, so the index is read
+// again until nothing in it is due.
+bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
+                              size_t& budget, std::vector<effect>& out) const {
+  erase_partitions removal{state.tenant, id, {}};
+  const auto groups = groups_of(id, state);
+  const auto cost = 1 + groups.size() / 8; // their cursors
+  // A lease may have been granted while its messages were being erased.
+  const auto is_leased = [&](partition_id partition) {
+    return std::any_of(groups.begin(), groups.end(), [&](auto& group) {
+      const auto cursor = read_row<cursor_record>(
+        store_, key::cursor(id, group_name(group), partition));
+      return cursor && !cursor->lease_id.nil() && cursor->expires_at > now;
+    });
+  };
+  const auto prefix = key::idle_index_of(id);
+  const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
+  state.next_idle_scan = INT64_MAX;
+  for (rows->seek(prefix); rows->valid(); rows->next()) {
+    queue_id queue = 0;
+    time_us last_at = 0;
+    partition_id partition = 0;
+    if (!key::parse_idle_index(rows->key(), queue, last_at, partition))
+      continue;
+    state.next_idle_scan =
+      std::min(state.next_idle_scan, last_at + state.idle_age);
+    if (last_at + state.idle_age > now || budget == 0)
+      break;
+    spend_budget(budget, cost);
+    auto row = stored_blocks{store_, id, partition}.row();
+    if (row && row->listed_idle && row->last_at == last_at &&
+        !is_leased(partition))
+      removal.partitions.push_back(
+        {partition, std::move(row->name), row->next});
+  }
+  if (!removal.partitions.empty())
+    out.emplace_back(std::move(removal));
+  return budget > 0;
 }
 
 // -- messages -----------------------------------------------------------------
@@ -195,8 +299,9 @@ std::vector<group_progress> janitor_state::groups_of(queue_id id,
 }
 
 /// Returns false if the budget ran out before all due partitions were examined.
-bool janitor_state::scan_queue(queue_id id, queue& state, time_us now,
-                               size_t& budget, std::vector<effect>& out) const {
+bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
+                               time_us now, size_t& budget,
+                               std::vector<effect>& out) const {
   auto groups = groups_of(id, state);
   auto prefix = key::retention_index_of(id);
   auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
@@ -214,24 +319,26 @@ bool janitor_state::scan_queue(queue_id id, queue& state, time_us now,
     }
     if (budget == 0)
       return false;
-    --budget;
+    spend_budget(budget, state.unordered ? 1 : jobs_per_partition);
     stored_blocks blocks{store_, id, partition};
     auto row = blocks.row();
     if (!row)
       continue;
-    for (auto& group : groups) {
-      auto name = group.subscription
-                    ? std::string_view{group.subscription->group}
-                    : queue_mode_group;
-      group.cursor =
-        read_row<cursor_record>(store_, key::cursor(id, name, partition));
-    }
+    for (auto& group : groups)
+      group.cursor = read_row<cursor_record>(
+        store_, key::cursor(id, group_name(group), partition));
     message_times times{blocks, *row};
     auto trim = plan_trim(blocks, times, *row, state.policy, groups, now);
-    budget -=
-      std::min<size_t>(budget, times.bytes_read() / bytes_per_partition);
+    spend_budget(budget, times.bytes_read() / bytes_per_job);
     trim.queue = id;
     trim.partition = partition;
+    if (counts_bytes && !count_erased(blocks, *row, trim)) {
+      trim.list_at = now - min_age;
+      out.push_back(trim);
+      return false;
+    }
+    if (trim.rows_from < row->next)
+      spend_budget(budget, trim.erased_bytes / bytes_per_job);
     next = std::min(next, trim.list_at);
     out.push_back(trim);
   }

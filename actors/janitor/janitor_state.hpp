@@ -1,7 +1,8 @@
 // Finds data that has outlived its lifetime: messages past their queue's
-// retention, expired rows and abandoned leases. It scans the time indexes that
-// apply maintains, a bounded amount per step, and returns the effects that
-// delete the data. Reads only committed state. See docs/design/retention.md.
+// retention, idle partitions, expired rows and abandoned leases. It scans the
+// time indexes that apply maintains, a bounded amount per step, and returns the
+// effects that delete the data. Reads only committed state. See
+// docs/design/retention.md.
 
 #pragma once
 
@@ -36,7 +37,7 @@ public:
   janitor_state(const persistence::store& store, domain::time_us interval,
                 domain::time_us now);
 
-  /// Tracks queues that were written or erased.
+  /// Tracks queues that were written or erased, or have new idle partitions.
   void applied(const applied_entry& entry, domain::time_us now);
 
   /// The effects to propose now, if any. Do not call again until they are
@@ -53,6 +54,10 @@ private:
     actors::labels labels;
     retention_policy policy;
     domain::time_us next_scan = 0;
+    bool unordered = false;
+    bool needs_accounts = false;  // by its options
+    domain::time_us idle_age = 0; // 0: partitions are not removed
+    domain::time_us next_idle_scan = 0;
   };
   /// Decides how far to trim a partition, and when to examine it again.
   domain::trim_partition plan_trim(const block_reader& blocks,
@@ -62,8 +67,13 @@ private:
                                    const std::vector<group_progress>& groups,
                                    domain::time_us now) const;
   void configure(const domain::queue_record& record, domain::time_us now);
-  bool scan_queue(domain::queue_id id, queue& state, domain::time_us now,
-                  size_t& budget, std::vector<domain::effect>& out) const;
+  bool serve_queue(domain::queue_id id, queue& state, domain::time_us now,
+                   size_t& budget, std::vector<domain::effect>& out) const;
+  bool scan_queue(domain::queue_id id, queue& state, bool counts_bytes,
+                  domain::time_us now, size_t& budget,
+                  std::vector<domain::effect>& out) const;
+  bool scan_idle(domain::queue_id id, queue& state, domain::time_us now,
+                 size_t& budget, std::vector<domain::effect>& out) const;
   std::vector<group_progress> groups_of(domain::queue_id id,
                                         const queue& state) const;
   bool expire_rows(domain::time_us now, std::vector<domain::effect>& out) const;
@@ -71,7 +81,7 @@ private:
 
   const persistence::store& store_;
   domain::time_us interval_;
-  std::map<domain::queue_id, queue> queues_; // those with a retention
+  std::map<domain::queue_id, queue> queues_; // those that need any work
   domain::queue_id next_queue_ = 0;          // round-robin position
   domain::time_us next_step_;
   // Leases have no expiry index, so the whole table is scanned.

@@ -100,6 +100,7 @@ private:
   domain::queue_options writable_options(domain::queue_options options) const;
   bool propose_own_entry(std::vector<domain::effect> effects);
   void decline(const claim& request, claim_outcome outcome);
+  void answer_probe();
   void skip_read(const claim& request);
   offset_t start_of(const claim& request) const;
   void select_batch(claim request, const batch_read& batch, offset_t start);
@@ -121,6 +122,7 @@ private:
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
   std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
+  claimant_actor prober_; // waits until no write is in flight
   uint64_t last_token_ = 0;
   sequence_number last_own_sequence_ = own_sequence_base;
   batch_selector selector_;
@@ -139,6 +141,7 @@ void lease_impl::on_prepare(prepare request) {
 }
 
 void lease_impl::process_waiting() {
+  answer_probe();
   while (!waiting_.empty() && !reserved_for_ && !pending_read_) {
     auto request = std::move(waiting_.front());
     waiting_.pop_front();
@@ -316,6 +319,18 @@ void lease_impl::decline(const claim& request, claim_outcome outcome) {
   send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
 }
 
+// Once the lease has expired here, no later extension can succeed.
+void lease_impl::answer_probe() {
+  if (!prober_ || reserved_for_ || pending_read_)
+    return;
+  claim_reply out;
+  out.ticket = probe_ticket;
+  out.partition = identity_.partition;
+  if (state_.row() && !state_.row()->lease_id.nil())
+    out.outcome.retry_at = state_.busy_until({}, context_->now());
+  self_->send(std::exchange(prober_, {}), std::move(out));
+}
+
 // The partition moves to the back of the line, so that others are still served.
 void lease_impl::fail(const claim& request, error failure) {
   claim_reply out;
@@ -348,6 +363,11 @@ offset_t lease_impl::start_of(const claim& request) const {
 void lease_impl::on_claim(claim request) {
   idle_.count();
   idle_.used();
+  if (request.probe) {
+    skip_read(request);
+    prober_ = std::move(request.claimant);
+    return process_waiting();
+  }
   claim_outcome declined;
   declined.busy = reserved_for_ || pending_read_ || !waiting_.empty();
   if (!declined.busy)

@@ -33,6 +33,15 @@ uuid derived_id(const uuid& request_id, uint64_t number) {
   return out;
 }
 
+// Also the same on every node, and different for the jobs of one pop.
+uint32_t jitter_draw(partition_id partition, const ack_item& ack,
+                     uint32_t failures) {
+  return static_cast<uint32_t>(id_hash(std::to_string(partition) + '/' +
+                                       ack.transaction_id + '/' +
+                                       std::to_string(failures)) >>
+                               32);
+}
+
 int severity(ack_status status) {
   switch (status) {
   case ack_status::completed:
@@ -400,17 +409,25 @@ cursor_record lease_state::row_after(const ack_progress& progress) const {
 void lease_state::apply_retry_delay(cursor_record& row,
                                     const transaction& request,
                                     const std::vector<resolved_ack>& acks,
-                                    const queue_options& options, time_us now) {
+                                    const queue_options& options,
+                                    time_us now) const {
   for (auto& ack : acks) {
     bool failed = ack.status == ack_status::failed;
     if (ack.offset < row.cursor || (!failed && ack.status != ack_status::retry))
       continue;
     auto& requested_ms = request.acks[ack.item].delay_ms;
-    auto ms = requested_ms.value_or(failed ? options.retry_delay : 0);
-    auto until = now + int64_t{ms} * 1000;
-    if (ms == 0 || until <= row.held_until)
+    const auto failures = retries_of(ack.offset) + 1;
+    const auto draw =
+      options.retry_jitter == 0
+        ? 0
+        : jitter_draw(subject_.partition, request.acks[ack.item], failures);
+    auto delay_us = failed ? retry_delay_us(options, failures, draw) : 0;
+    if (requested_ms)
+      delay_us = int64_t{*requested_ms} * 1000;
+    if (delay_us == 0 || now + delay_us <= row.held_until)
       continue;
-    row.held_until = until;
+    row.held_until = now + delay_us;
+    row.jitter_draw = draw;
     row.held_since = requested_ms ? 0 : now;
   }
 }

@@ -203,11 +203,11 @@ private:
   ack_progress progress_of(const std::vector<resolved_ack>& acks,
                            const domain::queue_options& options) const;
   domain::cursor_record row_after(const ack_progress& progress) const;
-  static void apply_retry_delay(domain::cursor_record& row,
-                                const domain::transaction& request,
-                                const std::vector<resolved_ack>& acks,
-                                const domain::queue_options& options,
-                                domain::time_us now);
+  void apply_retry_delay(domain::cursor_record& row,
+                         const domain::transaction& request,
+                         const std::vector<resolved_ack>& acks,
+                         const domain::queue_options& options,
+                         domain::time_us now) const;
   uint32_t expired_deliveries() const;
   domain::offset_t suspect_end() const;
   void count_unnamed(std::vector<resolved_ack> acks, domain::offset_t cursor,

@@ -40,7 +40,7 @@ public:
   void read(const read_batch& request);
   void continue_loading_window();
   void wake();
-  void on_evict();
+  void on_evict(bool forced);
   actor_status inspect(bool detailed) const;
   void rest() { idle_.offer(self_); }
 
@@ -185,8 +185,8 @@ void partition_impl::wake() {
   idle_.on_wake(self_, idle());
 }
 
-void partition_impl::on_evict() {
-  if (state_.resists_eviction())
+void partition_impl::on_evict(bool forced) {
+  if (!forced && state_.resists_eviction())
     return;
   idle_.request_eviction();
   idle_.offer_if_evicting(self_, idle());
@@ -218,7 +218,7 @@ partition_actor::behavior_type partition(partition_actor::pointer self,
     [impl](const decided& decision) { impl->on_decided(decision); },
     [impl](const load_dedup_window&) { impl->continue_loading_window(); },
     [impl](const wake&) { impl->wake(); },
-    [impl](const evict&) { impl->on_evict(); },
+    [impl](const evict& request) { impl->on_evict(request.forced); },
     [self](const passivate&) { self->quit(); },
   };
 }

@@ -24,7 +24,9 @@ struct actor_budget {
 };
 
 /// Asks an actor to offer passivation as soon as it has nothing in flight.
-struct evict {};
+struct evict {
+  bool forced = false; // even if it is expensive to load again
+};
 
 } // namespace queen::actors
 

@@ -66,6 +66,9 @@ consumer_directory::affected_by(const applied_entry& entry) const {
   for (auto& cursor : entry.cursors)
     if (!std::binary_search(queues.begin(), queues.end(), cursor.queue))
       groups.emplace_back(cursor.queue, cursor.group);
+  for (auto& flow : entry.flows)
+    if (!std::binary_search(queues.begin(), queues.end(), flow.queue))
+      groups.emplace_back(flow.queue, flow.group);
   sort_unique(groups);
   std::vector<applied_listener> out;
   std::lock_guard lock{mutex_};

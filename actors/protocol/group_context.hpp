@@ -43,6 +43,8 @@ struct group_limits {
   // Partitions per log entry when a command covers a whole queue; a few hundred
   // kilobytes.
   uint32_t partitions_per_part = 4096;
+  // Deliverable partitions that a consumer group keeps in memory.
+  uint32_t candidates_max = 65536;
   // A reply ends with the first message that exceeds this size.
   uint64_t reply_bytes_max = 32 << 20;
   int64_t trace_retention_us = 7ll * 86400 * 1000000;
@@ -150,6 +152,7 @@ struct group_context {
   // -- per leadership ---------------------------------------------------------
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;
+  domain::time_us leading_since = 0;
 
   /// Whether another node may have taken over without this one knowing.
   bool clustered() const { return links != nullptr; }

@@ -5,6 +5,7 @@
 
 #include "actors/domain/participants.hpp"
 #include "actors/protocol/internal_pushes.hpp"
+#include "actors/protocol/queue_counters.hpp"
 #include "actors/runtime/cluster_clock.hpp"
 #include "persistence/format_level.hpp"
 
@@ -31,6 +32,9 @@ struct group_status {
   std::atomic<uint64_t> restarts{0};            // of the leader's loaded actors
   vote_counts votes;          // counted while leading, since the node started
   internal_pushes own_pushes; // counted while leading
+  queue_counters queue_full;  // requests that a full queue has rejected
+  /// Microseconds in which a limit has held back a consumer group's pops.
+  queue_counters rate_throttled_us, concurrency_throttled_us;
   /// The disk is above its high watermark. Set by the disk monitor.
   std::atomic<bool> storage_full{false};
   /// The leader's clock minus this node's steady clock, in microseconds; 0

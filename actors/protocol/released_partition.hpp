@@ -14,6 +14,7 @@ struct released_partition {
   domain::partition_id partition = 0;
   std::string group;
   domain::offset_t cursor = 0;
+  domain::uuid lease = {};
 };
 
 } // namespace queen::actors

@@ -25,6 +25,8 @@ std::string_view name_of(hold_reason reason) {
   case hold_reason::filtered:
   case hold_reason::ready:
   case hold_reason::older:
+  case hold_reason::rate_limit:
+  case hold_reason::concurrency_limit:
     break;
   }
   return {};

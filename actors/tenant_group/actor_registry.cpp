@@ -13,7 +13,8 @@ actor_registry::actor_registry(tenant_group_actor::pointer self,
     entities_(context_->loaded_actors) {
   directory_.wheel = self_->spawn<caf::monitored>(actors::timer_wheel, context_,
                                                   tenant_group_handle{self_});
-  directory_.janitor = self_->spawn<caf::monitored>(janitor, context_);
+  directory_.janitor =
+    self_->spawn<caf::monitored>(janitor, context_, removal_proposer{self_});
 }
 
 // -- find or spawn ------------------------------------------------------------
@@ -56,9 +57,11 @@ void actor_registry::spawn_partition(const queue_table::entry& queue,
   identity.queue = queue.record.name;
   identity.name = name;
   identity.key = key;
-  identity.stored = stored_id.has_value();
-  identity.id = stored_id ? *stored_id : queues_.plan_partition();
+  identity.stored = stored_id && !is_removed(*stored_id);
+  identity.id =
+    identity.stored ? stored_id.value_or(0) : queues_.plan_partition();
   entry.id = identity.id;
+  entry.was_stored = identity.stored;
   entry.handle = self_->spawn<lane_actor<partition_actor>, caf::monitored>(
     context_->lanes.of_partition(context_->group, entry.id).number,
     [context = context_, parent = tenant_group_handle{self_},
@@ -76,7 +79,7 @@ actor_registry::partition(const queue_table::entry& queue,
   auto& entry = find_or_spawn(directory_.partitions, key, [&](auto& added) {
     spawn_partition(queue, name, key, added);
   });
-  return {entry.id, entry.handle};
+  return {entry.id, entry.handle, entry.was_stored};
 }
 
 std::optional<actor_registry::partition_ref>
@@ -87,11 +90,11 @@ actor_registry::partition(const queue_table::entry& queue,
     auto& entry = directory_.partitions.at(key->second);
     ++entry.sent;
     entry.listing.touch();
-    return partition_ref{id, entry.handle};
+    return partition_ref{id, entry.handle, entry.was_stored};
   }
   auto row = domain::read_row<domain::partition_row>(
     *context_->store, domain::key::partition(queue.record.id, id));
-  if (!row)
+  if (!row || is_removed(id))
     return std::nullopt;
   return partition(queue, row->name);
 }
@@ -170,7 +173,11 @@ label_group_actor actor_registry::label_group(const domain::uuid& tenant,
 
 void actor_registry::forward_applied(const applied_item& item) {
   const auto& entry = *item.entry;
-  if (!entry.queues.empty() || !entry.erased_queues.empty())
+  for (auto& removal : entry.erased_partitions)
+    for (auto& partition : removal.partitions)
+      removed_.erase(partition.id);
+  if (!entry.queues.empty() || !entry.erased_queues.empty() ||
+      !entry.queues_with_idle.empty())
     self_->send(directory_.janitor, applied{{item}});
   for (auto& change : entry.changed_groups) {
     auto& group = change.group;
@@ -259,6 +266,14 @@ void actor_registry::on_offer(const offer_passivation& offer) {
     unload_group(directory_.label_groups, offer);
     break;
   }
+}
+
+bool actor_registry::remove_partition(domain::partition_id id) {
+  const auto key = directory_.partition_keys.find(id);
+  if (key == directory_.partition_keys.end())
+    return removed_.insert(id).second;
+  self_->send(directory_.partitions.at(key->second).handle, evict{true});
+  return false;
 }
 
 void actor_registry::stop() {

@@ -14,6 +14,7 @@
 
 #include <chrono>
 #include <optional>
+#include <set>
 
 namespace queen::actors {
 
@@ -28,6 +29,7 @@ public:
   struct partition_ref {
     domain::partition_id id = 0;
     partition_actor handle;
+    bool was_stored = false;
   };
   /// Plans an id if the partition does not exist yet.
   partition_ref partition(const queue_table::entry& queue,
@@ -92,6 +94,12 @@ public:
   /// Wakes the next slice of idle actors, which then offer to exit.
   sweep_progress sweep();
   void on_offer(const offer_passivation& offer);
+  /// Treats the partition as gone until the entry that erases it has applied.
+  /// Returns false if its actor is loaded, which is then asked to leave.
+  bool remove_partition(domain::partition_id id);
+  bool is_removed(domain::partition_id id) const {
+    return removed_.contains(id);
+  }
   /// Stops all actors of this leadership.
   void stop();
 
@@ -141,6 +149,7 @@ private:
   recency_list<evictable_actor> entities_; // partitions and leases
   recency_list<sweepable_actor> kvs_;
   directory directory_;
+  std::set<domain::partition_id> removed_; // but still in the store
   bool sweeping_ = false;
 };
 

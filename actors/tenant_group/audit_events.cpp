@@ -3,6 +3,8 @@
 #include "actors/domain/json_writer.hpp"
 #include "actors/tenant_group/option_fields.hpp"
 
+#include <fmt/format.h>
+
 namespace queen::actors {
 
 using namespace domain;
@@ -24,6 +26,10 @@ public:
       label(field.name, old.*field.text, current.*field.text);
     else if (field.flag)
       value(field.name, old.*field.flag, current.*field.flag);
+    else if (field.real)
+      value(field.name, old.*field.real, current.*field.real);
+    else if (field.size)
+      value(field.name, old.*field.size, current.*field.size);
     else
       value(field.name, old.*field.number, current.*field.number);
   }
@@ -54,12 +60,13 @@ private:
     before_.boolean(old);
     after_.boolean(current);
   }
-  void value(std::string_view name, uint32_t old, uint32_t current) {
+  template <class Number>
+  void value(std::string_view name, Number old, Number current) {
     if (old == current)
       return;
-    add(name, std::to_string(old), std::to_string(current));
-    before_.number(old);
-    after_.number(current);
+    add(name, fmt::to_string(old), fmt::to_string(current));
+    before_.raw(fmt::to_string(old));
+    after_.raw(fmt::to_string(current));
   }
   void add(std::string_view name, const std::string& old,
            const std::string& current) {
@@ -167,6 +174,21 @@ event to_audit_event(const pause_group& command) {
   out.group = command.group;
   out.queue = command.queue;
   out.text = command.paused ? "gets nothing until it goes on" : "goes on";
+  return out;
+}
+
+event to_audit_event(const set_flow& command,
+                     const std::optional<flow_policy>& before) {
+  auto out = new_event(command, "flow");
+  out.group = command.group;
+  out.queue = command.queue;
+  out.text = !command.policy ? "flow policy removed"
+             : before        ? "flow policy changed"
+                             : "flow policy set";
+  if (before)
+    out.before = to_json(*before);
+  if (command.policy)
+    out.after = to_json(*command.policy);
   return out;
 }
 

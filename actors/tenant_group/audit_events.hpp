@@ -16,6 +16,8 @@ events::event to_audit_event(const domain::delete_queue& command);
 events::event to_audit_event(const domain::move_group& command);
 events::event to_audit_event(const domain::subscribe_group& command);
 events::event to_audit_event(const domain::pause_group& command);
+events::event to_audit_event(const domain::set_flow& command,
+                             const std::optional<domain::flow_policy>& before);
 /// For a timer that is fired manually.
 events::event to_audit_event(const domain::transaction& command,
                              const domain::timer_op& fired);

@@ -29,6 +29,7 @@ using evictable_actor = sweepable_actor::extend<caf::reacts_to<evict>>;
 
 struct loaded_partition : loaded<partition_actor> {
   domain::partition_id id = 0;
+  bool was_stored = false; // when it was loaded
   recency_list<evictable_actor>::listing listing;
 };
 struct loaded_lease : loaded<lease_actor> {

@@ -16,6 +16,12 @@ void spend(size_t& rows, size_t used) {
   rows -= std::min(rows, used);
 }
 
+bool has_row(const persistence::store& store, const std::string& prefix) {
+  const auto rows = store.scan(prefix, key::prefix_end(prefix));
+  rows->seek(prefix);
+  return rows->valid();
+}
+
 } // namespace
 
 void group_scan::change_subscription(const persistence::store& store,
@@ -38,6 +44,18 @@ void group_scan::change_subscription(const persistence::store& store,
   }
   changes_.emplace_back(
     domain::change_group{tenant_, std::move(*stored), erased});
+}
+
+// What a deleted consumer group has in a queue, apart from its partitions.
+void group_scan::erase_queue_state(const persistence::store& store,
+                                   domain::queue_id queue) {
+  // A removal of partitions may write this cursor before the deletion applies.
+  const auto cursors = key::cursors_of(queue, group_);
+  if (store.get(key::accounts(queue)) && has_row(store, cursors))
+    changes_.emplace_back(
+      domain::erase_cursor{queue, domain::no_partition, group_, {}});
+  if (!move_->keeps_subscription && store.get(key::flow(queue, group_)))
+    changes_.emplace_back(domain::put_flow{queue, group_, std::nullopt});
 }
 
 // Deleting a consumer group affects only the partitions where it has a cursor.
@@ -99,6 +117,8 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
       last_partition_ = 0;
       if (!queues.erasing(tenant_, current_queue_))
         change_subscription(store, current_queue_);
+      if (deletes())
+        erase_queue_state(store, queue->record.id);
     }
     if (move_ && move_->partition) {
       if (auto id = domain::read_row<uint64_t>(

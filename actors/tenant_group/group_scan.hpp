@@ -41,6 +41,8 @@ private:
   }
   void change_subscription(const persistence::store& store,
                            const std::string& name);
+  void erase_queue_state(const persistence::store& store,
+                         domain::queue_id queue);
   bool scan_partitions(const persistence::store& store, domain::queue_id queue,
                        size_t& rows);
   bool scan_labels(const persistence::store& store, size_t& rows);

@@ -30,6 +30,8 @@ group_change_key(const domain::command& command) {
     return key_of(*subscribe);
   if (auto pause = std::get_if<domain::pause_group>(&command))
     return key_of(*pause);
+  if (auto flow = std::get_if<domain::set_flow>(&command))
+    return key_of(*flow);
   return std::nullopt;
 }
 

@@ -1,5 +1,6 @@
 #include "actors/tenant_group/leader_role.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 
 namespace queen::actors {
@@ -23,7 +24,9 @@ bool leader_role::lead(const leading& start) {
   context->epoch = start.epoch;
   context->consumers = start.consumers;
   auto& status = *base_->status;
-  status.clock.start(*context->env, start.last_stamp, start.clock_lag_us);
+  status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
+                     context->level() >= domain::recorded_lag_level);
+  context->leading_since = context->now();
   sequencer_ = std::make_unique<sequencer>(self_, context, start, recent_,
                                            event_retention_us_);
   leader_ = base_->self;

@@ -12,9 +12,11 @@ namespace queen::actors {
 struct option_field {
   std::string_view name;
   uint32_t domain::queue_options::*number =
-    nullptr; // exactly one of the three is set
+    nullptr; // exactly one of the pointers is set
   bool domain::queue_options::*flag = nullptr;
   std::string domain::queue_options::*text = nullptr;
+  double domain::queue_options::*real = nullptr;
+  uint64_t domain::queue_options::*size = nullptr;
 
   void copy(domain::queue_options& to,
             const domain::queue_options& from) const {
@@ -22,6 +24,10 @@ struct option_field {
       to.*text = from.*text;
     else if (flag)
       to.*flag = from.*flag;
+    else if (real)
+      to.*real = from.*real;
+    else if (size)
+      to.*size = from.*size;
     else
       to.*number = from.*number;
   }
@@ -31,6 +37,10 @@ struct option_field {
       options.*text = change.text;
     else if (flag)
       options.*flag = change.number != 0;
+    else if (real)
+      options.*real = change.value();
+    else if (size)
+      options.*size = static_cast<uint64_t>(change.value());
     else
       options.*number = change.number;
   }
@@ -62,6 +72,12 @@ inline constexpr option_field option_fields[] = {
    &domain::queue_options::retention_sink_hold},
   {"retentionSinkHoldMaxSeconds",
    &domain::queue_options::retention_sink_hold_max_seconds},
+  {.name = "unordered", .flag = &domain::queue_options::unordered},
+  {"idlePartitionSeconds", &domain::queue_options::idle_partition_seconds},
+  {.name = "retryBackoff", .real = &domain::queue_options::retry_backoff},
+  {"retryDelayMax", &domain::queue_options::retry_delay_max},
+  {.name = "retryJitter", .real = &domain::queue_options::retry_jitter},
+  {.name = "maxStoredBytes", .size = &domain::queue_options::max_stored_bytes},
 };
 
 } // namespace queen::actors

@@ -52,6 +52,10 @@ void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
                     context_->now() + int64_t{pop->timeout_ms} * 1000};
   message.released = std::move(released);
   message.hold = std::move(hold);
+  if (auto queue = pop->autopilot && pop->queue
+                     ? queues_.find(pop->tenant, *pop->queue)
+                     : nullptr)
+    message.unordered = queue->record.options.unordered;
   if (context_->env->manual() && pop->wait) {
     message.deadline = INT64_MAX;
     self_->delayed_send(self_, std::chrono::milliseconds(pop->timeout_ms),
@@ -128,6 +132,8 @@ void pop_router::route(route_to_queue routed) {
     (!pop || selector_matches({pop->command->name_space, pop->command->task},
                               labels_of(queue->record)));
   if (matches) {
+    if (pop)
+      pop->unordered = queue->record.options.unordered;
     auto group = registry_.consumer_group(queue->record.tenant,
                                           queue->record.name, routed.group);
     std::visit([&](auto& message) { self_->send(group, std::move(message)); },

@@ -21,6 +21,31 @@ bool enables_encryption(const domain::configure_queue& command) {
 
 } // namespace
 
+// The token is read first: a transaction gives it up after it has applied.
+bool queue_admin::has_partitions(const queue_table::entry& queue) const {
+  if (queue.push_token.use_count() > 1)
+    return true;
+  const auto prefix = domain::key::partitions_of(queue.record.id);
+  const auto rows =
+    context_->store->scan(prefix, domain::key::prefix_end(prefix));
+  rows->seek(prefix);
+  return rows->valid();
+}
+
+result<void>
+queue_admin::check_options(const domain::configure_queue& command) {
+  const auto options = queues_.options_after(command);
+  if (options.retry_backoff > 1 && options.retry_delay == 0)
+    return error{errc::bad_option,
+                 "retryBackoff above 1 needs a retryDelay above 0"};
+  const auto* queue = queues_.find(command.tenant, command.queue);
+  if (queue && queue->record.options.unordered != options.unordered &&
+      has_partitions(*queue))
+    return error{errc::bad_option,
+                 "unordered cannot be changed while the queue has partitions"};
+  return {};
+}
+
 void queue_admin::configure(const domain::configure_queue& command,
                             domain::reply_to client) {
   const bool encrypts = enables_encryption(command);
@@ -28,6 +53,8 @@ void queue_admin::configure(const domain::configure_queue& command,
     return client(error{errc::bad_option,
                         "encryptionEnabled needs QUEEN_ENCRYPTION_KEY, "
                         "which is not set on the leader"});
+  if (auto valid = check_options(command); !valid)
+    return log_.reply_after_barrier(std::move(client), valid.reason());
   auto known = queues_.find(command.tenant, command.queue);
   auto before = known ? std::optional{known->record} : std::nullopt;
   auto& record = queues_.configure(command, context_->now()).record;
@@ -102,6 +129,8 @@ queue_table::entry* queue_admin::owner(const domain::uuid& tenant,
                                        domain::partition_id partition) {
   auto cached = owner_cache_.find(partition);
   if (cached == owner_cache_.end()) {
+    if (registry_.is_removed(partition))
+      return nullptr;
     auto id = domain::read_row<uint64_t>(*context_->store,
                                          domain::key::owner(partition));
     if (!id)

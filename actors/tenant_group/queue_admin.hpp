@@ -36,8 +36,14 @@ public:
   /// The queue of a partition, or null if the tenant has no such partition.
   queue_table::entry* owner(const domain::uuid& tenant,
                             domain::partition_id partition);
+  queue_table& table() { return queues_; }
+  void forget_owner(domain::partition_id partition) {
+    owner_cache_.erase(partition);
+  }
 
 private:
+  result<void> check_options(const domain::configure_queue& command);
+  bool has_partitions(const queue_table::entry& queue) const;
   void announce(const domain::queue_record& queue);
   void notify_label_groups(const domain::queue_record& queue, bool matches);
 

@@ -11,6 +11,25 @@ namespace {
 // The lease time of a queue that configure created.
 constexpr uint32_t configured_lease_time = 300;
 
+domain::queue_options with_job_defaults(domain::queue_options options) {
+  options.idle_partition_seconds = 60;
+  options.retention_enabled = true;
+  options.completed_retention_seconds = 3600;
+  options.retry_delay = 1000;
+  options.retry_backoff = 2;
+  options.retry_jitter = 0.2;
+  options.delivery_limit = 5;
+  return options;
+}
+
+const domain::option_change* find_change(const domain::configure_queue& command,
+                                         std::string_view name) {
+  const auto found =
+    std::find_if(command.options.begin(), command.options.end(),
+                 [name](auto& change) { return change.name == name; });
+  return found == command.options.end() ? nullptr : &*found;
+}
+
 } // namespace
 
 bool set_option(domain::queue_options& o, const domain::option_change& c,
@@ -93,17 +112,39 @@ queue_table::entry& queue_table::ensure(const domain::uuid& tenant,
   return queues_[tenant][name] = std::move(e);
 }
 
-queue_table::entry& queue_table::configure(const domain::configure_queue& c,
-                                           domain::time_us now) {
-  bool fresh = find(c.tenant, c.queue) == nullptr;
-  auto& e = ensure(c.tenant, c.queue, now);
-  e.configured = true;
-  count_labels(e.record, false);
+domain::queue_options
+queue_table::options_after(const domain::configure_queue& command) {
+  const auto* current =
+    command.replace ? nullptr : find(command.tenant, command.queue);
+  const bool was_unordered = current && current->record.options.unordered;
+  const auto* order = find_change(command, "unordered");
+  const bool unordered = order ? order->number != 0 : was_unordered;
   domain::queue_options defaults;
   defaults.lease_time = configured_lease_time;
   defaults.retry_delay = retry_delay_ms_;
-  if (fresh || c.replace)
-    e.record.options = defaults;
+  if (unordered)
+    defaults = with_job_defaults(defaults);
+  auto options = current ? current->record.options : defaults;
+  if (unordered && !was_unordered && options.idle_partition_seconds == 0)
+    options.idle_partition_seconds = defaults.idle_partition_seconds;
+  for (auto& change : command.options)
+    set_option(options, change, defaults);
+  options.unordered = unordered;
+  // The caller has not asked for a backoff, so it must not cause an error.
+  if (!current && options.retry_delay == 0 &&
+      !find_change(command, "retryBackoff"))
+    options.retry_backoff = 1;
+  return options;
+}
+
+queue_table::entry& queue_table::configure(const domain::configure_queue& c,
+                                           domain::time_us now) {
+  bool fresh = find(c.tenant, c.queue) == nullptr;
+  auto options = options_after(c);
+  auto& e = ensure(c.tenant, c.queue, now);
+  e.configured = true;
+  count_labels(e.record, false);
+  e.record.options = std::move(options);
   if (fresh && (c.name_space || c.task))
     e.record.name_space = e.record.task = "";
   if (c.replace && !fresh) {
@@ -114,8 +155,6 @@ queue_table::entry& queue_table::configure(const domain::configure_queue& c,
     e.record.name_space = *c.name_space;
   if (c.task)
     e.record.task = *c.task;
-  for (auto& change : c.options)
-    set_option(e.record.options, change, defaults);
   count_labels(e.record, true);
   return e;
 }

@@ -10,6 +10,7 @@
 #include "config/error.hpp"
 
 #include <map>
+#include <memory>
 #include <vector>
 
 namespace queen::actors {
@@ -21,6 +22,8 @@ public:
     bool stored = false;     // until then, every push to it must create it
     bool configured = false; // a configure command stores it
     uint32_t creators = 0;   // the unfinished transactions that would create it
+    /// Transactions that may create a partition hold a copy.
+    std::shared_ptr<const void> push_token = std::make_shared<char>();
   };
 
   /// `retry_delay_ms`: of queues that do not say.
@@ -40,6 +43,8 @@ public:
                 domain::time_us now);
   domain::partition_id plan_partition() { return next_partition_++; }
 
+  /// The options that the queue would have after the command.
+  domain::queue_options options_after(const domain::configure_queue& change);
   /// Applies configure's merge or replace to the planned record.
   entry& configure(const domain::configure_queue& change, domain::time_us now);
 

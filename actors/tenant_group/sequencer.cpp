@@ -8,6 +8,7 @@
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
+#include "actors/tenant_group/partition_removal.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
 #include <limits>
@@ -82,6 +83,7 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
               *leases_, gc_}),
     subscriptions_(
       {self, context_, queues_, registry_, log_, launcher_, work_}),
+    flows_(self, context_, queues_, registry_, log_),
     pops_(self, context_, queues_, registry_, log_, leases_),
     steps_({self, context_, planner_, launcher_, pops_, keys_, work_}) {}
 
@@ -153,6 +155,17 @@ void sequencer::handle(const queue_creator_finished& message) {
     queue_admin_.on_creator_finished(queue);
 }
 
+void sequencer::handle(propose_removal& removal) {
+  if (confirm_removals(*removal.entry, *context_->store, queues_, registry_,
+                       queue_admin_))
+    self_->send(context_->raft,
+                propose{context_->epoch, std::move(removal.entry),
+                        std::move(removal.waiting)});
+  else
+    self_->send(context_->raft,
+                read_barrier{context_->epoch, std::move(removal.waiting)});
+}
+
 void sequencer::sweep() {
   auto progress = registry_.sweep();
   if (progress.finished && !gc_.pass_in_progress()) {
@@ -192,8 +205,10 @@ void sequencer::execute(const domain::commit_steps& command, request received) {
 
 template <>
 void sequencer::execute(const domain::pop& command, request received) {
-  if (command.explain)
+  if (command.explain) {
+    received.client = flows_.with_holds(command, std::move(received.client));
     return spawn_query(std::move(received));
+  }
   if (!command.state_namespace.empty() || command.per_partition != 0)
     raise_level_for(*received.command, *context_, log_);
   pops_.serve(share_command(received, command), std::move(received.client));
@@ -233,6 +248,17 @@ void sequencer::execute(const domain::subscribe_group& command,
 template <>
 void sequencer::execute(const domain::pause_group& command, request received) {
   subscriptions_.pause(command, std::move(received.client));
+}
+
+template <>
+void sequencer::execute(const domain::set_flow& command, request received) {
+  flows_.set(command, std::move(received.client));
+}
+
+template <>
+void sequencer::execute(const domain::describe_flow& command,
+                        request received) {
+  flows_.describe(command, std::move(received.client));
 }
 
 template <>

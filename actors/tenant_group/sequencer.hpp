@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/query/query_registry.hpp"
+#include "actors/tenant_group/flow_admin.hpp"
 #include "actors/tenant_group/loaded_actors.hpp"
 #include "actors/tenant_group/step_runner.hpp"
 #include "actors/tenant_group/subscription_admin.hpp"
@@ -44,6 +45,7 @@ public:
   }
   void handle(part_finished& part) { subscriptions_.on_part_finished(part); }
   void handle(series_decided& series) { steps_.on_decided(series); }
+  void handle(propose_removal& removal);
   void handle(const offer_passivation& offer) { registry_.on_offer(offer); }
   void handle(route_claim& claim) { pops_.route(std::move(claim)); }
   void handle(route_to_queue& routed) { pops_.route(std::move(routed)); }
@@ -90,6 +92,7 @@ private:
   transaction_launcher launcher_;
   transaction_planner planner_;
   subscription_admin subscriptions_;
+  flow_admin flows_;
   pop_router pops_;
   step_runner steps_;
 };

@@ -10,6 +10,7 @@
 
 #include "actors/consumer_group/consumer_group_actor.hpp"
 #include "actors/consumer_group/label_group_actor.hpp"
+#include "actors/janitor/janitor_actor.hpp"
 #include "actors/partition/partition_actor.hpp"
 #include "actors/protocol/leadership.hpp"
 #include "actors/replication/peer/peer_messages.hpp"
@@ -93,6 +94,8 @@ using tenant_group_actor = caf::typed_actor<
   caf::reacts_to<queue_creator_finished>,
   // A loaded actor has been idle.
   caf::reacts_to<offer_passivation>,
+  // The janitor has found idle partitions.
+  caf::reacts_to<propose_removal>,
   // A consumer group's claim, to be routed to the lease actor.
   caf::reacts_to<route_claim>,
   // Requests of label groups.

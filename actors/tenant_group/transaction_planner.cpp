@@ -1,7 +1,9 @@
 #include "actors/tenant_group/transaction_planner.hpp"
 
+#include "actors/domain/stored_rows.hpp"
 #include "actors/lease/lease_state.hpp"
 #include "actors/tenant_group/audit_events.hpp"
+#include "actors/tenant_group/job_names.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
 #include <algorithm>
@@ -63,6 +65,8 @@ transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
     command = fired;
   if (fired || (!command->kv.empty() && events::is_event(command->kv.back())))
     command = extract_events(*command, fired != nullptr, plan.preamble);
+  if (auto named = with_job_partitions(*command, parts_.queues.table()))
+    command = std::move(named);
   if (!command->removed.empty())
     plan.preamble.emplace_back(domain::erase_dead_letters{command->removed});
   plan.command = command;
@@ -195,14 +199,63 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
       "a queue or partition name is over " +
         std::to_string(domain::name_bytes_max) + " bytes");
   auto& queue = parts_.queues.ensure(command.tenant, push.queue);
+  if (queue.record.options.max_stored_bytes != 0 &&
+      is_full(state, queue.record))
+    return draft.add_rejection(
+      std::move(participant), domain::abort_reason::queue_full,
+      "queue '" + push.queue + "' has reached its maxStoredBytes");
   if (!queue.stored && state.created_queues_.insert(queue.record.id).second) {
     ++queue.creators;
     draft.plan->preamble.emplace_back(domain::put_queue{queue.record, true});
   }
   auto partition = parts_.registry.partition(queue, push.partition);
+  auto& tokens = draft.plan->push_tokens;
+  if (!partition.was_stored &&
+      (tokens.empty() || tokens.back() != queue.push_token))
+    tokens.push_back(queue.push_token);
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
   draft.add(std::move(participant), partition.handle, queue.record.options);
+}
+
+// A transaction that completes a message of the queue is let through, so that
+// workers can drain it.
+bool transaction_planner::is_full(progress& state,
+                                  const domain::queue_record& queue) {
+  const auto& command = *state.command_;
+  auto [known, inserted] = state.full_queues_.try_emplace(queue.id, false);
+  if (!inserted)
+    return known->second;
+  const auto accounts = domain::read_row<domain::queue_accounts>(
+    *parts_.context->store, domain::key::accounts(queue.id));
+  const auto completes = [&](const domain::ack_item& ack) {
+    auto owner = ack.status == domain::ack_status::completed
+                   ? parts_.queues.owner(command.tenant, ack.partition)
+                   : nullptr;
+    return owner && owner->record.id == queue.id;
+  };
+  known->second =
+    accounts && accounts->knows_bytes() &&
+    accounts->stored_bytes >= queue.options.max_stored_bytes &&
+    std::none_of(command.acks.begin(), command.acks.end(), completes);
+  if (known->second && !command.explain)
+    parts_.context->status->queue_full.add({queue.tenant, queue.name}, 1);
+  return known->second;
+}
+
+void transaction_planner::add_timers(progress& state) {
+  const auto& command = *state.command_;
+  if (auto item = find_overlong_timer(command, parts_.queues.table()))
+    return state.draft_.add_rejection(
+      {participant_kind::timer_wheel, {*item}},
+      domain::abort_reason::name_too_long,
+      "in an unordered queue, a timer's partition and txn together must be "
+      "shorter than " +
+        std::to_string(domain::name_bytes_max) + " bytes");
+  parts_.gc.track_timers(state.command_);
+  state.draft_.add(
+    {participant_kind::timer_wheel, all_items(command.timers.size())},
+    parts_.registry.timer_wheel());
 }
 
 void transaction_planner::finish(progress& state) {
@@ -211,11 +264,8 @@ void transaction_planner::finish(progress& state) {
   if (!command.kv.empty())
     draft.add({participant_kind::kv, all_items(command.kv.size())},
               parts_.registry.kv(command.tenant));
-  if (!command.timers.empty()) {
-    parts_.gc.track_timers(state.command_);
-    draft.add({participant_kind::timer_wheel, all_items(command.timers.size())},
-              parts_.registry.timer_wheel());
-  }
+  if (!command.timers.empty())
+    add_timers(state);
   if (auto& created = state.created_queues_; !created.empty())
     draft.plan->client = notify_before_reply(
       parts_.self,

@@ -54,6 +54,7 @@ public:
     uint32_t previous_slot_ = 0;         // of the previous item
     std::set<std::string> lease_groups_; // owns names in `lease_slots_`
     std::set<domain::queue_id> created_queues_;
+    std::map<domain::queue_id, bool> full_queues_; // of those with a limit
   };
 
   explicit transaction_planner(dependencies parts) : parts_(std::move(parts)) {}
@@ -72,6 +73,8 @@ private:
   void add_ack(progress& state, uint32_t item);
   void add_required_lease(progress& state, const domain::uuid& lease);
   void add_push(progress& state, uint32_t item);
+  bool is_full(progress& state, const domain::queue_record& queue);
+  void add_timers(progress& state);
   void finish(progress& state);
 
   dependencies parts_;

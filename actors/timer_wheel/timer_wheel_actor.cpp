@@ -22,6 +22,7 @@ constexpr domain::time_us second = 1000000;
 constexpr domain::time_us for_ever = 100ll * 365 * 86400 * second;
 constexpr domain::time_us backoff_max = 60 * second;
 constexpr uint32_t attempts_max = 5;
+constexpr domain::time_us full_queue_backoff_max = 10 * second;
 // Ids of the wheel's own entries; the tenant group's count up from 1.
 constexpr sequence_number own_calls = sequence_number{1} << 62;
 
@@ -63,6 +64,7 @@ private:
     sequence_number call;
     fire what;
     std::string why;
+    bool queue_full = false; // that is no reason to give up
   };
 
   /// What waits for its timers.
@@ -232,7 +234,9 @@ void running_wheel::ended(const fire_ended& what) {
     auto call = ++last_call_;
     auto which = fire.which;
     if (auto now = timers_.enter(
-          call, {which}, refused_fire{call, std::move(fire), reply->error}))
+          call, {which},
+          refused_fire{call, std::move(fire), reply->error,
+                       reply->reason == domain::abort_reason::queue_full}))
       go_on(*now);
   } else if (!reply->pushes.empty() && !reply->pushes[0].duplicate) {
     context_->status->own_pushes.add(fire.which.tenant, fire.which.queue);
@@ -255,7 +259,7 @@ running_wheel::record_refusal(const refused_fire& what) {
   auto queue = find_queue_id(*context_->store, which.tenant, which.queue);
   auto entry = std::make_shared<domain::log_entry>();
   entry->stamp = now;
-  if (record->attempts >= attempts_max && queue != 0) {
+  if (record->attempts >= attempts_max && queue != 0 && !what.queue_full) {
     domain::file_timer_dead_letter letter;
     letter.tenant = which.tenant;
     letter.id = context_->env->new_uuid();
@@ -272,7 +276,9 @@ running_wheel::record_refusal(const refused_fire& what) {
         domain::put_timer{which.tenant, std::move(**next)});
   } else {
     auto shift = std::min<uint32_t>(record->attempts - 1, 6);
-    record->deliver_at = now + std::min(backoff_max, second << shift);
+    record->deliver_at =
+      now + std::min(what.queue_full ? full_queue_backoff_max : backoff_max,
+                     second << shift);
     entry->effects.push_back(
       domain::put_timer{which.tenant, std::move(*record)});
   }

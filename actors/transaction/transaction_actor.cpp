@@ -236,7 +236,7 @@ void transaction_impl::commit(open_transaction& open,
       if (auto put = std::get_if<domain::put_cursor>(&effect);
           put && put->cursor.lease_id.nil())
         series_->released.push_back(
-          {put->partition, put->group, put->cursor.cursor});
+          {put->partition, put->group, put->cursor.cursor, put->closed_lease});
   auto hold = series_hold();
   auto waiting = listen_for(open);
   waiting->participants.reserve(plan.actors.size());
@@ -324,6 +324,7 @@ void transaction_impl::reply(open_transaction& open, domain::reply result) {
   }
   open.replied = true;
   ++replied_;
+  open.plan->push_tokens.clear();
   open.plan->client(std::move(result));
 }
 

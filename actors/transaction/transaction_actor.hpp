@@ -31,6 +31,8 @@ struct transaction_plan {
   domain::reply_to client;
   /// More transactions may follow, until `end_series`.
   bool in_series = false;
+  /// Held until the reply, for each queue in which it may create a partition.
+  std::vector<std::shared_ptr<const void>> push_tokens;
 };
 
 struct begin_transaction {

@@ -25,6 +25,8 @@ std::string_view to_string(domain::abort_reason reason) {
     return "name_too_long";
   case abort_reason::internal:
     return "internal";
+  case abort_reason::queue_full:
+    return "queue_full";
   }
   return "internal";
 }
@@ -66,6 +68,8 @@ unsigned status_of(domain::abort_reason reason) {
     return 400;
   case abort_reason::internal:
     return 500;
+  case abort_reason::queue_full:
+    return 429;
   }
   return 500;
 }
@@ -89,6 +93,8 @@ http_response operation_error(unsigned status, std::string_view code,
 }
 
 http_response render_operation_abort(const domain::transaction_reply& reply) {
+  if (reply.reason == domain::abort_reason::queue_full)
+    return render_operation_error({errc::queue_full, reply.error});
   return operation_error(status_of(reply.reason), to_string(reply.reason),
                          to_string(reply.reason), abort_message(reply));
 }
@@ -100,6 +106,13 @@ http_response render_operation_error(const error& failure) {
                            : std::string_view{failure.detail});
   add_retry_after(response, failure.code);
   return response;
+}
+
+std::string_view full_queue_of(const domain::transaction& command,
+                               const domain::transaction_reply& reply) {
+  const size_t push = reply.failed_index.value_or(0) - command.acks.size();
+  return push < command.pushes.size() ? command.pushes[push].queue
+                                      : std::string_view{};
 }
 
 http_response render_abort(const domain::transaction_reply& reply) {

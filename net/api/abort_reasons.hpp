@@ -26,4 +26,8 @@ http_response operation_error(unsigned status, std::string_view code,
 http_response render_operation_abort(const domain::transaction_reply& reply);
 http_response render_operation_error(const error& failure);
 
+/// The queue that rejected the transaction with `queue_full`.
+std::string_view full_queue_of(const domain::transaction& command,
+                               const domain::transaction_reply& reply);
+
 } // namespace queen::net

@@ -129,6 +129,16 @@ public:
     return require_queue(scope_, command.queue);
   }
 
+  result<void> operator()(const domain::set_flow& command) {
+    TRY(require_group(scope_, command.group));
+    return require_queue(scope_, command.queue);
+  }
+
+  result<void> operator()(const domain::describe_flow& command) {
+    TRY(require_group(scope_, command.group));
+    return require_queue(scope_, command.queue);
+  }
+
   // -- dead letters -----------------------------------------------------------
 
   result<void> operator()(const domain::replay_dead_letters& command) {

@@ -109,11 +109,11 @@ inline constexpr size_t members_of_7<domain::transaction_reply> = 2;
 template <>
 inline constexpr size_t members_of_7<domain::popped_partition> = 1;
 template <>
-inline constexpr size_t members_of_7<domain::pop_reply> = 1;
+inline constexpr size_t members_of_7<domain::pop_reply> = 2;
 template <>
 inline constexpr size_t members_of_7<domain::extend_reply> = 1;
 template <>
-inline constexpr size_t members_of_7<domain::push_item> = 1;
+inline constexpr size_t members_of_7<domain::push_item> = 2;
 template <>
 inline constexpr size_t members_of_7<domain::timer_op> = 2;
 template <>
@@ -123,7 +123,7 @@ inline constexpr size_t members_of_7<domain::replay_dead_letter> = 1;
 template <>
 inline constexpr size_t members_of_7<domain::replay_dead_letters> = 1;
 template <>
-inline constexpr size_t members_of_7<domain::cursor_record> = 2;
+inline constexpr size_t members_of_7<domain::cursor_record> = 3;
 template <>
 inline constexpr size_t members_of_7<domain::group_record> = 1;
 template <>
@@ -140,6 +140,14 @@ template <>
 inline constexpr size_t members_of_7<domain::held_partition> = 1;
 template <>
 inline constexpr size_t members_of_7<domain::replays_reply> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::queue_options> = 6;
+template <>
+inline constexpr size_t members_of_7<domain::option_change> = 1;
+template <>
+inline constexpr size_t members_of_7<domain::partition_row> = 3;
+template <>
+inline constexpr size_t members_of_7<domain::trim_partition> = 1;
 
 class filler {
 public:

@@ -20,6 +20,8 @@ struct push_item {
   std::string producer_sub;   // empty: null on the wire
   std::string headers;        // a JSON object; empty: none
   std::string replay_of = {}; // an encoded replay_origin; empty: not a copy
+  /// The partition's name is complete even in an unordered queue.
+  bool exact_partition = false;
 
   /// The client gave no transaction id.
   bool has_generated_id() const { return transaction_id.empty(); }
@@ -37,6 +39,7 @@ void describe(Codec& field, push_item& x) {
   field(x.producer_sub);
   field.since(3, x.headers);
   field.since(7, x.replay_of);
+  field.since(7, x.exact_partition);
 }
 
 struct push_result {

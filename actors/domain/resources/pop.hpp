@@ -12,6 +12,8 @@ namespace queen::domain {
 
 enum class subscription_mode : uint8_t { from_new, all, timestamp };
 
+inline constexpr uint32_t pop_partitions_max = 64;
+
 struct pop {
   uuid request_id;
   uuid tenant;
@@ -112,6 +114,8 @@ struct pop_reply {
   bool filters = false;
   /// Parallel to `partitions` if the pop asked for it, otherwise empty.
   std::vector<partition_key_state> state = {};
+  /// The number of partitions that an autopilot pop was allowed; 0: the pop's.
+  uint32_t partitions_max = 0;
 };
 template <class Codec>
 void describe(Codec& field, pop_reply& x) {
@@ -121,6 +125,7 @@ void describe(Codec& field, pop_reply& x) {
   field.since(3, x.conflates);
   field.since(3, x.filters);
   field.since(7, x.state);
+  field.since(7, x.partitions_max);
 }
 
 /// Why a partition delivers nothing to a group, in the order of the API's
@@ -133,7 +138,9 @@ enum class hold_reason : uint8_t {
   window,
   filtered,
   ready, // nothing does
-  older
+  older,
+  rate_limit,
+  concurrency_limit
 };
 
 /// A partition that has messages for the group.
@@ -153,7 +160,7 @@ void describe(Codec& field, held_partition& x) {
   field(x.partition);
   field(x.id);
   field(x.pending);
-  field.choice(x.reason, hold_reason::older);
+  field.choice(x.reason, hold_reason::concurrency_limit);
   field(x.until);
   field(x.lease_id);
   field.since(7, x.approximate);

@@ -17,6 +17,9 @@ struct option_change {
   bool reset = false;
   uint32_t number = 0; // booleans as 0 and 1
   std::string text;
+  double real = 0; // if not 0, a value that `number` cannot hold
+
+  double value() const { return real != 0 ? real : number; }
 };
 
 struct configure_queue {

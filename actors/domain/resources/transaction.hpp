@@ -78,7 +78,8 @@ enum class abort_reason : uint8_t {
   payload_too_large,
   too_large,
   name_too_long,
-  internal
+  internal,
+  queue_full
 };
 
 /// One participant's vote on an explained transaction.
@@ -92,7 +93,7 @@ template <class Codec>
 void describe(Codec& field, vote_view& x) {
   field(x.actor);
   field(x.kind);
-  field.choice(x.reason, abort_reason::internal);
+  field.choice(x.reason, abort_reason::queue_full);
   field(x.took_us);
 }
 
@@ -137,7 +138,7 @@ struct transaction_reply {
 };
 template <class Codec>
 void describe(Codec& field, transaction_reply& x) {
-  field.choice(x.reason, abort_reason::internal);
+  field.choice(x.reason, abort_reason::queue_full);
   field(x.error);
   field(x.failed_kv);
   field(x.lost);

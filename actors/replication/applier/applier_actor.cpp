@@ -63,7 +63,8 @@ private:
 
 bool affects_tenant_group(const applied_entry& entry) {
   return !entry.queues.empty() || !entry.erased_queues.empty() ||
-         !entry.trims.empty() || !entry.changed_groups.empty();
+         !entry.trims.empty() || !entry.changed_groups.empty() ||
+         !entry.erased_partitions.empty() || !entry.queues_with_idle.empty();
 }
 
 class applier_impl {

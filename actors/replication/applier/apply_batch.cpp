@@ -17,6 +17,7 @@ result<void> apply_batch::load() {
     const auto next = TRY(rows.read(key::meta(ids->row_name), decode_number));
     ids->next = next.value_or(1);
   }
+  TRY(accounts.load(rows.store()));
   return changes.load();
 }
 
@@ -30,6 +31,7 @@ result<void> apply_batch::write() {
   for (auto* ids : {&queue_ids, &partition_ids})
     if (std::exchange(ids->changed, false))
       rows.put_unread(key::meta(ids->row_name), encode_number(ids->next));
+  accounts.write(rows, level);
   TRY(rows.write());
   heads.trim();
   return {};

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/applied_entry.hpp"
+#include "actors/replication/applier/account_book.hpp"
 #include "actors/replication/applier/change_index.hpp"
 #include "actors/replication/applier/partition_heads.hpp"
 #include "actors/replication/applier/pending_rows.hpp"
@@ -58,6 +59,7 @@ struct apply_batch {
   pending_rows rows;
   partition_heads heads;
   change_index changes;
+  account_book accounts;
   format_level level = first_level;
   domain::time_us clock_lag_us = 0;
   uint64_t newest_outcome_range = 0;

@@ -1,4 +1,5 @@
-// Applies cursors, leases and the subscriptions of consumer groups.
+// Applies the cursors, leases, subscriptions and flow policies of consumer
+// groups.
 
 #include "actors/replication/applier/apply_effects.hpp"
 
@@ -105,6 +106,20 @@ result<void> apply_effect(apply_context& context, const change_group& effect) {
     batch.rows.erase_unread(row_key);
   else
     batch.rows.put_unread(row_key, encode(group, batch.level));
+  return {};
+}
+
+result<void> apply_effect(apply_context& context, const put_flow& effect) {
+  auto& batch = context.batch;
+  const auto queue = TRY(batch.find_queue(effect.queue));
+  if (!queue)
+    return {};
+  const auto row_key = key::flow(effect.queue, effect.group);
+  if (effect.policy)
+    batch.rows.put_unread(row_key, encode(*effect.policy, batch.level));
+  else
+    batch.rows.erase_unread(row_key);
+  context.out.flows.push_back(effect);
   return {};
 }
 

@@ -70,16 +70,31 @@ result<void> apply_effect(apply_context& context,
     row.pushed_at = message.created_at;
     row.replay_of = message.replay_of;
   }
-  batch.rows.put_unread(key::dead_letter(effect.queue, effect.id),
-                        encode(row, batch.level));
+  const auto row_key = key::dead_letter(effect.queue, effect.id);
+  if (!counts_dead_letter(batch, effect.queue, row_key)) {
+    batch.rows.put_unread(row_key, encode(row, batch.level));
+    return {};
+  }
+  if (!batch.rows.get(row_key))
+    TRY(account_dead_letter(context, effect.queue, row, 1));
+  batch.rows.put(row_key, encode(row, batch.level));
   return {};
 }
 
 result<void> apply_effect(apply_context& context,
                           const erase_dead_letters& effect) {
-  for (const auto& dead_letter : effect.dead_letters)
-    context.batch.rows.erase_unread(
-      key::dead_letter(dead_letter.queue, dead_letter.id));
+  auto& batch = context.batch;
+  for (const auto& [queue, id] : effect.dead_letters) {
+    const auto row_key = key::dead_letter(queue, id);
+    if (!counts_dead_letter(batch, queue, row_key)) {
+      batch.rows.erase_unread(row_key);
+      continue;
+    }
+    const auto letter = TRY(batch.rows.read(row_key, decode_dead_letter));
+    if (letter)
+      TRY(account_dead_letter(context, queue, *letter, -1));
+    batch.rows.erase(row_key);
+  }
   return {};
 }
 

@@ -22,6 +22,7 @@ result<void> apply_effect(apply_context&, const domain::erase_cursor&);
 result<void> apply_effect(apply_context&, const domain::end_lease&);
 result<void> apply_effect(apply_context&, const domain::put_group&);
 result<void> apply_effect(apply_context&, const domain::change_group&);
+result<void> apply_effect(apply_context&, const domain::put_flow&);
 
 // apply_kv.cpp
 result<void> apply_effect(apply_context&, const domain::put_kv&);
@@ -46,6 +47,26 @@ result<void> apply_effect(apply_context&, const domain::put_trace&);
 // apply_retention.cpp
 result<void> apply_effect(apply_context&, const domain::trim_partition&);
 result<void> apply_effect(apply_context&, const domain::end_rows&);
+
+// apply_accounts.cpp
+result<void> apply_effect(apply_context&, const domain::survey_queue&);
+
+/// Starts the accounts that the queue's options need. A queue that `is_new` has
+/// nothing to survey.
+void open_accounts(apply_context&, const domain::queue_record&, bool is_new);
+/// Call before the head's row reflects the append.
+void account_append(apply_batch&, partition_head&, const domain::block_ptr&);
+/// Call after the head's row reflects the trim.
+void account_trim(apply_context&, partition_head&, uint64_t erased_bytes);
+/// Whether the dead letter with this key counts towards its partition.
+bool counts_dead_letter(const apply_batch&, domain::queue_id,
+                        std::string_view row_key);
+/// `change` is 1 or -1.
+result<void> account_dead_letter(apply_context&, domain::queue_id,
+                                 const domain::dead_letter_row&, int change);
+
+// apply_partition_removal.cpp
+result<void> apply_effect(apply_context&, const domain::erase_partitions&);
 
 // apply_queue_delete.cpp
 result<void> apply_effect(apply_context&, const domain::erase_queue&);

@@ -23,6 +23,7 @@ result<void> apply_effect(apply_context& context, const put_queue& effect) {
       return {};
     }
   }
+  open_accounts(context, queue, !batch.rows.get(key::queue_by_id(queue.id)));
   batch.rows.put(record_key, encode(queue, batch.level));
   batch.rows.put(key::queue_by_id(queue.id),
                  encode(queue_address{queue.tenant, queue.name}, batch.level));
@@ -84,6 +85,9 @@ result<void> apply_effect(apply_context& context,
   batch.rows.put_unread(
     key::append(applied.queue, applied.partition, applied.first), encoded);
   batch.space.appended_bytes += encoded.bytes.size();
+  auto block = append_block::parse(encoded, applied.first);
+  ENSURE(block && (*block)->end() == applied.end);
+  account_append(batch, *head, *block);
   if (row.log_start == row.next)
     batch.move_retention(*head, applied.created_at);
   row.next = applied.end;
@@ -92,8 +96,6 @@ result<void> apply_effect(apply_context& context,
   batch.heads.mark_changed(*head);
   applied.log_start = row.log_start;
   applied.rows_from = row.rows_from;
-  auto block = append_block::parse(encoded, applied.first);
-  ENSURE(block && (*block)->end() == applied.end);
   applied.block = std::move(*block);
   return {};
 }

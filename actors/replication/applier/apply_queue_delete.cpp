@@ -133,8 +133,13 @@ result<void> apply_effect(apply_context& context, const erase_queue& effect) {
   for (const auto& prefix :
        {key::partitions_of(queue), key::partition_names_of(queue),
         key::appends_of_queue(queue), key::cursors_of_queue(queue),
-        key::dead_letters_of(queue), key::retention_index_of(queue)})
+        key::dead_letters_of(queue), key::retention_index_of(queue),
+        key::flows_of(queue)})
     rows.erase_prefix(prefix, written);
+  if (batch.accounts.drop(queue)) {
+    rows.erase_unread(key::accounts(queue));
+    rows.erase_prefix(key::idle_index_of(queue), written);
+  }
   rows.erase(key::queue_by_id(queue));
   const auto marker = deleted_queue_key(queue);
   rows.put(marker, "");

@@ -81,6 +81,7 @@ result<void> apply_effect(apply_context& context,
     list_at = std::min(list_at, context.out.stamp);
   batch.move_retention(*head, row.rows_from < row.next ? list_at : 0);
   batch.heads.mark_changed(*head);
+  account_trim(context, *head, effect.erased_bytes);
   context.out.trims.push_back(
     {effect.queue, effect.partition, row.log_start, row.rows_from});
   return {};

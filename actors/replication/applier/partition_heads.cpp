@@ -45,6 +45,11 @@ void partition_heads::drop(order::iterator target) {
   order_.erase(target);
 }
 
+void partition_heads::erase(domain::partition_id partition) {
+  if (const auto found = index_.find(partition); found != index_.end())
+    drop(found->second);
+}
+
 void partition_heads::clear() {
   order_.clear();
   index_.clear();

@@ -25,7 +25,7 @@ public:
 
   explicit partition_heads(size_t capacity) : capacity_(capacity) {}
 
-  /// Null on a cache miss. Valid until `drop_queue` or `trim`.
+  /// Null on a cache miss. Valid until it is dropped or trimmed.
   head* find(domain::queue_id queue, domain::partition_id partition);
   head& add(domain::queue_id queue, domain::partition_id partition,
             domain::partition_row row);
@@ -42,6 +42,8 @@ public:
   template <class Visitor>
   void drop_queue(domain::queue_id queue, Visitor visit);
 
+  /// Drops the partition's head, modified or not.
+  void erase(domain::partition_id partition);
   /// Drops all heads, modified or not.
   void clear();
 

@@ -18,7 +18,6 @@ namespace queen::net {
 namespace {
 
 constexpr uint32_t pop_timeout_ms_max = 60000;
-constexpr uint32_t pop_partitions_max = 64;
 // How many partitions an autopilot pop claims: enough that a queue of many
 // small partitions does not need one request for each.
 constexpr uint32_t autopilot_partitions = 16;
@@ -65,7 +64,7 @@ void read_batch_size(query_reader& in, domain::pop& out) {
     in.integer("batch", 1, UINT32_MAX).value_or(out.batch));
   out.per_partition = static_cast<uint32_t>(
     in.integer("perPartition", 1, UINT32_MAX).value_or(0));
-  auto partitions = in.integer("partitions", 1, pop_partitions_max);
+  auto partitions = in.integer("partitions", 1, domain::pop_partitions_max);
   bool autopilot = in.boolean("autopilot").value_or(false);
   if (out.partition)
     return; // the path names the only partition
@@ -214,7 +213,8 @@ void write_pop_fields(json_writer& out, const domain::pop& command,
   if (command.autopilot)
     out.key("autopilot")
       .begin_object()
-      .number("partitions", command.partitions)
+      .number("partitions", reply.partitions_max != 0 ? reply.partitions_max
+                                                      : command.partitions)
       .number("batch", command.batch)
       .number("waitMs", command.wait ? command.timeout_ms : 0)
       .end_object();
@@ -381,7 +381,7 @@ HeldBack = {
   partitionId: digits
   pending: int
   approximate?: bool "the filter was not applied to every message: pending may be too high"
-  state: 'leased' | 'retry delay' | 'paused' | 'delayed' | 'window' | 'filtered' | 'ready' | 'older'
+  state: 'leased' | 'retry delay' | 'paused' | 'delayed' | 'window' | 'filtered' | 'ready' | 'older' | 'rate limit' | 'concurrency limit'
   until: time | null
   leaseId: uuid | null
 }
@@ -542,6 +542,10 @@ std::string_view hold_name(domain::hold_reason reason) {
     return "ready";
   case domain::hold_reason::older:
     return "older";
+  case domain::hold_reason::rate_limit:
+    return "rate limit";
+  case domain::hold_reason::concurrency_limit:
+    return "concurrency limit";
   }
   return "";
 }

@@ -11,6 +11,27 @@ namespace queen::net {
 
 namespace {
 
+/// Nothing if the response has a result for each item.
+std::optional<http_response>
+render_push_rejection(const domain::transaction& command,
+                      const domain::transaction_reply& reply) {
+  if (reply.reason == domain::abort_reason::internal)
+    return render_abort(reply);
+  if (reply.reason == domain::abort_reason::name_too_long)
+    return error_response(errc::bad_request, reply.error);
+  if (reply.reason != domain::abort_reason::queue_full)
+    return std::nullopt;
+  json_writer out;
+  out.begin_object()
+    .text("error", reply.error)
+    .text("code", to_string(errc::queue_full))
+    .text("queue", full_queue_of(command, reply))
+    .end_object();
+  http_response response{status_of(errc::queue_full), out.take(), {}};
+  add_retry_after(response, errc::queue_full);
+  return response;
+}
+
 std::optional<json_value> payload_of(const fields& item, push_form form) {
   auto payload = item.any("payload");
   if (!payload && form == push_form::in_transaction)
@@ -26,8 +47,8 @@ http_response render_push_counts(const domain::command& command,
     return render_error(*failure);
   auto& transaction = std::get<domain::transaction>(command);
   auto& reply = std::get<domain::transaction_reply>(any_reply);
-  if (reply.reason == domain::abort_reason::internal)
-    return render_abort(reply);
+  if (auto rejection = render_push_rejection(transaction, reply))
+    return std::move(*rejection);
   bool aborted = reply.reason != domain::abort_reason::none;
   auto count = transaction.pushes.size();
   auto duplicate = static_cast<size_t>(
@@ -77,8 +98,8 @@ parsed<domain::transaction> parse_push(const request_context& request,
 [[gnu::flatten]] http_response
 render_push(const domain::transaction& command,
             const domain::transaction_reply& reply) {
-  if (reply.reason == domain::abort_reason::internal)
-    return render_abort(reply);
+  if (auto rejection = render_push_rejection(command, reply))
+    return std::move(*rejection);
   bool aborted = reply.reason != domain::abort_reason::none ||
                  reply.pushes.size() != command.pushes.size();
   json_writer out{command.pushes.size() * 280 + 16};
@@ -121,6 +142,7 @@ Pushed = {
   offset?: int
   error?: text
 }
+PushError = {error: text, code?: text, queue?: text "the queue that is full"}
 PushCounts = {count: int, queued: int, duplicate: int, error: text | null}
 )";
 
@@ -134,6 +156,7 @@ constexpr route push_routes[] = {
     .summary = "Appends messages to their partitions",
     .body = "{items: [PushItem]} or 'application/octet-stream'",
     .responses = "201: [Pushed] | PushCounts",
+    .error_body = "PushError",
     .idempotency_key = true}},
 };
 

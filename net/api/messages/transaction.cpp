@@ -65,6 +65,9 @@ void write_rollback(json_writer& out, const domain::transaction& command,
       .raw("value", reply.lost.value);
   else if (reply.failed_index)
     out.number("failedIndex", *reply.failed_index);
+  if (reply.reason == domain::abort_reason::queue_full)
+    out.text("code", to_string(errc::queue_full))
+      .text("queue", full_queue_of(command, reply));
   end_failure(out);
 }
 
@@ -173,7 +176,12 @@ http_response render_transaction(const domain::transaction& command,
   if (reply.reason != domain::abort_reason::none || command.short_reply) {
     json_writer out;
     write_short_result(out, command, reply);
-    return {200, out.take(), {}};
+    http_response response{200, out.take(), {}};
+    if (reply.reason == domain::abort_reason::queue_full) {
+      response.status = status_of(errc::queue_full);
+      add_retry_after(response, errc::queue_full);
+    }
+    return response;
   }
   json_writer out{expected_bytes(command, reply)};
   out.begin_object()
@@ -378,6 +386,8 @@ Verdict = {
   success: bool
   reason?: text "why the transaction rolled back; one of a closed set"
   error?: text
+  code?: text "queue_full, in the result of a step"
+  queue?: text "the queue that is full"
   results: [StepResult]
   ok?: bool
   acked?: int "in a short response, like the other counts"
@@ -399,6 +409,8 @@ TransactionError = {
   reason?: text
   code?: text
   error: text
+  queue?: text "the queue that is full"
+  failedIndex?: int
   results?: [any]
 }
 )";

@@ -4,6 +4,9 @@
 #include "net/api/route.hpp"
 
 #include <algorithm>
+#include <cmath>
+
+#include <fmt/format.h>
 
 namespace queen::net {
 
@@ -15,10 +18,10 @@ constexpr int64_t any_number = UINT32_MAX;
 
 // Larger values are clamped.
 constexpr int64_t pop_wait_ms_max = 60000;
-constexpr int64_t week_ms = 7ll * 86400 * 1000;
+// The largest whole number that every JSON parser keeps exact.
+constexpr int64_t exact_integer_max = (int64_t{1} << 53) - 1;
 
-/// One queue option. Exactly one of `number`, `flag` and `text` points to its
-/// field.
+/// One queue option. Exactly one of the pointers is set.
 struct option_spec {
   std::string_view name;
   uint32_t queue_options::*number = nullptr;
@@ -27,6 +30,9 @@ struct option_spec {
   int64_t max = seconds_max;
   std::string_view unit = "seconds";
   std::string queue_options::*text = nullptr;
+  double queue_options::*real = nullptr;
+  uint64_t queue_options::*size = nullptr;
+  bool allows_zero = false; // below `min`, to turn the option off
 };
 
 constexpr option_spec option_specs[] = {
@@ -45,7 +51,7 @@ constexpr option_spec option_specs[] = {
   {"maxWaitTimeSeconds", &queue_options::max_wait_time_seconds},
   {"encryptionEnabled", nullptr, &queue_options::encryption_enabled},
   {"priority", &queue_options::priority, nullptr, 0, any_number, ""},
-  {"retryDelay", &queue_options::retry_delay, nullptr, 0, week_ms,
+  {"retryDelay", &queue_options::retry_delay, nullptr, 0, domain::week_ms,
    "milliseconds"},
   {"ttl", &queue_options::ttl},
   {"maxSize", &queue_options::max_size, nullptr, 0, any_number, ""},
@@ -56,6 +62,24 @@ constexpr option_spec option_specs[] = {
    &queue_options::retention_sink_hold},
   {"retentionSinkHoldMaxSeconds",
    &queue_options::retention_sink_hold_max_seconds},
+  {.name = "unordered", .flag = &queue_options::unordered},
+  {.name = "idlePartitionSeconds",
+   .number = &queue_options::idle_partition_seconds,
+   .min = 60,
+   .allows_zero = true},
+  {.name = "retryBackoff",
+   .min = 1,
+   .max = 10,
+   .real = &queue_options::retry_backoff},
+  {"retryDelayMax", &queue_options::retry_delay_max, nullptr, 0,
+   domain::week_ms, "milliseconds"},
+  {.name = "retryJitter", .max = 1, .real = &queue_options::retry_jitter},
+  {.name = "maxStoredBytes",
+   .min = 1 << 20,
+   .max = exact_integer_max,
+   .unit = "bytes",
+   .size = &queue_options::max_stored_bytes,
+   .allows_zero = true},
 };
 
 /// Accepted and echoed for clients that set them.
@@ -93,6 +117,36 @@ private:
   std::optional<fields> nested_;
 };
 
+double read_fraction(fields& in, const option_spec& spec, json_value value) {
+  const auto number = value.number().value_or(domain::number{false, 0, -1});
+  const auto real =
+    number.integral ? static_cast<double>(number.integer) : number.real;
+  if (real >= static_cast<double>(spec.min) &&
+      real <= static_cast<double>(spec.max))
+    return real;
+  in.fail(spec.name,
+          fmt::format("must be a number from {} to {}", spec.min, spec.max));
+  return 0;
+}
+
+double read_zero_or_integer(fields& in, const option_spec& spec,
+                            json_value value) {
+  const auto number = value.integer().value_or(-1);
+  if (number == 0 || (number >= spec.min && number <= spec.max))
+    return static_cast<double>(number);
+  in.fail(spec.name,
+          integer_range_message(spec.min, spec.max, spec.unit) + ", or 0");
+  return 0;
+}
+
+/// `real` needs format level 7, so it is used only where `number` cannot be.
+void set_value(domain::option_change& change, double value) {
+  if (value == std::floor(value) && value <= UINT32_MAX)
+    change.number = static_cast<uint32_t>(value);
+  else
+    change.real = value;
+}
+
 void read_option(option_sources& sources, const option_spec& spec,
                  const limits& bounds, domain::configure_queue& out) {
   auto& in = sources.source_of(spec.name);
@@ -112,6 +166,10 @@ void read_option(option_sources& sources, const option_spec& spec,
         !bounds.encrypts)
       in.fail(spec.name,
               "requires QUEEN_ENCRYPTION_KEY, which is not set on this node");
+  } else if (spec.real) {
+    set_value(change, read_fraction(in, spec, *value));
+  } else if (spec.allows_zero) {
+    set_value(change, read_zero_or_integer(in, spec, *value));
   } else {
     auto number = in.optional_integer(spec.name, spec.min, spec.max, spec.unit);
     if (spec.number == &queue_options::min_pop_wait_time && number)
@@ -186,6 +244,12 @@ std::vector<std::string> option_warnings(const queue_options& options) {
         (spec.number == &queue_options::retention_seconds ||
          spec.number == &queue_options::completed_retention_seconds))
       out.push_back(name + " has no effect unless retentionEnabled is true");
+    if (spec.number == &queue_options::idle_partition_seconds &&
+        options.max_wait_time_seconds == 0 &&
+        (!options.retention_enabled ||
+         (options.retention_seconds == 0 &&
+          options.completed_retention_seconds == 0)))
+      out.push_back(name + " has no effect without retention");
   }
   return out;
 }
@@ -238,6 +302,12 @@ QueueOptions = {
   minPopWaitTime: int
   retentionSinkHold: text
   retentionSinkHoldMaxSeconds: int
+  unordered: bool "every message gets its own partition"
+  idlePartitionSeconds: int "removes empty partitions after this time; 0: never"
+  retryBackoff: number "the factor between successive retry delays"
+  retryDelayMax: int "milliseconds"
+  retryJitter: number "the share of a retry delay that may be taken off"
+  maxStoredBytes: int "pushes are rejected at this size; 0: no limit"
 }
 )";
 
@@ -278,6 +348,10 @@ void write_options(json_writer& out, const queue_options& options) {
       out.boolean(spec.name, options.*spec.flag);
     else if (spec.text)
       out.text(spec.name, options.*spec.text);
+    else if (spec.real)
+      out.raw(spec.name, fmt::to_string(options.*spec.real));
+    else if (spec.size)
+      out.number(spec.name, options.*spec.size);
     else
       out.number(spec.name, options.*spec.number);
   out.end_object();

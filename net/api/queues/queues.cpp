@@ -3,6 +3,7 @@
 #include "actors/domain/tenant_keys.hpp"
 #include "actors/query/depth.hpp"
 #include "actors/query/long_read.hpp"
+#include "actors/query/stored_bytes.hpp"
 #include "actors/runtime/environment.hpp"
 #include "net/api/list_page.hpp"
 #include "net/api/queues/configure.hpp"
@@ -30,6 +31,7 @@ void write_counts(json_writer& out, uint64_t pending, uint64_t processing,
 struct local_counts {
   uint64_t bytes = 0;
   std::optional<uint64_t> unread; // empty if there are too many partitions
+  std::optional<uint64_t> stored_bytes;
 };
 
 local_counts read_local_counts(const persistence::store& store,
@@ -37,6 +39,7 @@ local_counts read_local_counts(const persistence::store& store,
                                const domain::queue_summary& summary) {
   local_counts out;
   out.bytes = retained_bytes(store, summary.queue.id);
+  out.stored_bytes = actors::queries::stored_bytes(store, summary.queue);
   if (summary.partitions > unread_partitions_max)
     return out;
   out.unread = 0;
@@ -72,6 +75,8 @@ void write_summary(json_writer& out, const domain::queue_summary& summary,
   write_counts(out, summary.pending, summary.processing, summary.completed);
   out.number("deadLetter", summary.dead_letter)
     .number("retainedBytes", local.bytes)
+    .raw("storedBytes",
+         local.stored_bytes ? std::to_string(*local.stored_bytes) : "null")
     .key("segments")
     .begin_object()
     .number("segments", summary.partitions)
@@ -328,6 +333,7 @@ QueueRow = {
   completed: int
   deadLetter: int
   retainedBytes?: int
+  storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
   segments: {segments: int, messages: int}
   storage: text
   kafkaTopic: bool
@@ -372,6 +378,7 @@ QueueDetail = {
   completed: int
   deadLetter: int
   retainedBytes?: int
+  storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
   segments: {segments: int, messages: int}
   storage: text
   kafkaTopic: bool

@@ -73,6 +73,8 @@ struct group {
     return std::to_string(a.ticket) + " is empty";
   }
   static std::string line(const scan_partitions&) { return "scans"; }
+  static std::string line(const scan_for_flow&) { return "scans for flow"; }
+  static std::string line(const probe_lease&) { return "probes"; }
 };
 
 using lines = std::vector<std::string>;
@@ -249,7 +251,10 @@ TEST_CASE("pop: what was too much to keep is read again") {
   state.scan_ended(100, false);
   for (partition_id id : {7, 8, 9})
     state.appended(id, 1, start + static_cast<time_us>(id));
-  CHECK(state.scan_from() == 9); // before that scan went on
+  CHECK(state.scan_from() == 100); // the pass is finished first
+  state.scan_ended(200, true);
+  CHECK(state.scan_from() == 9);
+  CHECK(!state.scan_complete());
 }
 
 TEST_CASE("pop: the end of a scan hurries nobody who has found something") {

@@ -234,7 +234,11 @@ TEST_CASE("golden bytes of format level 7") {
     {"group_row", hex(encode(test::filler(0, 7).make<group_record>(), 7))},
     {"timer_row", hex(encode(test::filler(0, 7).make<timer_record>(), 7))},
     {"dead_letter_row",
-     hex(encode(test::filler(0, 7).make<dead_letter_row>(), 7))}};
+     hex(encode(test::filler(0, 7).make<dead_letter_row>(), 7))},
+    {"queue_row", hex(encode(test::filler(0, 7).make<queue_record>(), 7))},
+    {"partition_row", hex(encode(test::filler(0, 7).make<partition_row>(), 7))},
+    {"accounts_row", hex(encode(test::filler(0, 7).make<queue_accounts>(), 7))},
+    {"flow_row", hex(encode(test::filler(0, 7).make<flow_policy>(), 7))}};
   auto add = [&]<class... Ts>(auto wrap, const Ts*... kind) {
     (encoded.emplace_back(std::string{operation<Ts>::name},
                           hex(encode(wrap(filled(kind))))),
@@ -243,11 +247,15 @@ TEST_CASE("golden bytes of format level 7") {
   add([](auto x) { return command{std::move(x)}; },
       static_cast<const transaction*>(nullptr),
       static_cast<const replay_dead_letter*>(nullptr),
-      static_cast<const replay_dead_letters*>(nullptr));
+      static_cast<const replay_dead_letters*>(nullptr),
+      static_cast<const configure_queue*>(nullptr),
+      static_cast<const set_flow*>(nullptr),
+      static_cast<const describe_flow*>(nullptr));
   add([](auto x) { return reply{std::move(x)}; },
       static_cast<const transaction_reply*>(nullptr),
       static_cast<const pop_reply*>(nullptr),
       static_cast<const explain_reply*>(nullptr),
+      static_cast<const flow_reply*>(nullptr),
       static_cast<const replays_reply*>(nullptr));
   add(
     [](auto x) {
@@ -258,7 +266,11 @@ TEST_CASE("golden bytes of format level 7") {
     static_cast<const append*>(nullptr),
     static_cast<const put_cursor*>(nullptr),
     static_cast<const file_dead_letter*>(nullptr),
-    static_cast<const change_group*>(nullptr));
+    static_cast<const change_group*>(nullptr),
+    static_cast<const trim_partition*>(nullptr),
+    static_cast<const put_flow*>(nullptr),
+    static_cast<const survey_queue*>(nullptr),
+    static_cast<const erase_partitions*>(nullptr));
   golden::check("level_7.hex", encoded);
 }
 

@@ -1,0 +1,38 @@
+#include "actors/tenant_group/partition_removal.hpp"
+
+#include "actors/partition/block_reader.hpp"
+
+namespace queen::actors {
+
+// A partition's actor stays loaded until its pushes have applied, so without an
+// actor the stored row is current.
+bool confirm_removals(domain::log_entry& entry, const persistence::store& store,
+                      queue_table& queues, actor_registry& registry,
+                      queue_admin& admin) {
+  for (auto& effect : entry.effects) {
+    auto* removal = std::get_if<domain::erase_partitions>(&effect);
+    if (!removal)
+      continue;
+    // The options may have changed since the janitor decided.
+    const auto* queue = queues.by_id(removal->queue);
+    const domain::time_us idle_us =
+      queue ? int64_t{queue->record.options.idle_partition_seconds} * 1'000'000
+            : 0;
+    std::erase_if(removal->partitions, [&](const auto& partition) {
+      const auto row = stored_blocks{store, removal->queue, partition.id}.row();
+      const bool idle = idle_us != 0 && row && row->listed_idle &&
+                        row->next == partition.next &&
+                        row->last_at + idle_us <= entry.stamp;
+      return !idle || !registry.remove_partition(partition.id);
+    });
+    for (const auto& partition : removal->partitions)
+      admin.forget_owner(partition.id);
+  }
+  std::erase_if(entry.effects, [](const auto& effect) {
+    const auto* removal = std::get_if<domain::erase_partitions>(&effect);
+    return removal && removal->partitions.empty();
+  });
+  return !entry.effects.empty();
+}
+
+} // namespace queen::actors
