@@ -58,6 +58,8 @@ groups:
   - alert: QueenGroupStandsStill
     expr: >-
       deriv(max by (job, tenant, queue, group) (queen_consumer_group_lag_seconds)[10m:1m]) > 0.8
+      unless on (job, tenant, queue, group)
+      sum by (job, tenant, queue, group) (rate(queen_consumer_group_throttled_seconds_total[10m])) > 0.5
     for: 5m
     labels:
       severity: critical
@@ -66,7 +68,8 @@ groups:
       description: >-
         The oldest unconsumed message has aged almost in real time for 15 minutes: the consumers are down
         or hung, or a poison message keeps being redelivered. A pop with explain=true shows what holds the
-        messages back. Delete the group if it is unused.
+        messages back. Delete the group if it is unused. A group that its flow policy holds back for most of
+        the time raises only QueenGroupFarBehind.
 
   - alert: QueenGroupFarBehind
     expr: max by (job, tenant, queue, group) (queen_consumer_group_lag_seconds) > 15 * 60
@@ -78,6 +81,17 @@ groups:
       description: >-
         A lag of 15 minutes is more than a consumer restart or a burst explains. Add consumers if several
         partitions have lag. Raise the threshold for queues that are processed in nightly batches.
+
+  - alert: QueenQueueNearlyFull
+    expr: max by (job, tenant, queue) (queen_queue_stored_bytes / queen_queue_max_stored_bytes) >= 0.8
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.queue }} is at {{ $value | humanizePercentage }} of its size limit"
+      description: >-
+        At maxStoredBytes, pushes get status 429. Space is freed only after retention and the deduplication
+        window, so act before the queue is full. `queenctl needs` says what fills it.
 
   - alert: QueenDeadLettersGrow
     expr: >-
@@ -115,8 +129,8 @@ groups:
       summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of requests fail with status {{ $labels.code }}"
       description: >-
         Clients retry the few requests that a leader change fails, but more than 1% is noticeable. 429:
-        the node is overloaded. 503: there is no leader, or requests time out. 500: an internal error; see
-        the log.
+        the node is overloaded, or a queue is full. 503: there is no leader, or requests time out. 500: an
+        internal error; see the log.
 
   - alert: QueenLogSyncsSlow
     expr: >-

@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/depth.hpp"
+#include "actors/query/stored_bytes.hpp"
 #include "persistence/store/range_sizes.hpp"
 
 namespace queen::net {
@@ -50,11 +51,49 @@ metric removal_metric(const domain::queue_options& options) {
                           : metric::removed_by_age;
 }
 
+using group_list = std::map<std::string, std::optional<domain::group_record>>;
+
+/// Adds the slowest group's depth in each partition of `range` to `totals`.
+/// Returns the last partition, or nothing if the range has none.
+std::optional<domain::partition_id>
+add_slice(const persistence::store& store, domain::time_us now,
+          const domain::queue_record& queue, const group_list& groups,
+          queries::partition_range range, queries::depth_totals& totals) {
+  std::vector<std::pair<domain::partition_id, uint64_t>> pending;
+  for (auto& [group, subscription] : groups) {
+    const bool first = pending.empty();
+    size_t index = 0;
+    auto visit = [&](const queries::position& pos) {
+      if (first)
+        pending.emplace_back(pos.partition, 0);
+      while (index < pending.size() && pending[index].first < pos.partition)
+        ++index;
+      if (index == pending.size() || pending[index].first != pos.partition)
+        return;
+      pending[index].second = std::max(pending[index].second, pos.pending());
+      totals.processing += pos.leased_messages();
+    };
+    queries::each_position(store, now, queue, group, subscription,
+                           queries::partition_scope::all_partitions, visit,
+                           range);
+  }
+  totals.partitions += pending.size();
+  for (auto& [partition, messages] : pending)
+    totals.pending += messages;
+  if (pending.empty())
+    return std::nullopt;
+  return pending.back().first;
+}
+
+// Reads in slices, because an unordered queue has a partition for each message.
 usage sample_queue(const persistence::store& store, domain::time_us now,
-                   const domain::queue_record& queue) {
+                   const domain::queue_record& queue, group_list groups) {
+  if (groups.empty())
+    groups.emplace(domain::queue_mode_group, std::nullopt);
   queries::depth_totals totals;
-  for (auto& partition : queries::depth_of(store, now, queue, std::nullopt))
-    totals.add(partition);
+  queries::partition_range slice{0, 16'384};
+  while (auto last = add_slice(store, now, queue, groups, slice, totals))
+    slice.first = *last + 1;
   usage out;
   out[metric::sampled] = 1;
   out[metric::pending] = totals.ready();
@@ -103,7 +142,10 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
   backlog_scan out;
   for (auto& queue : all_queues(store)) {
     usage_key row_key{queue.tenant, queue.name, {}};
-    auto sample = sample_queue(store, now, queue);
+    auto groups = queries::groups_of(store, queue);
+    auto sample = sample_queue(store, now, queue, groups);
+    if (auto limit = queue.options.max_stored_bytes; limit != 0)
+      out.sizes[row_key] = {queries::stored_bytes(store, queue), limit};
     auto removed = out.removed[queue.id] = removed_offsets(store, queue.id);
     if (previous) {
       auto last = previous->removed.find(queue.id);
@@ -118,7 +160,6 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       sample[metric::partitions_deleted] =
         partitions_before - std::min(partitions_now, partitions_before);
     }
-    auto groups = queries::groups_of(store, queue);
     sample[metric::groups] = groups.size();
     out.rows[row_key] = sample;
     for (auto& [group, subscription] : groups) {

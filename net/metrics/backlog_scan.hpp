@@ -9,6 +9,11 @@
 
 namespace queen::net {
 
+struct queue_size {
+  std::optional<uint64_t> stored_bytes; // none until older data is counted
+  uint64_t max_stored_bytes = 0;
+};
+
 struct backlog_scan {
   usage_map rows;       // sampled metrics only
   uint64_t cursors = 0; // cursors read
@@ -18,6 +23,7 @@ struct backlog_scan {
   /// Messages removed by retention so far, by queue. The difference from the
   /// previous scan is the number removed in between.
   std::map<domain::queue_id, uint64_t> removed;
+  std::map<usage_key, queue_size> sizes; // of the queues that have a limit
 };
 
 /// Consumer groups beyond this many cursors are skipped.

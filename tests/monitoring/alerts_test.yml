@@ -87,3 +87,29 @@ tests:
     eval_time: 15m
     exp_samples:
     - {labels: '{alertname="QueenCertificateExpiring", setting="QUEEN_TLS_CERT"}', value: 1}
+
+- name: a queue that stays at 80% of its size limit alerts, a short peak does not
+  interval: 1m
+  input_series:
+  - {series: 'queen_queue_stored_bytes{job="queen", instance="a", queue="filling"}', values: '700+20x20'}
+  - {series: 'queen_queue_stored_bytes{job="queen", instance="a", queue="peak"}', values: '790x8 990 990 990 790x10'}
+  - {series: 'queen_queue_max_stored_bytes{job="queen", instance="a", queue="filling"}', values: '1000x20'}
+  - {series: 'queen_queue_max_stored_bytes{job="queen", instance="a", queue="peak"}', values: '1000x20'}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 11m
+    exp_samples:
+    - {labels: '{alertname="QueenQueueNearlyFull", queue="filling"}', value: 1}
+
+- name: a group that its flow policy holds back is behind, not stalled
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="mail", group="g"}', values: '0+60x30'}
+  - series: 'queen_consumer_group_throttled_seconds_total{job="queen", instance="a", queue="mail", group="g", limit="rate"}'
+    values: 0+55x30
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 25m
+    exp_samples:
+    - {labels: '{alertname="QueenGroupFarBehind"}', value: 1}

@@ -171,6 +171,19 @@ def test_alerts_tell_of_groups_and_slow_disks(cluster, prometheus, workers):
                                "QueenDeadLettersGrow")
 
 
+def test_a_full_queue_is_counted_and_alerts(cluster, prometheus):
+    client = Client(cluster.nodes[0].port)
+    client.do("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 1 << 20}})
+    for _ in range(4):
+        client.do("/api/v1/push", items("uploads", "x" * 300_000))
+    eventually(lambda: client.call("/api/v1/push", items("uploads", 1))[0] == 429, "it is full")
+    eventually(lambda: prometheus.query('queen_queue_full_total{queue="uploads"} >= 1'),
+               "the rejection is counted")
+    prometheus.wait_for("QueenQueueNearlyFull")
+    client.do("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 0}})
+    prometheus.wait_for_end_of("QueenQueueNearlyFull")
+
+
 def test_alerts_tell_of_lost_nodes_and_full_disks(cluster, prometheus, workers, tmp_path):
     _, second, third = cluster.nodes
     second.terminate()

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/resources/flow.hpp"
 #include "actors/domain/rows.hpp"
 #include "persistence/store/store.hpp"
 
@@ -23,6 +24,14 @@ struct activity {
   double pushed_per_s = 0, acked_per_s = 0;
 };
 
+/// A limit of a flow policy that holds back deliveries.
+struct limit_facts {
+  domain::hold_reason reason = domain::hold_reason::rate_limit;
+  std::optional<std::string> key = std::nullopt; // empty: the group's own limit
+};
+/// Finds such a limit in the leader's view of a policy.
+std::optional<limit_facts> limit_reached(const domain::flow_reply& view);
+
 /// A consumer group on one queue. A partition is late if its next message for
 /// the group is five minutes older than the queue's own delay explains.
 struct group_facts {
@@ -32,6 +41,10 @@ struct group_facts {
   domain::time_us oldest = 0; // push time of the oldest one
   std::string oldest_partition = {};
   bool paused = false;
+  bool unordered = false; // each message of the queue has its own partition
+  bool has_flow_policy = false;
+  /// Only the leader knows this, so `read_facts` leaves it empty.
+  std::optional<limit_facts> limit = std::nullopt;
   /// Retention removes messages once every group has consumed them, so this
   /// group's backlog holds disk space.
   bool blocks_retention = false;
@@ -56,6 +69,20 @@ struct unread_facts {
   uint64_t messages = 0;
   domain::time_us oldest = 0;
   bool fetched = false; // clients read it by offset in the last hour
+};
+
+/// A queue at 80% of its size limit or more.
+struct size_facts {
+  std::string queue;
+  domain::queue_options options = {};
+  uint64_t stored_bytes = 0;
+  /// Estimates for the examined partitions: the bytes of messages that a group
+  /// has yet to consume, that all groups have consumed, and that retention has
+  /// removed but the dedup window still keeps.
+  uint64_t unread_bytes = 0, consumed_bytes = 0, expired_bytes = 0;
+  std::string slowest_group = {}; // empty: the queue has no consumer group
+
+  bool is_full() const { return stored_bytes >= options.max_stored_bytes; }
 };
 
 struct timer_facts {
@@ -98,6 +125,7 @@ struct facts {
   std::vector<group_facts> groups;
   std::vector<dead_letter_facts> dead_letters;
   std::vector<unread_facts> unread;
+  std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
   bool complete = true; // false if a row limit was reached
   // Cluster facts are collected only for the default tenant.
@@ -109,10 +137,11 @@ struct facts {
 };
 
 /// Bounds on the rows that `read_facts` reads. A larger queue is diagnosed from
-/// its first partitions.
+/// its first partitions, or from evenly spread ones if it is unordered.
 struct row_limits {
   size_t partitions_per_group = 10'000, partitions = 100'000;
-  size_t late_per_group = 100; // examined in detail
+  size_t partitions_per_size = 1'000; // examined to explain a queue's size
+  size_t late_per_group = 100;        // examined in detail
   size_t dead_letters_per_queue = 1'000, timers = 1'000;
 };
 void read_facts(const persistence::store& store, const domain::uuid& tenant,

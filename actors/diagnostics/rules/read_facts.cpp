@@ -1,6 +1,8 @@
 // Collects diagnostic facts from a tenant's committed rows.
 
 #include "actors/diagnostics/rules/facts.hpp"
+#include "actors/diagnostics/rules/partition_sample.hpp"
+#include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -61,40 +63,45 @@ void fact_reader::read_group(const queue_record& queue, const std::string& name,
   out.paused = subscription && subscription->paused;
   out.blocks_retention = queue.options.retention_enabled &&
                          queue.options.completed_retention_seconds != 0;
+  out.unordered = queue.options.unordered;
+  out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   auto limit = std::min(partitions_left_, limits_.partitions_per_group);
   const time_us configured_delay =
     std::max(queue.options.delayed_processing, queue.options.window_buffer) *
     time_us{1'000'000};
   size_t scanned = 0;
-  queries::each_position(
-    store_, out_.now, queue, name, subscription,
-    queries::partition_scope::all_partitions,
-    [&](const queries::position& position) {
-      ++scanned;
-      ++out.partitions;
-      auto pending = position.pending();
-      if (pending == 0)
-        return;
-      ++out.behind;
-      out.pending += pending;
-      out_.complete = out_.complete && !position.approximate;
-      auto block = stored_blocks{store_, queue.id, position.partition}.holding(
-        position.oldest);
-      if (!block)
-        return;
-      auto pushed_at = block->created_at();
-      if (out.oldest == 0 || pushed_at < out.oldest) {
-        out.oldest = pushed_at;
-        out.oldest_partition = position.name;
-      }
-      if (out_.now - pushed_at - configured_delay < late_after)
-        return;
-      if (out.late++ < limits_.late_per_group)
-        examine_late(queue, subscription, position, out);
-    },
-    {0, limit});
+  auto visit = [&](const queries::position& position) {
+    ++scanned;
+    ++out.partitions;
+    auto pending = position.pending();
+    if (pending == 0)
+      return;
+    ++out.behind;
+    out.pending += pending;
+    out_.complete = out_.complete && !position.approximate;
+    auto block = stored_blocks{store_, queue.id, position.partition}.holding(
+      position.oldest);
+    if (!block)
+      return;
+    auto pushed_at = block->created_at();
+    if (out.oldest == 0 || pushed_at < out.oldest) {
+      out.oldest = pushed_at;
+      out.oldest_partition = position.name;
+    }
+    if (out_.now - pushed_at - configured_delay < late_after)
+      return;
+    if (out.late++ < limits_.late_per_group)
+      examine_late(queue, subscription, position, out);
+  };
+  const auto ranges = out.unordered
+                        ? sample_partitions(store_, queue.id, limit)
+                        : std::vector<queries::partition_range>{{0, limit}};
+  for (auto range : ranges)
+    queries::each_position(store_, out_.now, queue, name, subscription,
+                           queries::partition_scope::all_partitions, visit,
+                           range);
   partitions_left_ -= std::min(partitions_left_, scanned);
-  out_.complete = out_.complete && scanned < limit;
+  out_.complete = out_.complete && ranges.size() == 1 && scanned < limit;
   if (out.behind > 0)
     out_.groups.push_back(std::move(out));
 }
@@ -224,9 +231,23 @@ void fact_reader::read_timers(const uuid& tenant) {
 void read_facts(const store& store, const uuid& tenant,
                 const row_limits& limits, facts& out) {
   fact_reader reader{store, limits, out};
-  for (auto& queue : queries::queues_of(store, tenant))
+  const auto queues = queries::queues_of(store, tenant);
+  for (auto& queue : queues)
     reader.read(queue);
   reader.read_timers(tenant);
+  out.sizes = read_sizes(store, out.now, queues, limits);
+}
+
+std::optional<limit_facts> limit_reached(const flow_reply& view) {
+  if (view.usage.held_by != hold_reason::ready)
+    return limit_facts{view.usage.held_by};
+  // A key's only partition does not wait while it is leased, yet an empty
+  // bucket delays its next message.
+  for (auto& held : view.keys)
+    if (held.usage.held_by == hold_reason::rate_limit ||
+        (held.usage.held_by != hold_reason::ready && held.waiting > 0))
+      return limit_facts{held.usage.held_by, held.key};
+  return std::nullopt;
 }
 
 } // namespace queen::actors::diagnostics

@@ -1,10 +1,11 @@
 #include "actors/diagnostics/rules/rules.hpp"
 
+#include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/json_writer.hpp"
 #include "actors/protocol/events.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -30,31 +31,6 @@ std::string format_time(time_us time) {
   auto text = to_iso(time).substr(0, 19);
   text[10] = ' ';
   return text + " UTC";
-}
-
-std::string format_age(time_us from, time_us now) {
-  auto minutes = std::max<time_us>(0, now - from) / minute;
-  if (minutes < 120)
-    return pluralize(static_cast<uint64_t>(minutes), "minute");
-  if (minutes < 2880)
-    return pluralize(static_cast<uint64_t>(minutes / 60), "hour");
-  return pluralize(static_cast<uint64_t>(minutes / 1440), "day");
-}
-
-/// Percent-encodes a name for use in a URL path.
-std::string path_segment(std::string_view name) {
-  std::string out;
-  for (unsigned char c : name)
-    if (isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~')
-      out += static_cast<char>(c);
-    else
-      out += fmt::format("%{:02X}", c);
-  return out;
-}
-
-std::string group_label(std::string_view group) {
-  return group == queue_mode_group ? "the default consumer group"
-                                   : std::string{group};
 }
 
 action view_group(const group_facts& group) {
@@ -114,14 +90,21 @@ enum class group_state : uint8_t {
 group_state state_of(const group_facts& group, time_us now) {
   if (group.paused || group.late == 0 || held_by_options(group))
     return group_state::healthy;
+  const auto by_age = now - group.oldest > 15 * minute ? group_state::behind
+                                                       : group_state::healthy;
+  if (group.limit)
+    return by_age;
   // Any pop would have received these messages.
   bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
                    held_by(group, hold_reason::ready) == examined(group);
   if (unclaimed && now - group.oldest >= 7 * day)
     return group_state::abandoned;
-  if (group.recent ? group.late == group.behind && group.recent->acked == 0
-                   : unclaimed)
+  // In an unordered queue, each new message is a partition that is not late.
+  bool all_late = group.unordered || group.late == group.behind;
+  if (group.recent ? all_late && group.recent->acked == 0 : unclaimed)
     return group_state::stalled;
+  if (group.unordered)
+    return by_age;
   if (group.late * 2 <= group.partitions)
     return group_state::partly_stalled;
   // No consumer is making progress on any of these partitions.
@@ -130,8 +113,17 @@ group_state state_of(const group_facts& group, time_us now) {
   if (!group.recent && group.late == group.behind &&
       (stuck == examined(group) || group.redelivered == examined(group)))
     return group_state::stalled;
-  return now - group.oldest > 15 * minute ? group_state::behind
-                                          : group_state::healthy;
+  return by_age;
+}
+
+std::string explain_limit(const group_facts& group, const limit_facts& limit) {
+  auto out = fmt::format(
+    "The {} limit of {} holds messages back.",
+    limit.reason == hold_reason::rate_limit ? "rate" : "concurrency",
+    limit.key ? "key \"" + *limit.key + "\"" : "the group's flow policy");
+  if (group.recent && group.recent->acked == 0)
+    out += " No message was acked in the last 5 minutes.";
+  return out;
 }
 
 template <group_state State>
@@ -158,6 +150,11 @@ void find_groups(const facts& input, std::vector<finding>& out) {
     if (consumer.recent && consumer.recent->last_ack != 0 &&
         State == group_state::stalled)
       alert.since = consumer.recent->last_ack;
+    if (consumer.limit)
+      alert.actions.push_back({"View the flow policy", "GET",
+                               "/api/v1/consumer-groups/" +
+                                 path_segment(consumer.group) + "/queues/" +
+                                 path_segment(consumer.queue) + "/flow"});
     if (State == group_state::partly_stalled) {
       alert.partition = consumer.oldest_partition;
       alert.actions = {{"List lagging partitions", "GET",
@@ -254,6 +251,8 @@ void find_unread(const facts& input, std::vector<finding>& out) {
 
 void find_timers(const facts& input, std::vector<finding>& out) {
   for (auto& timers : input.timers) {
+    if (is_reported_full(input, timers.queue))
+      continue; // that finding includes the timers
     finding alert;
     alert.id = timers.queue;
     alert.queue = timers.queue;
@@ -500,6 +499,9 @@ constexpr rule table[] = {
    "nothing",
    "that is longer than the leases and retries of most queues",
    &find_groups<group_state::stalled>},
+  {"queue-full", finding_level::critical,
+   "a queue has reached its maxStoredBytes", "pushes to it are rejected",
+   &find_full_queues},
   {"behind", finding_level::warning,
    "a group's oldest unconsumed message is over 15 minutes old",
    "a burst should have drained by then", &find_groups<group_state::behind>},
@@ -518,6 +520,9 @@ constexpr rule table[] = {
   {"timers", finding_level::warning,
    "a timer is a minute overdue, or its message was rejected",
    "timers normally fire within a second", &find_timers},
+  {"queue-filling", finding_level::warning,
+   "a queue is at 80% of its maxStoredBytes",
+   "there is still time to make room", &find_filling_queues},
   {"node-missing", finding_level::warning,
    "a node does not respond within 2 seconds",
    "the cluster tolerates one failure less", &find_missing_nodes, true},
@@ -574,6 +579,8 @@ std::span<const rule> rules() {
 }
 
 std::string explain_lag(const group_facts& group) {
+  if (group.limit)
+    return explain_limit(group, *group.limit);
   auto leased = held_by(group, hold_reason::leased);
   auto error = most_common(group.errors);
   auto& recent = group.recent;

@@ -189,6 +189,46 @@ void add_queues(families& out, const node_metrics& metrics) {
             number(totals.keys));
 }
 
+void add_queue_sizes(families& out, const node_metrics& metrics) {
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, size] : scan->sizes)
+      if (size.stored_bytes)
+        out.gauge("queen_queue_stored_bytes",
+                  "Bytes that count towards the queue's maxStoredBytes",
+                  number(*size.stored_bytes), usage_labels(key));
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, size] : scan->sizes)
+      out.gauge("queen_queue_max_stored_bytes",
+                "Size at which the queue rejects pushes",
+                number(size.max_stored_bytes), usage_labels(key));
+}
+
+// A tenant belongs to one Raft group, so no series appears twice.
+void add_limit_counters(families& out, const actors::node& node) {
+  using actors::group_status;
+  auto each = [&](actors::queue_counters group_status::*counters, auto write) {
+    for (uint32_t g = 0; g < node.groups(); ++g)
+      for (auto& [name, value] : (node.status(g).*counters).read())
+        write(usage_labels({name.tenant, name.queue, name.group}),
+              number(value));
+  };
+  each(&group_status::queue_full, [&](labels names, double requests) {
+    out.counter("queen_queue_full_total",
+                "Requests and timers that a full queue has rejected", requests,
+                std::move(names));
+  });
+  auto add_throttled = [&](auto counters, const char* limit) {
+    each(counters, [&](labels names, double microseconds) {
+      out.counter("queen_consumer_group_throttled_seconds_total",
+                  "Time in which a flow limit held back a waiting pop",
+                  microseconds / 1e6,
+                  with_label(std::move(names), "limit", limit));
+    });
+  };
+  add_throttled(&group_status::rate_throttled_us, "rate");
+  add_throttled(&group_status::concurrency_throttled_us, "concurrency");
+}
+
 // -- client requests ----------------------------------------------------------
 
 void add_http(families& out, const node_services& services) {
@@ -424,6 +464,8 @@ node_task show_prometheus() {
       families output;
       add_groups(output, services.numbers);
       add_queues(output, services.numbers);
+      add_queue_sizes(output, services.numbers);
+      add_limit_counters(output, services.node);
       add_http(output, services);
       add_work(output, services);
       add_log(output, services.node.log_stats());

@@ -6,6 +6,7 @@
 #include "config/loopback.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/cluster/raft_nodes.hpp"
+#include "net/api/groups/gather_holds.hpp"
 #include "net/api/peer_queries.hpp"
 #include "net/api/response_cache.hpp"
 #include "net/api/route.hpp"
@@ -278,7 +279,7 @@ std::optional<int64_t> time_until_full(const std::vector<period>& periods,
 
 /// Runs up to three queries to the nodes in parallel, then reads the rows.
 struct fact_gathering {
-  node_services services;
+  const node_services& services; // the shared ones, which outlive any request
   domain::uuid tenant;
   response_cache::fill_callback respond;
   diagnostics::facts facts;
@@ -300,12 +301,36 @@ struct fact_gathering {
   static void evaluate(const fact_gathering& gathering);
 };
 
+/// Asks the leader about the late groups that have a flow policy, then
+/// responds.
+void respond_with_limits(const node_services& services,
+                         const domain::uuid& tenant, diagnostics::facts facts,
+                         int64_t worked_us,
+                         response_cache::fill_callback respond) {
+  std::vector<policy_owner> owners;
+  for (auto& group : facts.groups)
+    if (group.has_flow_policy && group.late > 0)
+      owners.push_back({group.queue, group.group});
+  auto on_holds = [facts = std::move(facts), wanted = owners.size(), worked_us,
+                   respond =
+                     std::move(respond)](const gathered_holds& holds) mutable {
+    facts.complete = facts.complete && holds.size() == wanted;
+    for (auto& group : facts.groups)
+      if (auto view = holds.find({group.queue, group.group});
+          view != holds.end())
+        group.limit = diagnostics::limit_reached(view->second);
+    respond({200, render_findings(facts), {}}, worked_us);
+  };
+  gather_holds(services, tenant, std::move(owners), std::move(on_holds));
+}
+
 void fact_gathering::evaluate(const fact_gathering& gathering) {
   auto& store = gathering.services.node.store(gathering.facts.own_group);
-  auto read = [&env = gathering.services.env, &store, tenant = gathering.tenant,
-               facts = gathering.facts, recent = gathering.recent,
+  auto read = [&services = gathering.services, &store,
+               tenant = gathering.tenant, facts = gathering.facts,
+               recent = gathering.recent,
                respond = gathering.respond]() mutable {
-    auto started_us = env.steady_us();
+    auto started_us = services.env.steady_us();
     try {
       diagnostics::read_facts(store, tenant, {}, facts);
     } catch (const persistence::read_failure& failure) {
@@ -320,8 +345,8 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
         group.recent->pushed_per_s =
           (*recent)[{tenant, group.queue, {}}].pushed_per_s;
       }
-    auto list = render_findings(facts);
-    respond({200, std::move(list), {}}, env.steady_us() - started_us);
+    respond_with_limits(services, tenant, std::move(facts),
+                        services.env.steady_us() - started_us, respond);
   };
   gathering.services.read(std::move(read));
 }

@@ -1,14 +1,17 @@
 // Lists consumer groups, their positions and their lag.
 
 #include "actors/domain/json_writer.hpp"
+#include "actors/flow/flow_holds.hpp"
 #include "actors/query/explanation.hpp"
 #include "net/api/approximate.hpp"
+#include "net/api/groups/gather_holds.hpp"
 #include "net/api/list_page.hpp"
 #include "net/api/messages/pop.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -110,8 +113,38 @@ void write_group(json_writer& out, const persistence::store& store,
 
 struct group_on_queue {
   domain::queue_record queue;
+  std::string group;
   std::optional<domain::group_record> subscription;
+  /// Set if the group has a flow policy and the leader has reported on it.
+  std::optional<actors::flow_holds> holds = std::nullopt;
 };
+using reader_ptr = std::shared_ptr<group_on_queue>;
+
+/// Sets the `holds` of the readers, then responds with the result of `render`.
+/// The leader is asked only about readers that have a policy.
+void respond_with_holds(const node_services& services,
+                        const persistence::store& store,
+                        const domain::uuid& tenant,
+                        std::vector<reader_ptr> readers,
+                        std::function<http_response()> render,
+                        const response_callback& respond) {
+  std::erase_if(readers, [&](const reader_ptr& reader) {
+    return !store.get(domain::key::flow(reader->queue.id, reader->group));
+  });
+  std::vector<policy_owner> owners;
+  owners.reserve(readers.size());
+  for (auto& reader : readers)
+    owners.push_back({reader->queue.name, reader->group});
+  auto on_holds = [readers = std::move(readers), render = std::move(render),
+                   respond](const gathered_holds& holds) {
+    for (auto& reader : readers)
+      if (auto view = holds.find({reader->queue.name, reader->group});
+          view != holds.end())
+        reader->holds.emplace(view->second);
+    respond(render());
+  };
+  gather_holds(services, tenant, std::move(owners), std::move(on_holds));
+}
 
 /// Writes why the partition's messages are held back, and which worker has
 /// them.
@@ -128,6 +161,8 @@ void write_holder(json_writer& out, const persistence::store& store,
     reader.queue, reader.subscription, state,
     actors::stored_blocks{store, reader.queue.id, progress.partition}, now,
     store.payload_key);
+  if (hold && reader.holds)
+    reader.holds->apply(*hold);
   bool redelivered = progress.cursor.cursor < progress.cursor.seen_below;
   out.text_or_null("state", hold ? hold_name(hold->reason) : "")
     .time("until", hold ? hold->until : 0)
@@ -158,8 +193,8 @@ void write_position(json_writer& out, const persistence::store& store,
 }
 
 struct lagging_partition {
-  std::shared_ptr<const group_on_queue> reader;
-  std::string group, name;
+  reader_ptr reader;
+  std::string name;
   position progress; // its `name` view is no longer valid
   int64_t lag_us = 0;
 };
@@ -176,8 +211,8 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
       auto& group = entry.first;
       if (!scope.allows_group(group))
         continue;
-      auto reader = std::make_shared<const group_on_queue>(
-        group_on_queue{queue, entry.second});
+      auto reader = std::make_shared<group_on_queue>(
+        group_on_queue{queue, group, entry.second});
       queries::each_position(
         store, now, queue, group, entry.second,
         queries::partition_scope::all_partitions,
@@ -186,8 +221,7 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
           if (progress.pending() == 0 || lag < min_lag_us)
             return;
           // A min-heap on lag, so the partition to evict is on top.
-          out.push_back(
-            {reader, group, std::string{progress.name}, progress, lag});
+          out.push_back({reader, std::string{progress.name}, progress, lag});
           std::push_heap(out.begin(), out.end(), lags_more);
           if (out.size() <= lagging_max)
             return;
@@ -227,80 +261,123 @@ parsed<local_query> list_groups(const request_context& request) {
   };
 }
 
-parsed<local_query> describe_group(const request_context& request,
-                                   const limits& bounds) {
+/// Writes nothing for a queue in which the group has no position.
+void write_positions(json_writer& out, const persistence::store& store,
+                     domain::time_us now, const group_on_queue& reader) {
+  auto& subscription = reader.subscription;
+  bool started = false;
+  auto visit = [&](const position& progress) {
+    if (!progress.has_cursor && progress.pending() == 0)
+      return;
+    if (!std::exchange(started, true)) {
+      out.name(reader.queue.name)
+        .begin_object()
+        .text("kind", "queen")
+        .boolean("conflation", subscription && subscription->conflation);
+      write_membership(out);
+      write_filter(out, subscription);
+      out.key("partitions").begin_array();
+    }
+    write_position(out, store, now, reader, progress);
+  };
+  queries::each_position(store, now, reader.queue, reader.group, subscription,
+                         queries::partition_scope::all_partitions, visit);
+  if (started)
+    out.end_array().end_object();
+}
+
+std::vector<reader_ptr> readers_named(const persistence::store& store,
+                                      const domain::uuid& tenant,
+                                      const domain::token_scope& scope,
+                                      const std::string& name) {
+  std::vector<reader_ptr> out;
+  for (auto& queue : queues_in_scope(store, tenant, scope)) {
+    auto groups = queries::groups_of(store, queue);
+    if (auto group = groups.find(name); group != groups.end())
+      out.push_back(std::make_shared<group_on_queue>(
+        group_on_queue{queue, name, group->second}));
+  }
+  return out;
+}
+
+parsed<node_task> describe_group(const request_context& request,
+                                 const limits& bounds) {
   auto& name = request.path.at(0);
   TRY(check_path_name("group", name, bounds));
   TRY(require_group(scope_of(request), name));
-  return [tenant = request.tenant, scope = scope_of(request),
-          name](const persistence::store& store, domain::time_us now) {
-    json_writer out{4096};
-    out.begin_object();
-    for (auto& queue : queues_in_scope(store, tenant, scope)) {
-      bool started = false;
-      auto groups = queries::groups_of(store, queue);
-      auto group = groups.find(name);
-      if (group == groups.end())
-        continue;
-      const group_on_queue reader{queue, group->second};
-      auto& subscription = reader.subscription;
-      auto visit = [&](const position& progress) {
-        if (!progress.has_cursor && progress.pending() == 0)
-          return;
-        if (!std::exchange(started, true)) {
-          out.name(queue.name)
-            .begin_object()
-            .text("kind", "queen")
-            .boolean("conflation", subscription && subscription->conflation);
-          write_membership(out);
-          write_filter(out, subscription);
-          out.key("partitions").begin_array();
-        }
-        write_position(out, store, now, reader, progress);
-      };
-      queries::each_position(store, now, queue, name, subscription,
-                             queries::partition_scope::all_partitions, visit);
-      if (started)
-        out.end_array().end_object();
-    }
-    out.end_object();
-    return http_response{200, out.take(), {}};
-  };
+  return
+    [tenant = request.tenant, scope = scope_of(request), now = request.now,
+     name](const node_services& services, const response_callback& respond) {
+      services.read([=, &services, store = services.store_of(tenant)] {
+        auto readers = readers_named(*store, tenant, scope, name);
+        auto render = [store, now, readers] {
+          json_writer out{4096};
+          out.begin_object();
+          for (auto& reader : readers)
+            write_positions(out, *store, now, *reader);
+          return http_response{200, out.end_object().take(), {}};
+        };
+        respond_with_holds(services, *store, tenant, readers, render, respond);
+      });
+    };
 }
 
-parsed<local_query> list_lagging(const request_context& request) {
+void write_lagging(json_writer& out, const persistence::store& store,
+                   domain::time_us now, const lagging_partition& lagging) {
+  auto progress = lagging.progress;
+  progress.name = lagging.name;
+  out.begin_object()
+    .text("consumer_group", lagging.reader->group)
+    .text("queue_name", lagging.reader->queue.name)
+    .text("partition_name", lagging.name)
+    .digits("partition_id", progress.partition)
+    .id_or_null("worker_id",
+                progress.leased ? progress.cursor.lease_id : domain::uuid{})
+    .number("offset_lag", progress.pending())
+    .number("time_lag_seconds",
+            static_cast<uint64_t>(lagging.lag_us / second_us))
+    .raw("lag_hours",
+         fmt::format("{:.2f}",
+                     static_cast<double>(lagging.lag_us) / (3600. * second_us)))
+    .time("oldest_unconsumed_at", now - lagging.lag_us)
+    .null("last_consumed_at");
+  write_holder(out, store, now, *lagging.reader, progress);
+  out.end_object();
+}
+
+/// Each reader once, in the order of its first partition.
+std::vector<reader_ptr>
+distinct_readers(const std::vector<lagging_partition>& partitions) {
+  std::vector<reader_ptr> out;
+  std::set<reader_ptr> seen;
+  for (auto& partition : partitions)
+    if (seen.insert(partition.reader).second)
+      out.push_back(partition.reader);
+  return out;
+}
+
+parsed<node_task> list_lagging(const request_context& request) {
   query_reader query{request.query};
   auto min_lag_s =
     query.integer("minLagSeconds", 0, seconds_max).value_or(3600);
   TRY(query.status());
-  return [tenant = request.tenant, scope = scope_of(request),
-          min_lag_s](const persistence::store& store, domain::time_us now) {
-    json_writer out{4096};
-    out.begin_array();
-    for (auto& lagging :
-         most_lagging(store, now, tenant, scope, min_lag_s * second_us)) {
-      auto& progress = lagging.progress;
-      progress.name = lagging.name;
-      out.begin_object()
-        .text("consumer_group", lagging.group)
-        .text("queue_name", lagging.reader->queue.name)
-        .text("partition_name", lagging.name)
-        .digits("partition_id", progress.partition)
-        .id_or_null("worker_id",
-                    progress.leased ? progress.cursor.lease_id : domain::uuid{})
-        .number("offset_lag", progress.pending())
-        .number("time_lag_seconds",
-                static_cast<uint64_t>(lagging.lag_us / second_us))
-        .raw("lag_hours",
-             fmt::format("{:.2f}", static_cast<double>(lagging.lag_us) /
-                                     (3600. * second_us)))
-        .time("oldest_unconsumed_at", now - lagging.lag_us)
-        .null("last_consumed_at");
-      write_holder(out, store, now, *lagging.reader, progress);
-      out.end_object();
-    }
-    out.end_array();
-    return http_response{200, out.take(), {}};
+  return [tenant = request.tenant, scope = scope_of(request), now = request.now,
+          min_lag_s](const node_services& services,
+                     const response_callback& respond) {
+    services.read([=, &services, store = services.store_of(tenant)] {
+      auto listed =
+        most_lagging(*store, now, tenant, scope, min_lag_s * second_us);
+      auto readers = distinct_readers(listed);
+      auto render = [store, now, partitions = std::move(listed)] {
+        json_writer out{4096};
+        out.begin_array();
+        for (auto& partition : partitions)
+          write_lagging(out, *store, now, partition);
+        return http_response{200, out.end_array().take(), {}};
+      };
+      respond_with_holds(services, *store, tenant, std::move(readers),
+                         std::move(render), respond);
+    });
   };
 }
 

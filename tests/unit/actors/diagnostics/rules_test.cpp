@@ -1,5 +1,6 @@
 // Each diagnostic rule detects its own cause and reports it once.
 
+#include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/rules.hpp"
 #include "tests/unit/actors/committed.hpp"
 
@@ -49,6 +50,17 @@ void late(facts& input, uint64_t partitions, hold_reason reason, time_us age) {
   group.oldest = now - age;
 }
 
+constexpr uint64_t mib = 1 << 20;
+
+/// Queue `orders` with a limit of 10 MiB.
+size_facts& stores(facts& input, uint64_t bytes) {
+  auto& size = input.sizes.emplace_back();
+  size.queue = "orders";
+  size.options.max_stored_bytes = 10 * mib;
+  size.stored_bytes = bytes;
+  return size;
+}
+
 struct scenario {
   std::string rule;
   std::function<void(facts&)> cause;
@@ -87,6 +99,8 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.timers.push_back({"orders", 1, 0, now - minute, ""});
      }},
+    {"queue-full", [](facts& input) { stores(input, 10 * mib); }},
+    {"queue-filling", [](facts& input) { stores(input, 10 * mib - 1); }},
     {"node-missing",
      [](facts& input) {
        input.nodes.emplace_back().id = 4; // a learner
@@ -218,6 +232,97 @@ TEST_CASE("explanations of lag have a fixed precedence") {
         "Consumers are too slow by 68.0/s. Up to 10 can work in parallel.");
 }
 
+TEST_CASE("a group at a flow limit is behind, never stalled or unused") {
+  auto input = healthy();
+  auto& group = input.groups[0];
+  group.limit = limit_facts{hold_reason::rate_limit};
+  late(input, GENERATE(2U, 10U), hold_reason::ready, 6 * minute);
+  CHECK(rules_of(evaluate(input)) == "");
+  group.oldest = now - 8 * day;
+  auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "behind");
+  CHECK(found[0].explanation ==
+        "The rate limit of the group's flow policy holds messages back.");
+  CHECK(found[0].actions.back().path ==
+        "/api/v1/consumer-groups/billing/queues/orders/flow");
+
+  group.limit = limit_facts{hold_reason::concurrency_limit, "acme"};
+  group.recent = activity{};
+  CHECK(explain_lag(group) ==
+        "The concurrency limit of key \"acme\" holds messages back. No message "
+        "was acked in the last 5 minutes.");
+}
+
+TEST_CASE("a key's concurrency limit counts only if partitions wait for it") {
+  flow_reply view{true, flow_policy{}};
+  view.keys = {{"acme", {2, hold_reason::concurrency_limit}, 0}};
+  CHECK(!limit_reached(view));
+  view.keys[0].waiting = 1;
+  CHECK(limit_reached(view).value().key == "acme");
+  view.usage.held_by = hold_reason::rate_limit;
+  CHECK(limit_reached(view).value().reason == hold_reason::rate_limit);
+  CHECK(!limit_reached(view).value().key);
+}
+
+TEST_CASE("a group on an unordered queue is stalled only if it acks nothing") {
+  auto input = healthy();
+  late(input, 2, hold_reason::ready, 6 * minute);
+  auto& group = input.groups[0];
+  group.unordered = true;
+  group.behind = 5; // three messages are new
+  group.recent = activity{};
+  CHECK(rules_of(evaluate(input)) == "stalled");
+  group.recent->acked = 1;
+  CHECK(rules_of(evaluate(input)) == "");
+  group.oldest = now - 16 * minute;
+  CHECK(rules_of(evaluate(input)) == "behind");
+}
+
+TEST_CASE("a finding about a queue's size says what fills the queue") {
+  auto input = healthy();
+  auto& size = stores(input, 9 * mib);
+  auto explanation = [&] { return evaluate(input).at(0).explanation; };
+  const std::string usage = "It stores 9.0 MiB of 10.0 MiB. ";
+  CHECK(evaluate(input).at(0).title ==
+        "orders: the queue is at 90% of its size limit");
+
+  size.unread_bytes = 1;
+  CHECK(explanation() ==
+        usage + "Unread messages fill it, and it has no consumer group. It has "
+                "no retention, so consuming them will not make room.");
+  size.consumed_bytes = 2;
+  CHECK(explanation() ==
+        usage + "It has no retention, so consumed messages are never removed. "
+                "Set retentionEnabled and completedRetentionSeconds.");
+
+  size.options.retention_enabled = true;
+  size.options.completed_retention_seconds = 60;
+  CHECK(explanation() ==
+        usage + "Consumed messages fill it until retention removes them. "
+                "Shorten the retention or raise the limit.");
+  size.expired_bytes = 3;
+  CHECK(explanation() ==
+        usage + "Removed messages fill it until they leave the dedup window of "
+                "60 minutes. Shorten dedupWindowSeconds (15 minutes always "
+                "apply) or raise the limit.");
+  size.unread_bytes = 4;
+  size.slowest_group = "billing";
+  CHECK(explanation() ==
+        usage + "Unread messages fill it; billing is furthest behind.");
+}
+
+TEST_CASE("timers that wait for a full queue are part of its finding") {
+  auto input = healthy();
+  auto& size = stores(input, 10 * mib);
+  input.timers.push_back({"orders", 0, 2, now + second, "full"});
+  auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "queue-full");
+  CHECK(
+    found[0].explanation.ends_with("2 timers will fire once there is room."));
+  size.stored_bytes = 9 * mib;
+  CHECK(rules_of(evaluate(input)) == "timers queue-filling");
+}
+
 // -- facts from rows ----------------------------------------------------------
 
 namespace {
@@ -253,12 +358,30 @@ struct shop : test::committed {
            append{queue, partition, {message}}},
           time);
   }
+  /// Queue `jobs`, in which group g has consumed the first `consumed` messages.
+  void add_jobs(const queue_options& options, uint8_t count, uint8_t consumed) {
+    queue_record queue;
+    queue.id = jobs;
+    queue.tenant = default_tenant();
+    queue.name = "jobs";
+    queue.options = options;
+    apply({put_queue{queue}}, now);
+    cursor_record cursor;
+    cursor.cursor = cursor.seen_below = 1;
+    for (uint8_t i = 0; i < count; ++i) {
+      push(jobs, first_job + i, now);
+      if (i < consumed)
+        apply({put_cursor{jobs, first_job + i, "g", cursor, {}}}, now);
+    }
+  }
   facts read(time_us time, const row_limits& limits = {}) {
     facts out;
     out.now = time;
     read_facts(store(), default_tenant(), limits, out);
     return out;
   }
+  static constexpr queue_id jobs = 3;
+  static constexpr partition_id first_job = 10;
   uint8_t last = 0;
 };
 
@@ -339,6 +462,64 @@ TEST_CASE("facts are marked incomplete when the partition limit is reached") {
   few.partitions_per_group = 1;
   auto input = state.read(now + 6 * minute, few);
   CHECK(!input.complete);
+}
+
+TEST_CASE("facts say whether a group has a flow policy") {
+  shop state;
+  CHECK(!state.read(now).groups.at(0).has_flow_policy);
+  state.apply({put_flow{1, "g", flow_policy{}}}, now);
+  CHECK(state.read(now).groups.at(0).has_flow_policy);
+}
+
+TEST_CASE("a queue's size is examined from 80% of its limit") {
+  shop state;
+  queue_options options;
+  constexpr uint64_t message_bytes = 1 + 36; // payload and generated id
+  options.max_stored_bytes = 10 * message_bytes;
+  state.add_jobs(options, 7, 5);
+  CHECK(state.read(now).sizes.empty());
+
+  state.push(shop::jobs, 99, now);
+  state.apply({trim_partition{shop::jobs, shop::first_job, 1, 0, 1, now}}, now);
+  auto input = state.read(now);
+  REQUIRE(input.sizes.size() == 1);
+  auto& size = input.sizes[0];
+  CHECK(size.stored_bytes == 8 * message_bytes);
+  CHECK(size.expired_bytes == message_bytes);
+  CHECK(size.consumed_bytes == 4 * message_bytes);
+  CHECK(size.unread_bytes == 3 * message_bytes);
+  CHECK(size.slowest_group == "g");
+  CHECK(!size.is_full());
+}
+
+TEST_CASE("completed jobs do not hide the backlog of an unordered queue") {
+  shop state;
+  queue_options options;
+  options.unordered = true;
+  state.add_jobs(options, 200, 199);
+  row_limits few;
+  few.partitions_per_group = 32;
+  auto input = state.read(now + 6 * minute, few);
+  auto& group = input.groups.at(0);
+  CHECK(group.queue == "jobs");
+  CHECK(group.partitions == 32);
+  CHECK(group.late == 1);
+  CHECK(!input.complete);
+}
+
+TEST_CASE("a sample has disjoint ranges and stays within its limit") {
+  shop state;
+  state.add_jobs({}, 40, 0);
+  state.push(shop::jobs, 1'000'000, now);
+  CHECK(sample_partitions(state.store(), shop::jobs, 41).size() == 1);
+  partition_id unvisited = shop::first_job;
+  size_t partitions = 0;
+  for (auto range : sample_partitions(state.store(), shop::jobs, 40)) {
+    CHECK(range.first >= unvisited);
+    unvisited = range.first + range.limit;
+    partitions += range.limit;
+  }
+  CHECK(partitions == 32);
 }
 
 } // namespace rules_test

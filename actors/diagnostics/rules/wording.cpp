@@ -1,0 +1,37 @@
+#include "actors/diagnostics/rules/wording.hpp"
+
+#include "actors/protocol/events.hpp"
+
+#include <algorithm>
+#include <cctype>
+
+#include <fmt/format.h>
+
+namespace queen::actors::diagnostics {
+
+std::string format_age(domain::time_us from, domain::time_us now) {
+  using events::pluralize;
+  auto minutes = std::max<domain::time_us>(0, now - from) / 60'000'000;
+  if (minutes < 120)
+    return pluralize(static_cast<uint64_t>(minutes), "minute");
+  if (minutes < 2880)
+    return pluralize(static_cast<uint64_t>(minutes / 60), "hour");
+  return pluralize(static_cast<uint64_t>(minutes / 1440), "day");
+}
+
+std::string path_segment(std::string_view name) {
+  std::string out;
+  for (unsigned char c : name)
+    if (isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~')
+      out += static_cast<char>(c);
+    else
+      out += fmt::format("%{:02X}", c);
+  return out;
+}
+
+std::string group_label(std::string_view group) {
+  return group == domain::queue_mode_group ? "the default consumer group"
+                                           : std::string{group};
+}
+
+} // namespace queen::actors::diagnostics

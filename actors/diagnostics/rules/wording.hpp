@@ -1,0 +1,19 @@
+// Formats the ages and names that appear in findings.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+
+#include <string>
+
+namespace queen::actors::diagnostics {
+
+/// `90 minutes`, `3 hours` or `2 days`
+std::string format_age(domain::time_us from, domain::time_us now);
+
+/// Percent-encodes a name for use in a URL path.
+std::string path_segment(std::string_view name);
+
+std::string group_label(std::string_view group);
+
+} // namespace queen::actors::diagnostics
