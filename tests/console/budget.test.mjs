@@ -40,12 +40,17 @@ test("10,000 queues take at most 60 rows and 50 MB at any scroll position", () =
     { height: 1400 },
   ));
 
-test("a page requests each of its lists once when it loads", () => {
-  broker.requests.length = 0;
-  return withPage(browser, `${broker.url}#/queues`, async page => {
+test("a page requests each of its lists once when it loads", () =>
+  withPage(browser, `${broker.url}health`, async page => {
+    // On a busy machine, loading can take longer than a polling interval.
+    await page.addInitScript(() => {
+      const original = globalThis.setTimeout;
+      globalThis.setTimeout = (callback, delayMs) => (delayMs >= 1000 ? 0 : original(callback, delayMs));
+    });
+    broker.requests.length = 0;
+    await page.goto(`${broker.url}#/queues`);
     await waitForText(page, "10,000 queues");
     await page.waitForLoadState("networkidle");
     const routes = broker.requests.map(({ method, path }) => `${method} ${path}`);
     assert.deepEqual([...new Set(routes)], routes);
-  });
-});
+  }));

@@ -53,6 +53,19 @@ export function manyQueues(pendingOf = index => (index === manyQueuesCount - 1 ?
   };
 }
 
+/** The flow view of a group. Without a policy, everything but the names is empty. */
+export const flowView = (consumerGroup, queueName, view = {}) => ({
+  success: true,
+  consumerGroup,
+  queueName,
+  flow: null,
+  leased: null,
+  heldBy: null,
+  until: null,
+  keys: [],
+  ...view,
+});
+
 export function shopResponses(now = Date.now()) {
   const timeAgo = ageMs => new Date(now - ageMs).toISOString().replace("Z", "000Z"),
     random = seededRandom(7);
@@ -60,6 +73,12 @@ export function shopResponses(now = Date.now()) {
     leaseTime: 300,
     retryLimit: 3,
     retryDelay: 0,
+    retryBackoff: 1,
+    retryDelayMax: 604_800_000,
+    retryJitter: 0,
+    unordered: false,
+    idlePartitionSeconds: 0,
+    maxStoredBytes: 0,
     deliveryLimit: 0,
     deadLetterQueue: true,
     dlqAfterMaxRetries: true,
@@ -74,6 +93,16 @@ export function shopResponses(now = Date.now()) {
     namespace: "",
     task: "",
     priority: 0,
+  };
+  const jobOptions = {
+    unordered: true,
+    idlePartitionSeconds: 60,
+    retryDelay: 1000,
+    retryBackoff: 2,
+    retryJitter: 0.2,
+    deliveryLimit: 5,
+    retentionEnabled: true,
+    completedRetentionSeconds: 3600,
   };
   const queue = (id, name, pending, processing, deadLetter, partitions, overrides = {}) => ({
     id: String(id),
@@ -96,6 +125,7 @@ export function shopResponses(now = Date.now()) {
     completed: 40_000,
     deadLetter,
     retainedBytes: (pending + 40_000) * 640,
+    storedBytes: overrides.maxStoredBytes ? (pending + 40_000) * 700 : null,
     segments: { segments: 4, messages: pending },
     storage: "segments",
     kafkaTopic: false,
@@ -104,7 +134,7 @@ export function shopResponses(now = Date.now()) {
   const queues = [
     queue(1, "orders", 14_022, 410, 0, 9_400, { leaseTime: 30 }),
     queue(2, "payments", 31, 8, 1_200, 2_104, { retryDelay: 60_000 }),
-    queue(3, "mail.welcome", 12, 2, 0, 16),
+    queue(3, "mail.welcome", 12, 2, 0, 16, { ...jobOptions, maxStoredBytes: 32 * 2 ** 20 }),
     queue(4, "mail.receipts", 0, 0, 3, 16),
     queue(5, "stock.changes", 204, 20, 0, 730),
     queue(6, "audit", 0, 0, 0, 1),
@@ -138,6 +168,31 @@ export function shopResponses(now = Date.now()) {
     group("sender", "mail.welcome", 12, 2, 4, 16),
     group("__QUEUE_MODE__", "stock.changes", 204, 9, 31, 730),
   ];
+  const shippingFlow = flowView("shipping", "orders", {
+    flow: {
+      concurrency: 50,
+      rate: { messages: 100, perMs: 1000, burst: 10 },
+      keySeparator: "/",
+      perKey: { concurrency: 5, rate: { messages: 600, perMs: 60_000, burst: 20 } },
+      keys: {
+        acme: { concurrency: 20, rate: null, weight: 3, priority: 0 },
+        urgent: { concurrency: null, rate: null, weight: 1, priority: 9 },
+      },
+    },
+    leased: 23,
+    keys: [
+      {
+        key: "acme",
+        leased: 20,
+        waiting: 310_000,
+        approximate: true,
+        heldBy: "concurrency limit",
+        until: null,
+      },
+      { key: "globex", leased: 2, waiting: 41, heldBy: "rate limit", until: timeAgo(-4000) },
+      { key: "initech", leased: 1, waiting: 1, heldBy: null, until: null },
+    ],
+  });
   const buckets = Array.from({ length: 60 }, (_, i) =>
     new Date(Math.floor(now / minute) * minute - (59 - i) * minute).toISOString().replace("Z", "000Z"),
   );
@@ -514,6 +569,14 @@ export function shopResponses(now = Date.now()) {
     },
     "GET /api/v1/resources/queues": { queues, kvRows: 5, kvBytes: 400, timerRows: 3, timerBytes: 300 },
     "GET /api/v1/consumer-groups": groups,
+    ...Object.fromEntries(
+      groups.map(({ name, queueName }) => [
+        `GET /api/v1/consumer-groups/${name}/queues/${queueName}/flow`,
+        flowView(name, queueName),
+      ]),
+    ),
+    "GET /api/v1/consumer-groups/__QUEUE_MODE__/queues/orders/flow": flowView("__QUEUE_MODE__", "orders"),
+    "GET /api/v1/consumer-groups/shipping/queues/orders/flow": shippingFlow,
     "GET /api/v1/consumer-groups/*": request => ({
       orders: {
         kind: "queen",

@@ -10,7 +10,7 @@ before(async () => {
   const buildDirectory = process.env.QUEEN_CONSOLE_BUILD;
   const { build } = createRequire(join(buildDirectory, "package.json"))("esbuild");
   const modules =
-    "diagnosis exact-json format pipeline-layout queue-filter quorum recurrence shell-command sort text time-series";
+    "diagnosis exact-json flow-policy format pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series";
   const exports = modules.split(" ").map(name => `export * from "./src/lib/${name}";`);
   const { outputFiles } = await build({
     stdin: { contents: `import "./src/chunk-layout";${exports.join("")}`, resolveDir: buildDirectory },
@@ -47,12 +47,63 @@ test("numbers and durations are formatted for reading", () => {
   assert.equal(lib.formatBytes(4.2e9), "4.2 GB");
 });
 
-test("a time is parsed in the formats that people paste", () => {
+test("a time is parsed in the formats that people paste", context => {
   assert.equal(lib.parseTime("1785000000000"), 1_785_000_000_000);
   assert.equal(lib.parseTime("2026-07-30T11:02:44Z"), Date.parse("2026-07-30T11:02:44Z"));
-  assert.ok(Math.abs(lib.parseTime("5m") - (Date.now() - 300e3)) < 1000);
-  assert.ok(lib.parseTime("02:14") <= Date.now());
+  const noon = new Date(2026, 6, 30, 12).getTime();
+  context.mock.method(Date, "now", () => noon);
+  assert.equal(lib.parseTime("5m"), noon - 300e3);
+  assert.equal(lib.parseTime("02:14"), new Date(2026, 6, 30, 2, 14).getTime());
+  assert.equal(lib.parseTime("13:00"), new Date(2026, 6, 29, 13).getTime());
   assert.equal(lib.parseTime("soon"), null);
+});
+
+test("a size is parsed in decimal and binary units, and its exact form reads back", () => {
+  assert.deepEqual(["0", "1048576", "500 MB", " 1.5gib "].map(lib.parseBytes), [
+    0,
+    2 ** 20,
+    5e8,
+    1.5 * 2 ** 30,
+  ]);
+  for (const invalid of ["", "MB", "-1", "0.4", "5 M", "1,5 GB", "99999999 TB"])
+    assert.equal(lib.parseBytes(invalid), null, invalid);
+  const sizes = [0, 2 ** 20, 5e8, 1.5 * 2 ** 30, 1_234_567];
+  assert.deepEqual(sizes.map(lib.formatExactBytes), ["0 B", "1 MiB", "500 MB", "1536 MiB", "1234567 B"]);
+  assert.deepEqual(sizes.map(lib.formatExactBytes).map(lib.parseBytes), sizes);
+});
+
+test("retry delays grow by the backoff up to their ceiling", () => {
+  const options = { retryLimit: 5, retryDelay: 1000, retryBackoff: 2, retryDelayMax: 5000, retryJitter: 0 };
+  assert.equal(lib.describeRetries(options), "Retries wait 1 s, 2 s, 4 s, 5 s, 5 s.");
+  assert.equal(
+    lib.describeRetries({ ...options, retryLimit: 1e9, retryBackoff: 1.5, retryJitter: 0.2 }),
+    "Retries wait up to 1 s, 1.5 s, 2.25 s, 3.38 s, 5 s, 5 s and so on.",
+  );
+  assert.equal(lib.describeRetries({ ...options, retryBackoff: 1 }), "");
+});
+
+test("limits are described without rounding their period", () => {
+  const describe = perMs => lib.describeLimits({ rate: { messages: 3, perMs, burst: 1 } });
+  assert.deepEqual([1000, 60_000, 1500, 90_000].map(describe), [
+    "3/s, burst 1",
+    "3/min, burst 1",
+    "3 per 1500 ms, burst 1",
+    "3 per 90 s, burst 1",
+  ]);
+  assert.deepEqual([{ concurrency: 1, rate: null }, null].map(lib.describeLimits), ["1 lease", "no limit"]);
+});
+
+test("a key is named only if the policy names it, whatever it is called", () => {
+  const flow = JSON.parse('{"keys":{"__proto__":{"weight":2},"idle":{"weight":3}}}');
+  const statuses = lib.keyStatuses({ flow, keys: [{ key: "constructor" }, { key: "__proto__" }] });
+  assert.deepEqual(
+    statuses.map(({ key, named, state }) => [key, named?.weight, state !== undefined]),
+    [
+      ["constructor", undefined, true],
+      ["__proto__", 2, true],
+      ["idle", 3, false],
+    ],
+  );
 });
 
 test("JSON keeps its number literals, and typed JSON is validated", () => {

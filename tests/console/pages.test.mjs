@@ -22,9 +22,11 @@ const pages = {
   partitions: ["queue?name=orders&tab=partitions", "customer-101"],
   queueMessages: ["queue?name=orders&tab=messages", "**** 1000"],
   options: ["queue?name=orders&tab=options", "leaseTime"],
+  jobQueue: ["queue?name=mail.welcome&tab=options", "of 32 MiB"],
   partition: ["partition?queue=orders&name=customer-42", "timeout calling the bank"],
   groups: ["groups", "default group"],
   group: ["group?name=billing&queue=orders", "customer-101"],
+  flow: ["group?name=shipping&queue=orders", "globex"],
   workers: ["workers", "billing-7f9c"],
   deadLetters: ["dead", "timeout after <n> ms"],
   deadLetterList: ["letters?queue=payments&group=billing", "order 703"],
@@ -41,7 +43,7 @@ const pages = {
   notFound: ["nowhere", "There is no page"],
 };
 const pagesWithDialogs =
-  "queue partition group workers deadLetters deadLetterList message timers folder locks cluster leader actors overview".split(
+  "queue partition group flow workers deadLetters deadLetterList message timers folder locks cluster leader actors overview".split(
     " ",
   );
 const screens = {
@@ -142,7 +144,7 @@ test("no label is clipped at the widths in between", () =>
     const findings = [];
     for (const width of [620, 910, 1250]) {
       await page.setViewportSize({ width, height: 600 });
-      for (const name of ["overview", "queues", "queue", "workers", "deadLetters", "cluster"]) {
+      for (const name of ["overview", "queues", "queue", "flow", "workers", "deadLetters", "cluster"]) {
         await show(page, name);
         findings.push(...(await layoutFindings(page)).map(finding => `${name} at ${width}: ${finding}`));
       }

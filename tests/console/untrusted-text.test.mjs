@@ -42,6 +42,11 @@ before(async () => {
     });
     const [message] = await broker.pop(name, name);
     await broker.ack(name, message, "dlq", `${name} ${markup}`);
+    const encoded = encodeURIComponent(name);
+    await broker.request("PUT", `api/v1/consumer-groups/${encoded}/queues/${encoded}/flow`, {
+      keySeparator: "<b>\u202e",
+      keys: { [name]: { weight: 2 } },
+    });
     await broker.schedule(name, name, { note: markup });
     await broker.post("api/v1/kv", {
       operations: [{ op: "put", ns: "odd", key: name, value: { [name]: markup }, forever: true }],
@@ -83,7 +88,7 @@ test("on every page", () =>
     for (const name of names.map(encodeURIComponent)) {
       await check(`#/queue?name=${name}`, "Time in queue");
       await check(`#/partition?queue=${name}&name=${name}`, "1 pending");
-      await check(`#/group?queue=${name}&name=${name}`, "Backlog by partition");
+      await check(`#/group?queue=${name}&name=${name}`, "Named keys");
       await check(`#/letters?queue=${name}`, "1 dead letter");
       await page.getByRole("row").nth(1).click();
       await waitForText(page.getByRole("dialog"), "Dead-lettered");

@@ -2,7 +2,7 @@
 
 /** The queue list without options, ids and labels, which would triple its size. */
 export const queueListPath =
-  "api/v1/resources/queues?stats=cached&fields=name,pending,processing,deadLetter,partitions,retainedBytes";
+  "api/v1/resources/queues?stats=cached&fields=name,pending,processing,deadLetter,partitions,retainedBytes,storedBytes";
 export const alertsPath = "api/v1/needs";
 
 export const tokenStorageKey = "queen.token";

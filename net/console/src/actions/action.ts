@@ -6,7 +6,7 @@ import type { ApiRequest } from "../api/client";
 import type { Role } from "../api/session";
 import type { IconName } from "../components/icon";
 import { parseStrict } from "../lib/exact-json";
-import { parseDuration } from "../lib/format";
+import { parseBytes, parseDuration } from "../lib/format";
 import { Store } from "../lib/store";
 
 /** The form's values by field name. A checkbox is "true" or "". */
@@ -15,7 +15,7 @@ export type Inputs = Record<string, string>;
 export type Field = {
   name: string;
   label: string;
-  type?: "text" | "number" | "select" | "json" | "lines" | "checkbox";
+  type?: "text" | "number" | "select" | "choice" | "json" | "lines" | "checkbox";
   value?: string;
   options?: [value: string, text: string][];
   placeholder?: string;
@@ -24,6 +24,8 @@ export type Field = {
   /** Takes half a row where there is room. */
   half?: boolean;
   visible?: (inputs: Inputs) => boolean;
+  /** New values for other fields, when the user gives this one a new value. */
+  presets?: (value: string, inputs: Inputs) => Inputs;
 };
 
 /** Sends a request, and repeats it while its outcome is unknown. */
@@ -101,10 +103,22 @@ export function readJson(inputs: Inputs, field: string): unknown {
   }
 }
 
-export function readInteger(inputs: Inputs, field: string): number {
-  if (!/^\d{1,15}$/.test(inputs[field].trim()))
-    throw new FieldError(field, "Enter an integer, 0 or greater.");
+export function readInteger(inputs: Inputs, field: string, min = 0): number {
+  if (!/^-?\d{1,15}$/.test(inputs[field].trim()) || Number(inputs[field]) < min)
+    throw new FieldError(field, `Enter an integer, ${min} or greater.`);
   return Number(inputs[field]);
+}
+
+export function readDecimal(inputs: Inputs, field: string): number {
+  if (!/^(\d{1,15}(\.\d*)?|\.\d+)(e-\d+)?$/.test(inputs[field].trim()))
+    throw new FieldError(field, "Enter a number such as 2 or 0.25.");
+  return Number(inputs[field]);
+}
+
+export function readBytes(inputs: Inputs, field: string): number {
+  const bytes = parseBytes(inputs[field]);
+  if (bytes === null) throw new FieldError(field, "Enter a size such as 500 MB or 2 GiB, or 0.");
+  return bytes;
 }
 
 export function readDurationMs(inputs: Inputs, field: string): number {

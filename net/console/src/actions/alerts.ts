@@ -1,6 +1,6 @@
 // Acknowledging alerts, and mapping the broker's suggested fixes to actions.
 import type { ApiRequest } from "../api/client";
-import { isDeadLetterAlert } from "../api/queries";
+import { isDeadLetterAlert, isSizeAlert } from "../api/queries";
 import { operatorName, rememberOperatorName } from "../api/session";
 import type { Alert, ResponseOf } from "../api/types";
 import { groupLink, partitionLink, queueLink } from "../lib/navigation";
@@ -27,6 +27,7 @@ export function alertLink(alert: Alert): string {
   if (queue === null) return link(isDeadLetterAlert(alert) ? "dead" : "cluster");
   if (isDeadLetterAlert(alert))
     return link("letters", { queue, group, signature: deadLetterFilter(alert, queue).signature });
+  if (isSizeAlert(alert)) return queueLink(queue);
   if (alert.rule.includes("timer")) return link("timers", { queue });
   if (partition !== null) return partitionLink(queue, partition);
   return group === null ? queueLink(queue) : groupLink(group, queue);

@@ -24,7 +24,7 @@ export const seekRequest = ({ queue, group, partition }: Subscription, target: S
     target,
   );
 
-const describe = ({ queue, group, partition }: Subscription) =>
+export const describeSubscription = ({ queue, group, partition }: Subscription) =>
   `${displayGroup(group, 60)} in ${display(queue, 60)}${partition === undefined ? "" : ` / ${display(partition, 60)}`}`;
 
 function readSeekTarget(inputs: Inputs): SeekTarget {
@@ -74,7 +74,7 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
     const target = readSeekTarget(inputs);
     const { again, skipped } = await send<SeekResult>(seekRequest(subscription, { ...target, dryRun: true }));
     return {
-      title: `Reset the offsets of ${describe(subscription)}`,
+      title: `Reset the offsets of ${describeSubscription(subscription)}`,
       effects: [
         ...(inputs["to"] === "time"
           ? [`The group moves to the first message at or after ${formatTime(target.timestamp)}.`]
@@ -114,7 +114,7 @@ export const deliverNow = (
   role: "read-write",
   icon: "play",
   preview: () => ({
-    title: `Deliver to ${describe(subscription)} now`,
+    title: `Deliver to ${describeSubscription(subscription)} now`,
     effects: [
       `${plural(pending, "message")} can be popped at once. The retry delay ends, and the retry count is reset.`,
     ],
@@ -133,7 +133,7 @@ export const pauseGroup = (subscription: Subscription): Action => ({
   role: "read-write",
   icon: "pause",
   preview: () => ({
-    title: `Pause ${describe(subscription)}`,
+    title: `Pause ${describeSubscription(subscription)}`,
     effects: [
       "Its pops wait or return empty until it is resumed. Leased messages can still be acked, and nothing is lost.",
     ],
@@ -149,7 +149,7 @@ export const resumeGroup = (subscription: Subscription): Action => ({
   role: "read-write",
   icon: "play",
   preview: () => ({
-    title: `Resume ${describe(subscription)}`,
+    title: `Resume ${describeSubscription(subscription)}`,
     effects: ["Its pops receive messages again."],
     ...sendOne(pauseRequest(subscription, false), () => ({
       text: "The group has resumed.",
@@ -164,9 +164,9 @@ export const deleteGroup = ({ queue, group }: Subscription, lag: number): Action
   icon: "delete",
   destructive: true,
   preview: () => ({
-    title: `Delete ${describe({ queue, group })}`,
+    title: `Delete ${describeSubscription({ queue, group })}`,
     effects: [
-      `Its offsets are deleted; its lag of ${plural(lag, "message")} stays in the queue. The next pop with this name creates a new group, which by default receives only newer messages. This cannot be undone.`,
+      `Its offsets and any flow policy are deleted; its lag of ${plural(lag, "message")} stays in the queue. The next pop with this name creates a new group, which by default receives only newer messages. This cannot be undone.`,
     ],
     confirmation: confirmationText(group),
     queenctl: toQueenctl("cg", "delete", group, "--queue", queue, "--yes"),

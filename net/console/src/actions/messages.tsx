@@ -2,7 +2,7 @@
 import { apiPath, get, postRequest, send } from "../api/client";
 import { explainPath, findQueue, groupsOfQueue, maxListedPartitions } from "../api/queries";
 import { operatorName } from "../api/session";
-import type { AckResult, PushResult, ResponseOf } from "../api/types";
+import type { AckResult, PushResult, Queue, ResponseOf } from "../api/types";
 import { JsonView } from "../components/json-view";
 import { stringifyExact } from "../lib/exact-json";
 import { formatBytes, formatCount, plural, sum } from "../lib/format";
@@ -26,63 +26,78 @@ function readHeaders(inputs: Inputs) {
   return headers.size ? Object.fromEntries(headers) : undefined;
 }
 
-export const pushMessage = (target: { queue?: string; partition?: string } = {}): Action => ({
-  label: "Push message",
-  role: "read-write",
-  icon: "push",
-  fields: [
-    { name: "queue", label: "Queue", value: target.queue, placeholder: "hello", half: true },
-    { name: "partition", label: "Partition", value: target.partition, placeholder: "Default", half: true },
-    { name: "payload", label: "Payload (JSON)", type: "json", value: `{\n  "text": "hello"\n}` },
-    {
-      name: "headers",
-      label: "Headers",
-      type: "lines",
-      placeholder: "type: order.paid",
-      help: "Optional; one per line.",
-      half: true,
-    },
-    {
-      name: "id",
-      label: "Transaction id",
-      help: "Optional. A repeated id is dropped as a duplicate.",
-      half: true,
-    },
-  ],
-  preview: async inputs => {
-    const { queue, partition, id } = inputs;
-    const payload = readJson(inputs, "payload");
-    const headers = readHeaders(inputs);
-    if (!queue) return { effects: ["Enter a queue. It is created if it does not exist."] };
-    const item = {
-      queue,
-      partition: partition || undefined,
-      transactionId: id || undefined,
-      headers,
-      payload,
-    };
-    const json = stringifyExact(payload);
-    const destination = `${display(queue, 60)} / ${display(partition || "Default", 60)}`;
-    const toOutcome = ([result]: PushResult[]): Outcome => {
-      if (result.status === "duplicate")
-        return { failed: true, text: "Not pushed: the partition already has this transaction id." };
-      if (result.status === "error") return { failed: true, text: `Not pushed: ${display(result.error)}` };
-      return {
-        text: `Pushed to ${destination} at offset ${formatCount(result.offset)}.`,
-        link: { label: "View partition", url: partitionLink(queue, partition || "Default") },
+/** Finding a queue counts its partitions, which is too slow to repeat after every keystroke. */
+function rememberingFindQueue() {
+  let found: Queue | undefined;
+  return async (name: string) => (found?.name === name ? found : (found = await findQueue(name)));
+}
+
+export function pushMessage(target: { queue?: string; partition?: string } = {}): Action {
+  const lookUp = rememberingFindQueue();
+  return {
+    label: "Push message",
+    role: "read-write",
+    icon: "push",
+    fields: [
+      { name: "queue", label: "Queue", value: target.queue, placeholder: "hello", half: true },
+      { name: "partition", label: "Partition", value: target.partition, placeholder: "Default", half: true },
+      { name: "payload", label: "Payload (JSON)", type: "json", value: `{\n  "text": "hello"\n}` },
+      {
+        name: "headers",
+        label: "Headers",
+        type: "lines",
+        placeholder: "type: order.paid",
+        help: "Optional; one per line.",
+        half: true,
+      },
+      {
+        name: "id",
+        label: "Transaction id",
+        help: "Optional. A repeated id is dropped as a duplicate.",
+        half: true,
+      },
+    ],
+    preview: async inputs => {
+      const { queue, partition, id } = inputs;
+      const payload = readJson(inputs, "payload");
+      const headers = readHeaders(inputs);
+      if (!queue) return { effects: ["Enter a queue. It is created if it does not exist."] };
+      const item = {
+        queue,
+        partition: partition || undefined,
+        transactionId: id || undefined,
+        headers,
+        payload,
       };
-    };
-    return {
-      effects: [`One message of ${formatBytes(new Blob([json]).size)} is appended to ${destination}.`],
-      warnings: (await findQueue(queue)) ? [] : ["This queue does not exist yet. The push creates it."],
-      queenctl:
-        headers || id
-          ? undefined
-          : toQueenctl("push", queue, "--data", json, ...(partition ? ["--partition", partition] : [])),
-      ...sendOne(postRequest(["push"], { items: [item] }), toOutcome),
-    };
-  },
-});
+      const json = stringifyExact(payload);
+      const existing = await lookUp(queue);
+      const partitionFor = (transactionId: string) =>
+        (partition || "Default") + (existing?.options.unordered ? `/${transactionId}` : "");
+      const destination = (transactionId: string) =>
+        `${display(queue, 60)} / ${display(partitionFor(transactionId), 60)}`;
+      const toOutcome = ([result]: PushResult[]): Outcome => {
+        if (result.status === "duplicate")
+          return { failed: true, text: "Not pushed: the partition already has this transaction id." };
+        if (result.status === "error") return { failed: true, text: `Not pushed: ${display(result.error)}` };
+        return {
+          text: `Pushed to ${destination(result.transactionId)} at offset ${formatCount(result.offset)}.`,
+          link: { label: "View partition", url: partitionLink(queue, partitionFor(result.transactionId)) },
+        };
+      };
+      return {
+        effects: [
+          `One message of ${formatBytes(new Blob([json]).size)} is appended to ${destination(id || "<transaction id>")}.`,
+        ],
+        warnings: existing ? [] : ["This queue does not exist yet. The push creates it."],
+        queenctl:
+          headers || id
+            ? undefined
+            : toQueenctl("push", queue, "--data", json, ...(partition ? ["--partition", partition] : [])),
+        ...sendOne(postRequest(["push"], { items: [item] }), toOutcome),
+      };
+    },
+  };
+}
 
 const deadLetterError = () => `dead-lettered by ${operatorName() || "an operator"}`;
 
@@ -114,10 +129,16 @@ export const consumeMessage = (queue: string): Action => ({
       get<ResponseOf<"pop"> | null>(`${explainPath(queue, group)}&subscriptionMode=all`),
       groupsOfQueue(queue),
     ]);
-    const ready = sum(explained?.partitions ?? [], partition =>
-      partition.state === "ready" ? partition.pending : 0,
-    );
-    if (!ready) return { effects: [`No message is ready for ${groupName}.`] };
+    const partitions = explained?.partitions ?? [];
+    const ready = sum(partitions, partition => (partition.state === "ready" ? partition.pending : 0));
+    // The list of a large queue is cut, so partitions beyond it may be ready.
+    const isComplete = partitions.length < maxListedPartitions;
+    if (!ready && isComplete) {
+      const limit = partitions.find(({ state }) => state.endsWith(" limit"))?.state;
+      return {
+        effects: [`No message is ready for ${groupName}.${limit ? ` A ${limit} holds it back.` : ""}`],
+      };
+    }
     const request = {
       method: "GET",
       path: apiPath(["pop", "queue", queue], {
@@ -129,7 +150,7 @@ export const consumeMessage = (queue: string): Action => ({
     };
     return {
       effects: [
-        `Pops and acks the next of ${plural(ready, "ready message")}, as a worker of ${groupName} would.`,
+        `Pops and acks the next ${isComplete ? `of ${plural(ready, "ready message")}` : "ready message"}, as a worker of ${groupName} would.`,
       ],
       warnings: [
         groups.some(({ name }) => name === group)
@@ -140,7 +161,11 @@ export const consumeMessage = (queue: string): Action => ({
       run: async context => {
         // A pop is not retried, because each attempt would lease another message.
         const [message] = (await send<ResponseOf<"pop"> | null>(request, { exact: true }))?.messages ?? [];
-        if (!message) return { failed: true, text: "Another consumer took the message first." };
+        if (!message)
+          return {
+            failed: true,
+            text: "The pop was empty: another consumer came first, or a limit applies.",
+          };
         const { transactionId, partitionId, leaseId } = message;
         const error = { dlq: deadLetterError(), failed: "failed from the console" }[status];
         const ack = postRequest(["ack"], {

@@ -2,10 +2,13 @@
 import { apiPath, get, postRequest, send, type ApiRequest } from "../api/client";
 import { findQueue, groupsOfQueue } from "../api/queries";
 import type { Queue, ResponseOf } from "../api/types";
-import { formatCount, plural, sum } from "../lib/format";
+import { formatBytes, formatCount, formatExactBytes, parseBytes, plural, sum } from "../lib/format";
 import { queueLink } from "../lib/navigation";
 import {
+  defaultOf,
+  describeRetries,
   formatOption,
+  hasRetention,
   queueOptions,
   type OptionValue,
   type OptionValues,
@@ -16,6 +19,8 @@ import { toQueenctl } from "../lib/shell-command";
 import { confirmationText, defaultGroup, display, displayGroup, joinNames } from "../lib/text";
 import {
   FieldError,
+  readBytes,
+  readDecimal,
   readInteger,
   sendOne,
   undoWith,
@@ -35,66 +40,147 @@ const deleteRequest = (queue: string): ApiRequest => ({
   path: apiPath(["resources", "queues", queue]),
 });
 
-const toInput = (value: OptionValue) => (value === false ? "" : String(value));
+function toInput({ unit }: QueueOption, value: OptionValue) {
+  if (unit === "bytes" && value) return formatExactBytes(Number(value));
+  return value === false ? "" : String(value);
+}
 
 function optionField(option: QueueOption, value: OptionValue): Field {
-  const { name, label, unit } = option;
-  const field = { name, label, value: toInput(value), half: true };
-  if (unit === "boolean") return { ...field, type: "checkbox", help: input => option.effect(input !== "") };
-  if (unit === "text") return { ...field, help: option.effect };
+  const { name, label, unit, effect } = option;
+  const field = { name, label, value: toInput(option, value), half: true };
+  if (unit === "boolean") return { ...field, type: "checkbox", help: input => effect(input !== "") };
+  if (unit === "text") return { ...field, help: effect };
+  if (unit === "bytes") return { ...field, help: input => effect(parseBytes(input) ?? 0) };
+  // Not a "number" field, whose keypad has no decimal point.
+  if (unit === "factor") return { ...field, help: input => effect(Number(input)) };
   return {
     ...field,
     type: "number",
     unit: unit === "count" ? "times" : unit,
-    help: input => option.effect(Number(input)),
+    help: input => effect(Number(input)),
   };
+}
+
+function readOption({ name, unit }: QueueOption, inputs: Inputs): OptionValue {
+  if (unit === "boolean") return inputs[name] !== "";
+  if (unit === "text") return inputs[name];
+  return (unit === "bytes" ? readBytes : unit === "factor" ? readDecimal : readInteger)(inputs, name);
 }
 
 /** The options whose input differs from `current`. */
 function readChanges(options: QueueOption[], current: OptionValues, inputs: Inputs) {
   const changes: OptionValues = {};
-  for (const { name, unit } of options) {
-    const value =
-      unit === "boolean" ? inputs[name] !== "" : unit === "text" ? inputs[name] : readInteger(inputs, name);
-    if (value !== current[name]) changes[name] = value;
+  for (const option of options) {
+    const value = readOption(option, inputs);
+    if (value !== current[option.name]) changes[option.name] = value;
   }
+  const { retryBackoff, retryDelay } = { ...current, ...changes };
+  if (Number(retryBackoff) > 1 && retryDelay === 0)
+    throw new FieldError("retryBackoff", "A backoff above 1 needs a retry delay.");
   return changes;
+}
+
+/** Combinations that the broker accepts, but that end in a full queue or ever more partitions. */
+function growthWarnings(values: OptionValues) {
+  const warnings = [];
+  if (values["maxStoredBytes"] && !hasRetention(values))
+    warnings.push(
+      "Without retention, consumed messages count towards the size limit, and a full queue stays full.",
+    );
+  if (values["unordered"] && !(hasRetention(values) && values["idlePartitionSeconds"]))
+    warnings.push(
+      "Without retention and the removal of idle partitions, every job leaves a partition behind.",
+    );
+  return warnings;
 }
 
 const withWarnings = (text: string, { warnings = [] }: Configured) =>
   [text, ...warnings.map(warning => `Note: ${warning}.`)].join(" ");
 
-export function createQueue(): Action {
-  const options = queueOptions.slice(0, 4);
-  const defaults = Object.fromEntries(options.map(option => [option.name, option.defaultValue]));
-  return {
-    label: "Create queue",
-    role: "read-write",
-    icon: "add",
-    fields: [
-      {
-        name: "queue",
-        label: "Name",
-        placeholder: "shop.orders",
-        help: "The part before the first dot is the namespace.",
-      },
-      ...options.map(option => optionField(option, option.defaultValue)),
-    ],
-    preview: async inputs => {
-      const name = inputs["queue"].trim();
-      if (!name)
-        return { effects: ["A push also creates its queue. Creating it first lets you choose its options."] };
-      if (await findQueue(name)) throw new FieldError("queue", "A queue with this name already exists.");
-      return {
-        effects: ["The queue starts empty. Its options can be changed at any time."],
-        ...sendOne<Configured>(configureRequest(name, readChanges(options, defaults, inputs)), response => ({
-          text: withWarnings(`Created ${display(name, 60)}.`, response),
-          link: { label: "Open queue", url: queueLink(name) },
-        })),
-      };
-    },
-  };
+const optionsAtCreation = [
+  "leaseTime",
+  "deliveryLimit",
+  "retryLimit",
+  "retryDelay",
+  "retryBackoff",
+  "retryDelayMax",
+  "retryJitter",
+  "idlePartitionSeconds",
+  "maxStoredBytes",
+].map(name => queueOptions.find(option => option.name === name)!);
+
+/** Changes the fields that are still at their default to the default of the chosen type. */
+function switchDefaults(type: string, inputs: Inputs): Inputs {
+  const inputFor = (option: QueueOption, queueType: string) =>
+    toInput(option, defaultOf(option, queueType === "jobs"));
+  return Object.fromEntries(
+    optionsAtCreation
+      .filter(option => inputs[option.name] === inputFor(option, inputs["type"]))
+      .map(option => [option.name, inputFor(option, type)]),
+  );
 }
+
+export const createQueue = (): Action => ({
+  label: "Create queue",
+  role: "read-write",
+  icon: "add",
+  fields: [
+    {
+      name: "queue",
+      label: "Name",
+      placeholder: "shop.orders",
+      help: "The part before the first dot is the namespace.",
+    },
+    {
+      name: "type",
+      label: "Type",
+      type: "choice",
+      value: "ordered",
+      options: [
+        ["ordered", "Ordered queue"],
+        ["jobs", "Job queue"],
+      ],
+      help: type =>
+        type === "jobs"
+          ? "For independent work, such as emails. Any number of workers share the jobs, and a failing one delays no other."
+          : "For events whose order matters. The messages of a partition go to one worker at a time.",
+      presets: switchDefaults,
+    },
+    ...optionsAtCreation.map(option => optionField(option, option.defaultValue)),
+  ],
+  preview: async inputs => {
+    const name = inputs["queue"].trim();
+    const unordered = inputs["type"] === "jobs";
+    if (!name)
+      return { effects: ["A push also creates its queue. Creating it first lets you choose its options."] };
+    if (await findQueue(name)) throw new FieldError("queue", "A queue with this name already exists.");
+    const defaults = Object.fromEntries(
+      queueOptions.map(option => [option.name, defaultOf(option, unordered)]),
+    );
+    const options = { ...(unordered && { unordered }), ...readChanges(optionsAtCreation, defaults, inputs) };
+    const values = { ...defaults, ...options };
+    return {
+      effects: [
+        [
+          unordered && "Completed jobs are kept for an hour.",
+          describeRetries(values),
+          "The type is fixed once the queue has partitions; its options can be changed at any time.",
+        ]
+          .filter(Boolean)
+          .join(" "),
+      ],
+      warnings: growthWarnings(values),
+      ...sendOne<Configured>(configureRequest(name, options), response => ({
+        text: withWarnings(`Created ${display(name, 60)}.`, response),
+        link: { label: "Open queue", url: queueLink(name) },
+      })),
+    };
+  },
+});
+
+/** As the broker does for a queue that becomes unordered, but where the user can see and change it. */
+const removeIdlePartitions: Field["presets"] = (unordered, inputs): Inputs =>
+  unordered && inputs["idlePartitionSeconds"] === "0" ? { idlePartitionSeconds: "60" } : {};
 
 export function editOptions(queue: Queue): Action {
   const current: OptionValues = queue.options;
@@ -103,24 +189,49 @@ export function editOptions(queue: Queue): Action {
     label: "Edit options",
     role: "read-write",
     icon: "edit",
-    fields: options.map(option => optionField(option, current[option.name])),
+    fields: options.map(option => ({
+      ...optionField(option, current[option.name]),
+      ...(option.name === "unordered" && { half: false, presets: removeIdlePartitions }),
+    })),
     preview: inputs => {
       const title = `Edit the options of ${display(queue.name, 60)}`;
       const changes = readChanges(options, current, inputs);
       const changed = options.filter(option => option.name in changes);
       if (!changed.length) return { title, effects: ["No changes yet."], confirmLabel: "Save changes" };
-      const previous = Object.fromEntries(changed.map(({ name }) => [name, current[name]]));
+      const values = { ...current, ...changes };
+      if ("unordered" in changes) {
+        if (queue.partitions)
+          throw new FieldError(
+            "unordered",
+            `This can be changed only while the queue has no partitions. It has ${formatCount(queue.partitions)}.`,
+          );
+        // Unless it is named, the broker changes it too.
+        changes["idlePartitionSeconds"] = values["idlePartitionSeconds"];
+      }
+      const previous = Object.fromEntries(Object.keys(changes).map(name => [name, current[name]]));
+      const retries = changed.some(({ name }) => name.startsWith("retry")) && describeRetries(values);
+      const limit = Number(changes["maxStoredBytes"]);
+      const isOverLimit = limit > 0 && (queue.storedBytes ?? 0) >= limit;
       return {
         title,
-        effects: changed.map(option => (
-          <>
-            <b>
-              {option.label}: {formatOption(option, current[option.name])} →{" "}
-              {formatOption(option, changes[option.name])}.
-            </b>{" "}
-            {option.onChange}
-          </>
-        )),
+        effects: [
+          ...changed.map(option => (
+            <>
+              <b>
+                {option.label}: {formatOption(option, current[option.name])} →{" "}
+                {formatOption(option, changes[option.name])}.
+              </b>{" "}
+              {option.onChange}
+            </>
+          )),
+          ...(retries ? [retries] : []),
+        ],
+        warnings: [
+          ...(isOverLimit
+            ? [`The queue stores ${formatBytes(queue.storedBytes)}, so it will refuse pushes.`]
+            : []),
+          ...growthWarnings(values),
+        ],
         confirmLabel: `Save ${plural(changed.length, "change")}`,
         ...sendOne<Configured>(configureRequest(queue.name, changes), response => ({
           text: withWarnings("Options saved.", response),
@@ -147,7 +258,7 @@ async function previewDeletion(name: string) {
       This deletes <b>{plural(total, "message")}</b> ({formatCount(pending)} pending),{" "}
       {plural(deadLetter, "dead letter")}, {plural(timers.count, "timer")} and{" "}
       {plural(groups.length, "consumer group")}
-      {groupNames}. It cannot be undone.
+      {groupNames}, and any flow policies. It cannot be undone.
     </>
   );
   return { queue, description };

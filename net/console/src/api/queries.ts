@@ -1,6 +1,7 @@
 // Queries that several pages share.
 import { alertsPath } from "../boot-state";
 import { syncClock } from "../lib/clock";
+import { maxListedPartitions } from "../lib/diagnosis";
 import { Store } from "../lib/store";
 import { ApiError, apiPath, get } from "./client";
 import { usePoll, type TimeRange } from "./poll";
@@ -19,7 +20,7 @@ import type {
 export const groupsPath = apiPath(["consumer-groups"]);
 /** The namespace in which the broker stores locks. */
 export const lockNamespace = "queen-locks";
-export const maxListedPartitions = 1000;
+export { maxListedPartitions };
 
 /** The most recent alerts that any page has received, for the badge in the navigation. */
 export const latestAlerts = new Store<Alerts | null>(null);
@@ -37,10 +38,15 @@ export const useAlerts = (intervalMs: number, primary = false) =>
 
 export const isDeadLetterAlert = (alert: Alert) => alert.rule.includes("dead");
 
+export const isSizeAlert = (alert: Alert) => alert.rule === "queue-full" || alert.rule === "queue-filling";
+
+/** Whether the alert is about the lag of a consumer group in this queue. */
+export const isLagAlert = (alert: Alert, queue: string) =>
+  alert.queue === queue && alert.group !== null && !isDeadLetterAlert(alert) && !isSizeAlert(alert);
+
 /** The broker's explanation of a consumer group's lag, if it has raised an alert about it. */
 export const lagExplanation = (alerts: Alerts | undefined, group: string, queue: string) =>
-  alerts?.needs.find(alert => alert.group === group && alert.queue === queue && !isDeadLetterAlert(alert))
-    ?.why;
+  alerts?.needs.find(alert => alert.group === group && isLagAlert(alert, queue))?.why;
 
 export const useCluster = (intervalMs: number, primary = false) =>
   usePoll<Cluster>(apiPath(["raft", "members"]), { intervalMs, primary });
@@ -77,6 +83,9 @@ export async function groupPartitions(
     row => partition === undefined || row.partition === partition,
   );
 }
+
+export const flowPath = (queue: string, group: string) =>
+  apiPath(["consumer-groups", group, "queues", queue, "flow"]);
 
 export const explainPath = (queue: string, group: string, partition?: string) =>
   apiPath(["pop", "queue", queue, ...(partition === undefined ? [] : ["partition", partition])], {

@@ -12,6 +12,8 @@ export type Cluster = ResponseOf<"listRaftMembers">;
 export type DeadLetter = Schemas["DeadLetter"];
 export type Depth = Schemas["Depth"];
 export type ErrorSignature = ResponseOf<"listSignatures">["signatures"][number];
+export type Flow = Omit<ResponseOf<"getFlow">, "flow"> & { flow: FlowPolicy | null };
+export type FlowKey = Flow["keys"][number];
 export type Group = Schemas["GroupRow"];
 export type GroupOps = ResponseOf<"getGroupOps">;
 export type GroupPartition = Schemas["GroupInQueue"]["partitions"][number];
@@ -32,3 +34,15 @@ export type TopologyEdge = Topology["edges"][number];
 export type TopologyGroup = Topology["groups"][number];
 export type TopologyQueue = Topology["queues"][number];
 export type Worker = ResponseOf<"listWorkers">["workers"][number];
+
+// Requests and responses share the schemas of a flow policy, but a response has its defaults filled in.
+type Filled<T> = { [Name in keyof T]-?: NonNullable<T[Name]> };
+
+export type Rate = Filled<Schemas["FlowRate"]>;
+export type Limits = { concurrency?: number | null; rate?: Rate | null };
+export type NamedKey = Limits & Filled<Pick<Schemas["FlowKey"], "weight" | "priority">>;
+export type FlowPolicy = Limits & {
+  keySeparator: string | null;
+  perKey: Limits | null;
+  keys: Record<string, NamedKey>;
+};

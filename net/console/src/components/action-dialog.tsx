@@ -99,10 +99,13 @@ function ActionDialog({ action }: { action: Action }) {
   const [outcome, setOutcome] = useState<Outcome | null>(null);
   const stopRequested = useRef(false);
   const closeButton = useRef<HTMLButtonElement>(null);
+  const messages = useRef<HTMLDivElement>(null);
   const send = useMemo(() => retryingSender(setRetrying), []);
 
   useEffect(() => {
     if (!running && (outcome || failure)) closeButton.current?.focus();
+    // Below a long form, the broker's error would be out of sight.
+    if (!running && failure) messages.current?.lastElementChild?.scrollIntoView({ block: "center" });
   }, [running]);
 
   const execute = async (task: () => Promise<Outcome>) => {
@@ -149,14 +152,18 @@ function ActionDialog({ action }: { action: Action }) {
               error={fieldError?.field === field.name ? fieldError.message : undefined}
               autofocus={index === 0}
               onChange={value => {
-                setInputs(current => ({ ...current, [field.name]: value }));
+                setInputs(current => ({
+                  ...current,
+                  ...field.presets?.(value, current),
+                  [field.name]: value,
+                }));
                 setFailure("");
               }}
             />
           ))}
         </div>
       )}
-      <div class="stack" aria-live="polite" aria-busy={stale}>
+      <div ref={messages} class="stack" aria-live="polite" aria-busy={stale}>
         {outcome ? (
           <>
             <Callout tone={outcome.failed ? "warning" : "ok"}>{outcome.text}</Callout>

@@ -53,9 +53,12 @@ export const groupLagColumns: Column<Group>[] = [
     numeric: true,
     priority: "optional",
     value: group => group.partitionsWithLag,
-    // Partitions that the group has never read have lag but no cursor.
-    cell: group =>
-      `${formatCount(group.partitionsWithLag)} of ${formatCount(Math.max(group.partitionCursors, group.partitionsWithLag))}`,
+    cell: ({ partitionsWithLag, partitionCursors }) => {
+      // Partitions that the group has never read have lag but no cursor.
+      const total = Math.max(partitionCursors, partitionsWithLag);
+      // A longer total, as in a job queue, would not fit.
+      return formatCount(partitionsWithLag) + (total < 100_000 ? ` of ${formatCount(total)}` : "");
+    },
   },
 ];
 

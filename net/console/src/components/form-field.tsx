@@ -34,6 +34,21 @@ function Control({ field, value, error, autofocus, onChange }: Props) {
         onChange={event => onChange(event.currentTarget.checked ? "true" : "")}
       />
     );
+  if (field.type === "choice")
+    return (
+      <div
+        class="segmented"
+        role="group"
+        aria-label={field.label}
+        aria-describedby={common["aria-describedby"]}
+      >
+        {field.options!.map(([option, text]) => (
+          <button aria-pressed={option === value} onClick={() => onChange(option)}>
+            {text}
+          </button>
+        ))}
+      </div>
+    );
   const onInput = (event: { currentTarget: { value: string } }) => onChange(event.currentTarget.value);
   if (field.type === "select")
     return (
@@ -64,7 +79,7 @@ export function FormField(props: Props) {
   const formatted = field.type === "json" ? indented(value) : undefined;
   return (
     <div class={`field ${field.type ?? "text"}-field${field.half ? " half" : ""}`}>
-      <label for={`field-${field.name}`}>
+      <label for={field.type === "choice" ? undefined : `field-${field.name}`}>
         {field.label}
         {field.unit && <span class="visually-hidden"> in {field.unit}</span>}
       </label>

@@ -12,6 +12,9 @@ import {
 } from "./format";
 import { display } from "./text";
 
+/** The broker cuts a list of partitions at this length. */
+export const maxListedPartitions = 1000;
+
 const recentBuckets = 10;
 /** Rounding alone moves an idle queue's rates by this much. */
 const noisePerSecond = 0.02;
@@ -76,6 +79,8 @@ export function describePartition({ state, until }: PartitionBacklog, now: numbe
     ready: "Ready for the next pop.",
     leased: `Leased to a worker${deadline}.`,
     "retry delay": `Waiting for a retry${deadline}.`,
+    "rate limit": `Held by a rate limit${deadline}.`,
+    "concurrency limit": "Held by a concurrency limit until another lease ends.",
     paused: "The consumer group is paused.",
     delayed: `Held by the queue's delivery delay${deadline}.`,
     window: `Held by the queue's batching window${deadline}.`,
@@ -99,8 +104,11 @@ export function describeGroup(partitions: PartitionBacklog[], now: number): stri
     ready: "ready for the next pop",
     leased: "leased to workers",
     "retry delay": "waiting for a retry",
+    "rate limit": "held by a rate limit",
+    "concurrency limit": "held by a concurrency limit",
     delayed: "held by the queue's delivery delay",
     window: "held by the queue's batching window",
   };
-  return `${formatCount(inState(state).length)} of ${formatCount(waiting.length)} lagging partitions: ${phrases[state] ?? state}.`;
+  const sample = partitions.length < maxListedPartitions ? "" : "the first ";
+  return `${formatCount(inState(state).length)} of ${sample}${formatCount(waiting.length)} lagging partitions: ${phrases[state] ?? state}.`;
 }

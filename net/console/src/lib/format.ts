@@ -46,6 +46,36 @@ export function formatBytes(bytes: MaybeNumber) {
   return `${unit ? threeDigits(bytes) : bytes} ${units[unit]}`;
 }
 
+const byteUnits = Object.entries({
+  TiB: 2 ** 40,
+  TB: 1e12,
+  GiB: 2 ** 30,
+  GB: 1e9,
+  MiB: 2 ** 20,
+  MB: 1e6,
+  KiB: 2 ** 10,
+  KB: 1e3,
+  B: 1,
+});
+
+/** The size in the largest unit that divides it, which `parseBytes` reads back: "500 MB", "2 GiB". */
+export function formatExactBytes(bytes: number) {
+  const [unit, size] = byteUnits.find(([, candidate]) => bytes >= candidate && bytes % candidate === 0) ?? [
+    "B",
+    1,
+  ];
+  return `${bytes / size} ${unit}`;
+}
+
+/** Parses "1048576", "500 MB" or "1.5GiB" into bytes. */
+export function parseBytes(text: string): number | null {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/.exec(text.trim().toLowerCase()) ?? [];
+  const size = byteUnits.find(([name]) => name.toLowerCase() === (unit || "b"))?.[1];
+  const bytes = Math.round(Number(amount) * (size ?? NaN));
+  // Without a unit, "0.4" would round to 0, which means no limit.
+  return Number.isSafeInteger(bytes) && (size !== 1 || bytes === Number(amount)) ? bytes : null;
+}
+
 /** "41 s", "48 min", "3 h 5 min", "9 days". */
 export function formatDuration(ms: MaybeNumber) {
   if (!isKnown(ms)) return "–";
@@ -56,6 +86,13 @@ export function formatDuration(ms: MaybeNumber) {
   if (seconds >= 86400) return plural(Math.floor(seconds / 86400), "day");
   const minutes = Math.floor((seconds % 3600) / 60);
   return `${Math.floor(seconds / 3600)} h${minutes ? ` ${minutes} min` : ""}`;
+}
+
+/** Like `formatDuration` if that loses nothing. Rounding would hide a change such as 60 → 90 s. */
+export function formatExactDuration(ms: number) {
+  const step = ms < 1000 ? 1 : ms < 60_000 ? 1000 : ms < 86_400_000 ? 60_000 : 86_400_000;
+  if (ms % step === 0) return formatDuration(ms);
+  return ms % 1000 === 0 ? `${ms / 1000} s` : `${ms} ms`;
 }
 
 export const formatSeconds = (seconds: MaybeNumber) =>

@@ -4,5 +4,7 @@ export const glossary = {
   processing: "Messages that are leased to a worker.",
   lag: "Messages that a consumer group has not consumed.",
   "dead letter": "A copy of a message that a consumer group failed to process.",
+  stored:
+    "The payloads, ids and headers that count towards a size limit, including consumed ones until they are erased.",
   bottleneck: "The consumer group that holds up the pipeline most.",
 };

@@ -1,5 +1,13 @@
 // The options of a queue, with labels, units, defaults and the effect of each value.
-import { formatDuration, formatSeconds, plural } from "./format";
+import {
+  formatDuration,
+  formatExactBytes,
+  formatExactDuration,
+  formatLatency,
+  formatPercent,
+  formatSeconds,
+  plural,
+} from "./format";
 import { display } from "./text";
 
 export type OptionValue = string | number | boolean;
@@ -7,8 +15,10 @@ export type OptionValues = Record<string, OptionValue>;
 export type QueueOption = {
   name: string;
   label: string;
-  unit: "seconds" | "milliseconds" | "count" | "boolean" | "text";
+  unit: "seconds" | "milliseconds" | "count" | "factor" | "bytes" | "boolean" | "text";
   defaultValue: OptionValue;
+  /** The default in an unordered queue, if it differs. */
+  jobDefault?: OptionValue;
   /** Describes what the option does when it has this value. */
   effect: (value: OptionValue) => string;
   /** Describes what a change does to messages that are already stored. */
@@ -18,10 +28,23 @@ export type QueueOption = {
 const appliesAtOnce = "The change also applies to stored messages.";
 const removesStored = "Older stored messages are deleted soon, consumed or not.";
 const keepsDeadLetters = "Existing dead letters are kept.";
+const shortensDelays = "A shorter delay also applies to messages that are already waiting.";
 const relabels = "Pops by label use the new value at once.";
 const seconds = (value: OptionValue) => formatSeconds(Number(value));
 
 export const queueOptions: QueueOption[] = [
+  {
+    name: "unordered",
+    label: "Job queue",
+    unit: "boolean",
+    defaultValue: false,
+    jobDefault: true,
+    effect: value =>
+      value
+        ? "Every message has its own partition, and is leased and retried on its own."
+        : "The messages of a partition are delivered in order, to one worker at a time.",
+    onChange: "The change applies to messages pushed from now on.",
+  },
   {
     name: "leaseTime",
     label: "Lease time",
@@ -43,15 +66,49 @@ export const queueOptions: QueueOption[] = [
     label: "Retry delay",
     unit: "milliseconds",
     defaultValue: 0,
+    jobDefault: 1000,
     effect: value =>
       `Failed messages are retried ${value ? `after ${formatDuration(Number(value))}` : "at once"}.`,
-    onChange: "Current delays keep their expiry.",
+    onChange: shortensDelays,
+  },
+  {
+    name: "retryBackoff",
+    label: "Retry backoff",
+    unit: "factor",
+    defaultValue: 1,
+    jobDefault: 2,
+    effect: value =>
+      Number(value) > 1
+        ? `Each retry waits ${value} times as long as the last.`
+        : "Every retry waits equally long.",
+    onChange: shortensDelays,
+  },
+  {
+    name: "retryDelayMax",
+    label: "Maximum retry delay",
+    unit: "milliseconds",
+    defaultValue: 604_800_000,
+    effect: value => `No retry waits longer than ${formatDuration(Number(value))}.`,
+    onChange: shortensDelays,
+  },
+  {
+    name: "retryJitter",
+    label: "Retry jitter",
+    unit: "factor",
+    defaultValue: 0,
+    jobDefault: 0.2,
+    effect: value =>
+      value
+        ? `Up to ${formatPercent(Number(value) * 100)} of a retry delay is taken off at random.`
+        : "Retry delays are exact. A share from 0 to 1 spreads them out.",
+    onChange: shortensDelays,
   },
   {
     name: "deliveryLimit",
     label: "Delivery limit",
     unit: "count",
     defaultValue: 0,
+    jobDefault: 5,
     effect: value =>
       value
         ? `A message is dead-lettered after ${plural(Number(value), "expired lease")}.`
@@ -115,6 +172,7 @@ export const queueOptions: QueueOption[] = [
     label: "Retention of consumed messages",
     unit: "seconds",
     defaultValue: 0,
+    jobDefault: 3600,
     effect: value =>
       value
         ? `With retention on, messages that all groups have consumed are deleted after ${seconds(value)}.`
@@ -126,8 +184,32 @@ export const queueOptions: QueueOption[] = [
     label: "Retention",
     unit: "boolean",
     defaultValue: false,
+    jobDefault: true,
     effect: value => (value ? "The two retention times apply." : "The two retention times are ignored."),
     onChange: "Turning it on soon deletes stored messages that are old enough.",
+  },
+  {
+    name: "idlePartitionSeconds",
+    label: "Removal of idle partitions",
+    unit: "seconds",
+    defaultValue: 0,
+    jobDefault: 60,
+    effect: value =>
+      value
+        ? `An empty partition is removed once nothing has been pushed to it for ${seconds(value)}.`
+        : "Empty partitions are kept.",
+    onChange: "A removed partition starts again at offset 0 with the next push.",
+  },
+  {
+    name: "maxStoredBytes",
+    label: "Size limit",
+    unit: "bytes",
+    defaultValue: 0,
+    effect: value =>
+      value
+        ? `Pushes are refused while the queue stores ${formatExactBytes(Number(value))} or more.`
+        : "No size limit. A limit is at least 1 MiB.",
+    onChange: "Stored messages count towards a limit, and none is deleted for it.",
   },
   {
     name: "encryptionEnabled",
@@ -181,9 +263,28 @@ export function formatOption({ unit }: QueueOption, value: OptionValue | undefin
   if (value === undefined || value === "") return "–";
   if (typeof value === "boolean") return value ? "on" : "off";
   if (typeof value === "string") return display(value, 60);
-  if (value === 0 || unit === "count") return String(value);
-  const ms = unit === "seconds" ? value * 1000 : value;
-  // A rounded duration would hide a change such as 60 → 90.
-  const isRound = ms < 1000 || (ms < 60_000 ? ms % 1000 : ms % (ms < 86_400_000 ? 60_000 : 86_400_000)) === 0;
-  return isRound ? formatDuration(ms) : `${value} ${unit === "seconds" ? "s" : "ms"}`;
+  if (value === 0 || unit === "count" || unit === "factor") return String(value);
+  if (unit === "bytes") return formatExactBytes(value);
+  return formatExactDuration(unit === "seconds" ? value * 1000 : value);
 }
+
+export const defaultOf = (option: QueueOption, unordered: boolean) =>
+  unordered ? (option.jobDefault ?? option.defaultValue) : option.defaultValue;
+
+/** The delays before the first retries, without jitter. Empty unless they grow. */
+export function describeRetries(values: OptionValues): string {
+  const maxListed = 6;
+  const [limit, delay, backoff, max] = ["retryLimit", "retryDelay", "retryBackoff", "retryDelayMax"].map(
+    name => Number(values[name]),
+  );
+  if (!(limit > 1 && delay > 0 && backoff > 1)) return "";
+  const delays = Array.from({ length: Math.min(limit, maxListed) }, (_, retry) =>
+    formatLatency(Math.min(delay * backoff ** retry, max)),
+  );
+  return `Retries wait ${values["retryJitter"] ? "up to " : ""}${delays.join(", ")}${limit > maxListed ? " and so on" : ""}.`;
+}
+
+/** Whether stored messages are ever deleted. */
+export const hasRetention = (values: OptionValues) =>
+  !!values["maxWaitTimeSeconds"] ||
+  (!!values["retentionEnabled"] && !!(values["retentionSeconds"] || values["completedRetentionSeconds"]));

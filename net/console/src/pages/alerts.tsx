@@ -9,7 +9,7 @@ import { AlertList, NoAlerts } from "../components/alert-list";
 import { Card, Loaded, PageHeader } from "../components/layout";
 import { Badge, GroupName, MissingNodes, Name, severities, Time } from "../components/values";
 import { formatCount, plural } from "../lib/format";
-import { queueLink } from "../lib/navigation";
+import { groupLink, queueLink } from "../lib/navigation";
 import { display } from "../lib/text";
 
 function RecentEvents() {
@@ -32,8 +32,15 @@ function RecentEvents() {
                         <Name value={event.queue} maxLength={40} />
                       </a>
                     )}{" "}
-                    {event.group && <GroupName value={event.group} />}{" "}
-                    {event.text ? display(event.text, 160) : event.node !== null && `node ${event.node}`}
+                    {event.group &&
+                      (event.kind === "flow" && event.queue !== null ? (
+                        <a href={groupLink(event.group, event.queue)}>
+                          <GroupName value={event.group} />
+                        </a>
+                      ) : (
+                        <GroupName value={event.group} />
+                      ))}{" "}
+                    {event.text ? display(event.text, 320) : event.node !== null && `node ${event.node}`}
                     {event.who && <span class="muted"> by {display(event.who, 40)}</span>}
                   </span>
                 </li>

@@ -2,9 +2,10 @@
 import { usePageActions } from "../actions/action";
 import { groupActions } from "../actions/groups";
 import { apiPath } from "../api/client";
-import { usePoll } from "../api/poll";
+import { usePoll, type Polled } from "../api/poll";
 import {
   explainPath,
+  flowPath,
   groupBacklog,
   groupsPath,
   lagExplanation,
@@ -12,10 +13,11 @@ import {
   useAlerts,
   useHistory,
 } from "../api/queries";
-import type { Group, GroupOps, PartitionBacklog, ResponseOf } from "../api/types";
+import type { Flow, Group, GroupOps, PartitionBacklog, ResponseOf } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { Chart } from "../components/chart";
 import { nameColumn } from "../components/columns";
+import { flowActions, FlowCard } from "../components/flow-card";
 import { Callout, Card, EmptyState, Loaded, PageHeader } from "../components/layout";
 import { compareAverage, compareRate, MarkComparison } from "../components/mark-comparison";
 import { RangePicker, useRange } from "../components/range-picker";
@@ -91,7 +93,7 @@ const Charts = ({ ops }: { ops: GroupOps }) => (
   </div>
 );
 
-function GroupDetails({ group }: { group: Group }) {
+function GroupDetails({ group, flow }: { group: Group; flow: Polled<Flow> }) {
   const { name, queueName: queue } = group;
   const opsPath = apiPath(["analytics", "group-ops"], { queue, group: name });
   const ops = useHistory<GroupOps>(opsPath, useRange());
@@ -140,6 +142,7 @@ function GroupDetails({ group }: { group: Group }) {
           Conflation is on: the group receives only the newest message of each partition.
         </Callout>
       )}
+      <FlowCard result={flow} />
       <MarkComparison path={opsPath} comparisons={comparisons} />
       <div class="section-header">
         <h2>History</h2>
@@ -200,7 +203,10 @@ export function GroupPage() {
   );
   const queue = group?.queueName ?? route.get("queue");
   const actions = group ? groupActions(group) : [];
-  usePageActions(actions);
+  const flow = usePoll<Flow>(queue && name ? flowPath(queue, name) : null, { intervalMs: 5000 });
+  // A policy can be set before the group's first pop.
+  const awaitsFirstPop = !group && !!flow.data?.flow;
+  usePageActions(group || awaitsFirstPop ? [...actions, ...flowActions(flow.data)] : []);
   return (
     <>
       <PageHeader
@@ -218,7 +224,14 @@ export function GroupPage() {
       <Loaded result={result} label="Consumer group">
         {() =>
           group ? (
-            <GroupDetails group={group} />
+            <GroupDetails group={group} flow={flow} />
+          ) : awaitsFirstPop ? (
+            <>
+              <Callout tone="info">
+                The group has not popped yet. Its flow policy applies from the first pop.
+              </Callout>
+              <FlowCard result={flow} />
+            </>
           ) : (
             <EmptyState title="This consumer group does not exist">
               <a class="button" href={link("groups", { q: name })}>

@@ -146,7 +146,10 @@ export function PartitionPage() {
   const entry = bounds.data?.entries[0];
   const isUnknown = entry?.error === "UNKNOWN_TOPIC_OR_PARTITION";
   const offsets = entry && !isUnknown ? { start: entry.logStartOffset, end: entry.highWatermark } : undefined;
-  const retryLimit = queues?.find(({ name }) => name === queue)?.options.retryLimit;
+  const options = queues?.find(({ name }) => name === queue)?.options;
+  const retryLimit = options?.retryLimit;
+  // A push to an unordered queue cannot append to an existing partition.
+  const push = pushMessage(options?.unordered ? { queue } : { queue, partition });
   const lastDeadLetter = deadLetters?.messages.at(0);
   const actionsOf = (position: GroupPosition, known: Offsets) =>
     [
@@ -154,7 +157,7 @@ export function PartitionPage() {
       resetOffsets({ queue, partition, group: position.group }, cursorOf(position, known)),
     ].map(action => ({ ...action, label: `${action.label} (${displayGroup(position.group, 30)})` }));
   usePageActions([
-    pushMessage({ queue, partition }),
+    push,
     ...((offsets && groups.data?.positions.flatMap(position => actionsOf(position, offsets))) ?? []),
   ]);
 
@@ -174,11 +177,12 @@ export function PartitionPage() {
         }
       >
         <ActionMenuButton />
-        <ActionButton action={pushMessage({ queue, partition })} primary />
+        <ActionButton action={push} primary />
       </PageHeader>
       <LoadError result={bounds} label="Offsets" />
       {isUnknown ? (
         <EmptyState title="This partition does not exist">
+          {!!options?.idlePartitionSeconds && <p>This queue removes partitions that are empty and idle.</p>}
           <a class="button" href={link("queue", { name: queue, tab: "partitions", q: partition })}>
             Search for a similar name
           </a>

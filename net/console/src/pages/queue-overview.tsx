@@ -4,14 +4,15 @@ import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
 import {
   explainPath,
+  flowPath,
   groupBacklog,
   groupsPath,
-  isDeadLetterAlert,
+  isLagAlert,
   lagExplanation,
   useAlerts,
   useHistory,
 } from "../api/queries";
-import type { Alerts, Depth, Group, GroupOps, PartitionBacklog, Queue, QueueOps } from "../api/types";
+import type { Alerts, Depth, Flow, Group, GroupOps, PartitionBacklog, Queue, QueueOps } from "../api/types";
 import { Chart } from "../components/chart";
 import { groupLagColumns, groupNameColumn } from "../components/columns";
 import { Callout, Card, Loaded } from "../components/layout";
@@ -21,6 +22,7 @@ import { Table, type Column } from "../components/table";
 import { MissingNodes, Sparkline } from "../components/values";
 import { now } from "../lib/clock";
 import { describeCause, describeGroup, describeScaling, describeTrend, isHealthy } from "../lib/diagnosis";
+import { describeThrottling } from "../lib/flow-policy";
 import { formatCount, formatLatency, formatRate } from "../lib/format";
 import { groupLink } from "../lib/navigation";
 import { display, displayGroup } from "../lib/text";
@@ -45,20 +47,23 @@ function Diagnosis(props: {
 }) {
   const { queue, groups, ops } = props;
   const oldestSeconds = Math.max(0, ...groups.map(group => (group.totalLag ? group.maxTimeLag : 0)));
-  const alert = props.alerts?.needs.find(
-    other => other.queue === queue.name && other.group !== null && !isDeadLetterAlert(other),
-  );
+  const alert = props.alerts?.needs.find(other => isLagAlert(other, queue.name));
   const needsDiagnosis = groups.length > 0 && !isHealthy(queue.pending, oldestSeconds, ops);
   const depth = usePoll<Depth>(
     needsDiagnosis ? apiPath(["resources", "queues", queue.name, "depth"]) : null,
     { intervalMs: 30_000 },
   );
+  const slowest = groups.toSorted((a, b) => b.totalLag - a.totalLag).at(0);
+  const flow = usePoll<Flow>(needsDiagnosis ? flowPath(queue.name, slowest!.name) : null, {
+    intervalMs: 30_000,
+  }).data;
   if (!needsDiagnosis) return null;
   // The broker's own finding is more reliable than an inference from its counters.
   const trend = describeTrend(queue.pending, ops);
   const sentences = alert
     ? [`${displayGroup(alert.group!, 60)}: ${display(alert.why)}`, trend]
-    : [describeCause(ops), trend, describeScaling(depth.data)];
+    : // The depth counts partitions as ready that a flow policy may hold back.
+      [describeCause(ops), trend, flow?.flow ? describeThrottling(flow) : describeScaling(depth.data)];
   const text = sentences.filter(Boolean).join(" ");
   return text ? <Callout tone="warning">{text}</Callout> : null;
 }

@@ -1,26 +1,28 @@
 // One queue: its counts, and tabs for its consumers, partitions, messages and options.
 import { usePageActions } from "../actions/action";
 import { deleteMatching, replayMatching } from "../actions/dead-letters";
+import { limitGroup } from "../actions/flow";
 import { consumeMessage, pushMessage } from "../actions/messages";
 import { deleteQueue, editOptions, purgeQueue } from "../actions/queues";
 import { createTimer } from "../actions/timers";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
-import { maxListedPartitions } from "../api/queries";
+import { isSizeAlert, maxListedPartitions, useAlerts } from "../api/queries";
 import type { Partition, Queue, QueueList, QueueOps, ResponseOf } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { ActionMenuButton } from "../components/action-menu";
 import { nameColumn } from "../components/columns";
-import { Card, EmptyState, FilterInput, Loaded, PageHeader, Toolbar } from "../components/layout";
+import { Callout, Card, EmptyState, FilterInput, Loaded, PageHeader, Toolbar } from "../components/layout";
 import { useMark } from "../components/mark";
 import { MessageBrowser } from "../components/message-browser";
+import { SizeLimitUsage } from "../components/size-limit";
 import { Stat, Stats } from "../components/stats";
 import { Table, type Column } from "../components/table";
-import { Age, Name } from "../components/values";
+import { Age, Badge, Name } from "../components/values";
 import { formatBytes, formatChange, formatCount, formatSeconds, isKnown, plural } from "../lib/format";
 import { glossary } from "../lib/glossary";
 import { partitionLink, queueLink } from "../lib/navigation";
-import { formatOption, queueOptions, type OptionValues } from "../lib/queue-options";
+import { defaultOf, formatOption, queueOptions, type OptionValues } from "../lib/queue-options";
 import { link, useRoute } from "../lib/router";
 import { display } from "../lib/text";
 import { QueueOverview } from "./queue-overview";
@@ -43,6 +45,11 @@ function Partitions({ queue }: { queue: Queue }) {
       <Toolbar>
         <FilterInput label="Find a partition" />
       </Toolbar>
+      {queue.options.unordered && (
+        <p class="muted">
+          Each job has its own partition, named <code>{"<partition>/<transaction id>"}</code>.
+        </p>
+      )}
       <Loaded result={result} label="Partitions">
         {({ partitions }) =>
           partitions.length ? (
@@ -79,6 +86,7 @@ function Options({ queue }: { queue: Queue }) {
           .filter(option => option.name in values)
           .map(option => {
             const value = values[option.name];
+            const defaultValue = defaultOf(option, queue.options.unordered);
             return (
               <div>
                 <dt>
@@ -86,8 +94,8 @@ function Options({ queue }: { queue: Queue }) {
                 </dt>
                 <dd>
                   <b>{formatOption(option, value)}</b>
-                  {option.unit !== "text" && value !== option.defaultValue && (
-                    <small class="muted"> default {formatOption(option, option.defaultValue)}</small>
+                  {option.unit !== "text" && value !== defaultValue && (
+                    <small class="muted"> default {formatOption(option, defaultValue)}</small>
                   )}
                 </dd>
                 <dd class="muted">{option.effect(value)}</dd>
@@ -135,12 +143,32 @@ function QueueStats({ queue }: { queue: Queue }) {
         format={formatBytes}
         detail={plural(queue.messages.total, "message")}
       />
-      <Stat label="Created">
-        <Age value={queue.createdAt} />
-      </Stat>
+      {queue.options.maxStoredBytes > 0 && (
+        <Stat
+          label="Stored"
+          hint={glossary.stored}
+          value={queue.storedBytes}
+          format={formatBytes}
+          detail={<SizeLimitUsage storedBytes={queue.storedBytes} limit={queue.options.maxStoredBytes} />}
+        />
+      )}
     </Stats>
   );
 }
+
+/** The counts say at once that the queue is full. The broker's alert adds what fills it. */
+function FullQueueNotice({ queue }: { queue: Queue }) {
+  const alert = useAlerts(30_000).data?.needs.find(other => other.queue === queue.name && isSizeAlert(other));
+  return (
+    <Callout tone="critical">
+      <b>The queue is full and refuses pushes.</b> {alert && display(alert.why)}{" "}
+      <a href={queueLink(queue.name, "options")}>Options</a>
+    </Callout>
+  );
+}
+
+const isFull = ({ storedBytes, options }: Queue) =>
+  options.maxStoredBytes > 0 && (storedBytes ?? 0) >= options.maxStoredBytes;
 
 const tabs = [
   { param: "", title: "Overview", Content: QueueOverview },
@@ -173,6 +201,7 @@ export function QueuePage() {
           consumeMessage(name),
           createTimer(name),
           editOptions(queue),
+          limitGroup(name),
           ...deadLetterActions,
           purgeQueue(name),
           deleteQueue(name),
@@ -181,7 +210,18 @@ export function QueuePage() {
   );
   return (
     <>
-      <PageHeader parents={[["Queues", link("queues")]]} title={<Name value={name} />}>
+      <PageHeader
+        parents={[["Queues", link("queues")]]}
+        title={<Name value={name} />}
+        status={queue?.options.unordered && <Badge tone="accent">Job queue</Badge>}
+        summary={
+          queue && (
+            <>
+              Created <Age value={queue.createdAt} />
+            </>
+          )
+        }
+      >
         {queue && (
           <>
             <ActionMenuButton />
@@ -194,6 +234,7 @@ export function QueuePage() {
         {() =>
           queue ? (
             <>
+              {isFull(queue) && <FullQueueNotice queue={queue} />}
               <QueueStats queue={queue} />
               <nav class="tabs" aria-label="Queue">
                 {tabs.map(tab => (

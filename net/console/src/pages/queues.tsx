@@ -13,6 +13,7 @@ import { CodeSample } from "../components/code-sample";
 import { nameColumn } from "../components/columns";
 import { EmptyState, FilterInput, Loaded, LoadError, PageHeader } from "../components/layout";
 import { useMark } from "../components/mark";
+import { percentUsed, SizeLimitUsage } from "../components/size-limit";
 import { Table, type Column } from "../components/table";
 import { ErrorCount, MissingNodes } from "../components/values";
 import {
@@ -21,6 +22,7 @@ import {
   formatCount,
   formatRate,
   formatSeconds,
+  isKnown,
   plural,
   sum,
   toMillis,
@@ -50,10 +52,47 @@ function summarizeGroups(groups: Group[]) {
   return byQueue;
 }
 
+/** The broker's largest page. */
+const maxPageSize = 1000;
+
+/** The size limits by queue. The main list omits options, so they are read only for queues with a count. */
+function useSizeLimits(queues: Queue[]) {
+  const count = useMemo(() => queues.filter(queue => isKnown(queue.storedBytes)).length, [queues]);
+  const path = apiPath(["resources", "queues"], {
+    fields: "name,options",
+    ...(count <= maxPageSize && { sort: "storedBytes", order: "desc", limit: count }),
+  });
+  const { data } = usePoll<QueueList>(count ? path : null, { intervalMs: 60_000 });
+  return useMemo(
+    () =>
+      count ? new Map(data?.queues.map(queue => [queue.name, queue.options.maxStoredBytes])) : undefined,
+    [count, data],
+  );
+}
+
+function storedColumn(limits: Map<string, number>): Column<Queue> {
+  return {
+    key: "stored",
+    title: "Stored",
+    hint: "The share of its size limit that a queue uses.",
+    numeric: true,
+    minWidth: 112,
+    value: ({ name, storedBytes }) =>
+      limits.get(name) && isKnown(storedBytes) ? percentUsed(storedBytes, limits.get(name)!) : null,
+    cell: ({ name, storedBytes }) =>
+      limits.get(name) ? (
+        <SizeLimitUsage storedBytes={storedBytes} limit={limits.get(name)!} />
+      ) : (
+        formatBytes(storedBytes)
+      ),
+  };
+}
+
 function buildColumns(
   groups: Group[] | undefined,
   workload: Workload | undefined,
   baseline: Queue[],
+  sizeLimits: Map<string, number> | undefined,
 ): Column<Queue>[] {
   const groupSummaries = groups && summarizeGroups(groups);
   const counters = new Map(workload?.rows.map(row => [row.key, row.window]));
@@ -116,6 +155,7 @@ function buildColumns(
       format: formatCount,
       cell: queue => <ErrorCount value={queue.deadLetter} />,
     },
+    ...(sizeLimits ? [storedColumn(sizeLimits)] : []),
     {
       key: "groups",
       title: "Groups",
@@ -146,9 +186,10 @@ export function QueuesPage() {
 
   const queues = result.data?.queues ?? noQueues;
   const baseline = useMemo(() => queues, [queues === noQueues, useMark()]);
+  const sizeLimits = useSizeLimits(queues);
   const columns = useMemo(
-    () => buildColumns(groups.data, workload.data, baseline),
-    [groups.data, workload.data, baseline],
+    () => buildColumns(groups.data, workload.data, baseline, sizeLimits),
+    [groups.data, workload.data, baseline, sizeLimits],
   );
   const matching = useMemo(() => {
     const numeric = Object.fromEntries(
