@@ -30,6 +30,7 @@ WEIGHTS = {
     r"GET /api/v1/pop/|POST /api/v1/ack": 12,
     r"GET /api/v1/(dlq|pop)$": 4,
     r"POST /api/v1/(configure|admin/clock|timers|kv|locks|lease|dlq|consumer-groups)": 4,
+    r"(PUT|GET) .*/flow$": 4,
 }
 # Fields that are always sent, without boundary values: long polls must be short, and a clock step
 # responds only after every recurring timer on the way has fired.
@@ -51,7 +52,7 @@ TIMES = ["1970-01-01T00:00:00Z", "0000-01-01T00:00:00Z", "9999-12-31T23:59:59.99
 
 # Plausible values by field name. The pools are small, so that requests meet each other's data.
 POOLS = {
-    "queue": ["q1", "q1", "q2", "q3"],
+    "queue": ["q1", "q1", "q2", "q3", "jobs", "jobs", "full"],
     "partition": ["p1", "p2", "Default"],
     "group": ["g1", "g2", "__QUEUE_MODE__"],
     "namespace": ["n1", "n2"],
@@ -73,6 +74,9 @@ POOLS = {
     "every": [1000, 60000],
     "error": ["failure", "e" * 600],
     "time": TIMES,
+    "keySeparator": ["/", "/", "p", "1", "é", "12345678"],
+    "perMs": [1, 1000, 1000, 3600000],
+    "priority": [-9, 0, 1, 9],
 }
 SYNONYMS = {
     "group": "consumerGroup",
@@ -91,8 +95,18 @@ LEARNED = set("id leaseId partitionId signature token version after scanFrom tim
 QUEUE_OPTIONS = """leaseTime retryLimit retryDelay deliveryLimit delayedProcessing windowBuffer
     retentionSeconds completedRetentionSeconds maxWaitTimeSeconds dedupWindowSeconds""".split()
 QUEUE_FLAGS = "deadLetterQueue dlqAfterMaxRetries retentionEnabled encryptionEnabled".split()
+# The values that these options are likely to accept.
+JOB_OPTIONS = {
+    "unordered": [True, True, False, None],
+    "idlePartitionSeconds": [0, 60, 315360000, None],
+    "retryBackoff": [1, 1.5, 10, None],
+    "retryDelayMax": [0, 1, 5000, 604800000, None],
+    "retryJitter": [0, 1e-9, 0.5, 1, None],
+    "maxStoredBytes": [0, 2**20, 2**20, 2**53, None],
+}
 # Optional names that are sent more often than not, because little happens without them.
 COMMON_FIELDS = "operations options next queue key timestamp consumerGroup subscriptionMode".split()
+COMMON_FIELDS += "concurrency rate keySeparator perKey".split()
 COMMON_PARAMETERS = "queue group namespace consumerGroup subscriptionMode batch".split()
 # Fields of which the broker wants exactly one, which the schemas cannot express.
 ONE_OF = [
@@ -190,6 +204,8 @@ class Generator:
             return self.queue_options()
         if "properties" in schema:
             return self.object(schema)
+        if name == "keys" and kind == "object":
+            return self.named_keys(schema["additionalProperties"])
         if kind == "array":
             return self.array(schema["items"], name)
         if kind == "boolean":
@@ -213,11 +229,22 @@ class Generator:
             return [self.value(items, name)] * self.random.choice([0, 0, 2, 9, 33, 130])
         return [self.value(items, name) for _ in range(self.random.choice([1, 1, 1, 2, 2, 4]))]
 
+    def named_keys(self, schema):
+        """The `keys` of a flow policy, of which there may be 1,000."""
+        names = [self.scalar({}, "string", "partition") for _ in range(self.random.randrange(4))]
+        if self.chance(self.boundary_rate):
+            count = self.random.choice([1000, 1001])
+            return dict.fromkeys(map(str, range(count)), self.value(schema, ""))
+        return {name: self.value(schema, "") for name in names}
+
     def queue_options(self):
         options = {
             name: self.scalar({"minimum": 0}, "integer", name)
             for name in self.random.sample(QUEUE_OPTIONS, 2)
         }
+        for name in self.random.sample(list(JOB_OPTIONS), self.random.randrange(4)):
+            boundary = self.chance(self.boundary_rate)
+            options[name] = self.random.choice(INTEGERS + VALUES if boundary else JOB_OPTIONS[name])
         return options | {self.random.choice(QUEUE_FLAGS): self.chance(0.6)}
 
     def object(self, schema):
@@ -324,6 +351,19 @@ def abandon(node, request):
     connection.close()
 
 
+def create_job_queues(node):
+    """Random requests rarely make a queue unordered before its first push, or fill one."""
+    limited = {"maxStoredBytes": 2**20, "maxWaitTimeSeconds": 60, "dedupWindowSeconds": 60}
+    item = {"queue": "full", "payload": "x" * 2**20}
+    for path, body, status in [
+        ("configure", {"queue": "jobs", "options": {"unordered": True}}, 200),
+        ("configure", {"queue": "full", "options": limited}, 200),
+        ("push", {"items": [item]}, 201),
+    ]:
+        node.connection.send("POST", f"/api/v1/{path}", body)
+        assert node.connection.receive()[0] == status
+
+
 def fuzz(node, seed, count, concurrency):
     generator = Generator(seed)
     all_routes = routes()
@@ -359,6 +399,7 @@ def test_no_request_stops_the_node_or_goes_without_a_response(seed):
     queend = os.environ.get("QUEEND") or pytest.skip("QUEEND does not name the broker to test")
     cores, concurrency = (1, 1) if seed % 2 else (4, 8)
     with Node(Setup(queend, encryption=True, cores=cores)) as node:
+        create_job_queues(node)
         fuzz(node, seed, REQUESTS, concurrency)
         assert node.stop(kill=False) == 0, node.log()
         log = Path(node.directory, "log").read_text(errors="replace")

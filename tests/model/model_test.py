@@ -7,9 +7,10 @@ import pytest
 
 from queen_model import cron
 from queen_model.__main__ import write_script
-from queen_model.clock import START_TIMES
+from queen_model.clock import LONG_MS, START_TIMES
 from queen_model.core import SECOND, STEP_KINDS, Difference, iso, microseconds
 from queen_model.node import Setup
+from queen_model.options import MIB
 from queen_model.runner import FEATURES, Outcome, explore, replay, shrink
 
 PRODUCTION = {"tls": True, "tokens": True, "encryption": True, "cores": 4}
@@ -29,6 +30,16 @@ def require_agreement(setup, outcome, directory):
         pytest.fail(
             f"{outcome.difference}\nScript for `python3 -m queen_model --replay`:\n{script}"
         )
+
+
+def run_script(queend, steps, directory):
+    """Requires that every step runs and agrees with the model. Returns the requests."""
+    setup = Setup(queend)
+    numbered = [{"id": number, **step} for number, step in enumerate(steps)]
+    outcome = replay(setup, min(START_TIMES), numbered)
+    require_agreement(setup, outcome, directory)
+    assert len(outcome.steps) == len(steps)
+    return outcome.requests
 
 
 @pytest.mark.parametrize("seed", range(1, 9))
@@ -59,11 +70,49 @@ def test_acks_of_reused_ids_agree_with_the_model(queend, tmp_path):
     first = len(steps)
     steps += [pop, ack(first, 0), ack(first, 1), ack(first, 0, withoutLease=True)]
     steps += [pop, ack(first, 0), ack(len(steps), 0)]
-    setup = Setup(queend)
-    season = min(START_TIMES)
-    outcome = replay(setup, season, [{"id": number, **step} for number, step in enumerate(steps)])
-    require_agreement(setup, outcome, tmp_path)
-    assert len(outcome.steps) == len(steps)
+    run_script(queend, steps, tmp_path)
+
+
+def test_a_timer_that_a_full_queue_refused_fires_once_erasure_has_made_room(queend, tmp_path):
+    options = {"maxStoredBytes": MIB, "maxWaitTimeSeconds": 30, "dedupWindowSeconds": 0}
+    target = {"queue": "q", "timerKey": "t0"}
+    timer = target | {"op": "schedule", "partition": "p0", "txn": "t", "payload": 0, "delayMs": 1}
+    steps = [
+        {"op": "configure", "queue": "q", "options": options},
+        {"op": "fill", "queue": "q", "partition": "p0", "room": 0},
+        {"op": "timer", "timer": timer},
+        {"op": "advance", "ms": 899_000},
+        {"op": "read_timer", **target},
+        {"op": "advance", "ms": 100_000},
+        {"op": "read_timer", **target},
+    ]
+    requests = run_script(queend, steps, tmp_path)
+    rows = [response for _, path, _, _, response in requests if path == "/timers/q/t0"]
+    assert rows[0]["attempts"] > 5 and not rows[-1]["found"]
+
+
+def test_a_group_receives_the_messages_of_a_partition_that_was_created_again(queend, tmp_path):
+    options = {"unordered": True, "completedRetentionSeconds": 5, "dedupWindowSeconds": 0}
+    item = {"queue": "q", "partition": "p0", "transactionId": "m", "payload": 0}
+    pop = {"op": "pop", "queue": "q", "group": "g0", "batch": 1, "start": "all", "autoAck": True}
+    job = [{"op": "push", "items": [item]}, pop, {"op": "advance", "ms": LONG_MS}]
+    steps = [{"op": "configure", "queue": "q", "options": options}, *job, *job]
+    requests = run_script(queend, steps, tmp_path)
+    first, second = [each[4]["messages"][0] for each in requests if each[1].startswith("/pop")]
+    assert first["partitionId"] != second["partitionId"] and second["offset"] == 0
+
+
+def test_a_key_keeps_its_priority_when_its_lease_has_expired(queend, tmp_path):
+    def push(partition):
+        item = {"queue": "q", "partition": partition, "transactionId": "m", "payload": 0}
+        return {"op": "push", "items": [item]}
+
+    limits = {"concurrency": 1, "rate": {"messages": 25}}
+    policy = {"perKey": limits, "keys": {"p0": {"priority": 9}}}
+    pop = {"op": "pop", "queue": "q", "group": "g0", "batch": 1, "start": "all", "leaseSeconds": 30}
+    steps = [push("p0"), {"op": "put_flow", "queue": "q", "group": "g0", "policy": policy}, pop]
+    steps += [push("p1"), {"op": "advance", "ms": 31_000}, pop]
+    assert run_script(queend, steps, tmp_path)[-1][4]["partition"] == "p0"
 
 
 def test_the_shrinker_keeps_only_the_steps_and_items_that_cause_the_difference():

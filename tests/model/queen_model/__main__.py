@@ -7,7 +7,7 @@ import sys
 import time
 from pathlib import Path
 
-from .core import IGNORED_RULES
+from .core import DETAIL_MAX, IGNORED_RULES
 from .node import Setup
 from .runner import FEATURES, explore, replay, shrink
 
@@ -49,7 +49,8 @@ def replay_script(setup, path):
     header, *steps = map(json.loads, path.read_text().splitlines())
     outcome = replay(setup, header["season"], steps)
     for method, target, body, status, response in outcome.requests:
-        print(method, target, json.dumps(body), "\n  ->", status, json.dumps(response))
+        print(method, target, json.dumps(body)[:DETAIL_MAX])
+        print("  ->", status, json.dumps(response)[:DETAIL_MAX])
     print(outcome.difference or "no difference")
     return int(outcome.difference is not None)
 

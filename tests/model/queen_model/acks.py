@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from . import filters
-from .core import MILLISECOND, SECOND, Skip, expect, iso, recent, sometimes, step_kind
+from . import backoff, filters
+from .core import SECOND, Skip, expect, iso, recent, sometimes, step_kind
 from .cursors import lease_of, subscription_of
 from .state import DeadLetter
 
@@ -44,7 +44,7 @@ def generate_acks(random, context):
         ack = {"pop": pop, "index": random.choice([-1, -1, 0, 0, 1, 2])}
         ack["status"] = random.choices(SEVERITY, weights)[0]
         ack |= sometimes(random, 0.15, withoutLease=True)
-        if "delays" in context.features and ack["status"] in ("retry", "failed"):
+        if {"delays", "backoff"} & context.features and ack["status"] in ("retry", "failed"):
             ack |= sometimes(random, 0.3, delayMs=random.choice([0, 700, 4000]))
         acks.append(ack)
     return acks
@@ -81,7 +81,7 @@ def resolve(state, fields):
         raise Skip
     partition, message = pop.delivered[fields["index"] % len(pop.delivered)]
     lease, vague = lease_of(partition, pop.group), False
-    if state.queues.get(partition.queue.name) is partition.queue:
+    if state.has(partition):
         if len(occurrences(partition, message)) > 1:
             vague = check_reused_id(partition, pop, message, fields.get("withoutLease"))
         if not (lease and message in lease.messages):
@@ -112,7 +112,7 @@ def judge(state, ack, required_leases=None):
     """Sets the ack's result. `required_leases` is None outside a transaction."""
     ack.result = {"success": False}
     cursor = ack.partition.cursors.get(ack.group)
-    if not cursor or state.queues.get(ack.partition.queue.name) is not ack.partition.queue:
+    if not cursor or not state.has(ack.partition):
         return
     fences = [ack.request["leaseId"]] if "leaseId" in ack.request else required_leases
     lease, offset = cursor.lease, ack.message.offset
@@ -127,14 +127,15 @@ def judge(state, ack, required_leases=None):
 
 
 def hold(state, cursor, options, acks):
-    cursor.held_until, cursor.held_since = 0, None
+    """Starts the longest delay that the acks of the returning messages call for."""
+    failures = requested_ms = 0
     for ack in acks:
-        status = ack.request["status"]
-        if ack.message.offset >= cursor.offset and status in ("retry", "failed"):
-            delay = ack.request.get("delayMs", options["retryDelay"] if status == "failed" else 0)
-            if delay and state.now + delay * MILLISECOND > cursor.held_until:
-                cursor.held_until = state.now + delay * MILLISECOND
-                cursor.held_since = None if "delayMs" in ack.request else state.now
+        offset, status = ack.message.offset, ack.request["status"]
+        if offset >= cursor.offset and status in ("retry", "failed"):
+            requested_ms = max(requested_ms, ack.request.get("delayMs", 0))
+            if status == "failed" and "delayMs" not in ack.request:
+                failures = max(failures, cursor.retries.get(offset, 0), 1)
+    cursor.delay = backoff.Delay(state.now, options, failures, requested_ms)
 
 
 def count_unnamed(lease, begin, end, acks):

@@ -14,6 +14,7 @@ from .state import State
 MILLISECOND = 1000
 SECOND = 1000_000
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+DETAIL_MAX = 6000  # characters; a payload can have a million
 # Filled by --ignore, to look past a known fault. Only rules about a single field can be ignored.
 IGNORED_RULES = set()
 
@@ -22,7 +23,7 @@ class Difference(Exception):
     """The node's response is not one that the model allows. `rule` names the check."""
 
     def __init__(self, rule, detail):
-        super().__init__(f"{rule}: {detail}")
+        super().__init__(f"{rule}: {detail}"[:DETAIL_MAX])
         self.rule = rule
 
 

@@ -1,9 +1,10 @@
 """Dead letters: the list, the delivery limit, replay and removal."""
 
-from . import clock
+from . import clock, size_limit
 from .core import Exactly, Skip, expect, iso, require, sometimes, step_kind
 from .cursors import any_group
-from .queues import any_queue, append, check_id, existing
+from .options import MIB
+from .queues import any_queue, append, check_id, existing, produce
 from .state import DeadLetter, Message
 
 
@@ -74,6 +75,8 @@ def move(state, queue, letter, step):
     copy.replay_of = letter
     copy.only_for = letter.group if step.get("deliverTo") == "group" else None
     queue.dead_letters.remove(letter)
+    if step.get("into", queue.name) != queue.name:
+        return produce(state, step["into"], letter.partition.name, copy)
     return append(state, queue.name, letter.partition.name, copy)
 
 
@@ -86,14 +89,24 @@ def delivery_option(step):
     return {"deliverTo": step["deliverTo"]} if "deliverTo" in step else {}
 
 
-@step_kind("replay", 4, generate_replay)
+def generate_single_replay(random, context):
+    step = generate_replay(random, context)
+    return step if "deliverTo" in step else step | sometimes(random, 0.6, into=any_queue(random))
+
+
+@step_kind("replay", 4, generate_single_replay)
 def replay(context, step):
     queue = existing(context.state, step["queue"])
     if not queue.dead_letters:
         raise Skip
     compare(queue, read(context, queue))
     letter = queue.dead_letters[step["index"] % len(queue.dead_letters)]
-    response = context.call("POST", f"/dlq/{letter.id}/replay", delivery_option(step))
+    body = delivery_option(step) | ({"queue": step["into"]} if "into" in step else {})
+    full = size_limit.is_full(context.state, step.get("into", queue.name))
+    response = context.call("POST", f"/dlq/{letter.id}/replay", body, 429 if full else 200)
+    if full:
+        expect("full", {"code": "queue_full"}, response)
+        return
     copy = move(context.state, queue, letter, step)
     expected = {"offset": copy.offset, "transaction_id": copy.transaction_id}
     expect("replay", {"result": "moved", "replayedAs": expected}, response)
@@ -114,11 +127,15 @@ def replay_all(context, step):
     compare(queue, read(context, queue))
     letters = {f"dlq:{letter.id}": letter for letter in selected(queue, step)}
     body = {"queue": queue.name, "consumerGroup": step.get("group"), **delivery_option(step)}
-    response = context.call("POST", "/dlq/replay", body)
-    expect("replay", {"matched": len(letters), "moved": len(letters), "remaining": 0}, response)
+    full = letters and size_limit.is_full(context.state, queue.name)
+    response = context.call("POST", "/dlq/replay", body, 429 if full else 200)
+    if full:
+        expect("full", {"code": "queue_full"}, response)
+        return
+    matched = len(letters)
     # Dead letters of the same message may be replayed in either order, so read the result.
-    for partition in queue.partitions.values():
-        entry = {"queue": queue.name, "partition": partition.name}
+    for partition in dict.fromkeys(letter.partition for letter in letters.values()):
+        entry = {"queue": queue.name, "partition": partition.name, "maxBytes": 8 * MIB}
         entry["offset"] = len(partition.messages)
         records = context.call("POST", "/fetch", {"entries": [entry]})["entries"][0]["records"]
         moved = [letters.pop(record["transactionId"], None) for record in records]
@@ -127,7 +144,11 @@ def replay_all(context, step):
         require(offsets == sorted(offsets), "replay order", offsets)
         for letter in moved:
             move(context.state, queue, letter, step)
-    require(not letters, "replay", f"no copies of {list(letters)}")
+    # The call may stop once it has filled the queue.
+    stopped = size_limit.is_full(context.state, queue.name)
+    require(stopped or not letters, "replay", f"no copies of {list(letters)}")
+    counts = {"matched": matched, "moved": matched - len(letters), "remaining": len(letters)}
+    expect("replay", counts, response)
 
 
 @step_kind("replay", 0.3, generate_selection)

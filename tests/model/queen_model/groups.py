@@ -1,11 +1,12 @@
 """Changes to a consumer group (seek, pause, filter, deletion), and its lag."""
 
 from copy import deepcopy
+from urllib.parse import quote
 
 from . import filters
 from .core import SECOND, Skip, expect, iso, require, sometimes, step_kind
 from .cursors import any_group, ensure_cursor, has_foreign_copy, pending, subscription_of
-from .queues import any_partition, any_queue, existing
+from .queues import any_queue, any_stored_partition, existing
 from .state import QUEUE_MODE, Cursor
 
 
@@ -28,7 +29,8 @@ def path_of(step):
 
 def generate_seek(random, context):
     step = generate_target(random, context)
-    step |= sometimes(random, 0.5, partition=any_partition(random))
+    partition = any_stored_partition(random, context.state, step["queue"])
+    step |= sometimes(random, 0.5, partition=partition)
     if "partition" in step and random.random() < 0.5:
         return step | {"offset": random.randrange(12)}
     return step | sometimes(random, 0.7, secondsAgo=random.choice([0, 2, 20, 5000]))
@@ -42,7 +44,9 @@ def seek(context, step):
     time = state.now - step.get("secondsAgo", 0) * SECOND
     body = {"timestamp": iso(time)} if "secondsAgo" in step else {"toEnd": True}
     body = {"offset": step["offset"]} if "offset" in step else body
-    path = path_of(step) + (f"/partitions/{step['partition']}" if "partition" in step else "")
+    path = path_of(step)
+    if "partition" in step:
+        path += f"/partitions/{quote(step['partition'], safe='')}"
     response = context.call("POST", path + "/seek", body, 200 if partitions else 404)
     if "partition" not in step:
         expect("seek", {"partitionsUpdated": len(partitions)}, response)
@@ -126,6 +130,8 @@ def delete_group(context, step):
     expect("group deletion", {"success": True}, context.call("DELETE", path_of(step)))
     queue.subscriptions.pop(group, None)
     queue.paused.discard(group)
+    queue.flows.pop(group, None)
+    queue.was_read_in_queue_mode &= group != QUEUE_MODE
     if (queue.name, group) in state.interrupted:
         state.interrupted[queue.name, group] = 0
     for partition in queue.partitions.values():

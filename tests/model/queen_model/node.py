@@ -32,6 +32,11 @@ class Setup:
     cores: int = 1
 
 
+def to_json(value):
+    """Without white space, which would count as stored in a payload but not in headers."""
+    return json.dumps(value, separators=(",", ":"))
+
+
 def admin_token():
     def encode(data):
         return base64.urlsafe_b64encode(data).rstrip(b"=")
@@ -55,7 +60,7 @@ class Connection:
             self.headers += f"Authorization: Bearer {token}\r\n"
 
     def send(self, method, path, body=None):
-        data = b"" if body is None else json.dumps(body).encode()
+        data = b"" if body is None else to_json(body).encode()
         head = f"{method} {path} HTTP/1.1\r\n{self.headers}Content-Length: {len(data)}\r\n\r\n"
         self.socket.sendall(head.encode() + data)
 

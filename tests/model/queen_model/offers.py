@@ -2,7 +2,8 @@
 
 from dataclasses import dataclass, field
 
-from .core import MILLISECOND, SECOND
+from . import backoff
+from .core import SECOND
 from .cursors import has_foreign_copy, pending, position
 from .state import Cursor
 
@@ -15,12 +16,10 @@ class Offer:
     has_gaps: bool = False  # copies for other groups lie between, and take room in a batch
     exhausted: object = None  # a message that has reached the delivery limit
 
-
-def held_until(cursor, options):
-    """A shorter retryDelay also applies to messages that are already waiting."""
-    if cursor.held_since is None:
-        return cursor.held_until
-    return min(cursor.held_until, cursor.held_since + options["retryDelay"] * MILLISECOND)
+    @property
+    def is_vague(self):
+        """The broker may show the partition as ready or not."""
+        return self.optional or self.has_gaps or bool(self.exhausted)
 
 
 def original_of(message):
@@ -38,7 +37,8 @@ def conflate(messages):
 def offer(state, partition, group, subscription):
     options = partition.queue.options
     cursor = partition.cursors.get(group) or Cursor(0)
-    if group in partition.queue.paused or cursor.lease or held_until(cursor, options) > state.now:
+    earliest, latest = backoff.end_of(cursor.delay, options)
+    if group in partition.queue.paused or cursor.lease or earliest > state.now:
         return Offer()
     messages = pending(partition, group, subscription)
     result = Offer(has_gaps=has_foreign_copy(partition, group, subscription))
@@ -67,6 +67,7 @@ def offer(state, partition, group, subscription):
             # A copy may be dropped if the partition has or had a newer message.
             age = original_of(messages[0]).sequence
             result.optional |= any(original_of(each).sequence > age for each in partition.messages)
+    result.optional |= latest > state.now
     result.messages = messages
     result.isolated = bool(messages) and messages[0].offset < cursor.isolated_until
     return result

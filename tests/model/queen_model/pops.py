@@ -5,14 +5,14 @@ import json
 from copy import deepcopy
 from dataclasses import dataclass
 from itertools import groupby
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
-from . import dead_letters, filters
+from . import dead_letters, filters, flow
 from .core import SECOND, Exactly, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group, ensure_cursor, has_foreign_copy, subscription_of
+from .cursors import any_group, ensure_cursor, subscription_of
 from .node import TOKEN_SUBJECT
 from .offers import distinct_prefix, legal_sizes, offer, original_of
-from .queues import NAMES, any_partition, any_queue, check_id, existing
+from .queues import NAMES, any_queue, any_stored_partition, check_id, check_partition_id, existing
 from .state import QUEUE_MODE, Lease, Subscription
 
 # A pop by labels serves its queues in turn; this allows two full rounds.
@@ -38,7 +38,10 @@ def generate_pop(random, context):
     if "labels" in features and random.random() < 0.4:
         return step | {"namespace": random.choice("aab")}
     step["queue"] = any_queue(random)
-    step |= sometimes(random, 0.2, partition=any_partition(random))
+    partition = any_stored_partition(random, context.state, step["queue"])
+    step |= sometimes(random, 0.2, partition=partition)
+    if "unordered" in features and not step.keys() & {"partition", "partitions"}:
+        step |= sometimes(random, 0.4, autopilot=True)
     if step["group"] != QUEUE_MODE:
         if "filters" in features:
             step |= sometimes(random, 0.6, where=random.choice(filters.EXAMPLES))
@@ -92,7 +95,7 @@ def scope_of(state, step):
     if "partition" not in step:
         return path, partitions
     named = [each for each in partitions if each.name == step["partition"]]
-    return f"{path}/partition/{step['partition']}", named
+    return f"{path}/partition/{quote(step['partition'], safe='')}", named
 
 
 def check_message(context, cursor, message, actual):
@@ -127,6 +130,11 @@ def follow_batch(context, step, partition, offered, batch, budget):
     cursor = ensure_cursor(partition, group)
     if not step.get("autoAck"):
         offered.messages = distinct_prefix(partition, offered.messages)
+    allowed = flow.allowance(state, partition, group, takes_slot=not step.get("autoAck"))
+    detail = f"{queue.name}/{partition.name} delivered {len(batch)}, and its limits allow {allowed}"
+    require(len(batch) <= allowed, "flow limit", detail)
+    flow.count_delivery(state, partition, group, len(batch))
+    budget = min(budget, allowed)
     offsets = [each["offset"] for each in batch]
     legal = [each.offset for each in offered.messages]
     detail = f"{queue.name}/{partition.name} delivered {offsets} of {legal}"
@@ -135,12 +143,12 @@ def follow_batch(context, step, partition, offered, batch, budget):
     require(len(batch) in legal_sizes(offered, cursor, budget), rule, detail)
     messages = offered.messages[: len(batch)]
     for message, actual in zip(messages, batch):
-        check_id(partition, actual["partitionId"])
+        check_partition_id(state, partition, actual["partitionId"])
         check_message(context, cursor, message, actual)
     if group != QUEUE_MODE and group not in queue.subscriptions:
         queue.subscriptions[group] = deepcopy(subscription_of(state, queue, group))
     cursor.delivered_until = max(cursor.delivered_until, offsets[-1] + 1)
-    cursor.held_until, cursor.held_since, cursor.expired_lease_id = 0, None, None
+    cursor.delay = cursor.expired_lease_id = None
     if step.get("autoAck"):
         cursor.offset = offsets[-1] + 1
     else:
@@ -161,20 +169,35 @@ def check_turns(state, step, ready, served):
     require(max(counts.values(), default=0) <= PASSED_OVER_MAX, "queues in turn", counts)
 
 
-def check_completeness(offers, served, count):
+def within_limits(state, step, partitions):
+    """The partitions that flow limits must let through. A pop by labels may wait for a free slot
+    even if it takes none."""
+    takes_slot = not step.get("autoAck") or "namespace" in step
+    return [each for each in partitions if flow.allowance(state, each, step["group"], takes_slot)]
+
+
+def check_completeness(offers, ready, served, count):
     """A pop is empty only if nothing is ready, and a suspect message comes alone."""
-    ready = [p for p, each in offers.items() if each.messages and not each.optional]
     left = [p for p in ready if p not in served and not offers[p].exhausted]
     if any(offers[each].isolated for each in served):
         require(count == 1, "poison isolation", f"a suspect message is one of {count}")
     elif not served:
         names = [(p.queue.name, p.name, offers[p].messages[0].offset) for p in left]
         require(not left, "missing delivery", f"the pop is empty, but {names} are ready")
-    return ready
+
+
+def partitions_max(state, step, response):
+    """The broker chooses for `autopilot`; in an unordered queue, one partition per message."""
+    if not step.get("autopilot") or not (response and response["messages"]):
+        return step.get("partitions", 1)
+    if state.queues[step["queue"]].options["unordered"]:
+        expect("autopilot", {"partitions": min(step["batch"], 64)}, response.get("autopilot"))
+    return response["autopilot"]["partitions"]
 
 
 def parameters_of(state, step):
-    names = "batch", "partitions", "perPartition", "leaseSeconds", "autoAck", "namespace"
+    names = "batch", "partitions", "perPartition", "leaseSeconds", "autoAck", "autopilot"
+    names += ("namespace",)
     query = {name: step[name] for name in names if name in step}
     if step["group"] != QUEUE_MODE:
         query["consumerGroup"] = step["group"]
@@ -209,38 +232,27 @@ def follow_pop(context, step, offers, response):
         messages = follow_batch(context, step, partition, offers[partition], list(batch), budget)
         served.append(partition)
         delivered += [(partition, message) for message in messages]
-    require(len(served) <= step.get("partitions", 1), "pop scope", "too many partitions")
+    too_many = len(served) > partitions_max(state, step, response)
+    require(not too_many, "pop scope", "too many partitions")
     lease_id = response["leaseId"] if actual else None
     expect("lease id", [lease_id] * len(actual), [each["leaseId"] for each in actual])
     require(bool(lease_id) == bool(actual and not step.get("autoAck")), "lease id", lease_id)
     if lease_id:
         state.pops[step["id"]] = Pop(group, lease_id, delivered)
-    ready = check_completeness(offers, served, len(actual))
+    ready = [p for p, each in offers.items() if each.messages and not each.optional]
+    ready = within_limits(state, step, ready)
+    check_completeness(offers, ready, served, len(actual))
+    waiting = [each for each in ready if each not in served and not offers[each].exhausted]
+    flow.check_priority(group, served, waiting)
     if "namespace" in step:
         check_turns(state, step, ready, served)
     exhausted = {p: each.exhausted for p, each in offers.items() if each.exhausted}
     if exhausted:
-        # A partition gives up a message when a pop visits it. An empty pop has visited all.
-        dead_letters.follow_give_ups(context, group, exhausted, served or list(exhausted))
-
-
-@step_kind("core", 2, lambda random, _: {"queue": any_queue(random), "group": any_group(random)})
-def explain(context, step):
-    """`explain` calls a partition ready exactly when a pop could have messages from it."""
-    state, group = context.state, step["group"]
-    queue = existing(state, step["queue"])
-    subscription = subscription_of(state, queue, group)
-    if not subscription:
-        raise Skip
-    response = context.call("GET", f"/pop/queue/{queue.name}?consumerGroup={group}&explain=true")
-    states = {each["partition"]: each["state"] for each in response["partitions"]}
-    for name, partition in queue.partitions.items():
-        offered = offer(state, partition, group, subscription)
-        vague = offered.optional or has_foreign_copy(partition, group, subscription)
-        if not vague and not offered.exhausted:
-            ready = states.get(name) == "ready"
-            detail = f"{name} is {states.get(name)}, with {len(offered.messages)} to deliver"
-            require(ready == bool(offered.messages), "explain", detail)
+        # A partition gives up a message when a pop visits it. An empty pop has visited all
+        # that its limits allow.
+        certain = [each for each in exhausted if not offers[each].optional]
+        visited = served or within_limits(state, step, certain)
+        dead_letters.follow_give_ups(context, group, exhausted, visited)
 
 
 def generate_drain(random, context):

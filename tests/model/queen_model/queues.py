@@ -1,26 +1,12 @@
-"""Queues: options, pushes with deduplication, reads by offset, and deletion."""
+"""Queues: pushes with deduplication, reads by offset, and deletion."""
 
-from . import filters
-from .core import SECOND, Exactly, Skip, expect, iso, sometimes, step_kind
+from . import filters, size_limit
+from .core import SECOND, Exactly, Skip, expect, iso, require, sometimes, step_kind
+from .options import MIB, defaults_of
 from .state import Message, Partition, Queue
 
 NAMES = ["a.x", "a.y", "b.x"]
 PARTITIONS = ["p0", "p1", "p2"]
-DEFAULTS = {
-    "leaseTime": 300,
-    "retryLimit": 3,
-    "retryDelay": 0,
-    "deliveryLimit": 0,
-    "deadLetterQueue": True,
-    "dlqAfterMaxRetries": True,
-    "dedupWindowSeconds": 3600,
-    "delayedProcessing": 0,
-    "windowBuffer": 0,
-    "retentionEnabled": False,
-    "retentionSeconds": 0,
-    "completedRetentionSeconds": 0,
-    "maxWaitTimeSeconds": 0,
-}
 
 
 def any_queue(random):
@@ -31,6 +17,14 @@ def any_partition(random):
     return random.choices(PARTITIONS, [4, 2, 1])[0]
 
 
+def any_stored_partition(random, state, queue_name):
+    """A name for a pop or a seek. In an unordered queue it is that of a recent message."""
+    queue = state.queues.get(queue_name)
+    if queue and queue.options["unordered"] and queue.partitions:
+        return random.choice(list(queue.partitions)[-6:])
+    return any_partition(random)
+
+
 def existing(state, name):
     if name not in state.queues:
         raise Skip
@@ -39,13 +33,21 @@ def existing(state, name):
 
 def ensure_queue(state, name, **options):
     if name not in state.queues:
-        state.queues[name] = Queue(name, {**DEFAULTS, "namespace": name.split(".")[0], **options})
+        state.queues[name] = Queue(name, defaults_of(name) | options)
     return state.queues[name]
+
+
+def stored_name(state, queue_name, partition_name, transaction_id):
+    """An unordered queue gives every message its own partition."""
+    queue = state.queues.get(queue_name)
+    unordered = queue and queue.options["unordered"]
+    return f"{partition_name}/{transaction_id}" if unordered else partition_name
 
 
 def find_duplicate(state, queue_name, partition_name, transaction_id):
     queue = state.queues.get(queue_name)
-    partition = queue and queue.partitions.get(partition_name)
+    name = stored_name(state, queue_name, partition_name, transaction_id)
+    partition = queue and queue.partitions.get(name)
     if not partition:
         return None
     since = state.now - queue.options["dedupWindowSeconds"] * SECOND
@@ -61,8 +63,16 @@ def append(state, queue_name, partition_name, message):
     message.offset = len(partition.messages)
     message.created_at = state.now
     message.sequence = state.next_sequence()
+    message.size = size_limit.size_of(queue, message)
+    queue.pushed_bytes += message.size
     partition.messages.append(message)
     return message
+
+
+def produce(state, queue_name, partition_name, message):
+    """Appends a message for the partition that its producer named."""
+    name = stored_name(state, queue_name, partition_name, message.transaction_id)
+    return append(state, queue_name, name, message)
 
 
 def push_items(state, items):
@@ -72,7 +82,7 @@ def push_items(state, items):
         key = item["queue"], item["partition"], item["transactionId"]
         original = in_call.get(key) or find_duplicate(state, *key)
         message = Message(None, key[2], item["payload"], item.get("headers"), item.get("traceId"))
-        in_call[key] = original or append(state, key[0], key[1], message)
+        in_call[key] = original or produce(state, key[0], key[1], message)
         results.append((in_call[key], original is not None))
     return results
 
@@ -81,6 +91,12 @@ def check_id(entity, actual):
     """The broker chooses an id, which then never changes."""
     entity.id = entity.id or actual
     expect("stable id", entity.id, actual)
+
+
+def check_partition_id(state, partition, actual):
+    """A partition that is created again has a new id."""
+    require(actual not in state.removed_ids, "partition id", f"{actual} was used before")
+    check_id(partition, actual)
 
 
 def generate_items(random, context):
@@ -102,10 +118,26 @@ def generate_items(random, context):
     return items
 
 
-@step_kind("core", 18, lambda random, context: {"items": generate_items(random, context)})
+def generate_push(random, context):
+    items = generate_items(random, context)
+    if "unordered" in context.features and random.random() < 0.1:
+        items.append({"queue": any_queue(random), "payload": {"v": 0}})
+    return {"items": items}
+
+
+@step_kind("core", 18, generate_push)
 def push(context, step):
-    response = context.call("POST", "/push", {"items": step["items"]}, 201)
-    results = push_items(context.state, step["items"])
+    state, items = context.state, step["items"]
+    full = [item["queue"] for item in items if size_limit.is_full(state, item["queue"])]
+    response = context.call("POST", "/push", {"items": items}, 429 if full else 201)
+    if full:
+        require(response["code"] == "queue_full" and response["queue"] in full, "full", response)
+        return
+    items = [
+        {"partition": "Default", "transactionId": result["message_id"]} | item
+        for item, result in zip(items, response, strict=True)
+    ]
+    results = push_items(state, items)
     expected = [
         {"status": "duplicate" if duplicate else "queued", "offset": message.offset}
         for message, duplicate in results
@@ -113,57 +145,6 @@ def push(context, step):
     expect("push result", expected, response)
     for (message, _), result in zip(results, response):
         check_id(message, result["message_id"])
-
-
-def generate_configure(random, context):
-    options = sometimes(random, 0.4, leaseTime=random.choice([2, 10, 60]))
-    options |= sometimes(random, 0.4, retryLimit=random.randrange(3))
-    name = any_queue(random)
-    if "delays" in context.features:
-        options |= sometimes(random, 0.4, retryDelay=random.choice([0, 500, 5000]))
-        options |= sometimes(random, 0.3, delayedProcessing=random.choice([0, 0, 1, 5]))
-        options |= sometimes(random, 0.3, windowBuffer=random.choice([0, 0, 1, 5]))
-    if "retention" in context.features:
-        options |= sometimes(random, 0.6, retentionEnabled=random.random() < 0.8)
-        options |= sometimes(random, 0.4, retentionSeconds=random.choice([0, 30, 600]))
-        options |= sometimes(random, 0.4, completedRetentionSeconds=random.choice([0, 5, 60]))
-        options |= sometimes(random, 0.1, maxWaitTimeSeconds=random.choice([0, 100]))
-    if "labels" in context.features:
-        options |= sometimes(random, 0.2, namespace=random.choice("ab"))
-    if name not in context.state.queues:
-        if "dedup" in context.features:
-            options["dedupWindowSeconds"] = random.choice([0, 5, 60, 3600])
-        if "poison" in context.features:
-            options["deliveryLimit"] = random.choice([1, 2, 2, 3])
-        elif random.random() < 0.2:
-            options |= {"deadLetterQueue": False, "dlqAfterMaxRetries": False}
-    return {"queue": name, "options": options}
-
-
-def has_unsettled_group(state, name):
-    """A group that reads by label joins a queue at its first delivery, or at an earlier pop."""
-    queue = state.queues.get(name)
-    return queue and any(
-        namespace == queue.options["namespace"] and group not in queue.subscriptions
-        for namespace, group in state.label_subscriptions
-    )
-
-
-@step_kind("core", 2, generate_configure)
-def configure(context, step):
-    state, options = context.state, dict(step["options"])
-    # The effect of these options on earlier deliveries and ids is not specified.
-    if step["queue"] in state.queues and {"deliveryLimit", "dedupWindowSeconds"} & set(options):
-        raise Skip
-    if "namespace" in options and has_unsettled_group(state, step["queue"]):
-        raise Skip
-    if context.node.setup.encryption:
-        options["encryptionEnabled"] = True
-    response = context.call("POST", "/configure", {"queue": step["queue"], "options": options})
-    queue = ensure_queue(state, step["queue"])
-    queue.options.update(options)
-    queue.configured_at = state.now
-    expect("queue options", queue.options, {**response, **response["options"]})
 
 
 @step_kind("deletion", 0.7, lambda random, context: {"queue": any_queue(random)})
@@ -185,6 +166,7 @@ def fetch(context, step):
     if not partitions:
         raise Skip
     entries = [{"queue": p.queue.name, "partition": p.name, "offset": p.start} for p in partitions]
+    entries = [entry | {"maxBytes": 8 * MIB} for entry in entries]
     response = context.call("POST", "/fetch", {"entries": entries})
     for partition, entry in zip(partitions, response["entries"], strict=True):
         records = [

@@ -5,6 +5,8 @@ from .core import SECOND, require
 from .cursors import GROUPS, pending, subscription_of
 from .state import QUEUE_MODE
 
+RECOGNIZED_S = 900
+
 
 def age_limits(options):
     """Returns the ages in seconds at which any message, and a completed one, may be removed."""
@@ -22,7 +24,7 @@ def passed_by_all(state, partition):
     offsets = []
     for group in GROUPS:
         subscription = subscription_of(state, partition.queue, group)
-        if group == QUEUE_MODE:
+        if group == QUEUE_MODE and not partition.queue.was_read_in_queue_mode:
             if not any(group in each.cursors for each in partition.queue.partitions.values()):
                 continue
         if subscription:
@@ -31,6 +33,29 @@ def passed_by_all(state, partition):
                 waiting = [each for each in waiting if not each.replay_of]
             offsets.append(waiting[0].offset if waiting else len(partition.messages))
     return min(offsets, default=0)
+
+
+def start_range(state, partition):
+    """The lowest and the highest offset at which the partition may start now."""
+    any_age, completed_age = age_limits(partition.queue.options)
+    lowest = highest = partition.start
+    if any_age:
+        highest = max(highest, older_than(state, partition, any_age))
+        if state.now - partition.queue.configured_at > 3600 * SECOND:
+            lowest = max(lowest, older_than(state, partition, any_age + 3600))
+    if completed_age and (old := older_than(state, partition, completed_age)) > highest:
+        highest = max(highest, min(old, passed_by_all(state, partition)))
+    return lowest, highest
+
+
+def past_dedup_window(state, partition):
+    seconds = max(RECOGNIZED_S, partition.queue.options["dedupWindowSeconds"])
+    return older_than(state, partition, seconds)
+
+
+def erasable_until(state, partition):
+    """A message that retention has removed stays stored for as long as its id is recognized."""
+    return min(partition.start, past_dedup_window(state, partition))
 
 
 def follow(context):
@@ -44,15 +69,7 @@ def follow(context):
     ]
     response = context.call("POST", "/fetch", {"entries": entries})
     for partition, entry in zip(partitions, response["entries"], strict=True):
-        any_age, completed_age = age_limits(partition.queue.options)
-        lowest = highest = partition.start
-        if any_age:
-            highest = max(highest, older_than(state, partition, any_age))
-            if state.now - partition.queue.configured_at > 3600 * SECOND:
-                lowest = max(lowest, older_than(state, partition, any_age + 3600))
-        if completed_age:
-            old = older_than(state, partition, completed_age)
-            highest = max(highest, min(old, passed_by_all(state, partition)))
+        lowest, highest = start_range(state, partition)
         start = entry["logStartOffset"]
         detail = f"{partition.queue.name}/{partition.name} starts at {start}"
         require(lowest <= start <= highest, "retention", f"{detail}, not in {lowest}..{highest}")

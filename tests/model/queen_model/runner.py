@@ -7,6 +7,7 @@ from typing import Optional
 
 # Importing a feature's module registers its steps.
 from . import acks, dead_letters, groups, kv, locks, pops, queues, transactions  # noqa: F401
+from . import configuration, explain, flow_policies, long_names, scenarios  # noqa: F401
 from . import step_batches  # noqa: F401
 from . import clock
 from .core import STEP_KINDS, Context, Difference, Skip
@@ -15,6 +16,8 @@ from .node import Node
 # These have no steps of their own; they change what other steps generate.
 MODIFIERS = ["conflation", "dedup", "delays", "payloads", "poison", "retention", "schedules"]
 FEATURES = sorted({kind.feature for kind in STEP_KINDS.values()} - {"core"} | set(MODIFIERS))
+# Lists show at most 1,000 partitions, and the cost of a step grows with their number.
+PARTITIONS_MAX = 250
 
 
 @dataclass
@@ -62,6 +65,10 @@ def replay(setup, season, steps):
     return execute(setup, season, lambda context, outcome: steps)
 
 
+def partition_count(queue):
+    return len(queue.partitions)
+
+
 def explore(setup, seed, length, features=None, without=()):
     """Runs `length` random steps. By default each seed enables a random half of the features,
     because a run with few features gets deeper into their combinations."""
@@ -77,6 +84,10 @@ def explore(setup, seed, length, features=None, without=()):
             if len(outcome.steps) == length:
                 return
             context.step_id = step_id
+            largest = max(context.state.queues.values(), key=partition_count, default=None)
+            if largest and partition_count(largest) > PARTITIONS_MAX:
+                yield {"id": step_id, "op": "delete_queue", "queue": largest.name}
+                continue
             name = "configure" if step_id <= 2 else random.choices(names, weights)[0]
             fields = STEP_KINDS[name].generate(random, context)
             if fields is not None:
@@ -92,7 +103,7 @@ def simplifications(step):
             if len(value) > 1 or step["op"] == "transaction":
                 for index in range(len(value)):
                     yield {**step, name: value[:index] + value[index + 1 :]}
-        elif name == "options":
+        elif name in ("options", "policy"):
             for option in value:
                 yield {**step, name: {key: v for key, v in value.items() if key != option}}
 

@@ -16,6 +16,7 @@ class Message:
     offset: int = 0
     created_at: int = 0
     sequence: int = 0  # orders pushes against subscriptions and filter changes
+    size: int = 0  # its share of storedBytes
     replay_of: Optional["DeadLetter"] = None
     only_for: Optional[str] = None  # the one group that receives this copy
 
@@ -48,8 +49,7 @@ class Cursor:
     expiries: dict = field(default_factory=dict)  # by offset: leases that expired without an ack
     isolated_until: int = 0  # offsets below this are delivered alone
     before_expiry: tuple = ()  # (expiries, isolated_until) before the last lease expired
-    held_until: int = 0
-    held_since: Optional[int] = None  # set when the delay is the queue's retryDelay
+    delay: object = None  # a backoff.Delay, until the next delivery
     filter_after_seek: Optional[tuple] = None  # (sequence of the seek, filter at that time)
 
 
@@ -83,6 +83,11 @@ class Queue:
     paused: set = field(default_factory=set)
     dead_letters: list = field(default_factory=list)
     configured_at: int = 0
+    flows: dict = field(default_factory=dict)  # by group
+    pushed_bytes: int = 0
+    erased_bytes: int = 0  # as far as storedBytes has shown
+    is_counted: bool = True  # a size limit is in effect
+    was_read_in_queue_mode: bool = False  # in a partition that has been removed
 
 
 @dataclass(eq=False)
@@ -105,6 +110,7 @@ class State:
     passed_over: dict = field(default_factory=dict)  # by (namespace, group), then by queue
     label_popped_at: dict = field(default_factory=dict)  # by (namespace, group)
     interrupted: dict = field(default_factory=dict)  # by (queue, group): when the queue was deleted
+    removed_ids: set = field(default_factory=set)  # of idle partitions
     pops: dict = field(default_factory=dict)  # by step id
     keys: dict = field(default_factory=dict)
     last_version: int = 0
@@ -118,6 +124,11 @@ class State:
     def next_sequence(self):
         self.sequence += 1
         return self.sequence
+
+    def has(self, partition):
+        """False once the partition has been removed, alone or with its queue."""
+        queue = self.queues.get(partition.queue.name)
+        return bool(queue) and queue.partitions.get(partition.name) is partition
 
     def partitions(self):
         return [each for queue in self.queues.values() for each in queue.partitions.values()]

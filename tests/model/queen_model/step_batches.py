@@ -56,16 +56,19 @@ def steps(context, step):
         _, partitions = pops.scope_of(state, pop)
         body["next"] = pops.parameters_of(state, pop)
         body["next"] |= {name: pop[name] for name in ("queue", "partition") if name in pop}
+    refused = [each for each in transactions if each.full_queues(state)]
     response = context.call("POST", "/steps", body)
     state.version_before_steps = state.last_version
     for each, result in zip(transactions, response["results"], strict=True):
-        each.follow(context, result, short=True)
+        each.follow(context, result, short=True, must_refuse=each in refused)
     context.state.version_before_steps = None
     if not pop:
         expect("next without a pop", None, response["next"])
         return
     offers = pops.offers_of(state, partitions, pop["group"])
+    released = {each.queue for each, group in touched if group == pop["group"]}
     for partition, offered in offers.items():
-        # The pop may lease a partition that the request has released, but need not.
+        # The pop may use a partition or a slot that the request has released, but need not.
         offered.optional |= (partition, pop["group"]) in touched
+        offered.optional |= partition.queue in released and pop["group"] in partition.queue.flows
     pops.follow_pop(context, {**pop, "id": step["id"]}, offers, response["next"])

@@ -2,9 +2,9 @@
 
 from dataclasses import dataclass
 
-from . import cron
+from . import cron, size_limit
 from .core import MILLISECOND, SECOND, Skip, expect, iso, require, sometimes, step_kind
-from .queues import any_queue, append, find_duplicate
+from .queues import any_queue, find_duplicate, produce
 from .state import Message
 
 # Each key has a partition of its own, because timers that are due together fire in any order.
@@ -18,6 +18,12 @@ class Timer:
     due: int
     message_id: str
     run: int = 1
+    attempts: int = 0  # fires that a full queue refused
+    not_before: int = 0
+
+    @property
+    def fires_at(self):
+        return max(self.due, self.not_before)
 
     @property
     def recurs(self):
@@ -37,23 +43,49 @@ def deliver(state, timer, transaction_id, message_id):
         return False
     payload = request["data"] if "data" in request else request["payload"]
     message = Message(message_id, transaction_id, payload, request.get("headers"))
-    append(state, request["queue"], request["partition"], message)
+    produce(state, request["queue"], request["partition"], message)
     return True
 
 
-def fire_until(context, end):
-    """Moves the model's clock to `end`, firing each timer at its own time."""
-    state = context.state
-    while due := [(timer.due, key) for key, timer in state.timers.items() if timer.due <= end]:
-        state.now, key = min(due)
-        timer = state.timers[key]
+def is_skipped(timer, now):
+    lateness_max = min(timer.request.get("every", 60_000), 60_000) * MILLISECOND
+    return timer.request.get("catchUp") == "none" and now - timer.due > lateness_max
+
+
+def refuse(state, timer):
+    timer.not_before = state.now + min(2**timer.attempts, 10) * SECOND
+    timer.attempts += 1
+
+
+def fire(state, key):
+    """Delivers the run that is due, and schedules the next."""
+    timer = state.timers[key]
+    request, skipped = timer.request, is_skipped(timer, state.now)
+    if not skipped:
         suffix = f"@{iso(timer.due)}" if timer.recurs else ""
-        deliver(state, timer, timer.request["txn"] + suffix, timer.message_id)
-        if timer.recurs and timer.run < timer.request.get("count", timer.run + 1):
-            timer.due, timer.message_id = next_due(timer.request, timer.due), None
-            timer.run += 1
+        deliver(state, timer, request["txn"] + suffix, timer.message_id)
+    run = timer.run + (not skipped)
+    if not timer.recurs or run > request.get("count", run):
+        del state.timers[key]
+        return
+    following = Timer(request, next_due(request, timer.due), None, run, not_before=state.now)
+    while request.get("catchUp", "one") == "one" and following.due <= state.now:
+        following.due = next_due(request, following.due)
+    state.timers[key] = following
+
+
+def fire_until(state, end, is_refused):
+    """Moves the model's clock to `end`, firing each timer at its own time. It stops early at a
+    timer for whose key `is_refused` returns None."""
+    while due := [(t.fires_at, key) for key, t in state.timers.items() if t.fires_at <= end]:
+        state.now, key = min(due)
+        refused = not is_skipped(state.timers[key], state.now) and is_refused(key)
+        if refused is None:
+            return
+        if refused:
+            refuse(state, state.timers[key])
         else:
-            del state.timers[key]
+            fire(state, key)
     state.now = end
 
 
@@ -74,7 +106,7 @@ def generate_operation(random, context):
     if random.random() < 0.15:
         operation["data"] = random.choice(["text", operation.pop("payload")])
     operation |= sometimes(random, 0.3, op="ensure")
-    # No run is late on the manual clock, so every policy delivers every run.
+    # On the manual clock, only a full queue makes a run late.
     operation |= sometimes(random, 0.3, catchUp=random.choice(["one", "all", "none"]))
     if random.random() < 0.5:
         zone = random.choice(["UTC", "Europe/Berlin", "Europe/Berlin"])
@@ -95,7 +127,7 @@ def follow(state, operation, result):
         and timer
         and all(timer.request.get(name) == operation.get(name) for name in RULE)
     ):
-        expect("timer result", {"status": "kept", "deliverAt": iso(timer.due)}, result)
+        expect("timer result", {"status": "kept", "deliverAt": iso(timer.fires_at)}, result)
         timer.request = operation
     else:
         if "delayMs" in operation:
@@ -117,8 +149,11 @@ def timer(context, step):
 def read_timer(context, step):
     timer = context.state.timers.get((step["queue"], step["timerKey"]))
     response = context.call("GET", f"/timers/{step['queue']}/{step['timerKey']}")
-    row = {"deliverAt": iso(timer.due), "run": timer.run} if timer else {}
-    expect("timer row", {"found": timer is not None, **row}, response)
+    expect("timer row", {"found": timer is not None}, response)
+    if timer:
+        row = {"deliverAt": iso(timer.fires_at), "run": timer.run, "attempts": timer.attempts}
+        expect("timer row", row, response)
+        require(bool(response["lastError"]) == bool(timer.attempts), "timer row", response)
 
 
 @step_kind("timers", 3, generate_target)
@@ -128,7 +163,11 @@ def fire_timer(context, step):
     timer = state.timers.get(key)
     if not timer:
         raise Skip
-    response = context.call("POST", f"/timers/{key[0]}/{key[1]}", {"fire": True})
+    path, full = f"/timers/{key[0]}/{key[1]}", size_limit.is_full(state, key[0])
+    response = context.call("POST", path, {"fire": True}, 429 if full else 200)
+    if full:
+        expect("full", {"code": "queue_full"}, response)
+        return
     fired = response["status"] == "fired"
     transaction_id = timer.request["txn"]
     if timer.recurs:

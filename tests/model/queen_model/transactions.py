@@ -1,6 +1,6 @@
 """Transactions: acks, pushes, KV operations and timers commit together or not at all."""
 
-from . import acks, kv, queues, timers
+from . import acks, kv, queues, size_limit, timers
 from .core import Skip, expect, require, sometimes, step_kind
 
 
@@ -61,8 +61,28 @@ class Transaction:
         failed += [kv.lost_gate(state, [operation]) for operation in self.kv]
         return [index for index, fails in enumerate(failed) if fails]
 
-    def follow(self, context, response, short):
+    def full_queues(self, state):
+        """The full queues that it pushes to without completing one of their messages."""
+        completed = [each for each in self.acks if each.request["status"] == "completed"]
+        exempt = {each.partition.queue.name for each in completed if state.has(each.partition)}
+        pushed = {item["queue"] for item in self.step["items"]}
+        return {name for name in pushed - exempt if size_limit.is_full(state, name)}
+
+    def check_full(self, state, response):
+        index = response["failedIndex"] - len(self.acks)
+        queue_at = dict(enumerate(item["queue"] for item in self.step["items"]))
+        require(response["queue"] in self.full_queues(state), "full", response)
+        require(queue_at.get(index) == response["queue"], "failed index", response)
+        expect("full", {"success": False, "code": "queue_full"}, response)
+
+    def follow(self, context, response, short, must_refuse):
+        """`must_refuse`: a queue was already full when the request arrived. If there is another
+        reason for a rollback too, the broker may give either."""
         state, step = context.state, self.step
+        if response.get("reason") == "queue_full":
+            self.check_full(state, response)
+            return
+        require(not (must_refuse and response["success"]), "full", "the transaction committed")
         for each in self.acks:
             acks.judge(state, each, self.lease_ids)
         reason = rollback_reason(state, step, self.acks, self.required, self.kv)
@@ -96,4 +116,8 @@ class Transaction:
 def transaction(context, step):
     resolved, short = Transaction(context.state, step), step.get("short", False)
     body = resolved.body() | ({"answer": "short"} if short else {})
-    resolved.follow(context, context.call("POST", "/transaction", body), short)
+    must_refuse = bool(resolved.full_queues(context.state))
+    response = context.call("POST", "/transaction", body, (200, 429))
+    status = context.requests[-1][3]
+    require((status == 429) == (response.get("reason") == "queue_full"), "status", status)
+    resolved.follow(context, response, short, must_refuse)

@@ -1,0 +1,82 @@
+"""Short sequences of other steps that reach states which random steps rarely reach."""
+
+from . import acks, backoff, clock, explain, flow_policies, pops, queues, size_limit
+from .core import MILLISECOND, Skip, step_kind
+from .groups import generate_target
+from .options import MIB
+from .state import Message
+
+
+def generate_failures(random, context):
+    return generate_target(random, context) | {"rounds": random.choice([2, 3, 6])}
+
+
+@step_kind("backoff", 1.5, generate_failures)
+def fail_repeatedly(context, step):
+    """Fails one message several times, and pops just before and at the end of each delay."""
+    state, group = context.state, step["group"]
+    pop = {"id": step["id"], "queue": step["queue"], "group": group, "batch": 1, "start": "all"}
+    pops.pop(context, pop)
+    for _ in range(step["rounds"]):
+        if step["id"] not in state.pops:
+            return
+        partition, _ = state.pops[step["id"]].delivered[0]
+        if not acks.live_partitions(state, state.pops[step["id"]]):
+            return
+        acks.ack(context, {"acks": [{"pop": step["id"], "index": 0, "status": "failed"}]})
+        explain.explain(context, step)
+        _, end = backoff.end_of(partition.cursors[group].delay, partition.queue.options)
+        remaining_ms = -((state.now - end) // MILLISECOND)
+        for ms in (remaining_ms - 1, 1):
+            clock.advance(context, {"ms": max(ms, 1)})
+            pops.pop(context, pop | {"partition": partition.name})
+
+
+def generate_drain(random, context):
+    return generate_target(random, context) | {
+        "ms": random.choice([899_000, 901_000, clock.LONG_MS])
+    }
+
+
+@step_kind("idle", 1.5, generate_drain)
+def drain_and_wait(context, step):
+    pop = {"queue": step["queue"], "group": step["group"], "start": "all", "autoAck": True}
+    pops.pop(context, pop | {"batch": 200, "partitions": 64})
+    clock.advance(context, step)
+
+
+def generate_saturation(random, context):
+    limited = [(q.name, group) for q in context.state.queues.values() for group in q.flows]
+    if not limited:
+        return None
+    step = dict(zip(("queue", "group"), random.choice(limited)))
+    step |= {"batch": random.choice([1, 2, 5]), "partitions": random.choice([1, 1, 3])}
+    return step | {"start": "all", "leaseSeconds": random.choice([1, 5, 30])}
+
+
+@step_kind("flow", 4, generate_saturation)
+def saturate(context, step):
+    """Pops without acks, which soon reaches the limits of a group, and then reads their state."""
+    for _ in range(3):
+        pops.pop(context, step)
+    explain.explain(context, step)
+    flow_policies.read_flow(context, step)
+
+
+def generate_fill(random, context):
+    step = {"queue": queues.any_queue(random), "partition": queues.any_partition(random)}
+    return step | {"room": random.choice([0, 0, 1, 60, 400, 2000, MIB // 2])}
+
+
+@step_kind("size_limits", 2, generate_fill)
+def fill(context, step):
+    """Pushes one large message that leaves `room` bytes below the queue's limit."""
+    queue = queues.existing(context.state, step["queue"])
+    message = Message(None, f"m{step['id']}", {"v": 0, "padding": ""})
+    length = queue.options["maxStoredBytes"] - step["room"] - size_limit.size_of(queue, message)
+    length -= queue.pushed_bytes - queue.erased_bytes
+    if length < 0:
+        raise Skip
+    item = {"queue": queue.name, "partition": step["partition"]}
+    item |= {"transactionId": message.transaction_id, "payload": {"v": 0, "padding": "x" * length}}
+    queues.push(context, {"items": [item]})
