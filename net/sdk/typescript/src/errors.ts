@@ -25,8 +25,14 @@ export class HttpError extends QueenError {
 
   constructor(
     readonly status: number,
-    /** The response body. */
-    readonly result: { error?: string; code?: string; reason?: string; detail?: string },
+    /** The response body. `queue` names the queue of a `queue_full`. */
+    readonly result: {
+      error?: string
+      code?: string
+      reason?: string
+      detail?: string
+      queue?: string
+    },
     readonly retryAfterSeconds?: number,
   ) {
     super(

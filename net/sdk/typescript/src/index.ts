@@ -19,7 +19,7 @@ export type {
   BatchAckResult,
   RenewResult,
 } from './client/ack.js'
-export type { Admin, ReplayTarget } from './client/admin.js'
+export type { Admin, FlowPolicy, ReplayTarget } from './client/admin.js'
 export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
 export type { ConsumeOperation } from './client/consume.js'
 export type { Condition, Expiry, IncrOptions, OnceOptions } from './client/kv-operations.js'
@@ -28,7 +28,7 @@ export type { AcquireOptions, Guard, Lock, LockOptions } from './client/lock.js'
 export type { LockResult, Locks } from './client/locks.js'
 export type { Headers, Message, Name } from './client/message.js'
 export type { QueenOptions } from './client/options.js'
-export type { PopResult, TracedMessage, TraceEvent, Where } from './client/pop.js'
+export type { HeldPartition, PopResult, TracedMessage, TraceEvent, Where } from './client/pop.js'
 export type { OutgoingItem, PushItem, PushOperation, PushResult } from './client/push.js'
 export type { DeadLetterQuery, QueueOperation } from './client/queue-admin.js'
 export type { FetchOptions, QueueBuilder } from './client/queue-builder.js'

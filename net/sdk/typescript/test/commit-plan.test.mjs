@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { packParts, planPart } from '../dist/worker/commit-plan.js'
+import { packParts, packRequests, packSteps, planPart } from '../dist/worker/commit-plan.js'
 import { collapseTimers, collapseWrites, noEffects } from '../dist/worker/effects.js'
 import { range } from './support/helpers.mjs'
 
@@ -56,4 +56,21 @@ test('only parts without a common key share a transaction', () => {
     part: planPart([step(key, { [`ns/${key}`]: incr(1) })], unread),
   }))
   assert.deepEqual(packParts(entries), [entries.slice(0, 2), entries.slice(2)])
+})
+
+test('a failure is a step of its own', () => {
+  const [a, b, c] = ['completed', 'failed', 'completed'].map((status) => ({
+    part: planPart([step('id', {}, status)], unread),
+  }))
+  assert.deepEqual(packSteps([a, b, c]), [[a, c], [b]])
+})
+
+test('a request ends at its number of parts or at the size limit', () => {
+  const sizes = (bytes) =>
+    packRequests(
+      bytes.map((bytes) => ({ part: { bytes } })),
+      3,
+    ).map((request) => request.length)
+  assert.deepEqual(sizes([0, 0, 0, 0]), [3, 1])
+  assert.deepEqual(sizes([3 << 20, 1 << 20, 1, 1]), [2, 2])
 })

@@ -12,10 +12,10 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const project = temporaryDirectory()
 const run = (program, ...args) => promisify(execFile)(program, args, { cwd: project })
 const write = (name, text) => writeFileSync(join(project, name), text)
-const readmeExample = (language) =>
-  readFileSync(join(root, 'README.md'), 'utf8')
-    .split('```' + language + '\n')[1]
-    .split('```')[0]
+function readmeExample(language, index = 0) {
+  const blocks = readFileSync(join(root, 'README.md'), 'utf8').split('```' + language + '\n')
+  return blocks[index + 1].split('```')[0]
+}
 
 before(async () => {
   write('package.json', '{"private":true}')
@@ -31,8 +31,9 @@ before(async () => {
   )
 })
 
-test("the README's worker compiles and runs, and wrong payload types do not compile", async (t) => {
+test("the README's workers compile and run, and wrong types do not compile", async (t) => {
   write('worker.mts', readmeExample('ts'))
+  write('jobs.mts', readmeExample('ts', 1))
   write(
     'types.cts',
     `import { Queen, defineQueue } from 'queen-sdk'
@@ -40,6 +41,13 @@ test("the README's worker compiles and runs, and wrong payload types do not comp
     const queen = new Queen('')
     // @ts-expect-error
     queen.queue(alerts).push({ kind: 1 })
+    // @ts-expect-error
+    defineQueue('jobs', { unordered: 'yes' })
+    // @ts-expect-error
+    queen.admin.setFlowPolicy('g', 'jobs', { perKey: { concurency: 1 } })
+    queen.admin.getFlowPolicy('g', 'jobs').then(({ flow }) => flow && queen.admin.setFlowPolicy('h', 'jobs', flow))
+    queen.admin.getQueue('jobs').then(({ storedBytes }): number | null | undefined => storedBytes)
+    queen.queue(alerts).explain().then(([{ state }]) => state === 'rate limit' || state === 'concurrency limit')
     queen.worker(alerts, { group: 'g' }, (message, step) => {
       step.push(alerts, { kind: message.data.kind })
       // @ts-expect-error
@@ -63,22 +71,31 @@ test("the README's worker compiles and runs, and wrong payload types do not comp
     '--typeRoots',
     join(root, 'node_modules/@types'),
   ]
-  await run(join(root, 'node_modules/.bin/tsc'), ...options, 'worker.mts', 'types.cts').catch(
-    (error) => assert.fail(error.stdout),
-  )
+  await run(
+    join(root, 'node_modules/.bin/tsc'),
+    ...options,
+    'worker.mts',
+    'jobs.mts',
+    'types.cts',
+  ).catch((error) => assert.fail(error.stdout))
 
   const broker = await testBroker()
   t.after(() => broker.stop())
-  const worker = spawn(process.execPath, ['worker.mjs'], {
-    cwd: project,
-    env: { QUEEN_URL: broker.url },
-    stdio: 'inherit',
-  })
-  t.after(() => worker.kill('SIGKILL'))
+  const workers = ['worker.mjs', 'jobs.mjs'].map((file) =>
+    spawn(process.execPath, [file], {
+      cwd: project,
+      env: { QUEEN_URL: broker.url },
+      stdio: ['ignore', 'ignore', 'inherit'],
+    }),
+  )
+  t.after(() => workers.forEach((worker) => worker.kill('SIGKILL')))
   assert.deepEqual(await eventually(() => broker.state('meters', 'meter-7')), { kwh: 600 })
   assert.deepEqual((await broker.messages('alerts'))[0].data, { kind: 'high' })
-  worker.kill('SIGINT')
-  assert.deepEqual(await once(worker, 'exit'), [0, null])
+  assert.equal(await eventually(() => broker.state('mail', 'sent')), 1)
+  for (const worker of workers) {
+    worker.kill('SIGINT')
+    assert.deepEqual(await once(worker, 'exit'), [0, null])
+  }
 })
 
 test("the README's test passes, and ESM and CommonJS share their classes", async () => {

@@ -53,6 +53,19 @@ test('5xx and 429 have separate budgets, and the error carries the details', asy
   assert.equal(server.requests.length, 8)
 })
 
+test('close ends the wait between attempts', async (t) => {
+  const server = await scriptedServer(t, () => [
+    429,
+    { code: 'queue_full' },
+    { 'retry-after': '3600' },
+  ])
+  const queen = client(t, { url: server.url })
+  const refused = assert.rejects(queen.queue('full').push(1), { code: 'CLIENT_CLOSED' })
+  await eventually(() => server.requests.length === 1)
+  await queen.close()
+  await refused
+})
+
 test('a 401 refreshes the token once, and ignored fields and warnings are logged once', async (t) => {
   const server = await scriptedServer(t, ({ headers }) =>
     headers.authorization === 'Bearer new'

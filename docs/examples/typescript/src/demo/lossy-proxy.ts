@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
+const commitPaths = ['/api/v1/transaction', '/api/v1/steps']
+
 /** Forwards to `target`, but cuts the connection instead of a commit's response when `drops()` says so. */
 export async function lossyProxy(target: string, drops: () => boolean): Promise<string> {
   const server = createServer((incoming, outgoing) => {
@@ -10,7 +12,7 @@ export async function lossyProxy(target: string, drops: () => boolean): Promise<
       { method: incoming.method, headers: incoming.headers },
       (response) => {
         response.on('error', () => outgoing.destroy())
-        if (incoming.url === '/api/v1/transaction' && drops()) outgoing.destroy()
+        if (commitPaths.includes(incoming.url!) && drops()) outgoing.destroy()
         else response.pipe(outgoing.writeHead(response.statusCode!, response.headers))
       },
     )

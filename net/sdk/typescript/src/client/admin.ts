@@ -14,6 +14,12 @@ export interface ReplayTarget {
   deliverTo?: 'group' | 'all'
 }
 
+/** Rate and concurrency limits of a group and its keys, and the keys' weights and priorities. */
+export type FlowPolicy = BodyOf<'setFlow'>
+
+const flowPath = (group: string, queue: string) =>
+  route`/consumer-groups/${group}/queues/${queue}/flow`
+
 /** Inspection and administration. Results are the broker's JSON, and HTTP errors throw. */
 export class Admin {
   /** @internal */
@@ -195,6 +201,21 @@ export class Admin {
   /** Resumes deliveries. */
   resumeConsumerGroup(group: string, queue: string): ResponseOf<'pauseGroup'> {
     return this.#post(route`/consumer-groups/${group}/queues/${queue}/pause`, { paused: false })
+  }
+
+  /** Replaces a group's flow policy on a queue, which must exist. Live leases continue. */
+  setFlowPolicy(group: string, queue: string, policy: FlowPolicy): ResponseOf<'setFlow'> {
+    return this.transport.write({ method: 'PUT', path: flowPath(group, queue), body: policy })
+  }
+
+  /** A group's flow policy, or `flow: null`, with its leases and the keys that have most partitions waiting. */
+  getFlowPolicy(group: string, queue: string): ResponseOf<'getFlow'> {
+    return this.#get(flowPath(group, queue))
+  }
+
+  /** Removes a group's flow policy, if it has one. */
+  clearFlowPolicy(group: string, queue: string): ResponseOf<'deleteFlow'> {
+    return this.transport.write({ method: 'DELETE', path: flowPath(group, queue) })
   }
 
   /** Deletes a group in one queue. */

@@ -1,5 +1,6 @@
-import { NetworkError, PushError, toError } from '../errors.js'
+import { hasCode, NetworkError, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
+import { fullQueueMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { Mutex, sleep } from '../support/async.js'
 import { decode } from '../support/json.js'
@@ -145,18 +146,22 @@ export class Buffers {
   }
 
   async #deliver(buffer: QueueBuffer, batch: string[]): Promise<void> {
-    for (let rejections = 0; ; await sleep(buffer.settings.retryDelayMillis)) {
+    const { queue } = buffer
+    for (let rejections = 0; ;) {
       try {
-        const results = await sendItems(this.transport, buffer.queue, batch)
+        const results = await sendItems(this.transport, queue, batch, { rejectWhenFull: true })
         batch = batch.filter((_, index) => results[index]?.status === 'error')
         if (batch.length === 0) return
         throw new PushError(results)
       } catch (error) {
-        // An outage is waited out, unless the client is closing.
+        // An outage or a full queue is waited out, unless the client is closing.
+        const full = hasCode(error, 'queue_full')
         const outage =
           error instanceof NetworkError || (error as { status?: number }).status === 503
-        if (!outage || this.closing.aborted) rejections++
+        if (!(full || outage) || this.closing.aborted) rejections++
         if (rejections === maxRejections) return this.#drop(buffer, batch, toError(error))
+        if (full) this.transport.log.warnOnce(`queue "${queue}" is full; buffered pushes wait`)
+        await sleep(full ? fullQueueMillis(Math.random()) : buffer.settings.retryDelayMillis)
       }
     }
   }

@@ -25,3 +25,12 @@ export function byPartition<M extends Message>(messages: readonly M[]): M[][] {
   }
   return [...partitions.values()]
 }
+
+/** The partition that the producer named, for a message of an unordered queue. */
+export function producerPartition({ partition, transactionId, replayOf }: Message): string {
+  // A replayed dead letter has a new id, but returns to the partition of its first one.
+  const id = [transactionId, replayOf?.transactionId].find(
+    (id) => id !== undefined && partition.endsWith(`/${id}`),
+  )
+  return partition.slice(0, id === undefined ? partition.lastIndexOf('/') : -id.length - 1)
+}

@@ -44,12 +44,37 @@ export interface PopSettings {
   autoAck?: boolean
 }
 
+/** A partition with messages for a group. `state` says what delays it, and `until` when that ends. */
+export type HeldPartition = Schemas['HeldBack']
+
+function popPath(queue: string | undefined, partition = 'Default'): string {
+  if (queue === undefined) return route`/pop`
+  return partition === 'Default'
+    ? route`/pop/queue/${queue}`
+    : route`/pop/queue/${queue}/partition/${partition}`
+}
+
+export async function explain(
+  transport: Transport,
+  settings: PopSettings,
+): Promise<HeldPartition[]> {
+  const { queue, partition, consumerGroup, subscriptionMode, subscriptionFrom, where, conflation } =
+    settings
+  const { partitions } = await transport.send<Schemas['Popped']>({
+    method: 'GET',
+    path: popPath(queue, partition),
+    query: { consumerGroup, subscriptionMode, subscriptionFrom, where, conflation, explain: true },
+    affinity: queue,
+  })
+  return partitions ?? []
+}
+
 export async function pop<T>(
   transport: Transport,
   settings: PopSettings,
   signal: AbortSignal,
 ): Promise<PopResult<T>> {
-  const { queue, partition = 'Default', namespace, task, ...query } = settings
+  const { queue, partition, namespace, task, ...query } = settings
   if (queue === undefined && namespace === undefined && task === undefined) {
     throw new TypeError('a pop needs a queue, a namespace or a task')
   }
@@ -57,15 +82,9 @@ export async function pop<T>(
     query.batch ??= 1
     query.partitions ??= 1
   }
-  const path =
-    queue === undefined
-      ? route`/pop`
-      : partition === 'Default'
-        ? route`/pop/queue/${queue}`
-        : route`/pop/queue/${queue}/partition/${partition}`
   const response = await transport.write<Schemas['Popped'] | undefined>({
     method: 'GET',
-    path,
+    path: popPath(queue, partition),
     query: queue === undefined ? { ...query, namespace, task } : query,
     affinity: queue,
     waitMillis: query.wait ? query.timeout : 0,

@@ -1,7 +1,7 @@
 import { PushError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
-import type { Transport } from '../http/transport.js'
+import type { Request, Transport } from '../http/transport.js'
 import { Lazy } from '../support/async.js'
 import { encode, encodeWith } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
@@ -64,12 +64,14 @@ export const sendItems = (
   transport: Transport,
   queue: string,
   items: string[],
+  options: Pick<Request, 'rejectWhenFull'> = {},
 ): Promise<PushResult[]> =>
   transport.send({
     method: 'POST',
     path: route`/push`,
     body: `{"items":[${items.join()}]}`,
     affinity: queue,
+    ...options,
   })
 
 type ItemCallback = (items: OutgoingItem[]) => unknown

@@ -13,7 +13,15 @@ import {
 import { ConsumeOperation, type ConsumeSettings } from './consume.js'
 import type { ClientContext } from './context.js'
 import type { Name } from './message.js'
-import { pop, type PopResult, type PopSettings, type TracedMessage, type Where } from './pop.js'
+import {
+  explain,
+  type HeldPartition,
+  pop,
+  type PopResult,
+  type PopSettings,
+  type TracedMessage,
+  type Where,
+} from './pop.js'
 import {
   encodeItem,
   failedResults,
@@ -34,7 +42,8 @@ const defaultOptions: QueueOptions = {
   windowBuffer: 0,
   maxSize: 0,
   retentionSeconds: 0,
-  completedRetentionSeconds: 0,
+  // Its default depends on whether the queue is unordered.
+  completedRetentionSeconds: null,
 }
 
 /** Options of `fetch`: the first offset by partition (default 0), and a size limit (default 8 MiB). */
@@ -233,6 +242,11 @@ export class QueueBuilder<
       for (const message of result.messages)
         message.data = await validate(this.definition, message.data)
     return result
+  }
+
+  /** Lists up to 1,000 partitions that have messages for the group, and what delays each. Leases nothing. */
+  explain(): Promise<HeldPartition[]> {
+    return explain(this.context.transport, { ...this.#pop, queue: this.#queue().name })
   }
 
   /** Pops and handles messages at least once, until a limit, the signal or `close()` stops it. */

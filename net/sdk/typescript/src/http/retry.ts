@@ -35,6 +35,9 @@ export const backoffMillis = (
   random: number,
 ): number => Math.round(Math.min(cap, base * 2 ** Math.min(failures - 1, 40)) * (1 - random / 5))
 
+/** How long a buffer or a worker waits for a full queue: the broker's `Retry-After`, plus jitter. */
+export const fullQueueMillis = (random: number): number => 1000 * (1 + random / 5)
+
 /** The delay before the next attempt, or undefined to give up. Each of `nodes` is tried at least once. */
 export function retryDelay(
   policy: RetryPolicy,

@@ -1,7 +1,7 @@
 import { hasCode, HttpError, isTransient, NetworkError, QueenError, toError } from '../errors.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type Probe, probes } from '../probe.js'
-import { sleep } from '../support/async.js'
+import { forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
@@ -28,7 +28,7 @@ export interface TransportSettings {
 }
 
 export interface Request {
-  method: 'GET' | 'POST' | 'DELETE'
+  method: 'GET' | 'POST' | 'PUT' | 'DELETE'
   path: string
   query?: Query
   /** A value to encode, or JSON text. */
@@ -41,6 +41,8 @@ export interface Request {
   signal?: AbortSignal
   drainOnAbort?: boolean
   retry?: RetryPolicy
+  /** Throws `queue_full` at once, for a caller that does its own waiting. */
+  rejectWhenFull?: boolean
   bigints?: boolean
   /** Called after each failed attempt that will be repeated. */
   onRetry?: (error: Error) => void
@@ -50,7 +52,7 @@ export interface Request {
 export class Transport {
   readonly #nodes: Connections[]
   readonly #balancer: Balancer
-  #closed = false
+  readonly #closed = sharedController()
   /** The token of the latest request. */
   token: string | undefined
 
@@ -117,6 +119,7 @@ export class Transport {
         refresh = response?.status === 401 && !refresh && typeof this.bearerToken === 'function'
         if (refresh) continue
         if (!isTransient(error)) throw error
+        if (request.rejectWhenFull && hasCode(error, 'queue_full')) throw error
         const throttled = response?.status === 429
         const count = throttled ? ++counts.throttled : ++counts.failed
         if (failover && !throttled) node = this.#balancer.failOver(node, performance.now())
@@ -129,9 +132,17 @@ export class Transport {
         )
         if (delay === undefined) throw error
         request.onRetry?.(toError(error))
-        if (!this.#closed) await sleep(delay, request.signal)
+        await this.#pause(delay, request.signal)
       }
     }
+  }
+
+  /** Ends early if the request is aborted or the client is closed. */
+  async #pause(millis: number, signal: AbortSignal | undefined): Promise<void> {
+    const wake = new AbortController()
+    const links = [signal, this.#closed.signal].map((source) => forwardAbort(source, wake))
+    await sleep(millis, wake.signal)
+    for (const unlink of links) unlink()
   }
 
   async #attempt(
@@ -174,11 +185,11 @@ export class Transport {
   }
 
   assertOpen(): void {
-    if (this.#closed) throw new QueenError('the client is closed', 'CLIENT_CLOSED')
+    if (this.#closed.signal.aborted) throw new QueenError('the client is closed', 'CLIENT_CLOSED')
   }
 
   close(): void {
-    this.#closed = true
+    this.#closed.abort()
     for (const node of this.#nodes) node.close()
   }
 }

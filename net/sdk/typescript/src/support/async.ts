@@ -62,13 +62,24 @@ export abstract class Lazy<T> implements Promise<T> {
   }
 }
 
-/** Resolves when `promise` does or `signal` aborts, whichever is first. */
-export async function resolvedOrAborted(promise: Promise<unknown>, signal: AbortSignal) {
-  if (signal.aborted) return
-  let onAbort!: () => void
-  await Promise.race([
-    promise,
-    new Promise<void>((resolve) => signal.addEventListener('abort', (onAbort = () => resolve()))),
-  ])
-  signal.removeEventListener('abort', onAbort)
+/** An abort controller that is created only if its signal is used, because both cost microseconds. */
+export class LazyAbort {
+  #controller?: AbortController
+  #reason: unknown
+  aborted = false
+
+  get signal(): AbortSignal {
+    if (!this.#controller) {
+      this.#controller = sharedController()
+      if (this.aborted) this.#controller.abort(this.#reason)
+    }
+    return this.#controller.signal
+  }
+
+  abort(reason?: unknown): void {
+    if (this.aborted) return
+    this.aborted = true
+    this.#reason = reason
+    this.#controller?.abort(reason)
+  }
 }

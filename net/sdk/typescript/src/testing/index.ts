@@ -109,8 +109,13 @@ export class TestBroker {
     await this.settle()
     while (left > 0) {
       const { now, next } = await this.#clock({ advanceMs: 0 })
-      const untilNext = next ? Math.max(1, Date.parse(next.at) - Date.parse(now)) : left
-      left -= (await this.#clock({ advanceMs: Math.min(untilNext, left) })).advancedMs
+      // The broker knows a token's due time only while a pop waits for it, which a settled
+      // worker may not have sent yet.
+      const tokens = (await this.#explain()).flat().filter(({ state }) => state === 'rate limit')
+      const waits = [next?.at, ...tokens.map(({ until }) => until)].map((at) =>
+        at ? Math.max(1, Date.parse(at) - Date.parse(now)) : left,
+      )
+      left -= (await this.#clock({ advanceMs: Math.min(left, ...waits) })).advancedMs
       await this.settle()
     }
   }
@@ -180,6 +185,16 @@ export class TestBroker {
   async #backlog(): Promise<string[]> {
     // Fires the timers that are due now.
     if (this.options.env?.QUEEN_CLOCK !== 'system') await this.#clock({ advanceMs: 0 })
+    const explained = await this.#explain()
+    return this.#describe((_, index) =>
+      (explained[index] ?? [])
+        .filter(({ state }) => state === 'ready' || state === 'leased')
+        .map(({ partition, state }) => `partition "${partition}" is ${state}`),
+    )
+  }
+
+  /** For each worker, the partitions that have messages for it. */
+  async #explain(): Promise<Schemas['HeldBack'][][]> {
     const explained = await Promise.all(
       [...this.#workers].map(({ queue, subscription }) =>
         this.#transport.send<Schemas['Popped']>({
@@ -189,11 +204,7 @@ export class TestBroker {
         }),
       ),
     )
-    return this.#describe((_, index) =>
-      (explained[index]?.partitions ?? [])
-        .filter(({ state }) => state === 'ready' || state === 'leased')
-        .map(({ partition, state }) => `partition "${partition}" is ${state}`),
-    )
+    return explained.map(({ partitions }) => partitions ?? [])
   }
 
   #clock(body: { advanceMs: number }): Promise<Clock> {

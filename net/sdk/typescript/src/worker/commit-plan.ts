@@ -17,7 +17,13 @@ import {
 export type Outcome =
   | { status: 'completed' }
   /** Without an error, the message is handed back unprocessed. */
-  | { status: 'failed' | 'retry' | 'dlq'; error?: Error; delayMs?: number }
+  | {
+      status: 'failed' | 'retry' | 'dlq'
+      error?: Error
+      delayMs?: number
+      /** Without `delayMs`: the delay that the queue applies, before jitter. */
+      queueDelayMs?: number
+    }
 
 export interface FinishedStep {
   message: Message
@@ -190,6 +196,28 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
     bin.bytes += bytes
   }
   return bins.map((bin) => bin.entries)
+}
+
+/** Cuts `entries` into requests of at most `maxParts` parts that fit the size limit together. */
+export function packRequests<T extends { part: Part }>(entries: T[], maxParts: number): T[][] {
+  const requests: T[][] = []
+  let bytes = Infinity
+  for (const entry of entries) {
+    bytes += entry.part.bytes
+    if (bytes > limits.bytes || requests.at(-1)!.length === maxParts) {
+      requests.push([])
+      bytes = entry.part.bytes
+    }
+    requests.at(-1)!.push(entry)
+  }
+  return requests
+}
+
+/** A step's response only counts its dead letters, so a part that may cause one is a step of its own. */
+export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
+  const completes = ({ part }: T) => part.steps.at(-1)!.outcome.status === 'completed'
+  const failures = entries.filter((entry) => !completes(entry))
+  return [...packParts(entries.filter(completes)), ...failures.map((entry) => [entry])]
 }
 
 /** Results come in the order acks, pushes, KV operations, guards, timers. */

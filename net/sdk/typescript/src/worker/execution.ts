@@ -18,6 +18,8 @@ export class Execution {
   readonly result: Promise<ExecutionResult>
   /** Resolves when the handler ends, which may be long after its cancellation. */
   readonly returned: Promise<void>
+  readonly #scope = { running: true }
+  #settled = false
   #resolve!: (result: ExecutionResult) => void
   readonly #timer: NodeJS.Timeout
 
@@ -38,13 +40,19 @@ export class Execution {
     })
   }
 
+  /** Whether the handler has not returned yet. */
+  get running(): boolean {
+    return this.#scope.running
+  }
+
+  /** Does nothing once there is a result. */
   cancel(reason: CancelReason): void {
-    clearTimeout(this.#timer)
+    if (this.#settled) return
     const error = new QueenError(
       `the handler timed out after ${this.timeoutMillis} ms`,
       'HANDLER_TIMEOUT',
     )
-    this.#resolve({
+    this.#settle({
       effects: noEffects(),
       ...(reason === 'timeout' ? { failure: { error } } : { cancelled: reason }),
     })
@@ -53,18 +61,22 @@ export class Execution {
 
   async #run(call: () => Promise<void>): Promise<void> {
     const startedAt = performance.now()
-    const scope = { running: true }
     let failure: ExecutionResult['failure']
     try {
-      await handlerScope.run(scope, call)
+      await handlerScope.run(this.#scope, call)
     } catch (error) {
       failure = { error }
     }
-    scope.running = false
+    this.#scope.running = false
     // A handler that blocked the event loop returns before its timer can fire.
     if (performance.now() - startedAt > this.timeoutMillis) this.cancel('timeout')
-    this.#resolve(await this.step.finish(failure))
+    this.#settle(await this.step.finish(failure))
+  }
+
+  #settle(result: ExecutionResult): void {
+    this.#settled = true
     clearTimeout(this.#timer)
+    this.#resolve(result)
   }
 }
 

@@ -2,22 +2,45 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
+import { backoffMillis } from '../http/retry.js'
 import type { Outcome, Part } from './commit-plan.js'
+import type { Backoff } from './options.js'
 
-export function outcomeOfError(error: Error, backoff: () => number): Outcome {
+/** `failures` includes this one. `random` is in [0, 1). */
+export function outcomeOfError(
+  error: Error,
+  backoff: Backoff,
+  failures: number,
+  random: number,
+): Outcome {
   if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
   if (error instanceof NonRetryable || error instanceof SchemaError) return { status: 'dlq', error }
-  return { status: 'failed', error, delayMs: backoff() }
+  const { initialMillis, maxMillis } = backoff
+  if (backoff.of === 'worker')
+    return {
+      status: 'failed',
+      error,
+      delayMs: backoffMillis(initialMillis, maxMillis, failures, random),
+    }
+  const queueDelayMs = Math.round(
+    Math.min(maxMillis, initialMillis * backoff.factor ** (failures - 1)),
+  )
+  return { status: 'failed', error, queueDelayMs }
 }
 
 export type Rollback =
   | { kind: 'lost'; reason: string }
   /** A key changed after it was read. */
   | { kind: 'conflict' }
+  /** A queue that a step pushes to is at its size limit. The same commit can succeed later. */
+  | { kind: 'full'; queue: string }
   /** One of the steps cannot commit. */
   | { kind: 'rejected'; error: Error }
 
-export type Verdict = Pick<Schemas['Verdict'], 'reason' | 'error' | 'kvReason' | 'failedIndex'>
+export type Verdict = Pick<
+  Schemas['Verdict'],
+  'reason' | 'error' | 'kvReason' | 'failedIndex' | 'queue'
+>
 
 /** The position of the operation that lost among the guards of a part that was sent alone. */
 export const guardIndex = (verdict: Verdict, part: Part): number =>
@@ -26,6 +49,7 @@ export const guardIndex = (verdict: Verdict, part: Part): number =>
 export function classifyRollback(verdict: Verdict, part: Part): Rollback {
   const { reason = 'internal', kvReason, error = reason } = verdict
   if (reason === 'rejected_ack') return { kind: 'lost', reason: error }
+  if (reason === 'queue_full') return { kind: 'full', queue: verdict.queue! }
   if (reason === 'internal') return { kind: 'rejected', error: new QueenError(error, reason) }
   if (reason !== 'kv_precondition')
     return { kind: 'rejected', error: new NonRetryable(`${reason}: ${error}`) }

@@ -1,6 +1,7 @@
 import { type Expiry, expiryNames, toExpiry, type WireExpiry } from '../client/kv-operations.js'
 import type { Where } from '../client/pop.js'
 import { maxDelayMillis } from '../errors.js'
+import type { QueueOptions } from '../queue-definition.js'
 import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
@@ -20,7 +21,7 @@ export interface WorkerOptions<S = undefined> {
   from?: 'all' | 'new' | Date
   /** Partitions in progress at once. Default 8. */
   concurrency?: number
-  /** Messages per pop. Default 50. */
+  /** Messages per pop. Default 50, or 64 on an unordered queue. */
   batch?: number
   /** Default `'30s'`. It is renewed at a third of its length. */
   lease?: Duration
@@ -28,13 +29,24 @@ export interface WorkerOptions<S = undefined> {
   timeout?: Duration
   /** How long `stop()` waits for running handlers. Default `'25s'`. */
   grace?: Duration
-  /** The delay after a failure, which doubles up to `max`. Default `'1s'` to `'5m'`. */
+  /**
+   * The delay after a failure, which doubles up to `max`. `'queue'` leaves it to the queue's
+   * `retryDelay` and `retryBackoff`. That is the default if the queue has a `retryDelay` and is
+   * unordered or has a `retryBackoff` above 1; otherwise the default is `'1s'` to `'5m'`.
+   */
   backoff?: Duration | { initial?: Duration; max?: Duration }
   where?: Where
   state?: StateOptions<S>
   /** Replaces the default logging. */
   onEvent?: (event: WorkerEvent) => void
 }
+
+export type Backoff =
+  | { of: 'worker'; initialMillis: number; maxMillis: number }
+  /** The broker applies it. The numbers only serve to report the delay. */
+  | { of: 'queue'; initialMillis: number; maxMillis: number; factor: number }
+
+export const maxPartitionsPerPop = 64
 
 export interface WorkerSettings {
   group: string
@@ -44,11 +56,31 @@ export interface WorkerSettings {
   leaseSeconds: number
   timeoutMillis: number
   graceMillis: number
-  backoff: { initialMillis: number; maxMillis: number }
+  backoff: Backoff
+  unordered: boolean
   state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry }
 }
 
-export function toSettings(options: WorkerOptions<unknown>): WorkerSettings {
+function toBackoff({ backoff: option }: WorkerOptions<unknown>, queue: QueueOptions): Backoff {
+  const factor = queue.retryBackoff ?? 1
+  const initialDelay = queue.retryDelay ?? 0
+  const queueBacksOff = initialDelay > 0 && (queue.unordered || factor > 1)
+  if (option === 'queue' || (option === undefined && queueBacksOff)) {
+    const maxMillis = queue.retryDelayMax ?? maxDelayMillis
+    return { of: 'queue', initialMillis: initialDelay, maxMillis, factor }
+  }
+  const backoff = typeof option === 'string' ? { initial: option } : (option ?? {})
+  rejectUnknown(backoff, ['initial', 'max'], 'backoff')
+  const initialMillis = toMillis(backoff.initial ?? '1s', 'backoff')
+  const maxMillis = backoff.max
+    ? toMillis(backoff.max, 'backoff.max')
+    : Math.max(initialMillis, 300_000)
+  if (maxMillis > maxDelayMillis) throw new RangeError("backoff must be at most '7d'")
+  return { of: 'worker', initialMillis, maxMillis }
+}
+
+/** Some defaults depend on `queue`, the options that the broker reports. */
+export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions): WorkerSettings {
   rejectUnknown(
     options,
     [
@@ -70,14 +102,6 @@ export function toSettings(options: WorkerOptions<unknown>): WorkerSettings {
   if (typeof group !== 'string' || group === '') throw new TypeError('worker() needs a group')
   if (from !== 'all' && from !== 'new' && !(from instanceof Date))
     throw new TypeError("from must be 'all', 'new' or a Date")
-  const backoff =
-    typeof options.backoff === 'string' ? { initial: options.backoff } : (options.backoff ?? {})
-  rejectUnknown(backoff, ['initial', 'max'], 'backoff')
-  const initialMillis = toMillis(backoff.initial ?? '1s', 'backoff')
-  const maxMillis = backoff.max
-    ? toMillis(backoff.max, 'backoff.max')
-    : Math.max(initialMillis, 300_000)
-  if (maxMillis > maxDelayMillis) throw new RangeError("backoff must be at most '7d'")
   if (state) {
     rejectUnknown(
       state,
@@ -100,7 +124,11 @@ export function toSettings(options: WorkerOptions<unknown>): WorkerSettings {
       where: typeof where === 'object' ? encode(where) : where,
     },
     concurrency: integerAtLeast(1, options.concurrency ?? 8, 'concurrency'),
-    batch: integerAtLeast(1, options.batch ?? 50, 'batch'),
+    batch: integerAtLeast(
+      1,
+      options.batch ?? (queue.unordered ? maxPartitionsPerPop : 50),
+      'batch',
+    ),
     leaseSeconds: integerAtLeast(
       1,
       Math.ceil(toTimerMillis(options.lease ?? '30s', 'lease') / 1000),
@@ -112,7 +140,8 @@ export function toSettings(options: WorkerOptions<unknown>): WorkerSettings {
       'timeout in milliseconds',
     ),
     graceMillis: toTimerMillis(options.grace ?? '25s', 'grace'),
-    backoff: { initialMillis, maxMillis },
+    backoff: toBackoff(options, queue),
+    unordered: queue.unordered ?? false,
     state: state && {
       ns: state.ns,
       initialJson: state.initial === undefined ? undefined : encode(state.initial),

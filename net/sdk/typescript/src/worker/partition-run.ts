@@ -1,7 +1,8 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, toError } from '../errors.js'
+import { fullQueueMillis } from '../http/retry.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { Mutex, sharedController } from '../support/async.js'
+import { LazyAbort, Mutex, sleep } from '../support/async.js'
 import { encode } from '../support/json.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import {
@@ -42,13 +43,10 @@ const maxConflicts = 10
  * `#stored` with the writes of `#pending` applied is always what the next step must see.
  */
 export class PartitionRun {
-  #freeSlot!: () => void
-  #handlerReturned: Promise<void> = Promise.resolve()
-  /** Resolves when the run has ended and its latest handler has returned. */
-  readonly slotFreed = new Promise<void>((resolve) => (this.#freeSlot = resolve))
   readonly #stored = new Map<KeyId, StoredKey>()
   readonly #mutex = new Mutex()
-  readonly #reads = sharedController()
+  /** Ends reads, and the wait for a full queue. */
+  readonly #waits = new LazyAbort()
   readonly #spans = new Map<Message, StepSpan>()
   #pending: FinishedStep[] = []
   #committed = 0
@@ -57,7 +55,10 @@ export class PartitionRun {
   #conflicts = 0
   #singly = false
   #ended = false
+  /** The latest call of the handler. */
   #execution?: Execution
+  /** The message whose step was last reported as waiting for a full queue. */
+  #reportedFull?: Message
   #linger?: { timer: NodeJS.Timeout; since: number }
 
   constructor(
@@ -65,6 +66,8 @@ export class PartitionRun {
     readonly messages: Message[],
     /** Tells the lease keeper whether a handler is running. */
     private readonly markRunning: (running: boolean) => void,
+    /** Called when the run has ended and its latest handler has returned. */
+    private readonly freeSlot: (run: PartitionRun) => void,
   ) {}
 
   async run(state: StoredKey | undefined): Promise<void> {
@@ -82,19 +85,20 @@ export class PartitionRun {
     }
     this.#discard('lease_lost')
     // A cancelled handler keeps its slot until it returns.
-    void this.#handlerReturned.then(this.#freeSlot)
+    if (this.#execution?.running) void this.#execution.returned.then(() => this.freeSlot(this))
+    else this.freeSlot(this)
   }
 
   /** Cancels the running handler, whose message is then handed back. */
   shutDown(): void {
     this.#execution?.cancel('shutdown')
-    this.#reads.abort()
+    this.#waits.abort()
   }
 
   /** A commit in flight decides first, because it may be what ended the lease. */
   loseLease(reason: string): void {
     this.#execution?.cancel('lease_lost')
-    this.#reads.abort()
+    this.#waits.abort()
     void this.#mutex.run(() => this.#lose(reason))
   }
 
@@ -104,18 +108,16 @@ export class PartitionRun {
     try {
       if (stateId) state = await this.#read(stateId)
     } catch (error) {
-      return this.#reads.signal.aborted ? handBack(message) : this.#failure(message, toError(error))
+      return this.#waits.aborted ? handBack(message) : this.#failure(message, toError(error))
     }
-    if (this.#ended || stopping.aborted || this.#reads.signal.aborted) return handBack(message)
+    if (this.#ended || stopping.aborted || this.#waits.aborted) return handBack(message)
     const span = startStepSpan(message)
     this.#spans.get(message)?.end('conflict')
     this.#spans.set(message, span)
     this.markRunning(true)
     const step = new StagedStep(message, settings, state, (id) => this.#read(id))
     this.#execution = new Execution(queue, handler, message, step, span, settings.timeoutMillis)
-    this.#handlerReturned = this.#execution.returned
     const { effects, failure, cancelled } = await this.#execution.result
-    this.#execution = undefined
     this.markRunning(false)
     if (cancelled) return handBack(message)
     return {
@@ -132,7 +134,7 @@ export class PartitionRun {
     return this.#mutex.run(async () => {
       const { ns, key } = splitKeyId(id)
       if (!this.#stored.has(id))
-        this.#stored.set(id, (await this.context.session.read(ns, [key], this.#reads.signal))[0]!)
+        this.#stored.set(id, (await this.context.session.read(ns, [key], this.#waits.signal))[0]!)
       return this.#current(id)
     })
   }
@@ -157,29 +159,31 @@ export class PartitionRun {
     return performance.now() - this.#linger.since >= lingerMillis
   }
 
-  #flush(): Promise<void> {
-    return this.#mutex.run(async () => {
-      clearTimeout(this.#linger?.timer)
-      this.#linger = undefined
-      while (this.#pending.length > 0 && !this.#ended) {
-        const part = planPart(
-          this.#pending.slice(0, this.#singly ? 1 : undefined),
-          (id) => this.#stored.get(id)?.version,
-        )
-        const exceeded = exceededBy(part)
-        const { message, outcome } = part.steps.at(-1)!
-        const completesBatch = message === this.messages.at(-1) && outcome.status === 'completed'
-        this.#apply(
-          part,
-          exceeded
-            ? { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
-            : await this.context.committer.commit(
-                part,
-                completesBatch ? this.slotFreed : undefined,
-              ),
-        )
-      }
-    })
+  async #flush(): Promise<void> {
+    // The wait is outside the mutex, so that a handler that is still running can read.
+    while (!(await this.#mutex.run(() => this.#commitPending())))
+      await sleep(fullQueueMillis(Math.random()), this.#waits.signal)
+  }
+
+  /** Returns false if the first pending step must wait for a full queue. */
+  async #commitPending(): Promise<boolean> {
+    clearTimeout(this.#linger?.timer)
+    this.#linger = undefined
+    while (this.#pending.length > 0 && !this.#ended) {
+      const part = planPart(
+        this.#pending.slice(0, this.#singly ? 1 : undefined),
+        (id) => this.#stored.get(id)?.version,
+      )
+      const exceeded = exceededBy(part)
+      const endsRun = this.#endsRun(part.steps)
+      const freesSlot = endsRun && !this.#execution?.running
+      const result: CommitResult = exceeded
+        ? { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
+        : await this.context.committer.commit({ part, endsRun, freesSlot })
+      this.#apply(part, result)
+      if (result.kind === 'full' && part.steps.length === 1 && !this.#waits.aborted) return false
+    }
+    return true
   }
 
   #apply(part: Part, result: CommitResult): void {
@@ -191,6 +195,8 @@ export class PartitionRun {
         return this.#advance(part, result)
       case 'lost':
         return this.#lose(result.reason)
+      case 'full':
+        return this.#onFull(part, result.queue)
       case 'uncertain':
         return onlyAck ? this.#lose('the ack was rejected') : this.#replace(handBack(first.message))
       case 'rejected':
@@ -214,9 +220,25 @@ export class PartitionRun {
     }
   }
 
+  #endsRun(steps: FinishedStep[]): boolean {
+    const { message, outcome } = steps.at(-1)!
+    return message === this.messages.at(-1) || outcome.status !== 'completed'
+  }
+
+  /** The step is kept, so that its handler need not run again and no retry is spent. */
+  #onFull({ steps }: Part, queue: string): void {
+    const { message } = steps[0]!
+    // Steps before the one that pushes there can commit, and no later handler starts.
+    this.#singly = true
+    if (steps.length > 1) return
+    if (this.#waits.aborted) return this.#replace(handBack(message))
+    if (this.#reportedFull !== message) this.context.emit({ type: 'queueFull', message, queue })
+    this.#reportedFull = message
+  }
+
   #advance({ steps, kv }: Part, result: Extract<CommitResult, { kind: 'committed' }>): void {
-    // The response to a batch's last commit may omit the values, which nothing reads any more.
-    const endsRun = this.#committed + steps.length === this.messages.length
+    // The response to a run's last commit may omit the values, which nothing reads any more.
+    const endsRun = this.#endsRun(steps)
     kv.forEach(({ id, op }, index) => {
       if (endsRun || op === 'check' || !this.#stored.has(id)) return
       const { version, value } = result.kv[index]!
@@ -235,7 +257,7 @@ export class PartitionRun {
     if (completed.length > 0) this.context.emit({ type: 'committed', messages: completed })
     const { message, outcome } = steps.at(-1)!
     if (outcome.status !== 'completed') {
-      const { error, delayMs = 0 } = outcome
+      const { error, delayMs = outcome.queueDelayMs ?? 0 } = outcome
       const dead = result.deadLettered || outcome.status === 'dlq'
       this.#endSpan(
         message,
@@ -249,7 +271,7 @@ export class PartitionRun {
             : { type: 'retried', message, error, delayMillis: delayMs },
         )
     }
-    if (outcome.status !== 'completed' || endsRun) this.#end()
+    if (endsRun) this.#end()
   }
 
   #failure(message: Message, error: Error): FinishedStep {
@@ -279,7 +301,7 @@ export class PartitionRun {
   #end(): void {
     this.#ended = true
     this.#execution?.cancel('lease_lost')
-    this.#reads.abort()
+    this.#waits.abort()
   }
 
   #endSpan(message: Message, outcome: string, error?: string): void {

@@ -1,11 +1,11 @@
 import { type Expiry, expiryNames, type IncrOptions, toExpiry } from '../client/kv-operations.js'
 import type { Lock } from '../client/lock.js'
-import type { Headers, Message, Name } from '../client/message.js'
+import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { QueenError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
-import { Lazy } from '../support/async.js'
+import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { decode, encode, encodeWith } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
@@ -30,7 +30,7 @@ export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
 /** The reason of an aborted `step.signal`. */
 export type CancelReason = 'lease_lost' | 'timeout' | 'shutdown'
 
-/** Options of a staged message. `partition` defaults to that of the input. */
+/** Options of a staged message. `partition` defaults to the one that the input's producer named. */
 export interface StepPushOptions {
   partition?: Name
   headers?: Headers
@@ -94,7 +94,7 @@ const onceNamespace = 'queen-once'
 export class StagedStep implements Step<unknown> {
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
-  readonly #cancellation = new AbortController()
+  readonly #cancellation = new LazyAbort()
   readonly #stateId: KeyId | undefined
   readonly #stateJson: string | undefined
   #state: unknown
@@ -276,9 +276,14 @@ export class StagedStep implements Step<unknown> {
     this.#checks.validate(definition, data)
     return {
       queue: definition.name,
-      partition: toName(options.partition ?? this.message.partition, 'partition'),
+      partition: toName(options.partition ?? this.#inputPartition(), 'partition'),
       headers: withTraceHeaders(options.headers),
     }
+  }
+
+  /** A job's own partition would give the output one partition per job, or ever longer names. */
+  #inputPartition(): string {
+    return this.settings.unordered ? producerPartition(this.message) : this.message.partition
   }
 
   #stageTimer(timer: TimerOperation): void {

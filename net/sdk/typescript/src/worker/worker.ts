@@ -5,22 +5,26 @@ import { HttpError, RetryAfter, toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { handlerScope } from '../handler-scope.js'
 import { route } from '../http/path.js'
-import { backoffMillis } from '../http/retry.js'
 import type { ObservedWorker } from '../probe.js'
-import type { QueueDefinition } from '../queue-definition.js'
-import { forwardAbort, resolvedOrAborted, sharedController, sleep } from '../support/async.js'
+import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
+import { forwardAbort, sharedController, sleep } from '../support/async.js'
 import { type Batch, type NextPop, statesOf, supportsSteps } from './batch.js'
 import type { Outcome } from './commit-plan.js'
 import { Committer } from './committer.js'
 import { describeEvent, type WorkerEvent } from './events.js'
 import { FailureCounts, outcomeOfError } from './failures.js'
 import type { LeaseKeeper } from './keeper.js'
-import { toSettings, type WorkerOptions, type WorkerSettings } from './options.js'
+import {
+  maxPartitionsPerPop,
+  toSettings,
+  type WorkerOptions,
+  type WorkerSettings,
+} from './options.js'
 import { PartitionRun, type RunContext } from './partition-run.js'
 import { Session, type StoredKey } from './session.js'
+import { Slots } from './slots.js'
 import type { Handler } from './step.js'
 
-const maxPartitionsPerPop = 64
 const longPollMillis = 30_000
 /** After the grace period, the time for handing messages back. */
 const handBackMillis = 3000
@@ -35,18 +39,24 @@ const popHeaders = { 'queen-worker': `${hostname().slice(0, 100)}:${process.pid}
 const repeatsId = (messages: Message[]) =>
   new Set(messages.map(({ transactionId }) => transactionId)).size < messages.length
 
+const looksLikeJob = ({ partition, transactionId }: Message) =>
+  partition.endsWith(`/${transactionId}`)
+
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
 export class Worker {
-  readonly #settings: WorkerSettings
+  readonly #options: WorkerOptions<unknown>
   readonly #context: RunContext
-  readonly #onEvent: WorkerOptions['onEvent']
   readonly #stopping = sharedController()
   readonly #halted = sharedController()
   readonly #failures = new FailureCounts()
-  /** The partitions that occupy a slot. */
+  readonly #slots: Slots
+  /** The partitions that occupy a slot or wait for one. */
   readonly #runs = new Set<PartitionRun>()
   readonly #polls = new Set<Promise<void>>()
   #reservedSlots = 0
+  #openPops = 0
+  #refillScheduled = false
+  #optionsReread?: Promise<void>
   #batches = 0
   #subscribed = false
   #brokerHasSteps = false
@@ -63,20 +73,21 @@ export class Worker {
     handler: Handler<unknown, unknown>,
   ) {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
-    this.#settings = toSettings(options)
-    this.#onEvent = options.onEvent
+    const settings = toSettings(options, {})
+    this.#options = { ...options }
+    this.#slots = new Slots(settings.concurrency)
     const emit = (event: WorkerEvent) => this.#emit(event)
     const session = new Session(client.transport, queue.name, emit)
-    const committer = new Committer(
-      session,
-      this.#halted.signal,
-      (error) => this.#fail(error),
-      (slotsFreed) => this.#reserveNext(slotsFreed),
-    )
+    const committer = new Committer(session, this.#halted.signal, {
+      fail: (error) => this.#fail(error),
+      // The manual clock would never expire the lease in a response that a test drops.
+      sendsSteps: () => this.#brokerHasSteps && !client.transport.probe?.willDropResponse(),
+      reserveNext: (slotsFreed) => this.#reserveNext(slotsFreed),
+    })
     const outcomeOf = (message: Message, error: Error) => this.#outcomeOf(message, error)
     this.#context = {
       queue,
-      settings: this.#settings,
+      settings,
       handler,
       session,
       committer,
@@ -84,6 +95,10 @@ export class Worker {
       emit,
       outcomeOf,
     }
+  }
+
+  get #settings(): WorkerSettings {
+    return this.#context.settings
   }
 
   /** Runs until `stop()`, `close()` or a signal. Rejects only for faults of configuration. */
@@ -105,7 +120,8 @@ export class Worker {
     const watchdog = this.#watchEventLoop()
     probe?.workers.add(observed)
     try {
-      if (!signal.aborted) await Promise.all([this.keeper.start(), this.#configureQueue()])
+      if (!signal.aborted)
+        await Promise.all([this.keeper.start(), this.#configureQueue(this.#context.queue.options)])
       this.#fillSlots()
     } catch (error) {
       if (!signal.aborted) this.#fail(toError(error))
@@ -118,15 +134,17 @@ export class Worker {
     if (this.#fatal) throw this.#fatal
   }
 
-  async #configureQueue(): Promise<void> {
+  /** Merges `changes` into the queue's options, and adapts the worker's settings to the result. */
+  async #configureQueue(changes: QueueOptions): Promise<void> {
     const { queue, session } = this.#context
-    const body = { queue: queue.name, mode: 'merge', options: queue.options }
+    const body = { queue: queue.name, mode: 'merge', options: changes }
     const { options } = await session.send<Operations['configureQueue']['response']>({
       method: 'POST',
       path: route`/configure`,
       body,
       signal: this.#stopping.signal,
     })
+    this.#context.settings = toSettings(this.#options, options)
     const warn = (text: string) => session.transport.log.warnOnce(`queue "${queue.name}" ${text}`)
     if (options.deliveryLimit === 0)
       warn('has no deliveryLimit: a message that crashes its worker is redelivered forever')
@@ -134,17 +152,23 @@ export class Worker {
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }
 
+  /** A queue can become unordered after the worker has started, but only before its first message. */
+  #rereadOptions(): Promise<void> {
+    return (this.#optionsReread ??= this.#configureQueue({}).catch((error: unknown) => {
+      if (!this.#stopping.signal.aborted) this.#fail(toError(error))
+    }))
+  }
+
   /** Starts pops for all free slots. A pop reserves the slots that it may fill. */
   #fillSlots(): void {
-    const { concurrency } = this.#settings
+    const { concurrency, unordered } = this.#settings
     const batch = performance.now() < this.#singlePopsUntil ? 1 : this.#settings.batch
+    const slotsPerPop = Math.min(batch, maxPartitionsPerPop)
     while (!this.#stopping.signal.aborted) {
-      const slots = Math.min(
-        concurrency - this.#runs.size - this.#reservedSlots,
-        batch,
-        maxPartitionsPerPop,
-      )
+      const slots = Math.min(concurrency - this.#runs.size - this.#reservedSlots, slotsPerPop)
       if (slots <= 0) return
+      // Jobs free their slots one by one. Waiting for the open pop keeps each from getting its own.
+      if (unordered && slots < slotsPerPop && this.#openPops > 0) return
       this.#reservedSlots += slots
       this.#track(this.#poll(slots, batch))
     }
@@ -166,28 +190,21 @@ export class Worker {
     return { ...subscription, batch, partitions: slots, leaseSeconds, state: ns }
   }
 
-  /** The batch is leased even if the commit rolls back, so its handlers wait for the slots. */
-  #reserveNext(slotsFreed: Promise<void>[]): NextPop | undefined {
-    const { transport } = this.client
-    // The manual clock would never expire the lease in a response that a test drops.
-    if (
-      !this.#brokerHasSteps ||
-      this.#stopping.signal.aborted ||
-      transport.probe?.willDropResponse()
-    )
-      return undefined
+  #reserveNext(slotsFreed: number): NextPop | undefined {
     const { batch } = this.#settings
-    const slots = Math.min(slotsFreed.length, batch, maxPartitionsPerPop)
+    const slots = Math.min(slotsFreed - this.#slots.waiting, batch)
+    if (slots <= 0 || this.#stopping.signal.aborted) return undefined
     this.#reservedSlots += slots
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
-    this.#track(delivered.then((next) => this.#accept(next, slots, Promise.all(slotsFreed))))
+    this.#track(delivered.then((next) => this.#accept(next, slots)))
     const parameters = { queue: this.#context.queue.name, ...this.#popParameters(slots, batch) }
     return { parameters, headers: popHeaders, deliver }
   }
 
   async #poll(slots: number, batch: number): Promise<void> {
     const { queue, session } = this.#context
+    this.#openPops++
     const response = await session.send<Batch | undefined>({
       method: 'GET',
       path: route`/pop/queue/${queue.name}`,
@@ -201,19 +218,20 @@ export class Worker {
       signal: this.#stopping.signal,
       drainOnAbort: true,
     })
+    this.#openPops--
     this.#subscribed = true
     await this.#accept(response, slots)
   }
 
-  /** Turns the reservation of `slots` into runs, which start when `turn` resolves. */
-  async #accept(batch: Batch | undefined, slots: number, turn?: Promise<unknown>): Promise<void> {
-    const processing = batch?.messages.length ? this.#process(batch, turn) : undefined
+  /** Turns the reservation of `slots` into runs. */
+  async #accept(batch: Batch | undefined, slots: number): Promise<void> {
+    const processing = batch?.messages.length ? this.#process(batch) : undefined
     this.#reservedSlots -= slots
     this.#fillSlots()
     await processing
   }
 
-  async #process(batch: Batch, turn?: Promise<unknown>): Promise<void> {
+  async #process(batch: Batch): Promise<void> {
     const { messages } = batch
     this.#brokerHasSteps = supportsSteps(messages[0]!)
     const { leaseSeconds, timeoutMillis } = this.#settings
@@ -226,15 +244,16 @@ export class Worker {
     const timeoutNanos = BigInt(timeoutMillis) * 1_000_000n
     const runs = partitions.map(
       (partition, index) =>
-        new PartitionRun(this.#context, partition, (running) =>
-          Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
+        new PartitionRun(
+          this.#context,
+          partition,
+          (running) =>
+            Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
+          this.#freeSlot,
         ),
     )
     this.#batches++
-    for (const run of runs) {
-      this.#runs.add(run)
-      void this.#freeSlot(run)
-    }
+    for (const run of runs) this.#runs.add(run)
     const lost = (reason: string, kept: string[] = []) => {
       for (const run of runs)
         if (!kept.includes(run.messages[0]!.partitionId)) run.loseLease(reason)
@@ -244,9 +263,14 @@ export class Worker {
       failed: (error) => this.#fail(error),
     })
     try {
+      if (!this.#settings.unordered && messages.every(looksLikeJob)) await this.#rereadOptions()
       const states = statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
-      if (turn) await resolvedOrAborted(turn, this.#stopping.signal)
-      await Promise.all(runs.map((run, index) => run.run(states[index])))
+      await Promise.all(
+        runs.map((run, index) => {
+          const start = () => run.run(states[index])
+          return this.#slots.take()?.then(start) ?? start()
+        }),
+      )
     } finally {
       this.keeper.drop(leaseId)
     }
@@ -284,14 +308,20 @@ export class Worker {
     })
   }
 
-  async #freeSlot(run: PartitionRun): Promise<void> {
-    await run.slotFreed
+  readonly #freeSlot = (run: PartitionRun): void => {
     this.#runs.delete(run)
+    this.#slots.release()
     // Slots that one commit frees are refilled by one pop.
-    setImmediate(() => this.#fillSlots())
+    if (this.#refillScheduled) return
+    this.#refillScheduled = true
+    setImmediate(() => {
+      this.#refillScheduled = false
+      this.#fillSlots()
+    })
   }
 
   async #drain(): Promise<void> {
+    this.#slots.open()
     const drained = new AbortController()
     void Promise.all(this.#polls).then(() => drained.abort())
     await sleep(this.#settings.graceMillis, drained.signal)
@@ -302,14 +332,11 @@ export class Worker {
   }
 
   #outcomeOf(message: Message, error: Error): Outcome {
-    const { initialMillis, maxMillis } = this.#settings.backoff
     const failures = this.#failures.record(
       message,
       error instanceof RetryAfter ? 'retry' : 'failed',
     )
-    return outcomeOfError(error, () =>
-      backoffMillis(initialMillis, maxMillis, failures, Math.random()),
-    )
+    return outcomeOfError(error, this.#settings.backoff, failures, Math.random())
   }
 
   #watchEventLoop(): NodeJS.Timeout {
@@ -334,7 +361,8 @@ export class Worker {
       group: this.#settings.group,
     }
     try {
-      const line = this.#onEvent ? void this.#onEvent(event) : describeEvent(event)
+      const { onEvent } = this.#options
+      const line = onEvent ? void onEvent(event) : describeEvent(event)
       if (line) log.write('warn', `worker ${fields.group} on "${fields.queue}": ${line}`, fields)
     } catch (error) {
       log.write('error', `onEvent threw: ${toError(error).message}`, fields)

@@ -1,5 +1,6 @@
 import { execFileSync, fork } from 'node:child_process'
 import { createHmac } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -84,4 +85,34 @@ export function workerProcess(t, settings) {
   child.on('message', (report) => reports.push(report))
   t.after(() => child.kill('SIGKILL'))
   return { child, reports, exited: once(child, 'exit') }
+}
+
+/** Records the route (`pop`, `steps`, ...) and status of each response that this thread receives. */
+export function recordResponses(t) {
+  const responses = []
+  const record = ({ request, response }) =>
+    responses.push({ route: request.path.split(/[/?]/)[3], status: response.statusCode })
+  subscribe('http.client.response.finish', record)
+  t.after(() => unsubscribe('http.client.response.finish', record))
+  return (route, status) =>
+    responses.filter((seen) => seen.route === route && seen.status === (status ?? seen.status))
+      .length
+}
+
+/** Runs a worker of group `g` until the test ends. `events(type)` lists what it has reported. */
+export function runWorker(t, queen, queue, options, handler) {
+  const events = []
+  const worker = queen.worker(
+    queue,
+    { group: 'g', onEvent: (event) => events.push(event), ...options },
+    handler,
+  )
+  const running = worker.run()
+  t.after(() => worker.stop().then(() => running))
+  const ofType = (type) => events.filter((event) => event.type === type)
+  return {
+    worker,
+    events: ofType,
+    committed: () => dataOf(ofType('committed').flatMap(({ messages }) => messages)),
+  }
 }
