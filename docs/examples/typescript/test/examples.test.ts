@@ -1,23 +1,31 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test, type TestContext } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Queen, QueueDefinition, Worker } from 'queen-sdk'
 import { startBroker } from 'queen-sdk/testing'
 import { fanIn, paid, placed, shipments } from '../src/fan-in.js'
+import { caller, calls, createCalls, enqueueCall } from '../src/flow.js'
+import { createEmails, emails, enqueue, mailer } from '../src/jobs.js'
 import { billing, payments, receipts, reminders } from '../src/payments.js'
 import { pipeline, received, shipped } from '../src/pipeline.js'
 import { commands, events, saga } from '../src/saga.js'
 import { readings, totals, tumblingWindow } from '../src/window.js'
 
-/** The first commit of every example loses its lease. */
-async function start(t: TestContext, workers: (queen: Queen) => Worker | Worker[]) {
+async function testBroker(t: TestContext) {
   const broker = await startBroker({
     settleTimeout: '60s',
     env: { QUEEN_RAFT_DISK_HIGH_PCT: '100' },
   })
   t.after(() => broker.stop())
+  return broker
+}
+
+/** The example's first commit loses its lease. */
+async function start(t: TestContext, workers: (queen: Queen) => Worker | Worker[]) {
+  const broker = await testBroker(t)
   for (const worker of [workers(broker.queen)].flat()) void worker.run()
   broker.loseNextLease()
   const stored = async <T>(queue: QueueDefinition<T>, partition: string) =>
@@ -103,6 +111,73 @@ void test('each window is emitted once, when its minute ends', async (t) => {
       [1, 10],
     ],
   )
+})
+
+void test('an email that fails is retried with backoff and delays no other', async (t) => {
+  const broker = await testBroker(t)
+  const { queen } = broker
+  await createEmails(queen)
+  for (const to of ['down@example.com', 'invalid', 'anna@example.com', 'anna@example.com'])
+    await enqueue(queen, `welcome-${to}`, { to, subject: 'Welcome' })
+  let failures = 0
+  void mailer(queen, ({ to }) =>
+    to.startsWith('down') && failures < 3
+      ? Promise.reject(new Error(`mail server unavailable (${++failures})`))
+      : Promise.resolve(),
+  ).run()
+  const progress = async () => [failures, await broker.state('mail', 'sent')]
+  await broker.advance('799ms')
+  assert.deepEqual(await progress(), [1, 1])
+  await broker.advance('1600ms')
+  assert.deepEqual(await progress(), [2, 1])
+  await broker.advance('4601ms')
+  assert.deepEqual(await progress(), [3, 2])
+  assert.deepEqual(
+    (await broker.deadLetters(emails)).map(({ data }) => data.to),
+    ['invalid'],
+  )
+})
+
+void test('calls keep to the rate, and those of the premium customer go first', async (t) => {
+  const broker = await testBroker(t)
+  const { queen } = broker
+  await createCalls(queen)
+  for (const customer of ['basic', 'premium'])
+    for (let n = 0; n < 10; n++) await enqueueCall(queen, { customer, path: `/orders/${n}` })
+  const served: string[] = []
+  void caller(queen, ({ customer }) => Promise.resolve(void served.push(customer))).run()
+  await broker.settle()
+  assert.equal(served.length, 5)
+  await broker.advance('500ms')
+  // During the burst, the limit of two calls at once also leaves tokens for the other customer.
+  assert.deepEqual(served.slice(5), Array(5).fill('premium'))
+  await broker.advance('1s')
+  assert.equal(served.length, 20)
+})
+
+void test('a slow customer has two calls in progress and delays no other', async (t) => {
+  const broker = await testBroker(t)
+  const { queen } = broker
+  await createCalls(queen)
+  for (const customer of ['slow', 'slow', 'slow', 'slow', 'quick'])
+    await enqueueCall(queen, { customer, path: '/report' })
+  let respond!: () => void
+  const response = new Promise<void>((resolve) => (respond = resolve))
+  const started: string[] = []
+  void caller(queen, async ({ customer }) => {
+    started.push(customer)
+    if (customer === 'slow') await response
+  }).run()
+  while (started.length < 3) await sleep(20)
+  const { keys } = await queen.admin.getFlowPolicy('caller', calls.name)
+  const startedFirst = [...started].sort()
+  respond()
+  assert.deepEqual(
+    [startedFirst, keys[0].key, keys[0].heldBy],
+    [['quick', 'slow', 'slow'], 'slow', 'concurrency limit'],
+  )
+  await broker.settle()
+  assert.equal(started.length, 5)
 })
 
 void test('totals stay exact while workers and the leader are killed and responses are dropped', async () => {
