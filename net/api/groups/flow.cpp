@@ -175,7 +175,9 @@ parsed<domain::set_flow> parse_put_flow(const request_context& request,
                                         const limits& bounds) {
   auto command = TRY(flow_command<domain::set_flow>(request, bounds));
   TRY(read_body(request));
-  // The body's own document does not record objects under arbitrary names.
+  // That document does not record objects under arbitrary names. It is dropped,
+  // or its members would be reported as ignored.
+  request.document.reset();
   constexpr size_t depth = 4; // keys.name.rate.burst
   const auto document = json_document::parse_stored(request.body, depth);
   command.policy = TRY(read_policy(std::get<json_document>(document).root()));
