@@ -10,6 +10,7 @@ from queen_sdk.transport.endpoints import Endpoints
 from queen_sdk.transport.retry import COMMIT, RetryPolicy
 from queen_sdk.worker.effects import CannotCollapse, Delete, Effects, Incr, Put, TimerOp
 from queen_sdk.worker.effects import collapse_timers, collapse_writes
+from queen_sdk.worker.traits import QueueTraits
 
 
 @pytest.mark.parametrize(
@@ -56,6 +57,19 @@ def test_retries_respect_attempts_retry_after_and_the_commit_deadline():
     assert [policy.delay_seconds(HttpError(429, {}), n, 0, 0) for n in (9, 10)] == [30, None]
     assert COMMIT.delay_seconds(HttpError(507, {}, 7), 1, 0, 0) == 7
     assert COMMIT.delay_seconds(NetworkError(""), 1, 300, 0) is None
+
+
+@pytest.mark.parametrize(
+    "options, has_backoff",
+    [
+        ({"retryDelay": 500}, False),
+        ({"retryDelay": 500, "retryBackoff": 1.5}, True),
+        ({"retryDelay": 500, "retryBackoff": 1, "unordered": True}, True),
+        ({"retryDelay": 0, "retryBackoff": 1, "unordered": True}, False),
+    ],
+)
+def test_a_queue_has_a_backoff_if_it_delays_jobs_or_its_delay_grows(options, has_backoff):
+    assert QueueTraits.from_options(options).has_backoff == has_backoff
 
 
 def test_a_failed_node_is_tried_last_until_its_penalty_ends():

@@ -1,6 +1,10 @@
 """The programs in docs/examples/python."""
 
+from collections import Counter
+
+import fair_mail
 import fan_in
+import jobs
 import payments
 import pipeline
 import saga
@@ -66,6 +70,32 @@ def test_the_saga_completes_or_compensates(broker):
         "declined": ["reserve", "charge", "release"],
         "silent": ["reserve", "charge", "release", "refund"],
     }
+
+
+def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker):
+    queen = start(broker, jobs)
+    for image in ("offline.png", "notes.txt", "cat.png", "cat.png"):
+        jobs.submit(queen, image)
+    broker.settle()
+    assert broker.state("thumbnails", "cat.png") == "small/cat.png"
+    assert payloads(broker.messages(jobs.finished)) == ["small/cat.png"]
+    assert payloads(broker.dead_letters(jobs.thumbnails)) == ["notes.txt"]
+    broker.advance("7s")
+    assert payloads(broker.dead_letters(jobs.thumbnails)) == ["notes.txt", "offline.png"]
+
+
+def test_a_large_customer_is_throttled_and_delays_no_other(broker):
+    def sent_by_customer():
+        return Counter(row["partition"] for row in broker.messages(fair_mail.sent))
+
+    queen = start(broker, fair_mail)
+    queen.queue(fair_mail.outgoing).partition("bulk").push([f"{n}@example.com" for n in range(6)])
+    queen.queue(fair_mail.outgoing).partition("small").push("ada@example.com")
+    queen.queue(fair_mail.outgoing).partition("login").push(["bob@example.com"] * 5)
+    broker.settle()
+    assert sent_by_customer() == {"bulk": 2, "small": 1, "login": 5}
+    broker.advance("3s")
+    assert sent_by_customer()["bulk"] == 5
 
 
 def test_each_window_is_emitted_once(broker):

@@ -12,6 +12,7 @@ from .client.transaction import CommitResult
 from .durations import Duration
 from .errors import Aborted, HttpError, NetworkError, NonRetryable, PayloadError, PushError
 from .errors import QueenError, RetryAfter, TransactionError
+from .flow import FlowPolicy, KeyPolicy, Limits, Rate
 from .message import Message
 from .queues import Queue
 from .runtime.base import Asyncio, Blocking
@@ -33,10 +34,13 @@ __all__ = [
     "BufferStats",
     "CommitResult",
     "Duration",
+    "FlowPolicy",
     "HttpError",
     "Item",
+    "KeyPolicy",
     "KvRead",
     "KvWrite",
+    "Limits",
     "Lock",
     "LockRun",
     "Message",
@@ -50,6 +54,7 @@ __all__ = [
     "Queen",
     "QueenError",
     "Queue",
+    "Rate",
     "Renewal",
     "Retry429",
     "RetryAfter",

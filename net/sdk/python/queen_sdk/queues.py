@@ -14,7 +14,8 @@ _OPTIONS = frozenset(
     dedup_window_seconds delayed_processing window_buffer retention_enabled retention_seconds
     completed_retention_seconds max_wait_time_seconds encryption_enabled namespace task priority
     ttl max_size max_queue_size min_pop_wait_time retention_sink_hold
-    retention_sink_hold_max_seconds""".split()
+    retention_sink_hold_max_seconds unordered idle_partition_seconds retry_backoff retry_delay_max
+    retry_jitter max_stored_bytes""".split()
 )
 
 

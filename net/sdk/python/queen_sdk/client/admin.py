@@ -5,6 +5,7 @@ from typing import Any, Literal, TypeAlias
 from .. import codec, wire
 from ..durations import Instant
 from ..errors import HttpError
+from ..flow import FlowPolicy
 from ..queues import camel_case
 from ..runtime.base import M, operation
 from ..session import SessionBound, with_query
@@ -20,6 +21,10 @@ def _fields(given: dict[str, Any], allowed: str) -> codec.JsonObject:
     if unknown := sorted(given.keys() - set(allowed.split())):
         raise TypeError(f"unknown option {unknown[0]!r}; this call takes: {allowed}")
     return codec.present({camel_case(name): value for name, value in given.items()})
+
+
+def _flow_path(group: str, queue: str) -> str:
+    return wire.path("consumer-groups", group, "queues", queue, "flow")
 
 
 class Admin(SessionBound[M]):
@@ -65,7 +70,7 @@ class Admin(SessionBound[M]):
 
     @operation
     async def get_queue(self, queue: str) -> Any:
-        """One queue with its options and partitions."""
+        """One queue with its options, its partitions and, if it has a limit, `storedBytes`."""
         return await self._session.get(wire.path("resources", "queues", queue))
 
     @operation
@@ -215,6 +220,24 @@ class Admin(SessionBound[M]):
         """Resumes deliveries to a paused group."""
         path = wire.path("consumer-groups", group, "queues", queue, "pause")
         return await self._session.write(path, {"paused": False})
+
+    @operation
+    async def set_flow(self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject) -> Any:
+        """Replaces a group's flow policy. A dict is the broker's JSON, as under `flow`."""
+        if not isinstance(policy, (FlowPolicy, dict)):
+            raise TypeError(f"policy must be a FlowPolicy or a dict, not {policy!r}")
+        body = policy.to_json() if isinstance(policy, FlowPolicy) else policy
+        return await self._session.write(_flow_path(group, queue), body, "PUT")
+
+    @operation
+    async def get_flow(self, group: str, queue: str) -> Any:
+        """A group's policy as `flow`, its leases, and which limits hold it and its keys back."""
+        return await self._session.get(_flow_path(group, queue))
+
+    @operation
+    async def clear_flow(self, group: str, queue: str) -> Any:
+        """Removes a group's flow policy, if it has one."""
+        return await self._session.write(_flow_path(group, queue), method="DELETE")
 
     @operation
     async def watch_kv(self, /, ns: str, *, timeout_ms: int = 30_000, **options: Any) -> Any:

@@ -9,6 +9,7 @@ from .. import codec
 from ..errors import QueenError
 from ..runtime.base import Event
 from ..session import Session
+from ..transport.retry import is_queue_full
 from .push import EncodedItem, send_items
 
 _ATTEMPTS = 5
@@ -110,13 +111,17 @@ class Buffer:
                     return
 
     async def _send(self, batch: list[EncodedItem]) -> None:
-        for attempt in range(1, _ATTEMPTS + 1):
+        failures = 0
+        while True:
             try:
                 await send_items(self._session, self._queue, batch)
                 self.flushes += 1
                 return
             except QueenError as error:
-                if attempt == _ATTEMPTS:
+                # A full queue is backpressure, but a flush or a close must come to an end.
+                if not is_queue_full(error) or self._flush_through > self._removed:
+                    failures += 1
+                if failures == _ATTEMPTS:
                     return await self._report(error, batch)
             await self._session.runtime.sleep(self.options.retry_delay_millis / 1000)
 

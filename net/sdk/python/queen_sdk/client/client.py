@@ -111,11 +111,17 @@ class Client(SessionBound[M]):
         lease: Duration = "30s",
         timeout: Duration = "5m",
         grace: Duration = "25s",
-        backoff: Backoff = Backoff(),
+        backoff: Backoff | Literal["queue"] | None = None,
         where: wire.Where | None = None,
         on_event: Callable[[WorkerEvent], object] | None = None,
     ) -> Callable[[Callable[[Message[T], StepContext[M, S]], Awaitable[None] | None]], Worker[M]]:
-        """Decorates a handler. Whatever the handler stages commits once, with the ack."""
+        """Decorates a handler. Whatever the handler stages commits once, with the ack.
+
+        `backoff="queue"` leaves retry delays to the queue. That is the default if the queue has a
+        `retry_delay` and is unordered or has a `retry_backoff` above 1; otherwise `Backoff()` is.
+        """
+        if not (backoff in (None, "queue") or isinstance(backoff, Backoff)):
+            raise TypeError(f'backoff must be a Backoff or "queue", not {backoff!r}')
         options = WorkerOptions(
             queue=as_queue(queue),
             group=group,
@@ -126,9 +132,10 @@ class Client(SessionBound[M]):
             lease_seconds=to_whole_seconds(lease, "lease"),
             timeout_seconds=to_millis(timeout, "timeout") / 1000,
             grace_seconds=to_millis(grace, "grace") / 1000,
-            backoff=backoff,
+            backoff=backoff if isinstance(backoff, Backoff) else Backoff(),
             where=where,
             on_event=on_event,
+            uses_queue_backoff=None if backoff is None else backoff == "queue",
         )
         return lambda handler: Worker(self._session, options, handler)
 

@@ -12,7 +12,7 @@ from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler
 from .buffer import Buffer, BufferErrorHandler, BufferOptions
 from .consume import ConsumeOptions, Consumer
-from .pop import PoppedMessage, PopResult, PopSource
+from .pop import PoppedMessage, PopResult, PopSource, pop_request
 from .push import Items, PushResult, encode_items, send_items
 
 T = TypeVar("T")
@@ -148,7 +148,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     async def create(self, *, on_error: Callable[[QueenError], object] | None = None) -> Any:
         """Creates or reconfigures the queue, and returns the broker's response."""
         labels = {label: self._parameters.get(label) for label in ("namespace", "task")}
-        options = {**_CREATE_DEFAULTS, **self._queue.options, **self._config}
+        named = {**self._queue.options, **self._config}
+        options = {**_CREATE_DEFAULTS, **named}
+        if named.get("unordered") and "completedRetentionSeconds" not in named:
+            del options["completedRetentionSeconds"]  # The broker has a default for jobs.
         body = {"queue": self._queue.name, **codec.present(labels), "options": options}
         return await self._manage("POST", wire.path("configure"), body, on_error)
 
@@ -216,6 +219,18 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     async def pop_result(self, *, signal: AbortSignal | None = None) -> PopResult[M, T]:
         """Like `pop`, with the sizes that the broker chose."""
         return await self._source().pop(signal)
+
+    @operation
+    async def explain(self) -> list[codec.JsonObject]:
+        """Lists the partitions that have messages for the group, without leasing any.
+
+        Each has a `state`: `ready`, or what holds it back, such as `leased`, `retry delay`,
+        `rate limit` or `concurrency limit`. `until` is when that ends, if it is known.
+        """
+        parameters = dict(self._parameters, explain=True, wait=False, namespace=None, task=None)
+        request = pop_request(self._queue.name, self._partition, parameters)
+        partitions: list[codec.JsonObject] = (await self._session.request(request))["partitions"]
+        return partitions
 
     @operation
     async def consume(

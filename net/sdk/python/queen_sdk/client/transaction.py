@@ -12,6 +12,7 @@ from ..message import Message
 from ..queues import Queue, as_queue
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound
+from ..transport.retry import is_queue_full
 from .acks import AckItem, Status, build_acks
 from .kv import Number, kv_op
 from .locks import Lock
@@ -149,7 +150,7 @@ class Transaction(SessionBound[M]):
         try:
             return await self._session.write_once(wire.path("transaction"), body)
         except HttpError as error:
-            if error.reason and error.status in (400, 413):
+            if error.reason and (error.status in (400, 413) or is_queue_full(error)):
                 raise TransactionError(error.result) from error
             raise
 

@@ -86,9 +86,13 @@ class Broker:
         self.settle()
         while remaining_ms > 0:
             clock = self._move_clock(0)
-            step_ms = remaining_ms
+            # The time of a rate limit's next token is not a stored event.
+            rows = [row for worker in self._workers() for row in self._explain(worker)]
+            due_times = [row["until"] for row in rows if row["state"] == "rate limit"]
             if clock["next"] is not None:
-                due, now = map(datetime.fromisoformat, (clock["next"]["at"], clock["now"]))
+                due_times.append(clock["next"]["at"])
+            step_ms, now = remaining_ms, datetime.fromisoformat(clock["now"])
+            for due in map(datetime.fromisoformat, filter(None, due_times)):
                 step_ms = min(step_ms, max(1, math.ceil((due - now) / timedelta(milliseconds=1))))
             self._move_clock(step_ms)
             remaining_ms -= step_ms
@@ -153,6 +157,10 @@ class Broker:
         workers = list(running_workers)
         return [each for each in workers if self.url in each._session.transport.endpoints.urls]
 
+    def _explain(self, worker: Worker[Any]) -> Any:
+        query = {**worker.options.subscription(), "explain": True}
+        return self._get(wire.path("pop", "queue", worker.options.queue.name), query)["partitions"]
+
     def _find_work(self) -> str | None:
         before = {worker: worker.status for worker in self._workers()}
         for worker, status in before.items():
@@ -162,8 +170,7 @@ class Broker:
                 return f"{name} has not polled yet"
             if status.busy_partitions:
                 return f"{name} is handling the partitions {status.busy_partitions}"
-            query = {**worker.options.subscription(), "explain": True}
-            for row in self._get(wire.path("pop", "queue", queue), query)["partitions"]:
+            for row in self._explain(worker):
                 if row["state"] in ("ready", "leased"):
                     return f"partition {row['partition']!r} is {row['state']} for {name}"
         # A worker that ran meanwhile may have pushed to a queue that was already checked.

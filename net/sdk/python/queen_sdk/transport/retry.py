@@ -8,7 +8,7 @@ from ..errors import HttpError, QueenError
 
 @dataclass(frozen=True)
 class Retry429:
-    """How often and how long to back off when the broker is overloaded."""
+    """How often and how long to back off when the broker is overloaded or a queue is full."""
 
     max_attempts: int = 10
     base_ms: int = 500
@@ -24,11 +24,14 @@ class RetryPolicy:
     cap_ms: int
     overloaded: Retry429 | None = None
     deadline_seconds: float = math.inf
+    waits_for_room: bool = True
 
     def delay_seconds(
         self, error: QueenError, attempts_made: int, elapsed_seconds: float, jitter: float
     ) -> float | None:
         """Returns the pause before the next attempt, or None to give up."""
+        if is_queue_full(error) and not self.waits_for_room:
+            return None
         attempts, base_ms, cap_ms = self.attempts, self.base_ms, self.cap_ms
         if self.overloaded and has_status(error, 429):
             limits = self.overloaded
@@ -44,7 +47,10 @@ class RetryPolicy:
 SINGLE_ATTEMPT = RetryPolicy(attempts=1, base_ms=0, cap_ms=0)
 UNTIL_ABORTED = RetryPolicy(attempts=math.inf, base_ms=100, cap_ms=2000)
 # Half of the broker's shortest idempotency window, so a resent commit is always recognized.
-COMMIT = RetryPolicy(attempts=math.inf, base_ms=50, cap_ms=2000, deadline_seconds=300)
+# The worker itself waits for a full queue, because only some steps of a commit may need room.
+COMMIT = RetryPolicy(
+    attempts=math.inf, base_ms=50, cap_ms=2000, deadline_seconds=300, waits_for_room=False
+)
 
 
 def backoff_ms(base_ms: int, cap_ms: int, attempt: int, jitter: float) -> int:
@@ -55,6 +61,11 @@ def backoff_ms(base_ms: int, cap_ms: int, attempt: int, jitter: float) -> int:
 def has_status(error: BaseException, *statuses: int) -> bool:
     """Whether the error is an HTTP response with one of the statuses."""
     return isinstance(error, HttpError) and error.status in statuses
+
+
+def is_queue_full(error: QueenError) -> bool:
+    """Whether the request wrote nothing because a queue is at its size limit."""
+    return error.code == "queue_full"
 
 
 def is_transient(error: QueenError) -> bool:

@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 
 from .. import codec, wire
@@ -9,12 +10,16 @@ from ..abort import AbortSignal
 from ..codec import JsonObject
 from ..errors import HttpError, QueenError
 from ..ids import uuid7
+from ..message import Message
 from ..runtime.base import Event
-from ..transport.retry import COMMIT
+from ..transport.retry import COMMIT, is_queue_full
 from ..transport.transport import Request
 from .context import WorkerContext
-from .next_pop import NextPop, steps_body
-from .plan import Committed, Plan, can_share, read_results, transaction_body
+from .effects import Effects
+from .ledger import FinishedStep
+from .next_pop import NextPop, batch_of, steps_body
+from .outcomes import HANDED_BACK
+from .plan import Committed, Plan, can_share, plan_commit, read_results, transaction_body
 
 # How long a commit waits behind another one for company before it is sent regardless.
 _SHARE_WAIT_SECONDS = 0.01
@@ -68,8 +73,12 @@ class Committer:
             raise ticket.result
         if ticket.result is not None:
             return ticket.result
-        alone = await self._send([plan])
-        return read_results([plan], alone["results"])[0] if alone["success"] else alone
+        return await self.commit_alone(plan)
+
+    async def commit_alone(self, plan: Plan) -> Committed | JsonObject:
+        """Like `commit`, for a plan that is likely to roll back any transaction it shares."""
+        response = await self._send([plan])
+        return read_results([plan], response["results"])[0] if response["success"] else response
 
     def _take_group(self, leader: _Ticket) -> list[_Ticket]:
         with self._mutex:
@@ -129,9 +138,21 @@ class Committer:
                 raise
             return None
         decoded = self._context.session.decode(response.body)
-        pop.deliver(response.body, decoded)
         result: JsonObject = decoded["results"][0]
+        if result.get("reason") in ("queue_full", "storage_full"):
+            # The slots may now stay busy for a long time, so the batch must not wait for them.
+            await self._hand_back(batch_of(decoded))
+        else:
+            pop.deliver(response.body, decoded)
         return None if result.get("reason") in ("retry", "storage_full") else result
+
+    async def _hand_back(self, batch: JsonObject) -> None:
+        heads = {raw["partitionId"]: raw for raw in reversed(batch["messages"])}
+        messages = [Message(raw, self._context.options.queue) for raw in heads.values()]
+        plans = [plan_commit([FinishedStep(x, 0, HANDED_BACK)], Effects(), {}) for x in messages]
+        if plans:
+            with suppress(QueenError):  # The lease then expires.
+                await self._send(plans)
 
     async def _send(self, plans: list[Plan]) -> JsonObject:
         request = Request(
@@ -144,7 +165,7 @@ class Committer:
         try:
             response = await self._context.send(request, COMMIT, self._give_up)
         except HttpError as error:
-            if error.status not in (400, 409, 413):
+            if error.status not in (400, 409, 413) and not is_queue_full(error):
                 raise
             reason = error.reason or error.code or "bad_request"
             return {"success": False, "reason": reason, "error": str(error)}

@@ -1,7 +1,7 @@
 """What the parts of one running worker share."""
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from .. import codec, wire
@@ -10,13 +10,14 @@ from ..errors import QueenError
 from ..message import Message
 from ..runtime.base import HttpResponse
 from ..session import Session
-from ..transport.retry import COMMIT, RetryPolicy
+from ..transport.retry import COMMIT, RetryPolicy, is_transient
 from ..transport.transport import Request
 from .effects import Key
 from .events import EventKind, WorkerEvent, log_event
 from .ledger import Row
 from .options import WorkerOptions
 from .outcomes import failure_count
+from .traits import QueueTraits
 
 
 class WorkerContext:
@@ -34,6 +35,8 @@ class WorkerContext:
         self.fatal_error: Exception | None = None
         # Set once the first poll has been answered or has failed.
         self.contacted = self.runtime.event()
+        self.traits = QueueTraits()
+        self._traits_confirmed = False
 
     def fail(self, error: Exception) -> None:
         """Stops the worker so that `run()` raises the error."""
@@ -56,8 +59,11 @@ class WorkerContext:
         self.emit("connection", error=str(error), exception=error)
         self.contacted.set()
 
-    def backoff_ms(self, message: Message[Any], position: int) -> int:
-        """The delay to request if the message fails now."""
+    def backoff_ms(self, message: Message[Any], position: int) -> int | None:
+        """The delay to request if the message fails now, or None to leave it to the queue."""
+        chosen = self.options.uses_queue_backoff
+        if self.traits.has_backoff if chosen is None else chosen:
+            return None
         attempt = failure_count(position, message.delivery_attempt, message.retry_count)
         return self.options.backoff.delay_ms(attempt, random.random())
 
@@ -66,6 +72,23 @@ class WorkerContext:
     ) -> HttpResponse:
         """Sends a request, reporting each retry."""
         return await self.session.transport.send(request, policy, signal, self.report_connection)
+
+    async def confirm_traits(self, partitions: Iterable[str]) -> None:
+        """Notices a queue that was made unordered after the worker had started.
+
+        That is possible only before its first message, and puts a slash in every partition name.
+        """
+        if self._traits_confirmed or self.traits.unordered:
+            return
+        if all("/" in name for name in partitions):
+            request = Request("GET", wire.path("resources", "queues", self.options.queue.name))
+            try:
+                response = await self.send(request, COMMIT, self.stopping)
+                self.traits = QueueTraits.from_options(codec.decode(response.body)["options"])
+            except QueenError as error:
+                if is_transient(error):
+                    return
+        self._traits_confirmed = True
 
     async def read_rows(self, ns: str, keys: Sequence[str], signal: AbortSignal) -> dict[Key, Row]:
         """Reads keys of one namespace in one request."""

@@ -73,6 +73,7 @@ class Delivery:
         runs of that commit, `predecessors`, because they continue if it rolls back.
         """
         try:
+            await self._context.confirm_traits(self._partitions)
             rows = await self._load_state(state)
             for ended in predecessors:
                 await ended.wait()

@@ -7,13 +7,16 @@ from typing import Any, Literal, TypeAlias
 from ..message import Message
 
 EventKind: TypeAlias = Literal[
-    "committed", "retried", "dead_lettered", "lease_lost", "blocked", "connection"
+    "committed", "retried", "dead_lettered", "lease_lost", "blocked", "connection", "queue_full"
 ]
 
 
 @dataclass(frozen=True, slots=True)
 class WorkerEvent:
-    """`delay_ms` is the wait before a retry, or how long the event loop was blocked."""
+    """`delay_ms` is how long the event loop was blocked, or the wait before a retry.
+
+    It is None for a retry whose delay the queue chooses.
+    """
 
     kind: EventKind
     queue: str

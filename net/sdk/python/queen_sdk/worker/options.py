@@ -66,6 +66,8 @@ class WorkerOptions:
     backoff: Backoff
     where: wire.Where | None
     on_event: Callable[[WorkerEvent], object] | None
+    # None: only if the queue has a backoff of its own.
+    uses_queue_backoff: bool | None = None
 
     def __post_init__(self) -> None:
         if not self.group:

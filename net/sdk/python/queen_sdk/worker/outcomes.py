@@ -24,7 +24,7 @@ COMPLETED = Outcome("completed")
 HANDED_BACK = Outcome("retry")
 
 
-def outcome_of(exception: BaseException, backoff_ms: int) -> Outcome:
+def outcome_of(exception: BaseException, backoff_ms: int | None) -> Outcome:
     """Maps what a handler raised to its ack."""
     if isinstance(exception, RetryAfter):
         return Outcome("retry", str(exception), exception.delay_ms)
@@ -53,6 +53,7 @@ class Reaction(Enum):
     DROP_LEASE = auto()
     RERUN = auto()
     SPLIT = auto()
+    HAND_BACK = auto()
     FAIL = auto()
     DEAD_LETTER = auto()
 
@@ -65,6 +66,8 @@ def react(reason: str, version_conflict: bool, steps: int, conflicts_in_a_row: i
         return Reaction.RERUN if conflicts_in_a_row < MAX_CONFLICTS else Reaction.FAIL
     if steps > 1:
         return Reaction.SPLIT
+    if reason == "queue_full":
+        return Reaction.HAND_BACK
     # A lost lock, a counter at its bound or a broker fault may pass. A malformed step will not.
     transient = reason in ("kv_precondition", "internal", "duplicate")
     return Reaction.FAIL if transient else Reaction.DEAD_LETTER

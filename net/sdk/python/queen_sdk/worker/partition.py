@@ -20,6 +20,11 @@ from .plan import Committed, KvOp, plan_commit
 from .runner import Runner
 from .slots import Slot
 
+# A step that pushes to a full queue is tried again after the pause, as the broker's Retry-After
+# asks. After the longer time its message is handed back, so that other partitions get the slot.
+_FULL_QUEUE_PAUSE_SECONDS = 1.0
+_FULL_QUEUE_WAIT_SECONDS = 300.0
+
 
 class _LeaseLost(Exception):
     """The partition can commit nothing more."""
@@ -121,7 +126,7 @@ class PartitionRun:
             if batch is None:
                 await self._wait(runner, *due_times)
                 continue
-            result = await self._commit(batch, runner.ledger.versions, len(messages))
+            result = await self._commit(runner, batch, len(messages))
             if isinstance(result, Committed):
                 with runner.mutex:
                     runner.ledger.committed(result.versions)
@@ -135,19 +140,31 @@ class PartitionRun:
                 return rerun
 
     async def _commit(
-        self, batch: Batch, versions: dict[Key, int], count: int
+        self, runner: Runner, batch: Batch, count: int
     ) -> Committed | tuple[JsonObject, KvOp | None]:
         last = batch.steps[-1]
         completes_batch = last.outcome.status == "completed" and last.position + 1 == count
+        full_since: float | None = None
         while True:
+            attempted_at = time.monotonic()
             effects = await self._ensure.apply(batch.effects)
-            plan = plan_commit(batch.steps, effects, versions)
+            plan = plan_commit(batch.steps, effects, runner.ledger.versions)
             # The slot can be promised to the next batch only once, even if the commit rolls back.
             offers_slot = completes_batch and self._may_pop_next
             self._may_pop_next &= not offers_slot
-            result = await self._committer.commit(plan, self.ended if offers_slot else None)
+            if full_since is None:
+                result = await self._committer.commit(plan, self.ended if offers_slot else None)
+            else:
+                result = await self._committer.commit_alone(plan)
             if isinstance(result, Committed):
                 return result
+            # Several steps are split first, so that only the one without room waits.
+            if result["reason"] == "queue_full" and len(batch.steps) == 1:
+                if full_since is None:
+                    full_since = attempted_at
+                    self._context.emit("queue_full", last.message, error=result["error"])
+                if await self._pause_for_room(runner, full_since, attempted_at):
+                    continue
             if self._ensure.learn(effects, result):
                 continue
             if result["reason"] == "cluster_version":
@@ -155,6 +172,17 @@ class PartitionRun:
             failed = plan.failed_kv(result)
             if not (failed and failed.permit and await failed.permit.superseded(failed.fields)):
                 return result, failed
+
+    async def _pause_for_room(self, runner: Runner, full_since: float, attempted_at: float) -> bool:
+        """Waits before the next attempt, under the lease. Returns False to give up instead."""
+        stopping, now = self._context.stopping, time.monotonic()
+        if stopping.aborted or now - full_since >= _FULL_QUEUE_WAIT_SECONDS:
+            return False
+        pause = _FULL_QUEUE_PAUSE_SECONDS * (1 + random.random() / 5)
+        runner.postpone_timeout(now - attempted_at + pause)
+        await self._context.runtime.sleep(pause, stopping)
+        self._check_lease()
+        return True
 
     async def _recover(
         self, runner: Runner, batch: Batch, rejection: JsonObject, failed: KvOp | None
@@ -175,6 +203,8 @@ class PartitionRun:
         await self._await_exit(runner)
         if reaction is Reaction.DEAD_LETTER:
             outcome = Outcome("dlq", error)
+        elif reaction is Reaction.HAND_BACK:
+            outcome = Outcome("retry", error, round(_FULL_QUEUE_PAUSE_SECONDS * 1000))
         elif reaction is Reaction.FAIL:
             delay_ms = self._context.backoff_ms(first.message, first.position)
             outcome = Outcome("failed", error, delay_ms)

@@ -18,6 +18,7 @@ from .delivery import Delivery, decode_partitions
 from .ensure import EnsureFallback
 from .next_pop import NextPop, batch_of
 from .slots import Slots
+from .traits import QueueTraits
 
 _LONG_POLL_MS = 20_000
 _MAX_PARTITIONS_PER_POP = 64
@@ -81,6 +82,7 @@ class Poller:
         body = codec.encode({"queue": queue.name, "mode": "merge", "options": queue.options})
         request = Request("POST", wire.path("configure"), body)
         result = codec.decode((await context.send(request, UNTIL_ABORTED, context.stopping)).body)
+        context.traits = QueueTraits.from_options(result["options"])
         for warning in [*queue_warnings(result["options"]), *(result.get("warnings") or ())]:
             context.session.logger.warning("queue %s: %s", queue.name, warning)
 

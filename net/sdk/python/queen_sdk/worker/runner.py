@@ -56,6 +56,12 @@ class Runner:
         """Wakes the runner after the ledger has shrunk."""
         self._progress.set()
 
+    def postpone_timeout(self, seconds: float) -> None:
+        """Gives the running handler more time, since it may be waiting for an earlier commit."""
+        with self.mutex:
+            if self.deadline is not None:
+                self.deadline += seconds
+
     def close(self) -> None:
         """Starts no further handler, and ignores the result of the running one."""
         with self.mutex:

@@ -138,6 +138,7 @@ class StepContext(Bound[M], Generic[M, S]):
         self._group = context.options.group
         self._staging = staging
         self._message = message
+        self._traits = context.traits
         state = context.options.state
         state_key = (state.ns, message.partition) if state else None
         self.kv: StepKv[M] = StepKv(context, staging, state_key)
@@ -161,8 +162,9 @@ class StepContext(Bound[M], Generic[M, S]):
     def _destination(
         self, queue: str, partition: wire.Partition | None, headers: wire.Headers | None
     ) -> codec.JsonObject:
-        name = self._message.partition if partition is None else str(partition)
-        fields: codec.JsonObject = {"queue": queue, "partition": name}
+        if partition is None:
+            partition = self._traits.output_partition(self._message)
+        fields: codec.JsonObject = {"queue": queue, "partition": str(partition)}
         if traced := self._session.tracing.inject(headers):
             fields["headers"] = traced
         return fields
@@ -175,7 +177,7 @@ class StepContext(Bound[M], Generic[M, S]):
         partition: wire.Partition | None = None,
         headers: wire.Headers | None = None,
     ) -> None:
-        """Stages a message, by default for the partition name of the input."""
+        """Stages a message, by default for the partition that the input was pushed to."""
         self._staging.check_running()
         target = as_queue(queue)
         fields = self._destination(target.name, partition, headers)
