@@ -33,6 +33,15 @@ static attempt to_attempt(const response& reply) {
   return out;
 }
 
+static std::string describe_failure(const response& reply, const server& from) {
+  if (reply.status == 0)
+    return reply.why;
+  if (auto body = read_json(reply.body);
+      body && text_at(*body, "code") == "queue_full")
+    return text_at(*body, "error");
+  return fmt::format("{} returned HTTP {}", from.text(), reply.status);
+}
+
 bool client::sleep_unless_stopped(milliseconds delay) const {
   auto until = clock::now() + delay;
   auto stopped = [&] {
@@ -52,7 +61,9 @@ response client::call(request req) {
   auto safety = retry_safety_of(req.method, req.target);
   if (safety == retry_safety::with_key)
     req.headers.emplace("Idempotency-Key", new_idempotency_key());
-  auto deadline = clock::now() + std::max(options_.patience, req.patience);
+  auto began = clock::now();
+  auto patience = std::max(options_.patience, req.patience);
+  auto deadline = began + patience;
   for (unsigned attempts = 1;; ++attempts) {
     auto& connection = connections_[server_index_];
     if (!connection)
@@ -60,20 +71,24 @@ response client::call(request req) {
         current(), options_.connect);
     auto reply = connection->send(req);
     has_responded_ = has_responded_ || reply.status != 0;
-    auto remaining =
-      std::chrono::duration_cast<milliseconds>(deadline - clock::now());
+    auto outcome = to_attempt(reply);
+    auto now = clock::now();
+    auto remaining = std::chrono::duration_cast<milliseconds>(deadline - now);
+    if (outcome.code == "queue_full" && req.full_queue_patience) {
+      remaining = *req.full_queue_patience -
+                  std::chrono::duration_cast<milliseconds>(now - began);
+      // Nothing has been written so far, so a later outage starts afresh.
+      deadline = now + patience;
+    }
     auto servers = static_cast<unsigned>(options_.servers.size());
     auto next = req.retried
-                  ? plan_retry(to_attempt(reply), safety,
+                  ? plan_retry(outcome, safety,
                                {attempts, servers, has_responded_, remaining})
                   : std::nullopt;
     if (!next || (options_.connect.stop && *options_.connect.stop))
       return reply;
     if (options_.on_wait)
-      options_.on_wait(
-        reply.status == 0
-          ? reply.why
-          : fmt::format("{} returned HTTP {}", current().text(), reply.status));
+      options_.on_wait(describe_failure(reply, current()));
     if (next->other_server)
       server_index_ = (server_index_ + 1) % options_.servers.size();
     if (!sleep_unless_stopped(next->wait))

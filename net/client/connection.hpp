@@ -32,6 +32,9 @@ struct request {
 
   /// With a limit, a larger body sets `too_large` and the status is reported.
   std::optional<uint64_t> response_bytes_max = {};
+  /// How long `client` waits for room in a full queue. Unset: as long as it
+  /// retries after other failures.
+  std::optional<milliseconds> full_queue_patience = {};
 };
 
 struct response {

@@ -1,5 +1,6 @@
 #include "net/ctl/arguments.hpp"
 
+#include "net/ctl/quantities.hpp"
 #include "net/ctl/time_format.hpp"
 
 #include <fmt/format.h>
@@ -105,6 +106,18 @@ void check_value(const flag& definition, const std::string& value) {
       throw_usage_error(
         fmt::format("--{} must be a non-negative integer; got \"{}\"",
                     definition.name, value));
+    return;
+  case flag_type::decimal:
+    if (!parse_decimal(value))
+      throw_usage_error(fmt::format(
+        "--{} must be a non-negative number, such as 2 or 0.5; got \"{}\"",
+        definition.name, value));
+    return;
+  case flag_type::size:
+    if (!parse_size(value))
+      throw_usage_error(fmt::format(
+        "--{} must be a size in whole bytes, such as 10MiB or 2GB; got \"{}\"",
+        definition.name, value));
     return;
   case flag_type::duration:
     if (!parse_duration(value))
@@ -270,6 +283,14 @@ int64_t arguments::number(std::string_view flag) const {
   int64_t out = 0;
   std::from_chars(value.data(), value.data() + value.size(), out);
   return out;
+}
+
+double arguments::decimal(std::string_view flag) const {
+  return parse_decimal(text(flag)).value_or(0);
+}
+
+int64_t arguments::size_bytes(std::string_view flag) const {
+  return parse_size(text(flag)).value_or(0);
 }
 
 std::chrono::milliseconds arguments::duration(std::string_view flag) const {

@@ -54,6 +54,8 @@ public:
   int64_t whole_seconds(std::string_view flag) const;
   bool enabled(std::string_view flag) const;
   int64_t number(std::string_view flag) const;
+  double decimal(std::string_view flag) const;
+  int64_t size_bytes(std::string_view flag) const;
   std::chrono::milliseconds duration(std::string_view flag) const;
 
 private:

@@ -16,6 +16,8 @@ enum class flag_type : uint8_t {
   none, // boolean: --wait, --wait=false
   text,
   number,   // non-negative integer
+  decimal,  // non-negative: "2", "1.5"
+  size,     // in bytes: "1048576", "10MiB"
   duration, // "10s", "1m30s", "250ms"
   time,     // "5m ago", "now", ISO 8601, a date
   file,

@@ -17,7 +17,10 @@ std::string_view value_name(const flag& definition) {
   case flag_type::text:
     return "text";
   case flag_type::number:
+  case flag_type::decimal:
     return "number";
+  case flag_type::size:
+    return "size";
   case flag_type::duration:
     return "duration";
   case flag_type::time:

@@ -194,7 +194,8 @@ std::string output::colorize(std::string_view word) const {
   constexpr std::string_view bad =
     "now unhealthy Dead dead_letter no failed down wrong";
   constexpr std::string_view intermediate =
-    "today Lagging processing paused leased candidate learner warning";
+    "today Lagging processing paused leased candidate learner warning rate "
+    "concurrency";
   auto trimmed =
     word.substr(std::min(word.find_first_not_of(' '), word.size()));
   trimmed = trimmed.substr(0, trimmed.find(' '));

@@ -8,7 +8,7 @@ target_compile_definitions(client_parts PRIVATE
 add_dependencies(client_parts queenctl)
 queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   arguments_test.cpp terminal_text_test.cpp help_test.cpp server_checks_test.cpp json_text_test.cpp
-  effects_test.cpp
+  effects_test.cpp quantities_test.cpp
   LIBS queen_ctl LABELS unit client)
 queen_test(client_calls SOURCES failover_test.cpp
   LIBS client_parts queen_client LABELS client)
@@ -25,7 +25,7 @@ queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
 # Whole processes, driven from Python.
 add_executable(scenario_worker scenario_worker.cpp)
 target_link_libraries(scenario_worker PRIVATE Queen::client)
-set(suites safety work library)
+set(suites safety work library jobs)
 if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
   list(APPEND suites install)
 endif()

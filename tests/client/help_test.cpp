@@ -95,6 +95,13 @@ TEST_CASE("completion offers commands, flags and values") {
   CHECK(complete({"pop", "orders", "--cg", ""}).dynamic_type ==
         flag_type::group);
   CHECK(complete({"tx", "-f", ""}).dynamic_type == flag_type::file);
+  CHECK(completions_of({"cg", "fl"}) == std::set<std::string>{"flow"});
+  CHECK(complete({"cg", "flow", ""}).dynamic_type == flag_type::group);
+  CHECK(complete({"cg", "flow", "g", ""}).dynamic_type == flag_type::queue);
+  CHECK(complete({"cg", "flow", "g", "q", "-f", ""}).dynamic_type ==
+        flag_type::file);
+  CHECK(completions_of({"queue", "create", "q", "--max"}) ==
+        std::set<std::string>{"--max-stored-bytes"});
   CHECK(complete({"no", "such", ""}).candidates.empty());
 }
 

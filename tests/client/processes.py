@@ -148,6 +148,12 @@ class Broker:
         item = {"queue": queue, "partition": partition or queue, **fields}
         return self.api("push", {"items": [{**item, "payload": each} for each in payloads]})
 
+    def fill(self, queue):
+        """Brings a queue to its size limit. Setting `maxStoredBytes` to 0 makes room again."""
+        self.configure(queue, maxStoredBytes=2**20)
+        self.push(queue, ["x" * 2**20], "filler")
+        eventually(lambda: self.api(f"resources/queues/{queue}")["storedBytes"])
+
     def pop(self, queue, **query):
         return self.api(f"pop/queue/{queue}", partitions=64, **query).get("messages", [])
 

@@ -110,6 +110,7 @@ def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes, def
         name: not value if isinstance(value, bool) else value + (61 if value != "" else "x")
         for name, value in options.items()
     }
+    changed.update(retryBackoff=1.5, retryJitter=0.25, retryDelayMax=5000, maxStoredBytes=2**20)
     node.configure("a.b.c", namespace="other", task="other", **changed)
     file = "kind: Queue\nname: a.b.c\nconfig: {leaseTime: 45}\n"
     dry = processes.queenctl(node, "apply", "-f", "-", "--dry-run", stdin=file).stdout

@@ -2,11 +2,13 @@
 // what the handler does with it. Events and handler calls are printed as lines.
 //
 //   scenario_worker <urls> <queue> [option=number]...
-//   scenario_worker <urls> <queue> calls
+//   scenario_worker <urls> <queue> calls|jobs|flow
+//   scenario_worker <urls> <queue> push|commit <timeout in ms>
 
 #include "net/client/include/queen/worker.hpp"
 #include "net/client/json_text.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <filesystem>
@@ -47,6 +49,8 @@ void handle(const client& broker, const message& input, step& current) {
                       .data = current.get("values", input.queue).value(),
                       .delay = 24h});
   }
+  if (auto target = command["forward"].string(); !target.empty())
+    current.push(target, {std::string{command["as"].text()}});
   if (auto file = command["waitFor"].string(); !file.empty()) {
     print("waiting");
     wait_until([&] { return std::filesystem::exists(file); });
@@ -142,6 +146,76 @@ void check_typed_calls(const client& broker, const std::string& name) {
          "delete_queue");
 }
 
+void check_job_calls(const client& broker, const std::string& name) {
+  expect(!broker.describe(name), "an absent queue has no description");
+  broker.configure({name,
+                    {.unordered = true,
+                     .idle_partition_time = 2min,
+                     .retry_backoff = 1.5,
+                     .retry_delay_max = 1min,
+                     .retry_jitter = 0.25,
+                     .max_stored_bytes = 1 << 20}});
+  broker.push_one(name, {.data = "12345", .transaction_id = "abc"});
+  wait_until([&] { return broker.describe(name).value().stored_bytes > 0; });
+  auto description = broker.describe(name).value();
+  expect(description.stored_bytes == 8, "the payload and the id are counted");
+  expect(description.pending == 1 && description.partition_count == 1,
+         "the job is pending");
+  expect(broker.pop(name).at(0).partition == "Default/abc",
+         "a job has its own partition");
+  print(description.options);
+}
+
+void check_flow_calls(const client& broker, const std::string& name) {
+  auto lease_all = [&] {
+    return broker.pop(
+      name, {.group = "g/1", .batch = 10, .partitions = 10, .from = "all"});
+  };
+  auto count_in_state = [&](const std::string& state) {
+    return std::ranges::count(broker.explain(name, "g/1"), state,
+                              &waiting_partition::state);
+  };
+  for (auto partition : {"a/1", "a/2", "b/1", "b/2"})
+    broker.push_one(name, {.data = "1", .partition = partition});
+  expect(!broker.get_flow(name, "g/1").policy, "there is no policy at first");
+  flow_policy policy{.concurrency = 9,
+                     .rate = flow_rate{1000, 1s, 50},
+                     .key_separator = "/",
+                     .per_key = {.concurrency = 1},
+                     .keys = {{"b",
+                               {.concurrency = 5,
+                                .rate = flow_rate{1, 1h},
+                                .weight = 3,
+                                .priority = -2}}}};
+  auto stored = broker.set_flow(name, "g/1", policy);
+  policy.keys.at("b").rate.value().burst = 1;
+  expect(stored == policy, "set_flow fills in the default burst");
+  size_t leased = 0;
+  wait_until([&] { return (leased += lease_all().size()) >= 2; });
+  expect(leased == 2 && lease_all().empty(), "each key delivers one message");
+
+  auto status = broker.get_flow(name, "g/1");
+  expect(status.policy == policy && status.leased == 2 &&
+           status.held_by == flow_limit::none && status.keys.size() == 2,
+         "get_flow has the policy and the leases");
+  for (auto& key : status.keys)
+    expect(key.leased == 1 && key.waiting == 1 &&
+             key.held_by ==
+               (key.key == "a" ? flow_limit::concurrency : flow_limit::rate) &&
+             key.until.empty() == (key.key == "a"),
+           "each key names its limit");
+  expect(count_in_state("rate limit") == 1 &&
+           count_in_state("concurrency limit") == 1,
+         "explain names the limits");
+
+  broker.clear_flow(name, "g/1");
+  expect(!broker.get_flow(name, "g/1").policy && count_in_state("ready") == 2,
+         "clear_flow lifts the limits");
+  expect(broker.set_flow(name, "", {.concurrency = 1}).concurrency == 1,
+         "the default group has a policy too");
+  broker.set_flow(name, "g/1", {.concurrency = 0});
+}
+
 void run_worker(const client& broker, const std::string& name,
                 const std::vector<std::string>& settings) {
   worker_options options{.group = "g/1",
@@ -156,6 +230,10 @@ void run_worker(const client& broker, const std::string& name,
       options.lease = std::chrono::seconds{value};
     else if (setting.starts_with("timeout_ms="))
       options.timeout = std::chrono::milliseconds{value};
+    else if (setting.starts_with("backoff_ms="))
+      options.backoff = std::chrono::milliseconds{value};
+    else if (setting.starts_with("commit_timeout_ms="))
+      options.commit_timeout = std::chrono::milliseconds{value};
     else if (setting.starts_with("grace_ms="))
       options.grace = std::chrono::milliseconds{value};
     else
@@ -177,12 +255,28 @@ void run_worker(const client& broker, const std::string& name,
 
 int main(int argc, char** argv) try {
   std::vector<std::string> arguments{argv + 1, argv + argc};
-  client broker{arguments.at(0)};
   auto name = arguments.at(1);
-  if (arguments.back() == "calls")
+  auto mode = arguments.size() > 2 ? arguments[2] : "";
+  client_options options{.urls = {arguments.at(0)}};
+  if (mode == "push" || mode == "commit")
+    options.timeout = std::chrono::milliseconds{std::stoi(arguments.at(3))};
+  client broker{options};
+  if (mode == "calls")
     check_typed_calls(broker, name);
+  else if (mode == "jobs")
+    check_job_calls(broker, name);
+  else if (mode == "flow")
+    check_flow_calls(broker, name);
+  else if (mode == "push")
+    broker.push_one(name, {"1"});
+  else if (mode == "commit")
+    expect(broker.commit(transaction{}.push(name, {"1"})).committed,
+           "the transaction commits");
   else
     run_worker(broker, name, {arguments.begin() + 2, arguments.end()});
+} catch (const error& rejection) {
+  print(rejection.code());
+  return 1;
 } catch (const std::exception& failure) {
   print(failure.what());
   return 1;

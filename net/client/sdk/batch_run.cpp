@@ -41,6 +41,17 @@ row_value batch_run::read(const row_id& row, size_t generation) {
   return ledger_.read(row);
 }
 
+std::string batch_run::output_partition(const message& input) {
+  auto& name = input.partition;
+  if (name.find('/') == name.npos || !worker_.source_traits().is_unordered)
+    return name;
+  // A replayed dead letter has a new id, but may be in its first partition.
+  for (auto id : {&input.transaction_id, &input.original_transaction_id})
+    if (name.ends_with("/" + *id))
+      return name.substr(0, name.size() - id->size() - 1);
+  return name.substr(0, name.rfind('/'));
+}
+
 std::optional<ack_options> batch_run::call_handler(step_context& context) {
   auto& input = context.input;
   try {
@@ -67,9 +78,9 @@ std::optional<ack_options> batch_run::call_handler(step_context& context) {
   } catch (const retry_after& request) {
     return ack_options{ack_status::retry, request.what(), request.delay};
   } catch (const std::exception& failure) {
-    return failure_ack(worker_.options, input, failure.what());
+    return failure_ack(worker_, input, failure.what());
   } catch (...) {
-    return failure_ack(worker_.options, input, "unknown exception");
+    return failure_ack(worker_, input, "unknown exception");
   }
 }
 
@@ -79,7 +90,7 @@ void batch_run::settle_abort() {
   // After a conflict the next message is an earlier one, which is not at fault.
   if (abort_reason_ == abort_reason::timeout && running_ &&
       running_->generation == ledger_.generation() && !ledger_.is_closed())
-    ledger_.flush(failure_ack(worker_.options, messages_[ledger_.next_index()],
+    ledger_.flush(failure_ack(worker_, messages_[ledger_.next_index()],
                               fmt::format("the handler timed out after {} ms",
                                           worker_.options.timeout.count())));
   // A conflict discards the finished steps, so a second round has none.
@@ -95,8 +106,12 @@ void batch_run::on_alarm() {
     abort(abort_reason::timeout);
   if (abort_reason_ != abort_reason::none)
     return settle_abort();
-  if (steady::now() >= ledger_.flush_deadline())
+  if (auto began = steady::now(); began >= ledger_.flush_deadline()) {
     ledger_.flush();
+    // The handler can neither read nor finish while a commit waits, for example
+    // for a full queue, so that time does not count against its timeout.
+    running_->deadline += steady::now() - began;
+  }
   if (ledger_.is_closed())
     abort(abort_reason::lease_lost);
   else

@@ -36,6 +36,9 @@ public:
 
   /// The row as the earlier steps leave it.
   row_value read(const row_id& row, size_t generation);
+  /// The default partition of a step's outputs. It omits the suffix that an
+  /// unordered queue adds, which would grow along a chain of jobs.
+  std::string output_partition(const message& input);
   std::stop_token stop_token() const { return aborted_.get_token(); }
   abort_reason why_aborted() const { return abort_reason_; }
 

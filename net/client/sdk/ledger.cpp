@@ -10,6 +10,7 @@ namespace {
 
 constexpr milliseconds flush_delay{50};
 constexpr milliseconds last_attempt_grace{1000};
+constexpr milliseconds full_queue_delay{1000};
 constexpr int conflicts_max = 10;
 
 bool is_over_limit(const error& rejection) {
@@ -27,10 +28,15 @@ bool is_misconfiguration(const error& rejection) {
 
 } // namespace
 
-ack_options failure_ack(const worker_options& options, const message& input,
+ack_options failure_ack(worker_context& worker, const message& input,
                         std::string reason) {
+  auto& options = worker.options;
+  const worker_options defaults;
+  bool has_default_backoff = options.backoff == defaults.backoff &&
+                             options.backoff_max == defaults.backoff_max;
   ack_options ack{ack_status::failed, std::move(reason)};
-  if (options.backoff.count() == 0)
+  if (options.backoff.count() == 0 ||
+      (has_default_backoff && worker.source_traits().has_backoff))
     return ack;
   auto delay = options.backoff;
   auto earlier_failures =
@@ -46,19 +52,32 @@ steady::time_point ledger::flush_deadline() const {
                            : oldest_finished_at_ + flush_delay;
 }
 
-http::response ledger::send(http::request request,
-                            const std::function<bool()>& should_retry) {
+http::response
+ledger::send(http::request request,
+             const worker_context::retry_condition& should_retry) {
   request.stop = &worker_.aborting;
   request.grace = last_attempt_grace;
   return worker_.send(link_, std::move(request), should_retry);
 }
 
+void ledger::hand_back(const leased_batch& batch) {
+  if (batch.messages.empty())
+    return;
+  auto ack = ack_fields(batch.messages.front(),
+                        {ack_status::retry, "handed back unfinished"});
+  send({"POST", "/api/v1/ack", ack.finish()},
+       [this](auto&) { return !lease_lost_; });
+}
+
 http::response ledger::send_commit(const std::string& body,
-                                   bool completes_batch) {
+                                   bool completes_batch, bool waits_for_room) {
   // A commit whose response was lost ends the lease too. One more attempt after
   // that gets the stored response.
-  auto should_retry = [this, began = steady::now(),
-                       was_lost = false]() mutable {
+  auto should_retry = [this, waits_for_room, began = steady::now(),
+                       was_lost = false](const http::response& failed) mutable {
+    if (is_queue_full(failed) &&
+        (!waits_for_room || worker_.stopping || lease_lost_))
+      return false;
     auto& timeout = worker_.options.commit_timeout;
     return timeout ? steady::now() < began + *timeout
                    : !std::exchange(was_lost, lease_lost_.load());
@@ -70,11 +89,17 @@ http::response ledger::send_commit(const std::string& body,
       return response;
     if (response.good() && http::is_json(response.body)) {
       json_view whole{response.body};
-      on_next(read_batch(worker_, whole["next"]));
+      auto next = read_batch(worker_, whole["next"]);
       auto result = whole["results"].elements().at(0);
       auto reason = result["reason"].string();
+      // This slot may now wait for a long time, so another one gets the batch.
+      bool lacks_room = reason == "queue_full" || reason == "storage_full";
+      if (lacks_room)
+        hand_back(next);
+      else
+        on_next(std::move(next));
       response.body = std::string{result.text()};
-      if (reason != "retry" && reason != "storage_full")
+      if (reason != "retry" && !lacks_room)
         return response;
     }
     // The transaction route reports these failures in the form that `commit`
@@ -91,7 +116,7 @@ row_value ledger::read(const row_id& row) {
       send({"POST", "/api/v1/kv",
             fmt::format(R"({{"operations":[{}]}})",
                         kv_operation("get", row.first, row.second).finish())},
-           [this] { return !lease_lost_; });
+           [this](auto&) { return !lease_lost_; });
     if (!response.good()) {
       auto rejection = error_of(response);
       if (is_misconfiguration(rejection))
@@ -158,10 +183,12 @@ void ledger::flush(const std::optional<ack_options>& last_ack) {
   auto reason = fmt::format("{} ({})", rejection->what(), rejection->code());
   if (finished_.empty())
     abandon(reason);
+  else if (rejection->code() == "queue_full") // not the message's fault
+    settle_first({ack_status::retry, reason, full_queue_delay});
   else if (worker_.options.dead_letter_oversized && is_over_limit(*rejection))
     settle_first({ack_status::dlq, reason});
   else
-    settle_first(failure_ack(worker_.options, messages_[committed_], reason));
+    settle_first(failure_ack(worker_, messages_[committed_], reason));
 }
 
 std::optional<error>
@@ -178,8 +205,12 @@ ledger::commit(const effects& staged, size_t count,
     operations.ack(messages_.at(committed_ + count), *last_ack);
   bool use_ensure = worker_.use_ensure;
   auto purposes = build_transaction(staged, rows_, use_ensure, operations);
+  // Several steps are split first, so that only the one without room waits.
   auto response = send_commit(
-    operations.body(), !last_ack && committed_ + count == messages_.size());
+    operations.body(), !last_ack && committed_ + count == messages_.size(),
+    operations.ack_count() == 1);
+  if (is_queue_full(response))
+    return error_of(response);
   bool is_final = !is_transient(response) && http::is_json(response.body);
   auto result = is_final ? json_view{response.body} : json_view{};
   if (response.good() && result["success"].is_true()) {
@@ -284,7 +315,7 @@ void ledger::resolve_conflict() {
     settle_first({ack_status::retry, reason});
   else if (++conflicts_ >= conflicts_max)
     settle_first(
-      failure_ack(worker_.options, messages_[committed_],
+      failure_ack(worker_, messages_[committed_],
                   fmt::format("{}, {} times in a row", reason, conflicts_max)));
   else
     discard_finished();

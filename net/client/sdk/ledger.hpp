@@ -10,8 +10,9 @@
 
 namespace queen::sdk {
 
-/// The ack after a handler error: `failed`, with the worker's backoff.
-ack_options failure_ack(const worker_options& options, const message& input,
+/// The ack after a handler error: `failed`, with the worker's backoff unless
+/// the queue's applies.
+ack_options failure_ack(worker_context& worker, const message& input,
                         std::string reason);
 
 /// Receives the batch that was leased together with a commit.
@@ -52,9 +53,12 @@ private:
   std::optional<error> commit(const effects& staged, size_t count,
                               const std::optional<ack_options>& last_ack);
   http::response send(http::request request,
-                      const std::function<bool()>& should_retry);
+                      const worker_context::retry_condition& should_retry);
   /// The response has the form of a transaction's, whichever route carried it.
-  http::response send_commit(const std::string& body, bool completes_batch);
+  http::response send_commit(const std::string& body, bool completes_batch,
+                             bool waits_for_room);
+  /// Ends the lease of a batch that has not been started.
+  void hand_back(const leased_batch& batch);
   void record_commit(json_view response,
                      const std::vector<kv_purpose>& purposes, size_t count,
                      const std::optional<ack_options>& last_ack);

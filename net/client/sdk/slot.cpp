@@ -37,7 +37,7 @@ leased_batch slot::pop() {
   request.stop = &worker_.stopping;
   request.grace = std::chrono::seconds{1};
   auto response = worker_.send(link_, std::move(request),
-                               [this] { return !worker_.stopping; });
+                               [this](auto&) { return !worker_.stopping; });
   if (is_transient(response) || response.status == 204)
     return {};
   auto body = body_of(response);

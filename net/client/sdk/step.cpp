@@ -56,7 +56,7 @@ void step::push(const queue& target, new_message output) {
       "a step's push takes no transaction id, because a duplicate would roll "
       "back the whole step");
   if (output.partition.empty())
-    output.partition = context_.input.partition;
+    output.partition = context_.batch.output_partition(context_.input);
   propagate_trace(context_.input, output.headers);
   context_.staged.verbatim.push(target, output);
 }
@@ -66,7 +66,7 @@ void step::schedule(const queue& target, timer entry) {
   if (target.schema)
     target.schema(entry.data);
   if (entry.partition.empty())
-    entry.partition = context_.input.partition;
+    entry.partition = context_.batch.output_partition(context_.input);
   propagate_trace(context_.input, entry.headers);
   timer_id id{target.name, entry.key};
   context_.staged.write_timer(id, {std::move(entry)});

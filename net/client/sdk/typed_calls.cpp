@@ -67,6 +67,36 @@ bool client::delete_queue(const std::string& name) const {
   return body_of(response)["existed"].is_true();
 }
 
+std::optional<queue_description>
+client::describe(const std::string& name) const {
+  auto response =
+    core_->read({"GET", http::path({"/api/v1/resources/queues/", name})});
+  if (response.status == 404)
+    return std::nullopt;
+  auto body = body_of(response);
+  auto totals = body["totals"];
+  return queue_description{body["partitionCount"].integer().value_or(0),
+                           totals["pending"].integer().value_or(0),
+                           totals["processing"].integer().value_or(0),
+                           totals["deadLetter"].integer().value_or(0),
+                           body["retainedBytes"].integer().value_or(0),
+                           body["storedBytes"].integer(),
+                           std::string{body["options"].text()}};
+}
+
+std::vector<waiting_partition> client::explain(const std::string& queue_name,
+                                               const std::string& group) const {
+  http::query target{http::path({"/api/v1/pop/queue/", queue_name})};
+  auto response = core_->read(
+    {"GET", target.add("consumerGroup", group).add("explain", "true")});
+  std::vector<waiting_partition> partitions;
+  for (auto row : body_of(response)["partitions"].elements())
+    partitions.push_back({row["partition"].string(),
+                          row["pending"].integer().value_or(0),
+                          row["state"].string(), row["until"].string()});
+  return partitions;
+}
+
 std::vector<push_result>
 client::push(const queue& target, const std::vector<new_message>& items) const {
   std::vector<std::string> encoded;

@@ -3,8 +3,11 @@
 #include "net/client/base64.hpp"
 #include "net/client/json_checks.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 namespace queen::sdk {
 
@@ -125,7 +128,19 @@ std::string configure_body(const queue& definition) {
     .number("retryLimit", given.retry_limit)
     .count("retryDelay", given.retry_delay)
     .number("deliveryLimit", given.delivery_limit)
-    .count("dedupWindowSeconds", given.dedup_window);
+    .count("dedupWindowSeconds", given.dedup_window)
+    .count("idlePartitionSeconds", given.idle_partition_time)
+    .count("retryDelayMax", given.retry_delay_max)
+    .number("maxStoredBytes", given.max_stored_bytes);
+  if (given.unordered)
+    options.json("unordered", *given.unordered ? "true" : "false");
+  for (auto& [name, value] : {std::pair{"retryBackoff", given.retry_backoff},
+                              {"retryJitter", given.retry_jitter}}) {
+    if (value && !std::isfinite(*value))
+      throw std::invalid_argument(fmt::format("{} must be finite", name));
+    if (value)
+      options.json(name, fmt::to_string(*value));
+  }
   for (auto& [name, value] : given.other)
     options.json(name, checked_json(value));
   return object_builder{}
@@ -180,6 +195,10 @@ error error_of(const http::response& response) {
   return {response.status, first_of("reason", "code"), text};
 }
 
+bool is_queue_full(const http::response& response) {
+  return response.status == 429 && error_of(response).code() == "queue_full";
+}
+
 json_view body_of(const http::response& response) {
   if (!response.good() || !http::is_json(response.body))
     throw error_of(response);
@@ -205,6 +224,7 @@ static message read_message(json_view object) {
     {"createdAt", &message::created_at},
     {"traceId", &message::trace_id}};
   message input;
+  json_view replay_of;
   // One pass: looking up each name would scan the payload again and again.
   for (auto& [name, value] : object.members()) {
     for (auto& [wire_name, member] : strings)
@@ -219,13 +239,17 @@ static message read_message(json_view object) {
     else if (name == "retryCount")
       input.retry_count = value.integer();
     else if (name == "replayOf")
-      input.original_id = value["messageId"].string();
+      replay_of = value;
     else if (name == "headers")
       for (auto& [header, text] : value.members())
         input.headers[header] = text.string();
   }
+  input.original_id = replay_of["messageId"].string();
   if (input.original_id.empty())
     input.original_id = input.id;
+  input.original_transaction_id = replay_of["transactionId"].string();
+  if (input.original_transaction_id.empty())
+    input.original_transaction_id = input.transaction_id;
   return input;
 }
 

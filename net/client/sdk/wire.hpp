@@ -57,6 +57,8 @@ http::request renew_request(const std::string& lease_id,
 
 /// Converts a non-2xx response or a rollback to an error.
 error error_of(const http::response& response);
+/// Whether the request wrote nothing because a queue is at its size limit.
+bool is_queue_full(const http::response& response);
 /// A view of the body. Throws `error` unless the response is a 2xx with JSON.
 json_view body_of(const http::response& response);
 json_view body_of(http::response&&) = delete;

@@ -31,13 +31,14 @@ void prepare_queue(worker_context& worker) {
       : http::request{"GET", http::path({"/api/v1/resources/queues/", name})};
   request.stop = &worker.stopping;
   auto link = worker.core.open_channel();
-  auto response =
-    worker.send(link, std::move(request), [&] { return !worker.stopping; });
+  auto response = worker.send(link, std::move(request),
+                              [&](auto&) { return !worker.stopping; });
   if (is_transient(response) || (!has_options && !response.good()))
     return;
   auto description = body_of(response);
   worker.core.log_warnings(description);
   auto options = description["options"];
+  worker.set_initial_traits(read_queue_traits(options));
   if (options["deliveryLimit"].integer() == 0)
     worker.core.log(name + " has no deliveryLimit, so a message that crashes "
                            "the worker is redelivered forever");

@@ -8,8 +8,20 @@
 
 namespace queen::sdk {
 
+/// The options of the source queue that change how a worker behaves.
+struct queue_traits {
+  bool is_unordered = false;
+  /// Whether the queue has retry delays that a worker need not replace.
+  bool has_backoff = false;
+};
+
+/// `options` is the member of that name in a queue's description.
+queue_traits read_queue_traits(json_view options);
+
 class worker_context {
 public:
+  using retry_condition = std::function<bool(const http::response&)>;
+
   worker_context(client_core& shared, const queue& input_queue,
                  const worker_options& settings, const handler& callback,
                  std::stop_source stopper)
@@ -35,9 +47,14 @@ public:
 
   void emit(const worker_event& event) const;
   /// Resends until the outcome is known or `should_retry` returns false, and
-  /// reports the start and the end of an outage once.
+  /// reports the start and the end of an outage, and a full queue, once.
   http::response send(channel& link, http::request request,
-                      const std::function<bool()>& should_retry);
+                      const retry_condition& should_retry);
+  /// Records the traits that the queue has when the worker starts.
+  void set_initial_traits(queue_traits initial);
+  /// Call it only after a delivery. The first call may ask the broker, because
+  /// the queue may have been created or made unordered after the start.
+  queue_traits source_traits();
   /// Stops the worker; `run` throws the first such failure.
   void fail(std::exception_ptr failure);
   void rethrow_failure();
@@ -46,6 +63,9 @@ private:
   std::atomic<bool> in_outage_{false};
   std::mutex mutex_;
   std::exception_ptr failure_;
+  std::mutex traits_mutex_;
+  queue_traits traits_;
+  bool traits_are_final_ = false;
 };
 
 } // namespace queen::sdk

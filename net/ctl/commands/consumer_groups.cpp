@@ -1,5 +1,6 @@
 // Consumer group commands: lag, seek, pause and delete.
 
+#include "net/ctl/commands/flow.hpp"
 #include "net/ctl/commands/seek.hpp"
 #include "net/ctl/terminal_text.hpp"
 
@@ -320,6 +321,21 @@ std::vector<command> consumer_group_commands() {
      .help = "Resume a paused consumer group",
      .arguments = "<cg> <queue>",
      .run = &set_paused<false>},
+    {.name = "cg flow",
+     .help =
+       "Show, set or remove a consumer group's rate and concurrency limits",
+     .arguments = "<cg> <queue>",
+     .flags =
+       {{"file", flag_type::file,
+         "Replace the policy with this JSON or YAML file, or - for stdin", "",
+         'f'},
+        {"clear", flag_type::none, "Remove the policy"}},
+     .run = &manage_flow,
+     .details =
+       "echo 'rate: {messages: 100}' | queenctl cg flow mail outgoing -f -\n"
+       "A policy has concurrency, rate, keySeparator, perKey and keys.\n"
+       "-f also accepts the JSON or YAML output of this command.\n"
+       "The default group is __QUEUE_MODE__."},
     {.name = "cg delete",
      .help = "Delete a consumer group and its offsets",
      .arguments = "<cg>",

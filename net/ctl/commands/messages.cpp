@@ -339,6 +339,9 @@ std::vector<command> message_commands() {
         {"header", flag_type::text,
          "Header to add to each message, as name=value (repeatable)", "", 0, "",
          "", true},
+        {"full-timeout", flag_type::duration,
+         "How long each request waits for room in a full queue; without it, "
+         "push waits until it is interrupted"},
         {"wrapped", flag_type::none,
          "Read whole messages with their ids, as printed by pop"},
         {"dry-run", flag_type::none,
@@ -359,7 +362,9 @@ std::vector<command> message_commands() {
          "Messages per request; if set, requests repeat until --limit is "
          "reached"},
         {"max-partitions", flag_type::number,
-         "Maximum number of partitions per request", "1"},
+         "Maximum number of partitions per request; on an unordered queue, "
+         "each message is a partition",
+         "1"},
         {"commit-on-delivery", flag_type::none,
          "Ack messages on delivery (at most once)", "", 0, "auto-ack"},
         {"wait", flag_type::none, "Wait for a message if none is available",

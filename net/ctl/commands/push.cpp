@@ -58,6 +58,9 @@ public:
     client::request request{"POST", "/api/v1/push",
                             "{\"items\":[" + body_ + "]}"};
     request.grace = shutdown_grace;
+    request.full_queue_patience = ctx_.args.has("full-timeout")
+                                    ? ctx_.args.duration("full-timeout")
+                                    : milliseconds::max();
     auto response = ctx_.send(std::move(request));
     for (auto& result : response.body.GetArray()) {
       auto status = client::text_at(result, "status");

@@ -2,8 +2,11 @@
 
 #include "net/client/json_checks.hpp"
 #include "net/ctl/arguments.hpp"
+#include "net/ctl/quantities.hpp"
 
 #include <fmt/format.h>
+
+#include <cmath>
 
 namespace queen::ctl {
 
@@ -23,14 +26,31 @@ const json& default_queue_options() {
     "completedRetentionSeconds": 0, "maxWaitTimeSeconds": 0,
     "encryptionEnabled": false, "namespace": "", "task": "", "priority": 0,
     "ttl": 0, "maxSize": 0, "maxQueueSize": 0, "minPopWaitTime": 0,
-    "retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800})");
+    "retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800,
+    "unordered": false, "idlePartitionSeconds": 0, "retryBackoff": 1,
+    "retryDelayMax": 604800000, "retryJitter": 0, "maxStoredBytes": 0})");
   return defaults;
+}
+
+/// The default of `option` that differs because `body` makes the queue
+/// unordered, or null.
+const json_value* find_job_default(const json_value& body,
+                                   const std::string& option) {
+  static const json defaults = *client::read_json(R"({
+    "retentionEnabled": true, "completedRetentionSeconds": 3600,
+    "retryDelay": 1000, "retryBackoff": 2, "retryJitter": 0.2,
+    "deliveryLimit": 5, "idlePartitionSeconds": 60})");
+  if (!client::flag_at(body, "options.unordered") ||
+      (option == "retryBackoff" &&
+       client::number_at(body, "options.retryDelay", 1) == 0))
+    return nullptr;
+  return client::find(defaults, option);
 }
 
 constexpr std::string_view description_keys =
   "kind name namespace task options id queue createdAt messages pending "
-  "processing completed deadLetter retainedBytes segments storage kafkaTopic "
-  "totals partitionCount partitions defaults";
+  "processing completed deadLetter retainedBytes storedBytes segments storage "
+  "kafkaTopic totals partitionCount partitions defaults";
 
 bool is_label(std::string_view option) {
   return option == "namespace" || option == "task";
@@ -39,6 +59,32 @@ bool is_label(std::string_view option) {
 /// The JSON path of `option` in a queue description.
 std::string option_path(const std::string& option) {
   return is_label(option) ? option : "options." + option;
+}
+
+/// A number in any notation, or a size with a unit, as the broker prints it.
+/// Throws `command_error` for anything else.
+json_value read_quantity(const std::string& name, const json_value& value,
+                         const std::string& location) {
+  bool is_size = name == "maxStoredBytes";
+  auto text = client::text_of(value);
+  if (is_size) {
+    if (auto bytes = parse_size(text))
+      return json_value{*bytes};
+  } else if (client::is_number(value)) {
+    auto number = client::number_at(value, "", -1);
+    bool is_whole =
+      std::abs(number) <= INT32_MAX && number == std::trunc(number);
+    return is_whole ? json_value{static_cast<int64_t>(number)}
+                    : json_value{number};
+  } else if (auto fraction = parse_decimal(text); fraction && text[0] == '.') {
+    return json_value{*fraction}; // a number in YAML, but not in JSON
+  }
+  throw command_error{exit_code::usage_error,
+                      fmt::format("{}: {} must be {}; got {}", location, name,
+                                  is_size
+                                    ? "a size in whole bytes, such as 10MiB"
+                                    : "a number without quotes, such as 0.5",
+                                  client::write_json(value))};
 }
 
 /// Checks the type here, so that a bad value stops the file before any change.
@@ -56,6 +102,10 @@ void add_option(json_value& options, const std::string& name,
       fmt::format("{}: unknown config key \"{}\"; valid keys: {}", location,
                   name, fmt::join(known, ", "))};
   }
+  if (!value.IsNull() &&
+      contains_word(name, "retryBackoff retryJitter maxStoredBytes"))
+    return client::set(options, name, read_quantity(name, value, location),
+                       allocator);
   bool scalar = !value.IsObject() && !value.IsArray();
   std::string_view expected;
   if (default_entry->value.IsBool() && !value.IsBool())
@@ -161,6 +211,8 @@ json predict_queue(const json_value& current, const json_value& body) {
                   allocator);
       continue;
     }
+    if (!value)
+      value = find_job_default(body, name);
     if (!value) // the broker's settings can change a default
       value = client::find(current, "defaults." + name);
     client::set(options, name,

@@ -22,6 +22,7 @@ const columns queue_columns{
   {"COMPLETED", "messages.completed", column::number, true},
   {"TOTAL", "messages.total", column::number, true},
   {"BYTES", "retainedBytes", column::bytes, true},
+  {"STORED", "storedBytes", column::bytes, true},
   {"CREATED", "createdAt", column::time, true}};
 
 std::string queue_path(const std::string& queue) {
@@ -61,7 +62,8 @@ int describe_queue(command_context& ctx) {
                   {"Processing", "totals.processing", column::number},
                   {"Completed", "totals.completed", column::number},
                   {"Dead letters", "totals.deadLetter", column::number},
-                  {"Kept", "retainedBytes", column::bytes}},
+                  {"Kept", "retainedBytes", column::bytes},
+                  {"Stored", "storedBytes", column::bytes}},
                  response.text);
   auto options = client::find(response.body, "options");
   if (!ctx.out.is_table() || !options || !options->IsObject())
@@ -141,13 +143,23 @@ int configure_queue(command_context& ctx) {
         {"delayed-processing", "delayedProcessing"},
         {"window-buffer", "windowBuffer"},
         {"dedup-window", "dedupWindowSeconds"},
+        {"idle-partition-time", "idlePartitionSeconds"},
         {"retention", "retentionSeconds"},
         {"completed-retention", "completedRetentionSeconds"}})
     if (ctx.args.has(flag))
       put(option, json_value{ctx.args.whole_seconds(flag)});
-  if (ctx.args.has("retry-delay"))
-    put("retryDelay",
-        json_value{int64_t{ctx.args.duration("retry-delay").count()}});
+  for (auto [flag, option] : {std::pair{"retry-delay", "retryDelay"},
+                              {"retry-delay-max", "retryDelayMax"}})
+    if (ctx.args.has(flag))
+      put(option, json_value{int64_t{ctx.args.duration(flag).count()}});
+  for (auto [flag, option] : {std::pair{"retry-backoff", "retryBackoff"},
+                              {"retry-jitter", "retryJitter"}})
+    if (ctx.args.has(flag))
+      put(option, json_value{ctx.args.decimal(flag)});
+  if (ctx.args.has("max-stored-bytes"))
+    put("maxStoredBytes", json_value{ctx.args.size_bytes("max-stored-bytes")});
+  if (ctx.args.has("unordered"))
+    put("unordered", json_value{ctx.args.enabled("unordered")});
   if (ctx.args.has("retention") && ctx.args.duration("retention").count() > 0)
     put("retentionEnabled", json_value{true});
   if (ctx.args.has("retention-enabled"))
@@ -336,12 +348,19 @@ std::vector<command> queue_commands() {
      .flags =
        {{"namespace", flag_type::text, "Namespace label"},
         {"task", flag_type::text, "Task label"},
+        {"unordered", flag_type::none,
+         "Give every message its own partition, for jobs that need no order"},
         {"lease-time", flag_type::duration,
          "Lease duration of popped messages"},
         {"retry-limit", flag_type::number,
          "Number of retries before a failed message is dead-lettered"},
         {"retry-delay", flag_type::duration,
          "Delay before a failed message is redelivered"},
+        {"retry-backoff", flag_type::decimal,
+         "Factor between successive retry delays, from 1 to 10"},
+        {"retry-delay-max", flag_type::duration, "Maximum retry delay"},
+        {"retry-jitter", flag_type::decimal,
+         "Share of a retry delay that may be taken off at random, from 0 to 1"},
         {"delivery-limit", flag_type::number,
          "Number of lease expirations before a message is dead-lettered; 0 "
          "means no limit"},
@@ -357,12 +376,19 @@ std::vector<command> queue_commands() {
          "Delete messages older than this once every group has consumed them"},
         {"retention-enabled", flag_type::none,
          "Enable both retention settings; implied by a positive --retention"},
+        {"idle-partition-time", flag_type::duration,
+         "Remove empty partitions after this time, at least 60s; 0 means "
+         "never"},
+        {"max-stored-bytes", flag_type::size,
+         "Reject pushes at this size, such as 10MiB or 2GB; 0 means no limit"},
         {"encrypt", flag_type::none, "Encrypt payloads at rest"},
         {"dlq", flag_type::none,
          "Keep messages that exhaust their retries in the dead-letter queue"}},
      .run = &configure_queue,
-     .details = "queenctl queue configure orders --lease-time 30s --dlq\n"
-                "Durations without a unit are seconds."},
+     .details =
+       "queenctl queue configure orders --lease-time 30s --dlq\n"
+       "queenctl queue create emails --unordered --max-stored-bytes 1GiB\n"
+       "Durations without a unit are seconds."},
     {.name = "queue purge",
      .help = "Skip all waiting messages of a queue, for every consumer group",
      .arguments = "<queue>",

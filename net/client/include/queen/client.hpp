@@ -3,10 +3,13 @@
 //
 // A call is resent, to the next server if there are several, until its outcome
 // is known or `timeout` has passed. Writes carry an Idempotency-Key, so they
-// apply once. A refusal throws `error`; a lost condition does not.
+// apply once. A write to a full queue is resent in the same way, and then
+// throws with the code `queue_full`. A refusal throws `error`; a lost condition
+// does not.
 
 #pragma once
 
+#include "flow.hpp"
 #include "transaction.hpp"
 
 #include <memory>
@@ -80,6 +83,30 @@ struct dead_letter {
   std::string data;
 };
 
+struct queue_description {
+  int64_t partition_count = 0;
+  int64_t pending = 0;
+  int64_t processing = 0;
+  int64_t dead_letters = 0;
+  int64_t retained_bytes = 0;
+  /// What counts against `max_stored_bytes`. Absent without a limit, and until
+  /// older data has been counted.
+  std::optional<int64_t> stored_bytes;
+  /// Every option, as the text of a JSON object.
+  std::string options;
+};
+
+/// A partition that has messages for a consumer group.
+struct waiting_partition {
+  std::string partition;
+  int64_t pending = 0;
+  /// "ready", or what holds it back: "leased", "retry delay", "rate limit",
+  /// "concurrency limit", "paused", "delayed", "window", "filtered" or "older".
+  std::string state;
+  /// An ISO 8601 time, or empty if the state has no known end.
+  std::string until;
+};
+
 class client {
 public:
   /// Throws std::invalid_argument without a URL, or for a malformed one.
@@ -91,6 +118,20 @@ public:
   void configure(const queue& definition) const;
   /// Whether it existed.
   bool delete_queue(const std::string& name) const;
+  /// Nothing if there is no such queue.
+  std::optional<queue_description> describe(const std::string& name) const;
+  /// At most 1,000 partitions; nothing is leased. In this and the flow calls,
+  /// an empty `group` is the default consumer group.
+  std::vector<waiting_partition> explain(const std::string& queue_name,
+                                         const std::string& group = {}) const;
+
+  /// Replaces the group's policy, and returns it with its defaults filled in.
+  flow_policy set_flow(const std::string& queue_name, const std::string& group,
+                       const flow_policy& policy) const;
+  flow_status get_flow(const std::string& queue_name,
+                       const std::string& group) const;
+  void clear_flow(const std::string& queue_name,
+                  const std::string& group) const;
 
   std::vector<push_result> push(const queue& target,
                                 const std::vector<new_message>& items) const;

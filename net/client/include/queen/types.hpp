@@ -46,6 +46,18 @@ struct queue_options {
   std::optional<std::chrono::seconds> dedup_window = {};
   /// Any other option, by its name in the HTTP API, as JSON text.
   std::map<std::string, std::string> other = {};
+
+  /// Every message gets its own partition, `<partition>/<transaction id>`.
+  std::optional<bool> unordered = {};
+  /// Empty partitions are removed after this time; 0: never.
+  std::optional<std::chrono::seconds> idle_partition_time = {};
+  /// The factor between successive retry delays, from 1 to 10.
+  std::optional<double> retry_backoff = {};
+  std::optional<std::chrono::milliseconds> retry_delay_max = {};
+  /// The share of a retry delay that may be taken off at random, from 0 to 1.
+  std::optional<double> retry_jitter = {};
+  /// At this size the queue rejects pushes with `queue_full`; 0: no limit.
+  std::optional<int64_t> max_stored_bytes = {};
 };
 
 /// A queue's definition. A name alone converts to one.
@@ -95,6 +107,8 @@ struct message {
   /// How many retries `failed` acks have spent in this consumer group. Absent
   /// below format level 7.
   std::optional<int64_t> retry_count;
+  /// Like `original_id`, for `transaction_id`.
+  std::string original_transaction_id = {};
 };
 
 enum class ack_status : uint8_t { completed, failed, retry, dlq };

@@ -38,6 +38,8 @@ public:
   /// Replaces the state and restarts its lifetime. std::nullopt deletes it.
   void set_state(const std::optional<std::string>& value);
 
+  /// Outputs and timers go to the input's partition by default. On an unordered
+  /// queue, that is the partition that its producer named.
   void push(const queue& target, new_message output);
   /// A recurring timer whose rule is unchanged keeps its next run.
   void schedule(const queue& target, timer entry);
@@ -117,11 +119,12 @@ struct worker_options {
   /// For running handlers after a stop.
   std::chrono::milliseconds grace = std::chrono::seconds{25};
   /// The delay after a first failure; it doubles with each delivery. 0 leaves
-  /// the delay to the queue's retryDelay.
+  /// the delay to the queue. So do the defaults of these two options, if the
+  /// queue has a retryDelay and is unordered or has a retryBackoff above 1.
   std::chrono::milliseconds backoff = std::chrono::seconds{1};
   std::chrono::milliseconds backoff_max = std::chrono::minutes{5};
-  /// How long a commit without a response is resent. Unset: while the lease
-  /// lasts, which needs a `batch` of 1.
+  /// How long a commit is resent that has no response or pushes to a full
+  /// queue. Unset: while the lease lasts, which needs a `batch` of 1.
   std::optional<std::chrono::milliseconds> commit_timeout =
     std::chrono::minutes{5};
   /// False: a version conflict hands the message back with `retry`.
