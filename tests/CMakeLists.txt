@@ -13,6 +13,6 @@ if(QUEEN_SANITIZE)
 endif()
 add_subdirectory(support)
 foreach(layer tidy unit wire sim process fuzz client console packaging monitoring
-    model compatibility deployment sdk/typescript sdk/python)
+    model compatibility deployment acceptance sdk/typescript sdk/python)
   add_subdirectory(${layer})
 endforeach()

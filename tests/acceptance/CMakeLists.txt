@@ -1,0 +1,10 @@
+# The guarantees of job queues and flow control, against real nodes. README.md has the sizes.
+if(QUEEN_SANITIZE)
+  return()
+endif()
+foreach(suite jobs flow)
+  add_test(NAME acceptance_${suite} COMMAND /usr/bin/python3 -m pytest -q
+    ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
+  set_tests_properties(acceptance_${suite} PROPERTIES LABELS process TIMEOUT 600
+    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;PYTHONDONTWRITEBYTECODE=1")
+endforeach()
