@@ -30,6 +30,12 @@ CORRECTIONS = [
         "A loopback node without tokens rejects an Origin with an unlisted host name.",
     ),
     Correction(
+        "needs.txt",
+        5,
+        "body.checks",
+        "The count includes the rules queue-full and queue-filling.",
+    ),
+    Correction(
         "push_pop_ack.txt",
         249,
         "body.messages[0].offset",
