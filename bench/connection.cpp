@@ -28,7 +28,18 @@ std::unique_ptr<connection> connection::try_to(asio::io_context& io,
 
 awaitable<answer> connection::post(std::string_view path,
                                    std::string_view body) {
-  out_.assign("POST ").append(path);
+  return send_json("POST", path, body);
+}
+
+awaitable<answer> connection::put(std::string_view path,
+                                  std::string_view body) {
+  return send_json("PUT", path, body);
+}
+
+awaitable<answer> connection::send_json(std::string_view method,
+                                        std::string_view path,
+                                        std::string_view body) {
+  out_.assign(method).append(" ").append(path);
   out_.append(" HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"
               "Content-Length: ");
   out_.append(std::to_string(body.size())).append("\r\n\r\n").append(body);

@@ -36,6 +36,7 @@ public:
                                             const target& where);
 
   awaitable<answer> post(std::string_view path, std::string_view body);
+  awaitable<answer> put(std::string_view path, std::string_view body);
   awaitable<answer> get(std::string_view path);
   awaitable<answer> remove(std::string_view path); // DELETE
 
@@ -47,6 +48,8 @@ public:
   awaitable<std::string_view> read(framing size_of);
 
 private:
+  awaitable<answer> send_json(std::string_view method, std::string_view path,
+                              std::string_view body);
   awaitable<answer> exchange();
   awaitable<void> receive();
   /// Status 0: more has to be read.

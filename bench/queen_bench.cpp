@@ -117,8 +117,9 @@ int usage() {
     "  shell command to run while the broker, $PID, is measured:\n             "
     "    'exec perf record -g -p $PID -o FILE'\n  --workers, --batch, "
     "--partitions, --bytes, --seconds, --rate, --count\n  --frames 1     txn, "
-    "push: use binary bodies instead of JSON\n  --system NAME  redis, "
-    "postgres, nats or rabbitmq\n\n");
+    "push: use binary bodies instead of JSON\n  --flow-keys N  steps: set a "
+    "flow policy whose N keys never reach their limits\n  --system NAME  "
+    "redis, postgres, nats or rabbitmq\n\n");
   for (auto& s : scenarios)
     fmt::print("  {:<16} {}\n", s.name, s.what);
   return 2;
@@ -169,6 +170,8 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
     s.count = std::strtoull(value, nullptr, 10);
   else if (name == "--system")
     s.system = value;
+  else if (name == "--flow-keys")
+    s.flow_keys = std::atoi(value);
   else if (name == "--frames")
     s.frames = std::atoi(value) != 0;
   else

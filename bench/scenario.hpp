@@ -26,6 +26,7 @@ struct settings {
   double rate = 900;            // open loops: steps or events a second
   uint64_t count = 1000000;     // timers: how many are pending
   bool frames = false;          // txn, push: binary bodies in place of JSON
+  int flow_keys = 0;            // steps: named keys of a flow policy; 0: none
   std::string system = "redis"; // of the scenarios in others/
 };
 

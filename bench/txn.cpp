@@ -23,6 +23,23 @@ public:
     preload(s_, from_, static_cast<uint64_t>(steps * s_.batch));
   }
 
+  /// Limits that the broker must track but that no run reaches. Each key is
+  /// the name of one partition.
+  void set_flow_policy() {
+    const std::string limits =
+      R"("concurrency":100000,"rate":{"messages":1000000,"burst":1000000})";
+    auto policy = "{" + limits + R"(,"keys":{)";
+    for (int key = 0; key < s_.flow_keys; ++key)
+      policy += "\"p" + std::to_string(key) + "\":{" + limits + "},";
+    policy.back() = '}';
+    policy.push_back('}');
+    const auto path = "/api/v1/consumer-groups/bench/queues/" + from_ + "/flow";
+    until_done(s_, 1, [&](connection& c) -> awaitable<uint64_t> {
+      expect(co_await c.put(path, policy), 200, "\"success\":true");
+      co_return 0;
+    });
+  }
+
   awaitable<uint64_t> operator()(connection& c) {
     auto began = clock::now();
     auto got = co_await c.get(pop_path_);
@@ -124,6 +141,8 @@ outcome run_steps(const settings& s, const rig& watch) {
   outcome out;
   stepper steps{s};
   steps.fill(steps_per_s_max * s.seconds);
+  if (s.flow_keys > 0)
+    steps.set_flow_policy();
   closed_loop(s, watch, out,
               [&](connection& c) { return steps.commit_and_pop(c); });
   return out;
