@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from broker import Broker
-from corrections import uncorrected
+from corrections import SCHEMA_CORRECTIONS, uncorrected
 from openapi_changes import breaking_changes
 from record_data import ask
 from wire_script import check, differences, read_script, send
@@ -52,7 +52,7 @@ def test_data_of_the_release_gives_the_responses_of_the_release(queend, ending, 
 def test_the_openapi_document_keeps_everything_of_the_release():
     released = json.loads((RELEASE / "openapi.json").read_text())
     current = json.loads((RELEASE / "../../../docs/openapi.json").read_text())
-    assert list(breaking_changes(released, current)) == []
+    assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS
 
 
 @pytest.mark.parametrize(

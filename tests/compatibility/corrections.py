@@ -49,6 +49,13 @@ CORRECTIONS = [
     ),
 ]
 
+# Where the release's OpenAPI document did not describe what the release sent.
+SCHEMA_CORRECTIONS = [
+    # A partition has no creation time once retention has erased its first message.
+    "//api/v1/resources/queues/{queue}/get/responses/200/content/application/json/schema"
+    "/properties/partitions/items/properties/createdAt/type was 'string' and is ['string', 'null']",
+]
+
 
 def uncorrected(script, found):
     """Returns the differences (line, location, description) that no correction covers, and the
