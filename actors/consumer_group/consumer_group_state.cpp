@@ -62,8 +62,13 @@ void consumer_group_state::shed() {
     if (evicted.rescan_from)
       scan_.include(*evicted.rescan_from);
   }
-  while (!flow_ && ready_.size() > candidates_max_) {
-    auto id = std::prev(ready_.end())->second;
+  for (auto kept = ready_.end();
+       !flow_ && ready_.size() > candidates_max_ && kept != ready_.begin();) {
+    auto id = std::prev(kept)->second;
+    if (pinned_.contains(id)) {
+      --kept;
+      continue;
+    }
     forget(id);
     scan_.include(id);
   }
@@ -418,7 +423,12 @@ consumer_group_state::pick_any(bool leases) const {
     return std::nullopt;
   if (!flow_)
     return candidate{ready_.begin()->second};
-  auto choice = flow_is_starting() ? std::nullopt : flow_->choose(leases);
+  // A key of higher priority may be about to get an expired lease's slot back.
+  if (flow_is_starting() ||
+      (!flow_->knows_slots() &&
+       flow_->hold() == domain::hold_reason::concurrency_limit))
+    return std::nullopt;
+  auto choice = flow_->choose(leases);
   // The keys that a scan has yet to find have priority 0.
   if (!choice || (choice->priority < 0 && !scan_.done() &&
                   scan_.paused_until(ready_.size(), now_) == 0))
@@ -461,8 +471,9 @@ void consumer_group_state::begin_claim(ticket_id id, ticket& t,
 // Whether it is certain that there is nothing for the pop now. Under a policy,
 // another pop's claim may still give back its slot or its tokens.
 bool consumer_group_state::is_exhausted(ticket_id id, ticket& t) {
+  // A named partition is read when its pop opens, and is not dropped.
   if (!flow_)
-    return !may_find_more();
+    return !may_find_more() || (t.limits.only && !scan_.in_first_pass());
   const bool held = t.limits.only ? is_ready(*t.limits.only) : !ready_.empty();
   if (!t.limits.wait || (held && t.limits.only))
     held_.insert(id);
@@ -518,9 +529,9 @@ bool consumer_group_state::wants_scan() const {
     return true;
   const bool waiting = watched_ || !seekers_.empty() || !pinned_.empty();
   if (!flow_)
-    return waiting;
+    return waiting && (scan_.in_first_pass() || ready_.empty());
   return scan_.in_first_pass() ||
-         ((waiting && !flow_->group_is_held()) ||
+         ((waiting && !paused_ && !flow_->group_is_held()) ||
           (!auto_ack_seekers_.empty() && ready_.empty()));
 }
 

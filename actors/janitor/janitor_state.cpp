@@ -55,6 +55,13 @@ std::string_view group_name(const group_progress& group) {
                             : queue_mode_group;
 }
 
+void read_cursors(const persistence::store& store, queue_id queue,
+                  partition_id partition, std::vector<group_progress>& groups) {
+  for (auto& group : groups)
+    group.cursor = read_row<cursor_record>(
+      store, key::cursor(queue, group_name(group), partition));
+}
+
 void spend_budget(size_t& budget, uint64_t cost) {
   budget -= std::min<uint64_t>(budget, cost);
 }
@@ -213,10 +220,11 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
   }
   if (state.next_idle_scan <= now && !scan_idle(id, state, now, budget, out))
     return false;
-  if (state.policy.shortest_age() == 0)
-    state.next_scan = INT64_MAX;
-  return state.next_scan > now ||
-         scan_queue(id, state, accounts.counts_bytes, now, budget, out);
+  if (state.next_scan > now)
+    return true;
+  return state.policy.shortest_age() != 0
+           ? scan_queue(id, state, accounts.counts_bytes, now, budget, out)
+           : scan_hidden(id, state, accounts.counts_bytes, now, budget, out);
 }
 
 // -- idle partitions ----------------------------------------------------------
@@ -324,9 +332,7 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
     auto row = blocks.row();
     if (!row)
       continue;
-    for (auto& group : groups)
-      group.cursor = read_row<cursor_record>(
-        store_, key::cursor(id, group_name(group), partition));
+    read_cursors(store_, id, partition, groups);
     message_times times{blocks, *row};
     auto trim = plan_trim(blocks, times, *row, state.policy, groups, now);
     spend_budget(budget, times.bytes_read() / bytes_per_job);
@@ -343,6 +349,54 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
     out.push_back(trim);
   }
   state.next_scan = std::max(next + min_age, now + interval_);
+  return true;
+}
+
+/// For a queue without retention: erases the rows of messages that an earlier
+/// retention has hidden, which would otherwise keep the queue full. Partitions
+/// keep their place in the index, in case retention is enabled again.
+bool janitor_state::scan_hidden(queue_id id, queue& state, bool counts_bytes,
+                                time_us now, size_t& budget,
+                                std::vector<effect>& out) const {
+  const auto prefix = key::retention_index_of(id);
+  const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
+  auto groups = groups_of(id, state);
+  for (rows->seek(std::max(prefix, state.hidden_from)); rows->valid();
+       rows->next()) {
+    state.hidden_from = rows->key();
+    if (budget == 0)
+      return false;
+    --budget;
+    queue_id queue = 0;
+    time_us since = 0;
+    partition_id partition = 0;
+    if (!key::parse_retention_index(rows->key(), queue, since, partition))
+      continue;
+    const stored_blocks blocks{store_, id, partition};
+    const auto row = blocks.row();
+    if (!row || row->rows_from == row->log_start)
+      continue;
+    read_cursors(store_, id, partition, groups);
+    message_times times{blocks, *row};
+    auto trim = plan_trim(blocks, times, *row, state.policy, groups, now);
+    trim.queue = id;
+    trim.partition = partition;
+    trim.list_at = since;
+    const bool complete = !counts_bytes || count_erased(blocks, *row, trim);
+    if (trim.rows_from > row->rows_from)
+      out.emplace_back(trim);
+    if (!complete)
+      return false;
+    if (trim.rows_from < trim.upto)
+      state.next_hidden_scan = std::min(
+        state.next_hidden_scan, times.created_at(trim.rows_from).value_or(now) +
+                                  state.policy.dedup_window);
+    spend_budget(budget,
+                 (times.bytes_read() + trim.erased_bytes) / bytes_per_job);
+  }
+  state.hidden_from.clear();
+  state.next_scan =
+    std::max(std::exchange(state.next_hidden_scan, INT64_MAX), now + interval_);
   return true;
 }
 

@@ -58,6 +58,9 @@ private:
     bool needs_accounts = false;  // by its options
     domain::time_us idle_age = 0; // 0: partitions are not removed
     domain::time_us next_idle_scan = 0;
+    // Of the pass of `scan_hidden`: where it resumes, and when the next is due.
+    std::string hidden_from = {};
+    domain::time_us next_hidden_scan = INT64_MAX;
   };
   /// Decides how far to trim a partition, and when to examine it again.
   domain::trim_partition plan_trim(const block_reader& blocks,
@@ -72,6 +75,9 @@ private:
   bool scan_queue(domain::queue_id id, queue& state, bool counts_bytes,
                   domain::time_us now, size_t& budget,
                   std::vector<domain::effect>& out) const;
+  bool scan_hidden(domain::queue_id id, queue& state, bool counts_bytes,
+                   domain::time_us now, size_t& budget,
+                   std::vector<domain::effect>& out) const;
   bool scan_idle(domain::queue_id id, queue& state, domain::time_us now,
                  size_t& budget, std::vector<domain::effect>& out) const;
   std::vector<group_progress> groups_of(domain::queue_id id,

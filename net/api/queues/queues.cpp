@@ -351,7 +351,7 @@ QueueDetail = {
     name: text
     partition: text
     partitionId: digits
-    createdAt?: time
+    createdAt?: time | null "null once retention has removed its first message"
     offsets: {start: int, next: int}
     pending: int
     processing: int

@@ -257,6 +257,27 @@ TEST_CASE("pop: what was too much to keep is read again") {
   CHECK(!state.scan_complete());
 }
 
+TEST_CASE("a pop of one partition does not scan a large backlog for ever") {
+  const bool wait = GENERATE(false, true);
+  consumer_group_state state{2};
+  state.scan_ended(0, true);
+  for (partition_id id : {7, 8, 9})
+    state.appended(id, 1, start + static_cast<time_us>(id));
+  pop_limits limits;
+  limits.only = 20;
+  limits.wait = wait;
+  limits.deadline = start + 30 * second;
+  state.open(1, limits);
+  const auto actions = state.next(start);
+  REQUIRE(actions.size() == (wait ? 0 : 1));
+  if (!wait) {
+    CHECK(std::holds_alternative<reply_empty>(actions[0]));
+    return;
+  }
+  state.appended(20, 1, start + 20); // the newest, but it is not dropped
+  CHECK(std::get<start_claim>(state.next(start).at(0)).partition == 20);
+}
+
 TEST_CASE("pop: the end of a scan hurries nobody who has found something") {
   group g;
   g.state.start_scan();

@@ -212,10 +212,10 @@ TEST_CASE("golden bytes of format level 5") {
 
 TEST_CASE("golden bytes of format level 6") {
   using samples::hex;
-  auto queue = test::filler(0).make<queue_record>();
+  auto queue = test::filler(0, 6).make<queue_record>();
   log_entry entry{samples::noon, samples::id(20), {put_queue{queue}}, 6};
   CHECK(level_needed(entry) == 6);
-  command request{test::filler(0).make<configure_queue>()};
+  command request{test::filler(0, 6).make<configure_queue>()};
   CHECK(level_needed(request) == 6);
   golden::values encoded{{"queue_row", hex(encode(queue, 6))},
                          {"put_queue", hex(encode(entry))},

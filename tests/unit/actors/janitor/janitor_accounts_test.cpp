@@ -147,4 +147,19 @@ TEST_CASE_METHOD(expiring_queue, "stored bytes: older data is counted even "
   CHECK(entries == 1);
 }
 
+TEST_CASE_METHOD(expiring_queue, "stored bytes: hidden rows are erased after "
+                                 "retention is turned off") {
+  configure(60, 1 << 20);
+  push(7, 10);
+  run_until(100);
+  push(8, 30);
+  record.options.max_wait_time_seconds = 0;
+  configure(60, 1 << 20);
+  run_until(899);
+  CHECK(stored_bytes() == 40);
+  run_until(903);
+  CHECK(stored_bytes() == 30);
+  CHECK(partitions() == 1);
+}
+
 } // namespace janitor_accounts_test

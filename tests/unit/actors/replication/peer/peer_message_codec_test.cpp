@@ -13,10 +13,10 @@ namespace {
 
 // The product of the variants' sizes, so that the picks cover every combination
 // of alternatives.
-constexpr size_t picks = 9 * 22 * 23 * 5;
+constexpr size_t picks = 9 * 23 * 25 * 5;
 static_assert(std::variant_size_v<decltype(peer_message::body)> == 9);
-static_assert(std::variant_size_v<domain::reply> == 22);
-static_assert(std::variant_size_v<domain::command> == 23);
+static_assert(std::variant_size_v<domain::reply> == 23);
+static_assert(std::variant_size_v<domain::command> == 25);
 
 auto shared(std::string bytes) {
   return std::make_shared<const std::string>(std::move(bytes));
