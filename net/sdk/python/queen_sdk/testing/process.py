@@ -1,12 +1,16 @@
 """Starts and stops `queend`."""
 
 import os
+import re
 import shutil
 import socket
 import subprocess
 import tempfile
+import time
 from collections.abc import Mapping
 from pathlib import Path
+
+_START_SECONDS = 60
 
 
 def free_port() -> int:
@@ -33,7 +37,7 @@ class BrokerProcess:
         }
         self._environment = {
             **inherited,
-            "PORT": str(free_port()),
+            "PORT": "0",
             "QUEEN_BIND_ADDR": "127.0.0.1",
             "QUEEN_RAFT_DIR": str(self._directory / "data"),
             "QUEEN_RAFT_DISK_HIGH_PCT": "100",
@@ -41,6 +45,25 @@ class BrokerProcess:
         }
         self.port = int(self._environment["PORT"])
         self.start()
+        if self.port == 0:
+            self.port = self._read_port()
+            self._environment["PORT"] = str(self.port)
+
+    def _read_port(self) -> int:
+        # A port that was chosen here could be taken before the node binds it.
+        deadline = time.monotonic() + _START_SECONDS
+        while time.monotonic() < deadline:
+            log = (self._directory / "log").read_text(errors="replace")
+            if announced := re.search(r"^PORT=(\d+)\n", log, re.MULTILINE):
+                return int(announced[1])
+            try:
+                self.check_running()
+            except RuntimeError:
+                self.remove()
+                raise
+            time.sleep(0.005)
+        self.remove()
+        raise TimeoutError(f"queend did not listen within {_START_SECONDS} seconds")
 
     def start(self) -> None:
         """Starts the node, or restarts it on its data after `kill`."""
