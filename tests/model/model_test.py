@@ -91,6 +91,19 @@ def test_a_timer_that_a_full_queue_refused_fires_once_erasure_has_made_room(quee
     assert rows[0]["attempts"] > 5 and not rows[-1]["found"]
 
 
+def test_removed_messages_are_erased_after_retention_is_switched_off(queend, tmp_path):
+    options = {"maxStoredBytes": MIB, "idlePartitionSeconds": 60, "maxWaitTimeSeconds": 30}
+    steps = [
+        {"op": "configure", "queue": "q", "options": options},
+        {"op": "fill", "queue": "q", "partition": "p0", "room": 0},
+        {"op": "advance", "ms": 60_000},
+        {"op": "configure", "queue": "q", "options": {"maxWaitTimeSeconds": 0}},
+        {"op": "advance", "ms": LONG_MS},
+    ]
+    detail = run_script(queend, steps, tmp_path)[-1][4]
+    assert (detail["storedBytes"], detail["partitions"]) == (0, [])
+
+
 def test_a_group_receives_the_messages_of_a_partition_that_was_created_again(queend, tmp_path):
     options = {"unordered": True, "completedRetentionSeconds": 5, "dedupWindowSeconds": 0}
     item = {"queue": "q", "partition": "p0", "transactionId": "m", "payload": 0}

@@ -2,7 +2,7 @@
 
 from .core import Skip, expect, sometimes, step_kind
 from .options import JOB_DEFAULTS, MIB, are_valid, resolve
-from .queues import any_queue, ensure_queue
+from .queues import NAMES, any_queue, ensure_queue
 
 # The effect of a change of these options on earlier deliveries and ids is not specified.
 FIXED_ONCE_USED = "deliveryLimit", "dedupWindowSeconds"
@@ -40,6 +40,9 @@ def generate_job_options(random, features, queue):
 
 def generate_configure(random, context):
     features, name = context.features, any_queue(random)
+    missing = [each for each in NAMES if each not in context.state.queues]
+    if missing and random.random() < 0.5:
+        name = missing[0]
     queue = context.state.queues.get(name)
     options = sometimes(random, 0.4, leaseTime=random.choice([2, 10, 60]))
     options |= sometimes(random, 0.4, retryLimit=random.randrange(3))

@@ -88,7 +88,10 @@ def explore(setup, seed, length, features=None, without=()):
             if largest and partition_count(largest) > PARTITIONS_MAX:
                 yield {"id": step_id, "op": "delete_queue", "queue": largest.name}
                 continue
-            name = "configure" if step_id <= 2 else random.choices(names, weights)[0]
+            # Otherwise a push would create nearly every queue, with the default options.
+            deleted = outcome.steps and outcome.steps[-1]["op"] == "delete_queue"
+            creates = step_id <= 2 or (deleted and random.random() < 0.7)
+            name = "configure" if creates else random.choices(names, weights)[0]
             fields = STEP_KINDS[name].generate(random, context)
             if fields is not None:
                 yield {"id": step_id, "op": name, **fields}

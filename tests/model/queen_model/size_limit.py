@@ -41,11 +41,15 @@ def may_have_room(state, queue):
 
 
 def overdue_bytes(state, queue):
-    """What storedBytes must show as erased, given time. A lease keeps the rows of its batch."""
+    """What storedBytes must show as erased, given time. A lease keeps the rows of its batch, and
+    messages that were pushed together may share a row, which is erased only as a whole."""
 
     def erasable_until(partition):
-        is_leased = any(cursor.lease for cursor in partition.cursors.values())
-        return 0 if is_leased else retention.erasable_until(state, partition)
+        if any(cursor.lease for cursor in partition.cursors.values()):
+            return 0
+        end = retention.erasable_until(state, partition)
+        kept_times = {each.created_at for each in partition.messages[end:]}
+        return sum(each.created_at not in kept_times for each in partition.messages[:end])
 
     return bytes_before(queue, erasable_until) if queue.options["maxStoredBytes"] else 0
 
