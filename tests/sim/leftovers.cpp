@@ -15,6 +15,8 @@ constexpr int64_t all_windows_us = 30 * 60 * second;
 // Tables: meta, kv version, kv forgotten, outcome; and the changes of watched
 // namespaces, for a day.
 constexpr std::string_view may_stay = "MvfrWw";
+// The expiry index lists a removed trace until it would have expired.
+constexpr std::string_view trace_tables = "Ty";
 
 /// Events are kept for 30 days.
 bool is_event(std::string_view key) {
@@ -27,8 +29,11 @@ bool is_event(std::string_view key) {
 bool stays(std::string_view key) {
   domain::time_us at = 0;
   std::string row;
-  if (domain::key::parse_expiry_index(key, at, row))
+  if (domain::key::parse_expiry_index(key, at, row)) {
+    if (trace_tables.find(row.front()) != std::string_view::npos)
+      return true;
     key = row;
+  }
   return may_stay.find(key.front()) != std::string_view::npos || is_event(key);
 }
 

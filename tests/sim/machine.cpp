@@ -1,5 +1,6 @@
 #include "tests/sim/machine.hpp"
 
+#include "actors/replication/applier/applier_actor.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 #include "persistence/store/write_behind.hpp"
@@ -82,8 +83,10 @@ machine::open_store(const std::string& directory) {
     std::stoul(directory.substr(directory.rfind('-') + 1)));
   watched_store::watchers who;
   who.applied = [this, group](uint64_t index, uint64_t digest) {
-    if (!dying_)
-      around_.applied(options_.id, group, index, digest);
+    if (dying_)
+      return;
+    around_.applied(options_.id, group, index, digest);
+    report_committed(group, index);
   };
   who.full = [this] { return disk_.full(); };
   if (options_.broken == sabotage::store_loses_batch)
@@ -146,6 +149,8 @@ void machine::boot() {
   settings.limits.idle_unload_us = chance_() % 4 == 0 ? 200'000 : 3'000'000;
   settings.limits.dedup_load_rows = 2;
   settings.limits.partitions_per_part = 2;
+  if (options_.candidates_max != 0)
+    settings.limits.candidates_max = options_.candidates_max;
   // Some evict an actor for nearly every one that they load, and some read
   // every backlog through the block loaders.
   if (chance_() % 3 == 0)
@@ -262,6 +267,7 @@ void machine::kill() {
   dying_ = doomed_ = false;
   read_failed_ = reported_failure_ = false;
   announcements_.clear();
+  unwritten_.clear();
   failing_read_ = 0;
   fails_after_ = 0;
   paused_until_ = busy_until_ = busy_us_ = 0;
@@ -405,8 +411,30 @@ void machine::run(size_t which, std::string* what) {
   take_turn();
 }
 
+// Entries are copied from the applier's mailbox, because a node that is alone
+// sends them nowhere.
+void machine::note_committed(caf::resumable& applier) {
+  applier_ = &applier;
+  auto next = static_cast<caf::scheduled_actor&>(applier).mailbox().peek();
+  if (!next || !next->content().match_elements<actors::committed>())
+    return;
+  for (auto& entry : next->content().get_as<actors::committed>(0).entries)
+    if (!entry.barrier)
+      unwritten_[applier_].push_back({entry.index, entry.entry, entry.bytes});
+}
+
+// The store that an applier writes tells which group it belongs to.
+void machine::report_committed(uint32_t group, uint64_t applied) {
+  for (auto& records = unwritten_[applier_];
+       !records.empty() && records.front().index <= applied;
+       records.pop_front())
+    around_.committed(options_.id, group, records.front());
+}
+
 void machine::take_turn() {
   auto actor = kind_of(*scheduler_->jobs.front());
+  if (actor == actor_kind::applier)
+    note_committed(*scheduler_->jobs.front());
   rows_touched_ = 0;
   auto begun = measures_ ? processor_ns() : 0;
   // A real process ends before the exception is thrown. Here it would end a
@@ -415,6 +443,7 @@ void machine::take_turn() {
   in_turn_ = actor != actor_kind::tenant_group && actor != actor_kind::other;
   scheduler_->run_once();
   in_turn_ = false;
+  applier_ = nullptr;
   if (read_failed_ && !reported_failure_)
     around_.fell(options_.id, "it went on after a read of its store failed");
   if (measures_)

@@ -10,6 +10,7 @@
 #include "raft/membership.hpp"
 #include "tests/sim/checkers/history.hpp"
 #include "tests/sim/clock.hpp"
+#include "tests/sim/committed_log.hpp"
 #include "tests/sim/edge.hpp"
 #include "tests/sim/faulty_disk.hpp"
 #include "tests/sim/names.hpp"
@@ -21,6 +22,7 @@
 #include <caf/actor_system_config.hpp>
 #include <caf/scheduler/test_coordinator.hpp>
 
+#include <deque>
 #include <random>
 
 namespace queen::sim {
@@ -41,6 +43,7 @@ public:
     bool occupied = false;
     /// Its log keeps what its store has, to be compared with another one's.
     bool keeps_log = false;
+    uint32_t candidates_max = 0; // see group_limits; 0: the default
   };
   machine(surroundings& around, options what);
   ~machine() override;
@@ -192,6 +195,8 @@ private:
                    const actors::node_parts& parts, const std::string& why);
   void set_clock();
   void take_turn();
+  void note_committed(caf::resumable& applier);
+  void report_committed(uint32_t group, uint64_t applied);
   void read_announcements();
   std::optional<error> next_read_error();
   void move_in_others();
@@ -228,6 +233,9 @@ private:
   std::shared_ptr<edge> edge_;
   std::vector<waiting> waiting_;
   caf::resumable* served_ = nullptr; // its wait for the disk is over
+  // The entries that each applier has received and not yet written.
+  std::map<const caf::resumable*, std::deque<committed_record>> unwritten_;
+  const caf::resumable* applier_ = nullptr; // whose turn it is, if any
   bool doomed_ = false; // its disk is about to fail, and it with it
   bool dying_ = false;
   bool in_turn_ = false; // of an actor

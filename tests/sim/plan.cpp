@@ -12,6 +12,10 @@ namespace {
 
 // Faults start within one of these periods, usually while clients are busy.
 constexpr int64_t trouble_us[] = {2 * second, 4 * second, 8 * second};
+// Small limits make consumer groups evict partitions and scan for them.
+constexpr uint32_t candidate_limits[] = {4, 16, 0, 0};
+// One seed in so many runs a given extra workload.
+constexpr uint64_t extra_one_in = 16;
 
 } // namespace
 
@@ -47,18 +51,27 @@ plan draw_plan(uint64_t seed, const choice& options) {
     out.released = older;
   auto one_down = random() % 2, which = random();
   out.watches_idle = random() % 8 == 0;
+  out.candidates_max = candidate_limits[random() % std::size(candidate_limits)];
+  auto& extras = extra_workload_names();
+  if (auto extra = random() % extra_one_in; extra < extras.size())
+    out.workloads = {names[first], extras[extra]};
   if (options.nodes)
     out.nodes = options.nodes;
   if (!options.workloads.empty())
     out.workloads = options.workloads;
+  // These need a format level that an older or a rejected node would prevent.
+  const bool needs_level = out.has("jobs") || out.has("flow");
+  if (needs_level)
+    out.released = 0;
   // Replacing a disk is one failure too many in clusters of up to two nodes, or
   // while members are being removed.
   bool spare = out.nodes > 2 && !out.has("members");
   // Simulated minutes are cheap on a single node.
   out.cleans_up = cleans_up < (out.nodes == 1 ? 8 : 1);
   if (out.nodes > 2 && begins < 2)
-    out.begins =
-      begins && !out.has("members") ? beginning::foreign : beginning::grown;
+    out.begins = begins && !out.has("members") && !needs_level
+                   ? beginning::foreign
+                   : beginning::grown;
   spare = spare && out.begins == beginning::empty;
   if (out.begins == beginning::foreign)
     out.released = 0; // an older version has no identity
@@ -151,19 +164,21 @@ std::string command_of(const plan& p) {
 }
 
 std::string text_of(const plan& p) {
-  auto out = "seed " + std::to_string(p.seed) + ": " + std::to_string(p.nodes) +
-             (p.nodes == 1 ? " node, " : " nodes, ") +
-             std::to_string(p.groups) +
-             (p.groups == 1 ? " group, " : " groups, ") +
-             (p.begins == beginning::grown     ? "grown from one, "
-              : p.begins == beginning::foreign ? "with foreign data, "
-                                               : "") +
-             (p.cleans_up ? "all deleted in the end, " : "") +
-             (p.large ? "large messages, " : "") +
-             (p.released ? "mixed versions, " : "") +
-             (p.occupied ? "files of others, " : "") +
-             (p.long_leases ? "long leases, " : "") + std::to_string(p.calls) +
-             " calls of";
+  auto out =
+    "seed " + std::to_string(p.seed) + ": " + std::to_string(p.nodes) +
+    (p.nodes == 1 ? " node, " : " nodes, ") + std::to_string(p.groups) +
+    (p.groups == 1 ? " group, " : " groups, ") +
+    (p.begins == beginning::grown     ? "grown from one, "
+     : p.begins == beginning::foreign ? "with foreign data, "
+                                      : "") +
+    (p.cleans_up ? "all deleted in the end, " : "") +
+    (p.large ? "large messages, " : "") +
+    (p.released ? "mixed versions, " : "") +
+    (p.occupied ? "files of others, " : "") +
+    (p.candidates_max ? std::to_string(p.candidates_max) + " candidates, "
+                      : "") +
+    (p.long_leases ? "long leases, " : "") + std::to_string(p.calls) +
+    " calls of";
   for (auto& w : p.workloads)
     out += " " + w;
   for (auto node : p.left_down)

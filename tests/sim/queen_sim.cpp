@@ -46,7 +46,8 @@ std::string joined(const std::vector<std::string>& words) {
 
 [[noreturn]] void stop(const std::string& why) {
   std::string text = usage;
-  text.replace(text.find("%W"), 2, joined(workload_names()));
+  text.replace(text.find("%W"), 2,
+               joined(workload_names()) + " " + joined(extra_workload_names()));
   text.replace(text.find("%F"), 2, joined(fault_names()));
   text.replace(text.find("%B"), 2, joined(sabotage_names()));
   std::cerr << text << (why.empty() ? "" : "\n" + why + "\n");
@@ -69,8 +70,8 @@ uint64_t number(const std::string& text) {
 
 std::vector<std::string> every_workload() {
   auto out = workload_names();
-  auto& rare = rare_workload_names();
-  out.insert(out.end(), rare.begin(), rare.end());
+  for (auto* more : {&extra_workload_names(), &rare_workload_names()})
+    out.insert(out.end(), more->begin(), more->end());
   return out;
 }
 

@@ -40,6 +40,8 @@ private:
   }
 
   void scan(const queue_record& queue) {
+    if (store_.get(key::flow(queue.id, pop_.group)))
+      return; // the workload `flow` checks that limits let its pops through
     std::optional<group_record> group;
     auto own = store_.get(key::group(pop_.tenant, queue.name, pop_.group));
     if (own)

@@ -1,5 +1,6 @@
 #include "tests/sim/run.hpp"
 
+#include "tests/sim/accounts.hpp"
 #include "tests/sim/counts.hpp"
 #include "tests/sim/idle.hpp"
 #include "tests/sim/leftovers.hpp"
@@ -64,6 +65,7 @@ private:
     out.named = !what.faults.empty();
     out.large = what.large;
     out.released = what.released;
+    out.candidates_max = what.candidates_max;
     out.members_change = what.has("members");
     out.keeps_log = what.has("restarts");
     out.trace = trace;
@@ -173,6 +175,9 @@ void cluster::afterwards() {
   world_.heal({});
   for (auto& w : workloads_)
     complain(w->check());
+  for (auto& w : workloads_)
+    if (fine())
+      complain(w->check_last());
   for (raft::node_id id = 1; id <= world_.nodes(); ++id)
     if (!world_.at_node(id).spares_others())
       world_.complain("node " + std::to_string(id) +
@@ -180,6 +185,8 @@ void cluster::afterwards() {
   world_.run_until(world_.now_us() + rest_us);
   if (fine())
     complain(check_counts(world_));
+  if (fine())
+    complain(check_accounts(world_));
   if (plan_.watches_idle && fine())
     complain(check_idle(world_));
   if (plan_.cleans_up && fine())
@@ -194,7 +201,10 @@ void cluster::afterwards() {
 }
 
 report cluster::run() {
-  in_trouble();
+  for (auto& w : workloads_)
+    w->prepare();
+  if (fine())
+    in_trouble();
   if (fine())
     afterwards();
   if (world_.steps() >= plan_.steps_max)

@@ -24,6 +24,8 @@ struct plan {
   bool watches_idle = false;
   /// Messages have up to 64 KiB.
   bool large = false;
+  /// Partitions that a consumer group keeps in memory; 0: the default.
+  uint32_t candidates_max = 0;
   /// Nodes that begin as the first release, and are new when they boot again: a
   /// bit each. And whether somebody asks for the next format level.
   uint64_t released = 0;

@@ -119,6 +119,15 @@ TEST_CASE("a backup has all that was answered before it, and nothing by "
     try_it(draw_plan(seed, from));
 }
 
+TEST_CASE("job queues and flow policies keep their guarantees under faults") {
+  for (auto name : {"jobs", "flow"}) {
+    auto from = everything();
+    from.workloads = {name};
+    for (uint64_t seed = 1; seed <= 50; ++seed)
+      try_it(draw_plan(seed, from));
+  }
+}
+
 // The same ones each time, so that a failure is the change's; as many fresh
 // ones as QUEEN_TEST_SEEDS says.
 TEST_CASE("many seeds, with everything that can go wrong") {

@@ -11,6 +11,8 @@ struct peer_message;
 
 namespace queen::sim {
 
+struct committed_record;
+
 class surroundings {
 public:
   virtual ~surroundings() = default;
@@ -22,6 +24,9 @@ public:
   /// A store holds everything up to `index`; `digest` is of all its rows.
   virtual void applied(raft::node_id where, uint32_t group, uint64_t index,
                        uint64_t digest) = 0;
+  /// A node has applied this entry.
+  virtual void committed(raft::node_id where, uint32_t group,
+                         const committed_record& record) = 0;
   /// Something that cannot be.
   virtual void object(raft::node_id who, const std::string& to) = 0;
   virtual void answered(uint64_t request, domain::reply what) = 0;

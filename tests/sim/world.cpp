@@ -54,6 +54,7 @@ world::world(options what)
     its.keeps_log = options_.keeps_log || options_.begins == beginning::foreign;
     its.released = options_.released >> id & 1;
     its.checkpoint_bytes = options_.checkpoint_bytes;
+    its.candidates_max = options_.candidates_max;
     auto made = std::make_unique<machine>(around, its);
     order_.push_back(made.get());
     machines_.emplace(id, std::move(made));

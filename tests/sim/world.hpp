@@ -8,6 +8,7 @@
 #include "raft/membership.hpp"
 #include "tests/sim/checkers/answered.hpp"
 #include "tests/sim/client.hpp"
+#include "tests/sim/committed_log.hpp"
 #include "tests/sim/holders.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/surroundings.hpp"
@@ -18,6 +19,10 @@
 #include <memory>
 #include <random>
 #include <set>
+
+namespace queen::persistence {
+class store;
+}
 
 namespace queen::sim {
 
@@ -50,6 +55,7 @@ public:
     bool members_change = false;
     /// What followers need stays, however fast clients write: see machine.
     bool keeps_log = false;
+    uint32_t candidates_max = 0; // see machine
   };
   explicit world(options what);
   ~world() override;
@@ -65,6 +71,15 @@ public:
   domain::uuid fresh_uuid();
   /// Something cannot be: the run has failed.
   void complain(std::string what);
+
+  // -- for checks that clients cannot make ------------------------------------
+  /// Passes on every entry that the group commits from now on. All nodes must
+  /// be up.
+  void follow_log(uint32_t group, committed_log::listener on_entry);
+  /// The time on the clock of the group's leader; none if it has no leader.
+  std::optional<domain::time_us> cluster_time(uint32_t group) const;
+  /// Precondition: the group has a leader.
+  const persistence::store& leader_store(uint32_t group) const;
 
   // -- for whoever runs it ----------------------------------------------------
   /// One message of one actor, or, when none is ready, the next thing that is
@@ -88,6 +103,9 @@ public:
   std::string address_of(raft::node_id who) const {
     return "node-" + std::to_string(who) + ":" + std::to_string(port_);
   }
+  /// Lets time pass at no cost, with all machines off. Returns when every group
+  /// has a leader again.
+  void skip_time(int64_t us);
   /// It is told to end, and boots again after a while.
   void stop(raft::node_id who, int64_t down_us);
   /// Everything that is wrong with a machine ends: all are up and connected,
@@ -157,6 +175,8 @@ private:
             actors::peer_message what) override;
   void applied(raft::node_id at, uint32_t group, uint64_t index,
                uint64_t digest) override;
+  void committed(raft::node_id at, uint32_t group,
+                 const committed_record& record) override;
   void object(raft::node_id who, const std::string& to) override;
   void answered(uint64_t request, domain::reply what) override;
   void fell(raft::node_id who, const std::string& why) override;
@@ -197,6 +217,7 @@ private:
   std::vector<event> events_; // a heap
   std::unique_ptr<network> network_;
   std::unique_ptr<watch> watch_;
+  committed_log log_;
   std::map<raft::node_id, std::unique_ptr<machine>> machines_;
   std::vector<machine*> order_;
   std::map<uint64_t, call> calls_;

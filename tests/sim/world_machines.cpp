@@ -1,5 +1,6 @@
 // How simulated machines crash, stop and restart.
 
+#include "config/ensure.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
 #include "tests/sim/watch.hpp"
@@ -15,6 +16,9 @@ namespace {
 // The daemon's shutdown timeouts.
 constexpr int64_t transfer_us = second / 2, settled_us = 3 * second,
                   poll_interval_us = 5000;
+
+// Without faults, nodes catch up and elect their leaders within this time.
+constexpr int64_t restart_all_us = 30 * second;
 
 // QUEEN_RAFT_MAX_CLOCK_SKEW_MS, and the peer heartbeat interval.
 constexpr int64_t clock_error_max_us = second / 2;
@@ -57,6 +61,32 @@ void world::applied(raft::node_id where, uint32_t group, uint64_t index,
   if (!at_node(where).foreign())
     for (auto& wrong : watch_->applied(where, group, index, digest))
       complain(std::move(wrong));
+}
+
+void world::committed(raft::node_id where, uint32_t group,
+                      const committed_record& record) {
+  if (!at_node(where).foreign())
+    for (auto& wrong : log_.add(group, record))
+      complain(std::move(wrong));
+}
+
+void world::follow_log(uint32_t group, committed_log::listener on_entry) {
+  uint64_t applied = 0;
+  for (auto m : order_)
+    if (m->up() && !m->foreign())
+      applied = std::max(applied, applied_index(m->node()->store(group)));
+  log_.follow(group, applied, std::move(on_entry));
+}
+
+std::optional<domain::time_us> world::cluster_time(uint32_t group) const {
+  auto leader = leader_of(group);
+  return leader ? std::optional{leader->time_of(group)} : std::nullopt;
+}
+
+const persistence::store& world::leader_store(uint32_t group) const {
+  auto leader = leader_of(group);
+  ENSURE(leader);
+  return leader->node()->store(group);
 }
 
 void world::object(raft::node_id machine_id, const std::string& to) {
@@ -161,6 +191,19 @@ void world::move_all(int64_t down_us) {
     m->set_members(all_members());
     crash(m->id(), down_us);
   }
+}
+
+void world::skip_time(int64_t us) {
+  run_until_whole(restart_all_us);
+  for (auto m : order_)
+    crash(m->id(), never);
+  run_until(now_ + us);
+  for (auto m : order_)
+    boot(m->id());
+  const auto deadline = now_ + restart_all_us;
+  for (uint32_t g = 0; g < options_.groups; ++g)
+    while (!leader_of(g) && now_ < deadline)
+      run_until(now_ + poll_interval_us);
 }
 
 // -- graceful shutdown, as on SIGTERM -----------------------------------------

@@ -26,6 +26,8 @@ public:
     : in_(in), options_(what), calls_left_(what.calls) {}
   virtual ~workload() = default;
 
+  /// Before the faults, and before any workload starts. It may let time pass.
+  virtual void prepare() {}
   virtual void start() = 0;
   /// When all have gone home.
   void start_again(uint32_t calls) {
@@ -35,6 +37,8 @@ public:
   /// All clients have gone home.
   virtual bool done() const { return at_work_ == 0; }
   virtual complaints check() = 0;
+  /// After every workload's `check`, so it may restart the cluster.
+  virtual complaints check_last() { return {}; }
 
 protected:
   /// Held by a client for as long as it works.
@@ -91,6 +95,8 @@ private:
 std::unique_ptr<workload> make_workload(const std::string& name, world& in,
                                         const workload_options& what);
 const std::vector<std::string>& workload_names();
+/// Those that a seed draws separately, so that adding one changes few seeds.
+const std::vector<std::string>& extra_workload_names();
 /// Those that no seed draws, for runs that ask for them.
 const std::vector<std::string>& rare_workload_names();
 

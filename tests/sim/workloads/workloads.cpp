@@ -1,6 +1,7 @@
 #include "tests/sim/workloads/workloads.hpp"
 
 #include <algorithm>
+#include <span>
 
 namespace queen::sim {
 
@@ -45,39 +46,43 @@ constexpr named all[] = {
   {"steps", step_batches},
 };
 
+constexpr named extra[] = {{"jobs", jobs}, {"flow", flow_policies}};
+
 // Seeds do not draw these: each backup is read and restored whole.
 constexpr named rare[] = {{"backups", backups}};
+
+template <size_t Size>
+std::vector<std::string> names_of(const named (&workloads)[Size]) {
+  std::vector<std::string> out;
+  for (auto& w : workloads)
+    out.emplace_back(w.name);
+  return out;
+}
 
 } // namespace
 
 std::unique_ptr<workload> make_workload(const std::string& name, world& in,
                                         const workload_options& what) {
-  for (auto& w : all)
-    if (w.name == name)
-      return w.make(in, what);
-  for (auto& w : rare)
-    if (w.name == name)
-      return w.make(in, what);
+  for (auto list :
+       std::initializer_list<std::span<const named>>{all, extra, rare})
+    for (auto& w : list)
+      if (w.name == name)
+        return w.make(in, what);
   return nullptr;
 }
 
 const std::vector<std::string>& workload_names() {
-  static const std::vector<std::string> names = [] {
-    std::vector<std::string> out;
-    for (auto& w : all)
-      out.emplace_back(w.name);
-    return out;
-  }();
+  static const auto names = names_of(all);
+  return names;
+}
+
+const std::vector<std::string>& extra_workload_names() {
+  static const auto names = names_of(extra);
   return names;
 }
 
 const std::vector<std::string>& rare_workload_names() {
-  static const std::vector<std::string> names = [] {
-    std::vector<std::string> out;
-    for (auto& w : rare)
-      out.emplace_back(w.name);
-    return out;
-  }();
+  static const auto names = names_of(rare);
   return names;
 }
 
