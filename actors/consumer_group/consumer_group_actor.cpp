@@ -590,6 +590,10 @@ void consumer_group_impl::on_entry(const applied_entry& entry) {
   for (auto& cursor : entry.cursors)
     if (cursor.queue == identity_.queue_id && cursor.group == identity_.group)
       state_.cursor_moved(cursor.partition, cursor.cursor, now);
+  for (auto& removal : entry.erased_partitions)
+    if (removal.queue == identity_.queue_id)
+      for (auto& partition : removal.partitions)
+        state_.removed(partition.id);
   for (auto& change : entry.flows)
     if (change.queue == identity_.queue_id && change.group == identity_.group)
       on_flow_changed(change);

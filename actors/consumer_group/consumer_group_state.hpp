@@ -109,6 +109,7 @@ public:
                   domain::time_us now = 0);
   /// The queue has been created and may already have partitions.
   void start_scan() { scan_.restart(); }
+  void removed(domain::partition_id id) { forget(id); }
   /// Drops the candidates, and finds them again.
   void rescan();
   /// The queue does not exist, or was deleted. Pops of one partition wait for

@@ -3,6 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/lease/batch_lookup.hpp"
 #include "actors/lease/batch_selector.hpp"
+#include "actors/partition/partition_state.hpp"
 #include "actors/protocol/idle_passivation.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/protocol/vote_on.hpp"
@@ -101,6 +102,8 @@ private:
   bool propose_own_entry(std::vector<domain::effect> effects);
   void decline(const claim& request, claim_outcome outcome);
   void answer_probe();
+  batch_read read_stored_job(const read_batch& request);
+  void offer_if_done();
   void skip_read(const claim& request);
   offset_t start_of(const claim& request) const;
   void select_batch(claim request, const batch_read& batch, offset_t start);
@@ -123,6 +126,7 @@ private:
   std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
   claimant_actor prober_; // waits until no write is in flight
+  bool is_job_ = false;   // its queue is unordered
   uint64_t last_token_ = 0;
   sequence_number last_own_sequence_ = own_sequence_base;
   batch_selector selector_;
@@ -134,6 +138,7 @@ private:
 void lease_impl::on_prepare(prepare request) {
   idle_.count();
   idle_.used();
+  is_job_ = request.options.unordered;
   if (!is_free())
     return waiting_.push_back(std::move(request));
   vote_on_prepare(request);
@@ -147,7 +152,16 @@ void lease_impl::process_waiting() {
     waiting_.pop_front();
     vote_on_prepare(request);
   }
-  idle_.offer_if_evicting(self_, idle());
+  offer_if_done();
+}
+
+// A job's lease is rarely used again once it has ended.
+void lease_impl::offer_if_done() {
+  const auto& row = state_.row();
+  if (is_job_ && idle() && (!row || row->lease_id.nil()))
+    idle_.offer(self_);
+  else
+    idle_.offer_if_evicting(self_, idle());
 }
 
 void lease_impl::vote_on_prepare(const prepare& request) {
@@ -300,14 +314,15 @@ void lease_impl::on_applied(const applied& notification) {
     }
   }
   idle_.used();
-  idle_.offer_if_evicting(self_, idle());
+  offer_if_done();
 }
 
 // -- claims -------------------------------------------------------------------
 
 // The sequencer has counted one read at the partition for this claim.
 void lease_impl::skip_read(const claim& request) {
-  self_->send(request.partition, read_batch{});
+  if (request.partition)
+    self_->send(request.partition, read_batch{});
 }
 
 void lease_impl::decline(const claim& request, claim_outcome outcome) {
@@ -363,6 +378,7 @@ offset_t lease_impl::start_of(const claim& request) const {
 void lease_impl::on_claim(claim request) {
   idle_.count();
   idle_.used();
+  is_job_ = request.options.unordered;
   if (request.probe) {
     skip_read(request);
     prober_ = std::move(request.claimant);
@@ -394,6 +410,8 @@ void lease_impl::on_claim(claim request) {
   auto partition = request.partition;
   pending_read_ = std::make_unique<pending_read>(
     pending_read{std::move(request), read.token, start});
+  if (!partition)
+    return on_read(read_stored_job(read));
   auto receiver =
     dispatch_table() ? dispatch_table()->find_idle(partition.id()) : nullptr;
   if (!receiver)
@@ -401,6 +419,17 @@ void lease_impl::on_claim(claim request) {
   batch_read batch;
   receiver->call(self_->context(), [&] { receiver->read_now(read, batch); });
   on_read(batch);
+}
+
+// For a claim that has no partition actor.
+batch_read lease_impl::read_stored_job(const read_batch& request) {
+  partition_state partition{
+    {identity_.queue_id, identity_.partition, {}, {}, true},
+    stored_,
+    context_->tails};
+  auto batch = partition.read(request);
+  batch.token = request.token;
+  return batch;
 }
 
 void lease_impl::on_read(const batch_read& batch) {

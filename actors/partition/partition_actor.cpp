@@ -68,6 +68,9 @@ private:
 
 void partition_impl::on_prepare(prepare request) {
   idle_.count();
+  // A job gets no further pushes, and must not displace actors that do.
+  if (request.options.unordered)
+    idle_.request_eviction();
   auto sequence = request.sequence;
   auto ids =
     partition_state::ids_to_reserve(request.transaction(), request.items);

@@ -56,6 +56,8 @@ consumer_directory::affected_by(const applied_entry& entry) const {
     entry.erased_queues.begin(), entry.erased_queues.end());
   for (auto& append : entry.appends)
     queues.push_back(append.queue);
+  for (auto& removal : entry.erased_partitions)
+    queues.push_back(removal.queue);
   if (entry.keys_expired)
     queues.push_back(expired_keys_channel);
   sort_unique(queues);

@@ -104,10 +104,16 @@ const dispatch_table_ptr& pop_router::dispatch_table() const {
 void pop_router::route(route_claim claim) {
   auto& message = claim.request;
   auto queue = queues_.by_id(claim.queue);
+  // Without an actor, no push is in flight, and a job is read from the store.
+  const bool stored_job =
+    queue && queue->record.options.unordered &&
+    !registry_.tables().partition_keys.contains(claim.partition) &&
+    !registry_.is_removed(claim.partition);
   // The lease sends the message that this counts for the partition.
-  auto partition =
-    queue ? registry_.partition(*queue, claim.partition) : std::nullopt;
-  if (!partition) {
+  auto partition = queue && !stored_job
+                     ? registry_.partition(*queue, claim.partition)
+                     : std::nullopt;
+  if (!partition && !stored_job) {
     claim_reply deleted;
     deleted.ticket = message.ticket;
     deleted.partition = claim.partition;
@@ -115,7 +121,8 @@ void pop_router::route(route_claim claim) {
     return;
   }
   message.sequence = log_.next_sequence();
-  message.partition = partition->handle;
+  if (partition)
+    message.partition = partition->handle;
   message.options = queue->record.options;
   message.now = context_->now();
   send_or_call(dispatch_table(), self_,

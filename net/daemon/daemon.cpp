@@ -228,9 +228,14 @@ daemon::open_store(const std::string& directory) {
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
   const auto row_cache_bytes =
     (settings_.memory_mb << 18) / settings_.raft_groups;
+  // The last four are read for every new partition, and so for every job.
+  auto cached_tables = std::string{domain::key::looked_up_tables} +
+                       domain::key::owner(0).front() +
+                       domain::key::queue_by_id(0).front() +
+                       domain::key::all_queues() + domain::key::all_accounts();
   auto store = std::make_unique<persistence::write_behind>(
     std::move(rocks), write_behind_bytes, row_cache_bytes,
-    domain::key::looked_up_tables, domain::key::all_leases().front());
+    std::move(cached_tables), domain::key::all_leases().front());
   store->payload_key = config_.payload_key;
   return std::unique_ptr<persistence::store>{std::move(store)};
 }
