@@ -1,25 +1,25 @@
 """In an unordered queue, the transaction id counts towards the length of the partition's name."""
 
-from . import queues, size_limit
-from .core import Skip, expect, step_kind
+from . import configuration, queues
+from .core import expect, step_kind
 
+QUEUE = "long"
 NAME_BYTES_MAX = 1024
 RUN_SUFFIX = "@2037-01-01T00:00:00.000000Z"
 
 
 def generate_long_name(random, context):
-    route = random.choice(["longest", "push", "transaction", "timer", "recurring timer"])
-    return {"queue": queues.any_queue(random), "route": route}
+    return {"route": random.choice(["longest", "push", "transaction", "timer", "recurring timer"])}
 
 
-@step_kind("unordered", 0.5, generate_long_name)
+@step_kind("unordered", 1.5, generate_long_name)
 def long_name(context, step):
     """The longest name is accepted, and every route refuses one more byte."""
-    queue, route = queues.existing(context.state, step["queue"]), step["route"]
-    if not queue.options["unordered"] or size_limit.is_full(context.state, queue.name):
-        raise Skip
+    route = step["route"]
+    if QUEUE not in context.state.queues:
+        configuration.configure(context, {"queue": QUEUE, "options": {"unordered": True}})
     longest = f"m{step['id']}".ljust(NAME_BYTES_MAX - len("p0/"), "x")
-    target = {"queue": queue.name, "partition": "p0", "payload": {"v": 0}}
+    target = {"queue": QUEUE, "partition": "p0", "payload": {"v": 0}}
     item = target | {"transactionId": longest + "x"}
     if route == "longest":
         queues.push(context, {"items": [target | {"transactionId": longest}]})
