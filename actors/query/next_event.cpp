@@ -50,21 +50,20 @@ private:
 
 /// Considers the end of the hold on one partition for one consumer group.
 void consider_partition(const store& store, const queue_record& queue,
-                        const std::string& group,
                         const std::optional<group_record>& subscription,
-                        partition_id id, partition_row row, time_us now,
+                        const position& progress, time_us now,
                         earliest_event& out) {
-  stored_blocks blocks{store, queue.id, id};
-  queries::group_position position;
-  if (auto cursor =
-        read_row<cursor_record>(store, key::cursor(queue.id, group, id)))
-    position.cursor = *cursor;
-  position.offset = position.cursor
-                      ? std::max(row.log_start, position.cursor->cursor)
-                    : subscription ? start_of(*subscription, row, blocks)
-                                   : row.log_start;
-  position.row = std::move(row);
-  if (auto held = queries::hold_of(queue, subscription, position, blocks, now,
+  queries::group_position reader;
+  reader.offset = std::max(progress.start, progress.cursor.cursor);
+  if (reader.offset >= progress.next)
+    return;
+  reader.row.name = progress.name;
+  reader.row.log_start = progress.start;
+  reader.row.next = progress.next;
+  if (progress.has_cursor)
+    reader.cursor = progress.cursor;
+  const stored_blocks blocks{store, queue.id, progress.partition};
+  if (auto held = queries::hold_of(queue, subscription, reader, blocks, now,
                                    store.payload_key))
     out.consider(name_of(held->reason), held->until);
 }
@@ -75,17 +74,12 @@ void consider_queue(const store& store, const queue_record& queue, time_us now,
   // A queue without groups is treated as if the default group read it.
   if (groups.empty())
     groups.try_emplace(std::string{queue_mode_group});
-  auto prefix = key::partitions_of(queue.id);
-  auto rows = store.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next()) {
-    queue_id owner = 0;
-    partition_id id = 0;
-    auto row = stored_row<partition_row>(rows->value());
-    if (!key::parse_partition(rows->key(), owner, id))
-      continue;
-    for (auto& [group, subscription] : groups)
-      consider_partition(store, queue, group, subscription, id, row, now, out);
-  }
+  for (const auto& group : groups)
+    each_position(
+      store, now, queue, group.first, group.second,
+      partition_scope::all_partitions, [&](const position& progress) {
+        consider_partition(store, queue, group.second, progress, now, out);
+      });
 }
 
 } // namespace
