@@ -4,8 +4,6 @@ PROSE = {"description", "summary", "title", "example", "examples", "info", "tags
 UPPER_BOUNDS = {"maximum", "maxLength", "maxItems"}
 LOWER_BOUNDS = {"minimum", "minLength", "minItems"}
 PROJECTION = {"$ref": "#/components/schemas/Projection"}
-# The release sent null here too, although its document did not say so.
-UNDESCRIBED_NULL = "/properties/partitions/items/properties/createdAt/type"
 
 
 def resolve(document, node):
@@ -33,8 +31,6 @@ def breaking_changes(old_document, new_document):
                     yield f"{at}[{index}] has no counterpart"
         elif isinstance(new, list) and old in new and "/responses" not in at:
             return  # A request accepts another type as well.
-        elif at.endswith(UNDESCRIBED_NULL) and new == [old, "null"]:
-            return
         elif old != new:
             yield f"{at} was {old!r} and is {new!r}"
 
