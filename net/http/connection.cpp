@@ -483,7 +483,11 @@ void connection::check(time_point now) {
   bool idle = (phase_ == phase::idle || phase_ == phase::head) &&
               slots_.empty() && writing_.empty();
   boost::system::error_code ec;
-  if (draining && idle && age > limits.drain_grace &&
+  // The grace also counts from the start of the drain, in which a proxy uses up
+  // its pooled connections before it learns that the node is leaving.
+  const auto drain_start = server_.drain_deadline_ - limits.drain_max;
+  if (draining && idle &&
+      std::min(age, now - drain_start) > limits.drain_grace &&
       socket_.available(ec) == 0)
     return close();
   // The client reads nothing, or so slowly that others wait for its memory.
