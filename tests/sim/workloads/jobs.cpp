@@ -253,7 +253,7 @@ private:
   }
 
   void record_delivery(const std::string& group,
-                       const domain::message_view& delivered, int64_t asked) {
+                       const domain::message_view& delivered, int64_t sent_at) {
     const delivery_key key{group, delivered.message_id};
     received_.insert(key);
     const auto subject =
@@ -261,7 +261,7 @@ private:
     if (group == filtering && !delivered.payload.starts_with(matching_prefix))
       in_.complain(subject + ", whose filter rejects it");
     if (const auto acked = acked_at_.find(key);
-        acked != acked_at_.end() && acked->second < asked && group != seeking)
+        acked != acked_at_.end() && acked->second < sent_at && group != seeking)
       in_.complain(subject + " after its ack");
   }
 
