@@ -1,5 +1,8 @@
 add_test(NAME tidy COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-sources)
-set_tests_properties(tidy PROPERTIES LABELS unit)
+add_test(NAME tidy_format COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-format)
+add_test(NAME tidy_scripts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-scripts)
+set_tests_properties(tidy tidy_format tidy_scripts PROPERTIES LABELS unit
+  SKIP_RETURN_CODE 77)
 
 # clang-tidy over what differs from the last release. It takes all cores, and the
 # first time minutes; what was clean is remembered.
@@ -9,5 +12,5 @@ if(NOT QUEEN_SANITIZE)
     ${PROJECT_SOURCE_DIR}/config/scripts/run-clang-tidy
     --since ${QUEEN_LAST_RELEASE})
   set_tests_properties(clang_tidy PROPERTIES LABELS lint RUN_SERIAL ON COST -1
-    TIMEOUT 3600)
+    SKIP_RETURN_CODE 77 TIMEOUT 3600)
 endif()

@@ -7,3 +7,4 @@ add_test(NAME sdk_python_lint
 add_test(NAME sdk_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run)
 set_tests_properties(sdk_python_lint sdk_python PROPERTIES LABELS sdk TIMEOUT 1200
   ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+set_tests_properties(sdk_python_lint PROPERTIES SKIP_RETURN_CODE 77)
