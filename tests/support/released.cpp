@@ -31,21 +31,31 @@ void run(const std::string& command) {
   REQUIRE(std::system(command.c_str()) == 0);
 }
 
+[[noreturn]] void exit_skipped(const std::string& reason) {
+  WARN("skipped: " << reason);
+  constexpr int skipped_status = 77;
+  std::exit(skipped_status);
+}
+
+bool lacks_shared_libraries(const fs::path& program) {
+  auto command = "ldd '" + program.string() + "' | grep 'not found'";
+  return std::system(command.c_str()) == 0;
+}
+
 } // namespace
 
 std::string released_program(const std::string& commit) {
   auto compressed =
     fs::path{source_dir()} / "../shared/released" / commit / "queend.zst";
-  if (!fs::exists(compressed)) {
-    WARN("skipped: there is no released binary at " << compressed.string());
-    constexpr int skipped_status = 77;
-    std::exit(skipped_status);
-  }
+  if (!fs::exists(compressed))
+    exit_skipped("there is no released binary at " + compressed.string());
   static scratch_directory scratch;
   auto out = scratch.path / ("queend-" + commit);
   if (!fs::exists(out)) {
     run("zstd -q -d '" + compressed.string() + "' -o '" + out.string() + "'");
     fs::permissions(out, fs::perms::owner_all);
+    if (lacks_shared_libraries(out))
+      exit_skipped("the released binary needs the libraries of Debian 12");
   }
   return out.string();
 }
