@@ -36,6 +36,10 @@ struct entry {
 };
 
 const entry scenarios[] = {
+  {"guide",
+   run_guide,
+   "the worker guide's step: ack, once marker, state, receipt and timer",
+   {.batch = 1, .partitions = 100000, .seconds = 3}},
   {"txn", run_txn, "pop a batch, ack it and push as many in one transaction"},
   {"latency", run_latency, "txn at a fixed rate, open loop"},
   {"steps", run_steps, "like txn, but each commit returns the next batch"},
@@ -91,6 +95,11 @@ const entry scenarios[] = {
    "the same with more clients than the broker can serve",
    {.workers = 9000, .batch = 1, .rate = 200}},
   {"idle", run_idle, "no load; one operation is one second"},
+  {"other-guide",
+   run_other_guide,
+   "guide on Redis, with --url and --pid",
+   {.batch = 1, .partitions = 100000, .seconds = 3}},
+  {"other-steps", run_other_steps, "steps on Redis, with --url and --pid"},
   {"other-txn", run_other_txn, "txn on --system, with --url and --pid"},
   {"other-push", run_other_push, "push, there"},
   {"other-pop-ack", run_other_pop_ack, "pop-ack, there", {.batch = 100}},
@@ -116,7 +125,9 @@ int usage() {
     "the median\n  --json FILE    append one JSON line per run\n  --during CMD "
     "  shell command to run while the broker, $PID, is measured:\n             "
     "    'exec perf record -g -p $PID -o FILE'\n  --workers, --batch, "
-    "--partitions, --bytes, --seconds, --rate, --count\n  --frames 1     txn, "
+    "--partitions, --bytes, --seconds, --rate, --count\n  --steps N      "
+    "guide, steps: steps per request, 1 to 64\n  --ack-last 1   txn, steps: "
+    "ack only the last message of a batch\n  --frames 1     txn, "
     "push: use binary bodies instead of JSON\n  --flow-keys N  steps: set a "
     "flow policy whose N keys never reach their limits\n  --system NAME  "
     "redis, postgres, nats or rabbitmq\n\n");
@@ -158,6 +169,8 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
     s.workers = std::atoi(value);
   else if (name == "--batch")
     s.batch = std::atoi(value);
+  else if (name == "--steps")
+    return (s.steps = std::atoi(value)) >= 1 && s.steps <= 64;
   else if (name == "--partitions")
     s.partitions = std::strtoull(value, nullptr, 10);
   else if (name == "--bytes")
@@ -172,6 +185,8 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
     s.system = value;
   else if (name == "--flow-keys")
     s.flow_keys = std::atoi(value);
+  else if (name == "--ack-last")
+    s.ack_last = std::atoi(value) != 0;
   else if (name == "--frames")
     s.frames = std::atoi(value) != 0;
   else
@@ -324,6 +339,8 @@ int run(const entry& what, const settings& s, const options& o) {
   auto title =
     fmt::format("{} workers={} batch={} partitions={} bytes={}", what.name,
                 s.workers, s.batch, s.partitions, s.payload_bytes);
+  if (s.steps > 1)
+    title += fmt::format(" steps={}", s.steps);
   std::vector<figures> runs;
   for (int i = 0; i < o.runs; ++i) {
     runs.push_back(measure(what, s, o));

@@ -16,6 +16,12 @@ void outcome::count(uint64_t moved, clock::time_point since) {
   latency.add(micros(clock::now() - since));
 }
 
+void outcome::count_steps(uint64_t steps, uint64_t backlog) {
+  operations = steps;
+  extra["backlog_used_percent"] =
+    100 * static_cast<double>(steps) / static_cast<double>(backlog);
+}
+
 void expect(const answer& got, int status, std::string_view text) {
   if (got.status != status || got.body.find(text) == got.body.npos)
     throw std::runtime_error("unexpected response: HTTP " +
@@ -123,6 +129,32 @@ popped read_popped(std::string_view body) {
       return out;
     out.transaction_ids.push_back(id);
   }
+}
+
+std::vector<popped> read_partitions(std::string_view body) {
+  std::vector<popped> out;
+  size_t position = 0;
+  const auto lease_id = next_field(body, R"("leaseId":")", position);
+  for (;;) {
+    const auto id = next_field(body, R"("transactionId":")", position);
+    if (id.empty())
+      return out;
+    const auto partition_id = next_field(body, R"("partitionId":")", position);
+    if (out.empty() || out.back().partition_id != partition_id)
+      out.push_back({lease_id, partition_id, {}});
+    out.back().transaction_ids.push_back(id);
+  }
+}
+
+std::string_view next_batch(const answer& response) {
+  expect(response, 200, R"("acked":)");
+  const auto body = response.body;
+  size_t failure = 0, next = 0;
+  if (!next_field(body, R"("success":f)", failure).empty())
+    throw std::runtime_error("a step or its pop failed: " +
+                             std::string{body.substr(failure, 500)});
+  const bool leased = next_field(body, R"("next":)", next).starts_with('{');
+  return leased ? body.substr(next) : std::string_view{};
 }
 
 void write_acks(std::string& body, const popped& batch,

@@ -20,12 +20,14 @@ struct settings {
   std::vector<target> nodes = {}; // the one that leads first
   int workers = 64;
   int batch = 10;
+  int steps = 1; // guide, steps: per request
   uint64_t partitions = 200;
   int payload_bytes = 256;
   double seconds = 10;
   double rate = 900;            // open loops: steps or events a second
   uint64_t count = 1000000;     // timers: how many are pending
   bool frames = false;          // txn, push: binary bodies in place of JSON
+  bool ack_last = false;        // txn, steps: one ack completes the whole batch
   int flow_keys = 0;            // steps: named keys of a flow policy; 0: none
   std::string system = "redis"; // of the scenarios in others/
 };
@@ -38,6 +40,8 @@ struct outcome {
   std::map<std::string, double> extra;
 
   void count(uint64_t moved, clock::time_point since);
+  /// Makes steps the operations. The latency remains that of a request.
+  void count_steps(uint64_t steps, uint64_t backlog);
 };
 
 /// What a scenario may ask for beside its connections.
@@ -54,6 +58,7 @@ struct rig {
 
 using scenario = outcome (*)(const settings&, const rig&);
 
+outcome run_guide(const settings&, const rig&);
 outcome run_txn(const settings&, const rig&);
 outcome run_steps(const settings&, const rig&);
 outcome run_sdk_worker(const settings&, const rig&);
@@ -77,6 +82,12 @@ outcome run_idle(const settings&, const rig&);
 
 // A backlog lasts for these rates.
 inline constexpr double steps_per_s_max = 25000, acks_per_s_max = 1000000;
+
+/// The steps that a backlog must hold. Batched steps run faster.
+inline uint64_t backlog_steps(const settings& config) {
+  const double speedup = config.steps > 1 ? 3 : 1;
+  return static_cast<uint64_t>(steps_per_s_max * speedup * config.seconds);
+}
 
 // -- loops --------------------------------------------------------------------
 
@@ -150,6 +161,12 @@ struct popped {
   std::vector<std::string_view> transaction_ids;
 };
 popped read_popped(std::string_view body);
+/// The same for each partition of a pop that leased several.
+std::vector<popped> read_partitions(std::string_view body);
+
+/// The `next` of a response to steps, or empty if nothing was ready. Throws
+/// unless every step committed.
+std::string_view next_batch(const answer& response);
 
 /// The body of an ack of all of them.
 void write_acks(std::string& body, const popped& batch,

@@ -3,6 +3,10 @@
 
 #include "bench/frames.hpp"
 
+#include <fmt/format.h>
+
+#include <span>
+
 namespace queen::bench {
 
 namespace {
@@ -15,9 +19,14 @@ public:
       pop_path_("/api/v1/pop/queue/" + from_ +
                 "?consumerGroup=bench&subscriptionMode=all&batch=" +
                 std::to_string(s.batch) + (s.frames ? "&frames=true" : "")),
-      next_(R"("next":{"queue":")" + from_ +
-            R"(","consumerGroup":"bench","subscriptionMode":"all","batch":)" +
-            std::to_string(s.batch) + "}") {}
+      steps_pop_path_(fmt::format(
+        "/api/v1/pop/queue/{}?consumerGroup=bench&subscriptionMode=all"
+        "&batch={}&partitions={}&perPartition={}",
+        from_, s.batch * s.steps, s.steps, s.batch)),
+      next_(fmt::format(
+        R"("next":{{"queue":"{}","consumerGroup":"bench","subscriptionMode":"all",)"
+        R"("batch":{},"partitions":{},"perPartition":{}}})",
+        from_, s.batch * s.steps, s.steps, s.batch)) {}
 
   void fill(double steps) {
     preload(s_, from_, static_cast<uint64_t>(steps * s_.batch));
@@ -59,25 +68,32 @@ public:
     co_return count;
   }
 
-  /// One request per step: it commits a batch and leases the next one.
+  /// One request commits a step for each leased partition, and leases the next
+  /// ones.
   awaitable<uint64_t> commit_and_pop(connection& c) {
     auto& held = held_[&c];
     if (held.empty()) {
-      const auto first = co_await c.get(pop_path_);
-      held = first.body;
+      const auto first = co_await c.get(steps_pop_path_);
       if (first.status == 204)
         co_return 0;
+      expect(first, 200, R"("messages":[{)");
+      held = first.body;
     }
-    const auto batch = read_popped(held);
-    const auto count = batch.transaction_ids.size();
-    write_step(batch);
-    body_.insert(0, R"({"steps":[)").append("],").append(next_).append("}");
-    const auto response = co_await c.post("/api/v1/steps", body_);
-    expect(response, 200, "\"acked\":");
-    const auto next = response.body.find(R"("next":{)");
-    held = response.body.substr(std::min(next, response.body.size()));
+    uint64_t count = 0;
+    request_.assign(R"({"steps":[)");
+    for (const auto& batch : read_partitions(held)) {
+      write_step(batch);
+      request_.append(body_).push_back(',');
+      count += batch.transaction_ids.size();
+      ++steps_;
+    }
+    request_.back() = ']';
+    request_.append(",").append(next_).append("}");
+    held = next_batch(co_await c.post("/api/v1/steps", request_));
     co_return count;
   }
+
+  uint64_t steps() const { return steps_; }
 
   void report(outcome& out) const {
     auto put = [&](const char* name, uint64_t value) {
@@ -93,7 +109,8 @@ public:
 private:
   void write_step(const popped& batch) {
     body_.assign("{\"operations\":[");
-    for (auto id : batch.transaction_ids) {
+    const std::span ids{batch.transaction_ids};
+    for (auto id : s_.ack_last ? ids.last(1) : ids) {
       body_.append("{\"type\":\"ack\",\"transactionId\":\"").append(id);
       body_.append("\",\"partitionId\":\"").append(batch.partition_id);
       body_.append("\",\"consumerGroup\":\"bench\",\"leaseId\":\"");
@@ -118,9 +135,10 @@ private:
   }
 
   const settings& s_;
-  std::string from_, to_, payload_, pop_path_, next_, body_, head_;
+  std::string from_, to_, payload_, pop_path_, steps_pop_path_, next_;
+  std::string body_, head_, request_;
   std::map<const connection*, std::string> held_; // leased batches, as JSON
-  uint64_t empty_ = 0;
+  uint64_t empty_ = 0, steps_ = 0;
   histogram pops_, commits_; // microseconds
 };
 
@@ -140,11 +158,12 @@ outcome run_steps(const settings& s, const rig& watch) {
     throw std::runtime_error("steps have no binary form");
   outcome out;
   stepper steps{s};
-  steps.fill(steps_per_s_max * s.seconds);
+  steps.fill(static_cast<double>(backlog_steps(s)));
   if (s.flow_keys > 0)
     steps.set_flow_policy();
   closed_loop(s, watch, out,
               [&](connection& c) { return steps.commit_and_pop(c); });
+  out.count_steps(steps.steps(), backlog_steps(s));
   return out;
 }
 

@@ -48,6 +48,9 @@ outcome run_other_txn(const settings&, const rig&);
 outcome run_other_push(const settings&, const rig&);
 outcome run_other_pop_ack(const settings&, const rig&);
 outcome run_other_longpoll(const settings&, const rig&);
+// These need Redis.
+outcome run_other_steps(const settings&, const rig&);
+outcome run_other_guide(const settings&, const rig&);
 
 // -- numbers in network byte order --------------------------------------------
 
