@@ -110,6 +110,10 @@ transaction_state::decision transaction_state::decide() {
       std::any_of(votes_.begin(), votes_.end(),
                   [](auto& received) { return !received.effects.empty(); }))
     result.effects = std::move(preamble_);
+  size_t effects = result.effects.size();
+  for (auto& received : votes_)
+    effects += received.effects.size();
+  result.effects.reserve(effects);
   for (auto& received : votes_)
     std::move(received.effects.begin(), received.effects.end(),
               std::back_inserter(result.effects));
@@ -222,10 +226,7 @@ transaction_state::committed(const std::vector<domain::offset_t>& first_offsets,
   const auto& command = *transaction();
   domain::transaction_reply result;
   collect_state_results(result);
-  // An ack on which nobody voted names a partition that the tenant lacks.
-  domain::ack_result unknown;
-  unknown.error = domain::ack_rejection::unknown_partition;
-  result.acks.resize(command.acks.size(), unknown);
+  result.acks.resize(command.acks.size());
   result.pushes.resize(command.pushes.size());
   if (append_numbers)
     append_numbers->resize(command.pushes.size());
@@ -251,6 +252,10 @@ transaction_state::committed(const std::vector<domain::offset_t>& first_offsets,
         (*append_numbers)[items[i]] = in_entry ? appends : 0;
     }
   }
+  // An ack on which nobody voted names a partition that the tenant lacks.
+  for (auto& ack : result.acks)
+    if (!ack.success && ack.error.empty())
+      ack.error = domain::ack_rejection::unknown_partition;
   return result;
 }
 

@@ -102,7 +102,7 @@ private:
   bool read_operations(const std::vector<json_value>& operations) {
     static const std::string queue_mode{domain::queue_mode_group};
     field_problem problem;
-    out_.acks.reserve(operations.size());
+    out_.acks.reserve(ack_count_);
     for (size_t i = 0; i < operations.size(); ++i) {
       const auto& operation = operations[i];
       json_path path{"operations", i};
