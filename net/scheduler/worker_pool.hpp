@@ -17,8 +17,8 @@
 #pragma once
 
 #include "actors/runtime/lanes.hpp"
+#include "net/scheduler/actor_clock.hpp"
 
-#include <caf/detail/thread_safe_actor_clock.hpp>
 #include <caf/scheduler/abstract_coordinator.hpp>
 
 #include <chrono>
@@ -48,7 +48,7 @@ public:
 
   /// Thread-safe.
   void enqueue(caf::resumable* job) override;
-  caf::actor_clock& clock() noexcept override { return clock_; }
+  actor_clock& clock() noexcept override { return clock_; }
   /// Blocks until no actor is running or ready. Not for the pool's threads.
   void await_quiet();
   /// The CPU seconds used by each lane, followed by those of blocking actors.
@@ -159,7 +159,7 @@ private:
   std::atomic<size_t> inline_active_{0}; // inline executors in `run`
   bool stopping_ = false;
   std::vector<std::thread> threads_;
-  caf::detail::thread_safe_actor_clock clock_;
+  actor_clock clock_;
 };
 
 } // namespace queen::net
