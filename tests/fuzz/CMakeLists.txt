@@ -16,7 +16,7 @@ if(QUEEN_LIBFUZZER)
 endif()
 
 add_library(fuzz_seeded_driver OBJECT parsers/seeded_driver.cpp)
-target_link_libraries(fuzz_seeded_driver PRIVATE Catch2::Catch2 queen_options)
+target_link_libraries(fuzz_seeded_driver PRIVATE catch_main)
 foreach(parser json binary where cron)
   queen_test(fuzz_${parser} SOURCES parsers/${parser}_target.cpp
     LIBS fuzz_seeded_driver queen_net test_support LABELS fuzz)
