@@ -181,6 +181,11 @@ std::optional<time_position> command_context::time_flag(std::string_view flag) {
   auto position = parse_time_position(text, wall_clock());
   if (!position && flag == "from") // "1h" can only mean an hour ago here
     position = parse_time_position(text + " ago", wall_clock());
+  if (!position && text.find(':') != text.npos && parse_iso8601(text + "Z"))
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format(R"(--{0} needs a time zone, such as "{1}Z" or "{1}+02:00")",
+                  flag, text)};
   if (!position)
     throw command_error{exit_code::usage_error,
                         fmt::format("--{} must be {}; got \"{}\"", flag,

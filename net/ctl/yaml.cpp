@@ -151,6 +151,22 @@ bool ends_inside_quotes(const std::string& text) {
   }
 }
 
+/// JSON may escape a character as a surrogate pair, which yaml-cpp rejects.
+/// Rewriting such a file turns the pairs into UTF-8.
+std::string without_surrogate_pairs(const std::string& text) {
+  if (text.find("\\ud") == text.npos && text.find("\\uD") == text.npos)
+    return text;
+  auto document = client::read_json(text);
+  return document ? client::write_json(*document) : text;
+}
+
+bool is_indented_with_tab(std::string_view text, int line_index) {
+  for (; line_index > 0 && text.find('\n') != text.npos; --line_index)
+    text.remove_prefix(text.find('\n') + 1);
+  const auto indent = text.substr(0, text.find_first_not_of(" \t"));
+  return indent.find('\t') != indent.npos;
+}
+
 } // namespace
 
 std::vector<json> read_yaml(const std::string& text, const std::string& name) {
@@ -158,23 +174,27 @@ std::vector<json> read_yaml(const std::string& text, const std::string& name) {
     throw command_error{exit_code::usage_error,
                         name + " is not valid UTF-8; save it as UTF-8"};
   try {
+    const auto source = without_surrogate_pairs(text);
     std::vector<json> out;
-    for (auto& document : YAML::LoadAll(text)) {
+    for (auto& document : YAML::LoadAll(source)) {
       json parsed;
       json_value root = to_json(document, parsed.GetAllocator());
       static_cast<json_value&>(parsed) = root;
       if (!parsed.IsNull())
         out.push_back(std::move(parsed));
     }
-    if (ends_inside_quotes(text))
+    if (ends_inside_quotes(source))
       throw command_error{
         exit_code::usage_error,
         name + " ends inside a quoted string: a closing quote is missing"};
     return out;
   } catch (const YAML::Exception& failure) {
-    throw command_error{
-      exit_code::usage_error,
-      fmt::format("{}, line {}: {}", name, failure.mark.line + 1, failure.msg)};
+    const auto* hint = is_indented_with_tab(text, failure.mark.line)
+                         ? "; indent YAML with spaces, not tabs"
+                         : "";
+    throw command_error{exit_code::usage_error,
+                        fmt::format("{}, line {}: {}{}", name,
+                                    failure.mark.line + 1, failure.msg, hint)};
   }
 }
 

@@ -288,3 +288,49 @@ def test_familiar_names_work(ctl, broker, queue):
     ctl("produce", queue, "--data", "1", "--header", "type=paid", "--header", "v:2")
     assert json.loads(ctl("consume", queue).stdout)["headers"] == {"type": "paid", "v": "2"}
     assert len(json.loads(ctl("messages", "list", "--queue", queue, "--from", "1h").stdout)) == 1
+
+
+def test_a_message_list_can_be_pushed_and_keeps_its_order(ctl, broker, queue):
+    ctl("push", queue, stdin='1\n[2]\n{"a": 3}')
+    listed = ctl("messages", "list", "--queue", queue).stdout
+    ctl("push", queue + ".copy", "--wrapped", stdin=listed)
+    assert broker.payloads(queue + ".copy", "Default") == [1, [2], {"a": 3}]
+    rejected = ctl("push", queue, "--wrapped", stdin='[{"data": 1}, {}]', code=1)
+    assert "line 1, element 2" in rejected.stderr
+
+
+def test_apply_reads_json_with_a_surrogate_pair(ctl, broker, queue):
+    ctl("apply", "-f", "-", stdin=json.dumps({"kind": "Queue", "name": queue, "task": "😀"}))
+    assert broker.api(f"resources/queues/{queue}")["task"] == "😀"
+
+
+@pytest.mark.parametrize(
+    "command, stdin, code, hint",
+    [
+        ("apply -f -", "kind: Queue\nconfig:\n\tleaseTime: 5\n", 1, "spaces, not tabs"),
+        ("tx -f -", '{"operations": [\n{"type": "push",}\n]}', 1, "-, line 2: invalid"),
+        ("tx -f -", '{"operations": [{"type": "PUSH"}]}', 1, "operations[0].type must be"),
+        ("events --from 2026-07-30T09:00", "", 1, '"2026-07-30T09:00Z"'),
+        ("events --kind sought", "", 0, 'unknown event kind "sought"'),
+        ("cg lag", "", 0, "--min-seconds 0"),
+    ],
+)
+def test_a_likely_mistake_gets_a_hint(ctl, command, stdin, code, hint):
+    assert hint in ctl(*command.split(), stdin=stdin, code=code).stderr
+
+
+def test_server_check_names_each_of_several_servers(processes, broker):
+    other = Broker(processes).wait_until_healthy()
+    command = ["server", "check", "-o", "table", "--server", f"{broker.url},{other.url}"]
+    lines = processes.queenctl(broker, *command).stdout.splitlines()
+    assert [line for line in lines if line.startswith("http")] == [
+        broker.url + ":",
+        other.url + ":",
+    ]
+
+
+def test_recent_transactions_can_be_a_table(ctl, queue):
+    check = {"op": "check", "ns": "tables", "key": queue, "expect": 1, "required": True}
+    ctl("tx", "-f", "-", stdin=json.dumps({"kv": [check]}), code=2)
+    table = ctl("actors", "transactions", "-o", "table").stdout
+    assert table.split()[:3] == ["AT", "REQUEST", "VERDICT"] and "kv_precondition" in table

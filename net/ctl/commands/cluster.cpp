@@ -186,8 +186,19 @@ int show_tree(command_context& ctx) {
 
 int recent_transactions(command_context& ctx) {
   client::query target{"/api/v1/admin/transactions/recent"};
-  return print_document(
-    ctx, ctx.get(target.add("verdict", ctx.args.text("verdict"))));
+  auto response = ctx.get(target.add("verdict", ctx.args.text("verdict")));
+  // The votes are nested, so a terminal gets the whole document by default.
+  if (!ctx.out.is_table() || !ctx.out.is_format_explicit())
+    return print_document(ctx, response);
+  ctx.out.list(client::list_at(response.body, "transactions"),
+               {{"AT", "at", column::time},
+                {"REQUEST", "requestId"},
+                {"VERDICT", "verdict"},
+                {"REASON", "reason"},
+                {"TOOK US", "tookUs", column::number},
+                {"PARTICIPANTS", "participants", column::number},
+                {"VOTES", "votes", column::data, true}});
+  return 0;
 }
 
 int transfer_leadership(command_context& ctx) {
@@ -281,10 +292,18 @@ int check_server(command_context& ctx) {
   if (!ctx.args.enabled("offline"))
     for (auto& address : ctx.connect_options().servers)
       add(address.text(), check_node(collect_node_facts(ctx, address)));
+  const bool several_servers =
+    !ctx.args.enabled("offline") && ctx.connect_options().servers.size() > 1;
+  std::string current_server;
   if (!ctx.out.is_table())
     ctx.out.list(rows, {});
   else
     for (auto& row : rows.GetArray()) {
+      if (auto server = client::text_at(row, "server");
+          several_servers && server != current_server) {
+        current_server = server;
+        ctx.out.line(server + ":");
+      }
       ctx.out.heading(client::text_at(row, "state"),
                       fmt::format(" {}: {}", client::text_at(row, "subject"),
                                   client::text_at(row, "what")));

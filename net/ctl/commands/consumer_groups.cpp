@@ -212,6 +212,10 @@ int list_lagging_partitions(command_context& ctx) {
                 {"WORKER", "worker"},
                 {"OLDEST", "oldest_unconsumed_at", column::time, true}},
                response.text);
+  if (response.body.IsArray() && response.body.Empty() &&
+      !ctx.args.has("min-seconds"))
+    ctx.out.note("no partition lags by an hour or more; use --min-seconds 0 to "
+                 "list smaller lags");
   return 0;
 }
 

@@ -85,6 +85,15 @@ int list_events(command_context& ctx) {
                 {"NODE", "node"},
                 {"WHAT", "text", column::prose}},
                response.text);
+  // Only a note, because a newer broker may have more kinds.
+  constexpr std::string_view kinds =
+    "configured deleted moved subscribed paused resumed flow replayed purged "
+    "fired members elected booted restarted repaired";
+  if (auto kind = ctx.args.text("kind");
+      !kind.empty() && !contains_word(kind, kinds) &&
+      client::list_at(response.body, "events").Empty())
+    ctx.out.note(
+      fmt::format("unknown event kind \"{}\"; known kinds: {}", kind, kinds));
   return 0;
 }
 

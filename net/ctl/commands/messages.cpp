@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 
 namespace queen::ctl {
@@ -245,6 +246,31 @@ bool fill_lease_ids(json& body) {
   return true;
 }
 
+/// ", line N" for a parse error that ends in "(byte N)"; otherwise "".
+std::string line_of_error(std::string_view text, const std::string& reason) {
+  constexpr std::string_view marker = "(byte ";
+  const auto position = reason.rfind(marker);
+  if (position == reason.npos)
+    return "";
+  const auto before =
+    text.substr(0, std::stoull(reason.substr(position + marker.size())));
+  return fmt::format(", line {}",
+                     std::count(before.begin(), before.end(), '\n') + 1);
+}
+
+/// The broker rejects such an operation without saying which one it is.
+void warn_about_unknown_operations(command_context& ctx, const json& body) {
+  size_t index = 0;
+  for (auto& operation : client::list_at(body, "operations").GetArray()) {
+    if (auto type = client::text_at(operation, "type");
+        type != "push" && type != "ack")
+      ctx.out.warn(
+        fmt::format(R"(operations[{}].type must be "push" or "ack"; got "{}")",
+                    index, type));
+    ++index;
+  }
+}
+
 int tx(command_context& ctx) {
   if (!ctx.args.has("file"))
     throw command_error{
@@ -255,9 +281,11 @@ int tx(command_context& ctx) {
   auto body = client::read_json(text, &reason);
   if (!body || !body->IsObject())
     throw command_error{exit_code::usage_error,
-                        fmt::format("{}: invalid transaction: {}",
+                        fmt::format("{}{}: invalid transaction: {}",
                                     ctx.args.text("file"),
+                                    line_of_error(text, reason),
                                     body ? "expected a JSON object" : reason)};
+  warn_about_unknown_operations(ctx, *body);
   if (fill_lease_ids(*body))
     text = client::write_json(*body);
   auto dry_run = ctx.args.enabled("dry-run");

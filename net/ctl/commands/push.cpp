@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include <unistd.h>
 
 namespace queen::ctl {
@@ -50,6 +52,29 @@ public:
     body_ += (buffered_ == 0 ? "" : ",") + item;
     if (++buffered_ >= batch_ || body_.size() > request_bytes_max)
       send();
+  }
+
+  /// Adds the elements of an array, as list commands print it. Lists are newest
+  /// first, so offsets restore each partition's order if all elements have one.
+  void add_array(const std::string& text, const std::string& location) {
+    const auto array = parse(text, location);
+    std::vector<const json_value*> messages;
+    bool have_offsets = true;
+    for (auto& message : array.GetArray()) {
+      messages.push_back(&message);
+      have_offsets = have_offsets && client::find(message, "offset") != nullptr;
+    }
+    if (have_offsets)
+      std::stable_sort(messages.begin(), messages.end(), [](auto a, auto b) {
+        return client::number_at(*a, "offset") <
+               client::number_at(*b, "offset");
+      });
+    for (auto message : messages) {
+      if (command_context::interrupted)
+        return;
+      add(client::write_json(*message),
+          fmt::format("{}, element {}", location, message - array.Begin() + 1));
+    }
   }
 
   void send() {
@@ -255,7 +280,12 @@ int push(command_context& ctx) {
       auto newlines =
         static_cast<size_t>(std::count(line.begin(), line.end(), '\n'));
       auto location = fmt::format("line {}", lines.number() - newlines);
-      if (newlines > 0 && line[line.find_first_not_of(" \t")] == '[')
+      const bool is_array = line[line.find_first_not_of(" \t")] == '[';
+      if (is_array && ctx.args.enabled("wrapped")) {
+        batcher.add_array(line, location);
+        continue;
+      }
+      if (is_array && newlines > 0)
         throw command_error{
           exit_code::usage_error,
           location +
