@@ -62,12 +62,19 @@ std::string rejection_text(std::string_view origin) {
 origin_policy::origin_policy(std::string_view allowed, bool local_only)
   : local_only_(local_only) {
   while (!allowed.empty()) {
-    auto origin = allowed.substr(0, allowed.find(','));
-    allowed.remove_prefix(std::min(allowed.size(), origin.size() + 1));
-    while (origin.ends_with('/'))
-      origin.remove_suffix(1);
-    if (!origin.empty())
-      allowed_.emplace_back(origin);
+    auto entry = allowed.substr(0, allowed.find(','));
+    allowed.remove_prefix(std::min(allowed.size(), entry.size() + 1));
+    while (entry.starts_with(' '))
+      entry.remove_prefix(1);
+    while (entry.ends_with('/') || entry.ends_with(' '))
+      entry.remove_suffix(1);
+    if (entry.empty())
+      continue;
+    allowed_.emplace_back(entry);
+    // Browsers omit the default port.
+    if ((entry.starts_with("https://") && entry.ends_with(":443")) ||
+        (entry.starts_with("http://") && entry.ends_with(":80")))
+      allowed_.emplace_back(entry.substr(0, entry.rfind(':')));
   }
 }
 

@@ -36,6 +36,15 @@ TEST_CASE("pages of other sites may not call a node that does not list them") {
           {{"origin", "http://b.example:3000"}})) == "http://b.example:3000");
 }
 
+TEST_CASE("listed origins may have spaces around them and default ports") {
+  const origin_policy policy{"https://a.example:443, http://b.example:80/ ,"
+                             "https://c.example:80"};
+  for (auto page : {"https://a.example", "http://b.example"})
+    CHECK(policy.allowed_origin(request_with({{"origin", page}})) == page);
+  for (auto page : {"http://a.example", "https://c.example"})
+    CHECK(policy.allowed_origin(request_with({{"origin", page}})) == "");
+}
+
 TEST_CASE("the node's own pages and non-browser clients are allowed") {
   origin_policy default_policy;
   CHECK(default_policy.rejection(request_with({})) == "");
