@@ -364,6 +364,12 @@ result<settings> read_settings(const environment& variables) {
       out.warnings.push_back(
         fmt::format("unknown setting {} is ignored; did you mean {}?", name,
                     nearest(name)));
+  constexpr size_t secret_bytes_min = 32; // RFC 7518, section 3.2
+  if (out.jwt_enabled && !out.jwt_secret.empty() &&
+      out.jwt_secret.size() < secret_bytes_min)
+    out.warnings.push_back(
+      fmt::format("JWT_SECRET is shorter than {} bytes and may be guessed",
+                  secret_bytes_min));
   if (!is_loopback_host(out.bind_address) && !out.jwt_enabled)
     out.warnings.push_back(
       fmt::format("listening on {} without authentication: anyone who can "

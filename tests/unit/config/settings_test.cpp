@@ -129,6 +129,16 @@ TEST_CASE("a name that nothing knows is a warning with the nearest one") {
   CHECK(says(got->warnings[0], "QUEEN_MAX_BODY_BYTES"));
 }
 
+TEST_CASE("a short token secret is a warning") {
+  auto warnings = [](size_t bytes) {
+    return read_settings(
+             {{"JWT_ENABLED", "true"}, {"JWT_SECRET", std::string(bytes, 's')}})
+      ->warnings;
+  };
+  CHECK(says(warnings(31).at(0), "JWT_SECRET is shorter"));
+  CHECK(warnings(32).empty());
+}
+
 TEST_CASE("an address that others reach is a warning") {
   CHECK(read_settings({{"QUEEN_BIND_ADDR", "127.0.0.1"}})->warnings.empty());
   CHECK(read_settings({{"QUEEN_BIND_ADDR", "::1"}})->warnings.empty());
