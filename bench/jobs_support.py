@@ -1,4 +1,4 @@
-"""The command line of bench/jobs and bench/flow. Importing it makes `harness` importable."""
+"""The command line of the Python benchmarks. Importing it makes `harness` importable."""
 
 import contextlib
 import inspect
