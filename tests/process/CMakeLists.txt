@@ -12,8 +12,12 @@ target_link_libraries(process_parts PUBLIC test_broker test_support sim_checkers
 queen_test_program(process SOURCES ${tests} LIBS process_parts)
 add_dependencies(process queenctl) # the manual's examples use it
 
+# Catch2 3 fails by default when a filter matches no test, and rejects this option.
+if(Catch2_VERSION VERSION_LESS 3)
+  set(require_tests --warn NoTests)
+endif()
 function(queen_process_run name subject)
-  queen_test_run(${name} COMMAND process "-#" --warn NoTests "[#${subject}_test]~[.]"
+  queen_test_run(${name} COMMAND process "-#" ${require_tests} "[#${subject}_test]~[.]"
     LABELS process ENVIRONMENT ${ARGN})
 endfunction()
 foreach(test ${tests})
