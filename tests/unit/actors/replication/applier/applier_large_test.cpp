@@ -3,7 +3,8 @@
 
 #include "tests/unit/actors/committed.hpp"
 
-#include <chrono>
+#include <ctime>
+#include <limits>
 
 namespace applier_large_test {
 
@@ -111,7 +112,8 @@ TEST_CASE(
 
 TEST_CASE("the cost of dead-lettering the messages of one append is linear") {
   auto cost = [](uint32_t count) {
-    auto best = std::chrono::steady_clock::duration::max();
+    // CPU time, because a loaded machine preempts only the longer run.
+    auto best = std::numeric_limits<std::clock_t>::max();
     for (int round = 0; round < 3; ++round) {
       committed state;
       append messages{large, 1, std::vector<stored_message>(count)};
@@ -132,16 +134,16 @@ TEST_CASE("the cost of dead-lettering the messages of one append is linear") {
         effect_value.id.bytes[1] = static_cast<uint8_t>(i);
         dead_letters.push_back(effect_value);
       }
-      auto begin = std::chrono::steady_clock::now();
+      auto begin = std::clock();
       state.apply(std::move(dead_letters), now);
-      best = std::min(best, std::chrono::steady_clock::now() - begin);
+      best = std::min(best, std::clock() - begin);
       auto id = uuid{};
       id.bytes[1] = 7;
       auto row = state.store().get(key::dead_letter(large, id));
       REQUIRE(row);
       CHECK(decode_dead_letter(*row)->payload == "7");
     }
-    return std::chrono::duration<double>{best}.count();
+    return best;
   };
   CHECK(cost(8000) < 30 * cost(1000));
 }
