@@ -53,4 +53,26 @@ TEST_CASE("encryption cannot be enabled on a leader without a key") {
   CHECK_FALSE(summary_of(node, "q"));
 }
 
+TEST_CASE("retention erases messages while the disk is above its limit") {
+  test_node node;
+  configure_queue command;
+  command.tenant = default_tenant();
+  command.queue = "q";
+  command.options.push_back({"retentionEnabled", false, 1, ""});
+  command.options.push_back({"retentionSeconds", false, 60, ""});
+  command.options.push_back({"dedupWindowSeconds", false, 60, ""});
+  REQUIRE_FALSE(std::holds_alternative<error>(node.execute(command)));
+  node.push("q", {"a", "b"});
+  auto message_rows = [&] {
+    return node.node().store(0).list_keys("a", "b", SIZE_MAX).size();
+  };
+  REQUIRE(message_rows() == 2);
+  node.node().set_storage_full(true);
+  REQUIRE(std::get<error>(node.execute(node.pushes("q", {"a"}))).code ==
+          errc::storage_full);
+  for (int minute = 0; minute < 30; ++minute) // rows stay for at least 15
+    node.advance(std::chrono::minutes{1});
+  CHECK(message_rows() == 0);
+}
+
 } // namespace queue_admin_test

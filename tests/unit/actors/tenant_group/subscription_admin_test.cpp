@@ -61,4 +61,39 @@ TEST_CASE("a seek moves the cursors that its dry run reported") {
   CHECK(consume(node) == 3);
 }
 
+TEST_CASE("a push is served between the parts of a large seek") {
+  constexpr size_t partition_count = 320;
+  test_node node{1, [](node_settings& settings) {
+                   settings.limits.partitions_per_part = 32;
+                 }};
+  std::vector<std::string> partitions;
+  for (size_t i = 0; i < partition_count; ++i)
+    partitions.push_back(std::to_string(i));
+  node.push("q", partitions);
+  node.push("other", {"p"});
+  REQUIRE(consume(node) > 0);
+  move_group seek;
+  seek.tenant = default_tenant();
+  seek.group = "g";
+  seek.queue = "q";
+  seek.to = group_target::end;
+
+  struct push_port : test_node::port {
+    std::shared_ptr<test_node::port> seek = std::make_shared<test_node::port>();
+    bool overtook_seek = false;
+    void deliver(uint64_t request, domain::reply value) override {
+      overtook_seek = !seek->reply;
+      test_node::port::deliver(request, std::move(value));
+    }
+  };
+  const auto push = std::make_shared<push_port>();
+  node.send(seek, push->seek);
+  node.send(node.pushes("other", {"p"}), push);
+  node.run();
+  CHECK(std::holds_alternative<transaction_reply>(push->reply.value()));
+  CHECK(push->overtook_seek);
+  CHECK(std::get<count_reply>(push->seek->reply.value()).found);
+  CHECK(consume(node) == 0);
+}
+
 } // namespace subscription_admin_test

@@ -83,6 +83,23 @@ TEST_CASE(
   CHECK(cache.size() <= token_cache::entries_max);
 }
 
+TEST_CASE("a token's signature is verified only at its first use") {
+  const auto kind = GENERATE(signer::kind::p256, signer::kind::rsa_pss);
+  const signer key{kind, "a"};
+  const auto token = key.sign(R"({"sub":"first"})");
+  const auto keys = std::make_shared<std::vector<token_key>>(
+    1, *token_key::from_pem(key.public_pem()));
+  const auto rules = any_algorithm();
+  token_cache cache;
+  REQUIRE(accepted(cache.check(token, keys, rules, 0)));
+  // The cache compares key lists by address, so it misses this change. From
+  // here on, every verification fails.
+  keys->clear();
+  CHECK(accepted(cache.check(token, keys, rules, 1)));
+  CHECK_FALSE(
+    accepted(cache.check(key.sign(R"({"sub":"second"})"), keys, rules, 1)));
+}
+
 TEST_CASE("a key set is fetched through a redirect, and an empty one counts") {
   asio::io_context io{1};
   std::string published = key_set_of(signer{signer::kind::p256, "a"}), host;
