@@ -10,9 +10,9 @@
 
 #include <boost/pfr.hpp>
 
-#include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -177,7 +177,8 @@ private:
     } else if constexpr (std::is_same_v<T, domain::slice>) {
       x = domain::slice::own(text());
     } else if constexpr (std::is_same_v<T, std::string_view>) {
-      x = kept_.emplace_back(text());
+      static std::set<std::string> kept; // a value outlives its filler
+      x = *kept.insert(text()).first;
     } else if constexpr (std::is_same_v<T, std::string>) {
       x = text();
     } else if constexpr (std::is_same_v<T, domain::uuid>) {
@@ -229,7 +230,6 @@ private:
   size_t pick_;
   const format_level upto_;
   uint64_t next_ = 0;
-  std::deque<std::string> kept_;
 };
 
 /// Are these two the same, field by field?
