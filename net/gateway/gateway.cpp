@@ -25,11 +25,8 @@ namespace {
 // first ones while this thread reads the rest.
 constexpr size_t submit_batch_size = 8;
 // Responses are sent in small batches, so the first ones leave while the rest
-// are built.
-constexpr size_t response_batch_size = 16;
-// With more requests in flight, a batch is rendered first and then written, so
-// its clients are woken once instead of once per response.
-constexpr size_t immediate_write_inflight_max = 32;
+// are built. With larger batches, the actors would idle meanwhile.
+constexpr size_t response_batch_size = 8;
 // A node-wide query waits this long for silent peers before it reads anything.
 constexpr auto peer_grace = 5s;
 
@@ -477,10 +474,7 @@ void gateway::respond(response_queue::item reply) {
           if (auto alive = self.lock())
             alive->release_undelivered(command, group);
         }};
-    if (inflight() > immediate_write_inflight_max)
-      request.output.send(std::move(response));
-    else
-      request.output.send_on_io_thread(std::move(response));
+    request.output.send_on_io_thread(std::move(response));
     if (undecryptable || actors::may_hold_lease(*request.command, result))
       admission_.on_undelivered(request.command, request.group);
   }
