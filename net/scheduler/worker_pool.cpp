@@ -90,7 +90,7 @@ private:
     if (owned_ == all_lanes)
       continues = continues && !pool_.any_ready();
     if (continues && ++runs_ < runs_max)
-      return take(local_);
+      return take_local();
     runs_ = 0;
     // Spawning an actor turns CAF's log bookkeeping on again.
     caf::logger::set_current_actor_system(nullptr);
@@ -110,6 +110,15 @@ void worker_pool::executor::exec_later(caf::resumable* job) {
   (blocks(*job) ? blocking_ : here ? local_ : remote_).push_back(job);
 }
 
+// A request passes through several actors, each of which queues the next one
+// behind the long work. It would otherwise wait for one time slice per actor.
+caf::resumable* worker_pool::executor::take_local() {
+  if (local_.front() == yielded_ && local_.size() > 1 &&
+      std::chrono::steady_clock::now() < yields_until_)
+    local_.push_back(take(local_));
+  return take(local_);
+}
+
 // Long work sends itself a message between its slices, so it never runs out of
 // messages. Requeueing every actor after a few messages would break up the
 // batches of the others; hence only an actor that has run for long yields.
@@ -122,10 +131,14 @@ bool worker_pool::executor::resume(caf::resumable* job) {
     const auto now = std::chrono::steady_clock::now();
     if (!slice_end)
       slice_end = now + time_slice;
-    if (blocking || now >= *slice_end) {
-      exec_later(job);
-      return !blocking;
+    if (!blocking && now < *slice_end)
+      continue;
+    exec_later(job);
+    if (!blocking) {
+      yielded_ = job;
+      yields_until_ = now + time_slice;
     }
+    return !blocking;
   }
   intrusive_ptr_release(job);
   return false;
@@ -139,7 +152,7 @@ void worker_pool::inline_executor::run(
   bool runs = pool_.begin(*this);
   while (runs && std::chrono::steady_clock::now() < until) {
     if (!local_.empty()) {
-      resume(take(local_));
+      resume(take_local());
     } else if (!blocking_.empty() && blocking_left-- > 0) {
       auto job = take(blocking_);
       pool_.change([this] { pool_.release_lanes(*this); }); // others may run
@@ -361,7 +374,7 @@ caf::resumable* worker_pool::exchange(executor& owner, sleeper& sleep_state) {
                        owner.blocking_.end());
       owner.blocking_.clear();
       wake_one(lock);
-      return take(owner.local_);
+      return owner.take_local();
     }
   }
   auto previous = owner.owned_;
@@ -378,7 +391,7 @@ caf::resumable* worker_pool::exchange(executor& owner, sleeper& sleep_state) {
       } else {
         take_lane(owner, next);
       }
-      job = take(owner.local_);
+      job = owner.take_local();
     } else if (!blocking_.empty()) {
       job = take(blocking_);
     } else if (stopping_) {

@@ -84,6 +84,8 @@ private:
     friend worker_pool;
     /// True if the actor used up its time slice and was queued again.
     bool resume(caf::resumable* job);
+    /// Takes the next actor from `local_`, which must not be empty.
+    caf::resumable* take_local();
 
     worker_pool& pool_;
     std::optional<int64_t> sampled_cpu_ns_; // thread CPU time; unset if inline
@@ -91,6 +93,9 @@ private:
     size_t owned_ = no_lane; // a lane, no_lane or all_lanes
     // Actors that it has woken: in its lane, in other lanes, and blocking ones.
     jobs local_, remote_, blocking_;
+    // The last actor to use up its time slice, and until when others go first.
+    const caf::resumable* yielded_ = nullptr;
+    std::chrono::steady_clock::time_point yields_until_;
   };
 
 public:

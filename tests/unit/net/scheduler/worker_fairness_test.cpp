@@ -80,4 +80,31 @@ TEST_CASE("an actor that keeps sending to itself lets others run") {
   CHECK(slices < slices_max);
 }
 
+TEST_CASE("a chain of actors does not wait for long work at every step") {
+  constexpr int chain_length = 40, slices_max = 100'000'000;
+  lanes_config config{GENERATE(size_t{1}, size_t{3})};
+  caf::actor_system system{config};
+  auto& pool = dynamic_cast<worker_pool&>(system.scheduler());
+  std::atomic<bool> served{false};
+  std::atomic<int> slices{0}, interruptions{0};
+  auto chain = spawn_receiver(system, [&](auto, int) { served = true; });
+  for (int i = 0; i < chain_length; ++i)
+    chain = spawn_receiver(system, [&, next = chain](auto self, int seen) {
+      interruptions += slices != seen ? 1 : 0;
+      self->send(next, slices.load());
+    });
+  const auto reader = spawn_receiver(system, [&](auto self, int slice) {
+    slices = slice;
+    if (slice == 0)
+      self->send(chain, 0);
+    if (!served && slice < slices_max)
+      self->send(self, slice + 1);
+  });
+  pool.await_quiet();
+  caf::anon_send(reader, 0);
+  pool.await_quiet();
+  CHECK(served);
+  CHECK(interruptions < chain_length / 2);
+}
+
 } // namespace worker_fairness_test
