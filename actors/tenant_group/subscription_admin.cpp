@@ -13,6 +13,9 @@ namespace {
 
 // Less than a millisecond of reading.
 constexpr size_t subscription_rows_per_slice = 1024;
+// A part delays other requests, so a seek that cannot be atomic anyway uses
+// parts that are this many times smaller than the limit.
+constexpr size_t small_part_divisor = 16;
 
 size_t scan_rows_per_slice(const group_context& context) {
   return std::min<size_t>(subscription_rows_per_slice,
@@ -34,17 +37,19 @@ public:
             domain::reply_to client)
     : admin_(admin), parts_(admin.parts_), command_(std::move(command)),
       client_(std::move(client)), event_(to_audit_event(*command_)),
-      scan_(command_, parts_.context->can_write(filter_history_level)) {}
+      scan_(command_, parts_.context->can_write(filter_history_level)),
+      counting_scan_(scan_),
+      part_size_(parts_.context->limits.partitions_per_part) {}
 
   bool run_slice() override {
-    const auto& context = *parts_.context;
+    if (counting_scan_ && !choose_part_size())
+      return false;
     if (!draft_)
       draft_ = parts_.launcher.new_draft(command_, {});
-    scan_done_ =
-      scan_.step(*context.store, parts_.queues, scan_rows_per_slice(context));
+    scan_done_ = advance(scan_);
     for (auto& found : scan_.take_partitions())
       add_lease(found);
-    if (!scan_done_ && draft_->size() < context.limits.partitions_per_part)
+    if (!scan_done_ && draft_->size() < part_size_)
       return false;
     launch_part();
     return true;
@@ -64,6 +69,23 @@ public:
   }
 
 private:
+  bool advance(group_scan& scan) const {
+    return scan.step(*parts_.context->store, parts_.queues,
+                     std::min(subscription_rows_per_slice, part_size_));
+  }
+
+  /// Counts a slice of the partitions. Returns true when the size is chosen.
+  bool choose_part_size() {
+    const bool counted_all = advance(*counting_scan_);
+    counted_ += counting_scan_->take_partitions().size();
+    if (!counted_all && counted_ < part_size_)
+      return false;
+    if (!counted_all)
+      part_size_ = std::max<size_t>(1, part_size_ / small_part_divisor);
+    counting_scan_.reset();
+    return true;
+  }
+
   void add_lease(const group_scan::partition_ref& found) {
     if (auto queue = parts_.queues.by_id(found.queue))
       draft_->add(
@@ -103,6 +125,9 @@ private:
   domain::reply_to client_;
   std::optional<events::event> event_; // until it is logged
   group_scan scan_;
+  std::optional<group_scan> counting_scan_; // until the part size is chosen
+  size_t counted_ = 0;                      // partitions
+  size_t part_size_;
   std::optional<transaction_draft> draft_; // of the current part
   bool scan_done_ = false;
   bool is_split_ = false;

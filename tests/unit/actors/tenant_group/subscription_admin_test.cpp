@@ -96,4 +96,31 @@ TEST_CASE("a push is served between the parts of a large seek") {
   CHECK(consume(node) == 0);
 }
 
+TEST_CASE("a seek within the limit is one entry; a larger one has small parts") {
+  constexpr size_t limit = 1024;
+  const auto partition_count = GENERATE(size_t{1000}, size_t{2048});
+  test_node node{1, [](node_settings& settings) {
+                   settings.limits.partitions_per_part = limit;
+                 }};
+  std::vector<std::string> partitions;
+  for (size_t i = 0; i < partition_count; ++i)
+    partitions.push_back(std::to_string(i));
+  node.push("q", partitions);
+  REQUIRE(consume(node) > 0);
+  move_group seek;
+  seek.tenant = default_tenant();
+  seek.group = "g";
+  seek.queue = "q";
+  seek.to = group_target::end;
+  const auto& committed = node.node().status(0).commit;
+  const auto before = committed.load();
+  CHECK(std::get<count_reply>(node.execute(seek)).count == partition_count);
+  const auto entries = committed.load() - before;
+  if (partition_count < limit)
+    CHECK(entries == 1);
+  else
+    CHECK(entries > 4 * partition_count / limit);
+  CHECK(consume(node) == 0);
+}
+
 } // namespace subscription_admin_test
