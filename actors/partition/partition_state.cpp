@@ -16,8 +16,6 @@ constexpr time_us second = 1000000;
 // A batch becomes one response in memory, so its size is bounded whatever the
 // pop allows.
 constexpr size_t batch_bytes_max = 32 << 20;
-// How many partly read blocks are cached.
-constexpr size_t partly_read_max = 4;
 // While loading the dedup window, a row costs as much as this many ids.
 constexpr uint32_t ids_per_row = 16;
 
@@ -32,19 +30,13 @@ bool holds(const append_block& block, offset_t offset) {
   return offset >= block.first() && offset < block.end();
 }
 
-/// Includes the block's index, which doubles the size of a short message.
-size_t memory_of(const append_block& block) {
-  constexpr size_t bytes_per_block = 256, bytes_per_message = 48;
-  return block.bytes() + bytes_per_block + block.count() * bytes_per_message;
-}
-
 } // namespace
 
 partition_state::partition_state(partition_subject subject,
                                  const block_reader& stored,
                                  std::shared_ptr<tail_budget> tails)
   : subject_(std::move(subject)), stored_(stored), tails_(std::move(tails)),
-    index_(tails_->ids) {}
+    partly_read_(*tails_), index_(tails_->ids) {}
 
 partition_row& partition_state::row() {
   if (!row_)
@@ -237,8 +229,12 @@ void partition_state::grow_tail(const block_ptr& block) {
 void partition_state::note_read(offset_t from) {
   rereads_ = rereads_ || from < read_from_.value_or(0);
   read_from_ = from;
-  if (!rereads_)
-    shrink_tail(1, tails_->unread_bytes_max, from);
+  if (rereads_)
+    return;
+  shrink_tail(1, tails_->unread_bytes_max, from);
+  // The only reader has a backlog, whose next blocks need the memory sooner.
+  if (tails_->exceeded() && !tail_holds(from))
+    shrink_tail(0, 0);
 }
 
 void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max,
@@ -254,8 +250,6 @@ void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max,
 
 partition_state::~partition_state() {
   shrink_tail(0, 0);
-  while (!partly_read_.empty())
-    drop_partly_read(0);
 }
 
 void partition_state::applied(const applied_entry& entry) {
@@ -347,44 +341,35 @@ offset_t partition_state::deliverable_end(const batch_request& request,
   return end;
 }
 
-void partition_state::keep_partly_read(const block_ptr& block) {
-  if (partly_read_.size() == partly_read_max)
-    drop_partly_read(0);
-  partly_read_.push_back(block);
-  tails_->bytes += memory_of(*block);
-  if (tails_->exhausted())
-    drop_partly_read(partly_read_.size() - 1);
-}
-
-void partition_state::drop_partly_read(size_t position) {
-  tails_->bytes -= memory_of(*partly_read_[position]);
-  partly_read_.erase(partly_read_.begin() + static_cast<ptrdiff_t>(position));
-}
-
 // Takes each block from the first source that has it: the loader, the partly
 // read blocks, the store.
 void partition_state::read_stored(const block_range& range,
-                                  const std::vector<block_ptr>& loaded,
+                                  const batch_request& request,
                                   std::vector<block_ptr>& out) {
   range_collector collect{range, out};
   auto from = range.from;
   bool incomplete = true;
   auto offer = [&](const block_ptr& block) {
     if (!incomplete || !holds(*block, from))
-      return false;
+      return;
     incomplete = collect(block);
     from = block->end();
-    return true;
   };
-  for (auto& block : loaded)
+  for (auto& block : request.loaded)
     offer(block);
-  auto cached = std::find_if(partly_read_.begin(), partly_read_.end(), offer);
-  if (cached != partly_read_.end())
-    drop_partly_read(static_cast<size_t>(cached - partly_read_.begin()));
+  auto cached = partly_read_.take(from);
+  // Conflation reads the stored blocks that precede its last one.
+  if (cached && cached->serves({from, range.end}) &&
+      !(cached->is_excerpt && request.newest_only))
+    offer(cached->block);
   if (incomplete && from < row().next)
     stored_.forward(from, collect);
-  if (!out.empty() && out.back()->end() > range.end)
-    keep_partly_read(out.back());
+  if (out.empty() || out.back()->end() <= range.end)
+    return;
+  if (cached && cached->block == out.back())
+    partly_read_.put(std::move(*cached));
+  else
+    partly_read_.add(out.back(), range);
 }
 
 std::optional<block_range>
@@ -393,11 +378,8 @@ partition_state::backlog_range(const batch_request& request) {
   const auto end = from + request.messages;
   // With a delay, `read` must search the store for what is deliverable.
   if (request.newest_only || is_delayed(request.options) || end >= row().next ||
-      tail_holds(from))
+      tail_holds(from) || partly_read_.serves({from, end}))
     return std::nullopt;
-  for (auto& block : partly_read_)
-    if (holds(*block, from))
-      return std::nullopt;
   return block_range{from, end,
                      std::min<uint64_t>(request.bytes, batch_bytes_max)};
 }
@@ -422,7 +404,7 @@ batch_read partition_state::read(const batch_request& request) {
   const block_range range{from, end,
                           std::min<uint64_t>(request.bytes, batch_bytes_max)};
   if (!tail_holds(from)) {
-    read_stored(range, request.loaded, out.blocks);
+    read_stored(range, request, out.blocks);
     return out;
   }
   range_collector collect{range, out.blocks};

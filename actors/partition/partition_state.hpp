@@ -8,9 +8,9 @@
 #include "actors/partition/batch.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/partition/dedup_index.hpp"
+#include "actors/partition/partly_read_blocks.hpp"
 #include "actors/runtime/inspection_fields.hpp"
 
-#include <atomic>
 #include <boost/container/deque.hpp>
 
 #include <vector>
@@ -22,23 +22,6 @@ struct partition_subject {
   domain::partition_id partition = 0;
   std::string queue_name, name;
   bool stored = false;
-};
-
-/// The memory budget for the cached newest messages of all loaded partitions.
-struct tail_budget {
-  size_t bytes_max = 128 << 20;
-  // Per partition; the second applies while the total exceeds `bytes_max`.
-  size_t partition_bytes_max = 1 << 20,
-         partition_bytes_max_over_budget = 16 << 10;
-  // For messages that no consumer is expected to read, kept because a push may
-  // be repeated.
-  size_t unread_bytes_max = 4 << 10;
-  std::atomic<size_t> bytes{0};
-  /// Whether the total exceeds even the margin in which active partitions keep
-  /// a few blocks while idle ones fill the budget.
-  bool exhausted() const { return bytes > bytes_max + bytes_max / 4; }
-  /// The budget for their dedup windows.
-  id_budget ids;
 };
 
 class partition_state {
@@ -124,11 +107,8 @@ private:
   bool tail_holds(domain::offset_t offset) const {
     return !tail_.empty() && offset >= tail_.front()->first();
   }
-  void read_stored(const block_range& range,
-                   const std::vector<domain::block_ptr>& loaded,
+  void read_stored(const block_range& range, const batch_request& request,
                    std::vector<domain::block_ptr>& out);
-  void keep_partly_read(const domain::block_ptr& block);
-  void drop_partly_read(size_t position);
   domain::offset_t deliverable_end(const batch_request& request,
                                    domain::offset_t from,
                                    domain::time_us& retry_at);
@@ -146,9 +126,7 @@ private:
   std::optional<domain::offset_t> read_from_; // of the last read
   bool rereads_ = false; // a read went backwards: several groups are reading
   domain::block_ptr planned_; // begins at row_.next
-  // Stored blocks that were read only in part. A block may hold many batches,
-  // and each group is at a different position.
-  std::vector<domain::block_ptr> partly_read_;
+  partly_read_blocks partly_read_;
   dedup_index index_;
   bool indexes_ = false;         // new appends are indexed
   uint32_t indexed_seconds_ = 0; // the window that the index covers

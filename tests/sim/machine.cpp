@@ -145,6 +145,9 @@ void machine::boot() {
     options_.checkpoint_bytes ? options_.checkpoint_bytes : checkpoint_bytes;
   settings.log.segment_bytes = segment_bytes;
   settings.log.incarnation_seed = chance_() | 1;
+  // Half have so little memory for messages that they read most from the store.
+  if (settings.log.incarnation_seed % 4 == 1)
+    settings.tail_bytes = 8 << 10;
   // Some load and unload their actors all the time.
   settings.limits.idle_unload_us = chance_() % 4 == 0 ? 200'000 : 3'000'000;
   settings.limits.dedup_load_rows = 2;

@@ -5,6 +5,8 @@
 #include "actors/partition/partition_state.hpp"
 #include "tests/unit/actors/committed.hpp"
 
+#include <random>
+
 namespace partition_memory_test {
 
 using namespace queen;
@@ -73,6 +75,87 @@ TEST_CASE("partly read blocks count against the budget") {
   f.tails->bytes_max = 1000;
   f.state.read(f.request_for(1, 1));
   CHECK(f.stored.reads == 1);
+  CHECK(f.tails->bytes == 0);
+}
+
+TEST_CASE("over budget, small batches do not each read a large block again") {
+  fixture f;
+  f.push(500, 256);
+  f.tails->bytes = f.tails->bytes_max; // held by other partitions
+  for (offset_t from = 0; from < 500; from += 10) {
+    const auto blocks = f.state.read(f.request_for(from, 10)).blocks;
+    REQUIRE(blocks.size() == 1);
+    CHECK(blocks[0]->first() <= from);
+    CHECK(blocks[0]->end() >= from + 10);
+    CHECK(f.tails->bytes - f.tails->bytes_max < 30'000);
+  }
+  CHECK(f.stored.reads == 7);
+  CHECK(f.tails->bytes == f.tails->bytes_max);
+}
+
+TEST_CASE("an excerpt has every field of its messages") {
+  fixture f;
+  append effect{1, 1, std::vector<stored_message>(100)};
+  for (auto& message : effect.messages) {
+    message.message_id.bytes[0] = static_cast<uint8_t>(++f.pushed);
+    message.payload = slice::own(std::to_string(f.pushed));
+  }
+  auto& full = effect.messages[3];
+  full.transaction_id = "id";
+  full.trace_id = full.message_id;
+  full.producer_sub = "producer";
+  full.headers = R"({"a":"b"})";
+  full.replay_of = "origin";
+  f.rows.apply({effect}, 1234);
+  const auto row = f.stored.holding(0);
+  f.tails->bytes = f.tails->bytes_max;
+  f.state.read(f.request_for(2, 1));
+  const auto excerpt = f.state.read(f.request_for(3, 1)).blocks.at(0);
+  REQUIRE(excerpt->first() == 2);
+  CHECK(excerpt->index() == row->index());
+  CHECK(excerpt->has_replays());
+  auto fields_of = [](const block_ptr& block, offset_t offset) {
+    const auto i = static_cast<uint32_t>(offset - block->first());
+    const auto m = append_block::view(block, i);
+    return std::tuple{m.offset,     m.message_id, m.transaction_id,
+                      m.trace_id,   m.payload,    m.producer_sub,
+                      m.created_at, m.headers,    m.replay_of,
+                      block->hash(i)};
+  };
+  for (auto offset = excerpt->first(); offset < excerpt->end(); ++offset)
+    CHECK((fields_of(excerpt, offset) == fields_of(row, offset)));
+}
+
+TEST_CASE("over budget, the blocks of any read adjoin and cover its range") {
+  fixture f;
+  std::mt19937 random{7};
+  for (int i = 0; i < 20; ++i)
+    f.push(1 + random() % 100);
+  f.tails->bytes = f.tails->bytes_max;
+  std::array<offset_t, 3> groups{};
+  for (int i = 0; i < 3000; ++i) {
+    auto& from = groups.at(random() % groups.size());
+    const auto count = static_cast<uint32_t>(1 + random() % 12);
+    auto next = from;
+    for (const auto& block : f.state.read(f.request_for(from, count)).blocks) {
+      REQUIRE((next == from ? block->first() <= next : block->first() == next));
+      const auto at = static_cast<uint32_t>(next - block->first());
+      REQUIRE(block->transaction_id(at) == std::to_string(next + 1));
+      next = block->end();
+    }
+    REQUIRE(next >= std::min<offset_t>(from + count, f.pushed));
+    from = (from + random() % (count + 1)) % f.pushed;
+  }
+}
+
+TEST_CASE("over budget, a backlog's reader displaces the newest block") {
+  fixture f;
+  f.push(1);
+  f.state.applied(f.push(1, 100'000));
+  f.state.read(f.request_for(0, 1));
+  CHECK(f.tails->bytes > 100'000);
+  f.tails->bytes_max = 90'000;
+  f.state.read(f.request_for(0, 1));
   CHECK(f.tails->bytes == 0);
 }
 
