@@ -21,11 +21,18 @@ outcome run_light_client(settings light) {
   rig unwatched;
   unwatched.begin = unwatched.end = [] {};
   outcome out;
+  double rejected = 0;
   open_loop(light, unwatched, out,
             [&](connection& client) -> awaitable<uint64_t> {
-              expect(co_await client.post("/api/v1/push", body), 201, "queued");
+              const auto response = co_await client.post("/api/v1/push", body);
+              if (response.status == 429) {
+                ++rejected;
+                co_return 0;
+              }
+              expect(response, 201, "queued");
               co_return 1;
             });
+  out.extra["light_rejected"] = rejected;
   return out;
 }
 
@@ -72,7 +79,9 @@ outcome run_fairness(const settings& options, const rig& watch) {
                 co_return 0;
               });
 
-  const auto latency = light.get().latency;
+  const auto light_outcome = light.get();
+  const auto& latency = light_outcome.latency;
+  out.extra["light_rejected"] = light_outcome.extra.at("light_rejected");
   out.extra["light_p50_us"] = static_cast<double>(latency.percentile(.5));
   out.extra["light_p99_us"] = static_cast<double>(latency.percentile(.99));
   out.extra["rejected_per_s"] =
