@@ -6,6 +6,7 @@
 
 #include <array>
 #include <filesystem>
+#include <system_error>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -17,6 +18,13 @@
 namespace queen::test {
 
 namespace fs = std::filesystem;
+
+// Tests run commands on several threads, and Catch2's assertions are not
+// thread-safe.
+static void throw_unless(bool succeeded, const char* call) {
+  if (!succeeded)
+    throw std::system_error{errno, std::generic_category(), call};
+}
 
 static std::string queenctl_path() {
   const char* chosen = std::getenv("QUEENCTL");
@@ -69,7 +77,7 @@ pid_t queenctl_runner::spawn(const std::vector<std::string>& arguments, int in,
     argv.push_back(const_cast<char*>(entry.c_str())); // execve takes char*
   argv.push_back(nullptr);
   auto child = ::fork();
-  REQUIRE(child >= 0);
+  throw_unless(child >= 0, "fork");
   if (child != 0)
     return child;
   ::dup2(in, 0);
@@ -88,7 +96,7 @@ queenctl_runner::operator()(const std::vector<std::string>& arguments,
     command_line = {"/bin/sh", "-c", arguments[1]};
   std::array<std::array<int, 2>, 3> pipes{};
   for (auto& entry : pipes)
-    REQUIRE(::pipe2(entry.data(), O_CLOEXEC) == 0);
+    throw_unless(::pipe2(entry.data(), O_CLOEXEC) == 0, "pipe2");
   auto child = spawn(command_line, pipes[0][0], pipes[1][1], pipes[2][1]);
   for (auto fd : {pipes[0][0], pipes[1][1], pipes[2][1]})
     ::close(fd);
