@@ -96,7 +96,8 @@ TEST_CASE("a push is served between the parts of a large seek") {
   CHECK(consume(node) == 0);
 }
 
-TEST_CASE("a seek within the limit is one entry; a larger one has small parts") {
+TEST_CASE(
+  "a seek within the limit is one entry; a larger one has small parts") {
   constexpr size_t limit = 1024;
   const auto partition_count = GENERATE(size_t{1000}, size_t{2048});
   test_node node{1, [](node_settings& settings) {
