@@ -117,10 +117,9 @@ TEST_CASE("an excerpt has every field of its messages") {
   auto fields_of = [](const block_ptr& block, offset_t offset) {
     const auto i = static_cast<uint32_t>(offset - block->first());
     const auto m = append_block::view(block, i);
-    return std::tuple{m.offset,     m.message_id, m.transaction_id,
-                      m.trace_id,   m.payload,    m.producer_sub,
-                      m.created_at, m.headers,    m.replay_of,
-                      block->hash(i)};
+    return std::tuple{m.offset,    m.message_id,   m.transaction_id, m.trace_id,
+                      m.payload,   m.producer_sub, m.created_at,     m.headers,
+                      m.replay_of, block->hash(i)};
   };
   for (auto offset = excerpt->first(); offset < excerpt->end(); ++offset)
     CHECK((fields_of(excerpt, offset) == fields_of(row, offset)));
