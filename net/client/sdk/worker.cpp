@@ -58,7 +58,7 @@ void run_slots(worker_context& worker) {
   } catch (...) {
     worker.fail(std::current_exception());
   }
-  worker.stopping.wait(false);
+  worker.await_stop();
   auto deadline = steady::now() + worker.options.grace;
   for (auto& thread : threads)
     thread.wait_until(deadline);
@@ -110,10 +110,7 @@ worker::worker(const client& broker, queue source, worker_options options,
 
 void worker::run(std::stop_token token) {
   worker_context context{*core_, source_, options_, handle_, stop_};
-  std::stop_callback on_stop{stop_.get_token(), [&] {
-                               context.stopping = true;
-                               context.stopping.notify_all();
-                             }};
+  std::stop_callback on_stop{stop_.get_token(), [&] { context.begin_stop(); }};
   std::stop_callback on_caller_stop{std::move(token), [this] { stop(); }};
   std::optional<signal_watch> signals;
   std::jthread signal_thread;

@@ -74,6 +74,19 @@ queue_traits worker_context::source_traits() {
   return traits_;
 }
 
+void worker_context::begin_stop() {
+  const std::lock_guard lock{mutex_};
+  stopping = true;
+  stop_begun_.notify_all();
+}
+
+// Not std::atomic::wait: under ThreadSanitizer, a thread that is blocked in it
+// never runs its signal handler.
+void worker_context::await_stop() {
+  std::unique_lock lock{mutex_};
+  stop_begun_.wait(lock, [this] { return stopping.load(); });
+}
+
 void worker_context::fail(std::exception_ptr failure) {
   if (std::lock_guard lock{mutex_}; !failure_)
     failure_ = std::move(failure);

@@ -6,6 +6,8 @@
 
 #include "net/client/include/queen/worker.hpp"
 
+#include <condition_variable>
+
 namespace queen::sdk {
 
 /// The options of the source queue that change how a worker behaves.
@@ -45,6 +47,9 @@ public:
   /// level as the steps route and the pop parameter `state`.
   std::atomic<bool> broker_has_steps{false};
 
+  /// Sets `stopping`, which ends `await_stop`.
+  void begin_stop();
+  void await_stop();
   void emit(const worker_event& event) const;
   /// Resends until the outcome is known or `should_retry` returns false, and
   /// reports the start and the end of an outage, and a full queue, once.
@@ -62,6 +67,7 @@ public:
 private:
   std::atomic<bool> in_outage_{false};
   std::mutex mutex_;
+  std::condition_variable stop_begun_;
   std::exception_ptr failure_;
   std::mutex traits_mutex_;
   queue_traits traits_;
