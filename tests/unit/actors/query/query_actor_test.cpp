@@ -98,4 +98,27 @@ TEST_CASE("a read on the leader ends when its client leaves") {
   CHECK(std::get<error>(*receiver->reply).detail == "the read was cancelled");
 }
 
+TEST_CASE("a page of timers ends at the size limit of a reply") {
+  constexpr size_t timer_count = 10, payload_bytes = 1000;
+  test_node node{1, [](node_settings& settings) {
+                   settings.limits.reply_bytes_max = 3 * payload_bytes;
+                 }};
+  auto request = node.pushes("orders", {});
+  for (size_t i = 0; i < timer_count; ++i) {
+    auto& timer = request.timers.emplace_back();
+    timer.queue = "orders";
+    timer.timer_key = std::to_string(i);
+    timer.delay_us = 60'000'000;
+    timer.payload = domain::slice::own(std::string(payload_bytes, '1'));
+  }
+  node.execute(request);
+  domain::list_timers list;
+  list.tenant = domain::default_tenant();
+  list.queue = "orders";
+  const auto page = std::get<domain::list_timers_reply>(node.execute(list));
+  CHECK(page.truncated);
+  CHECK_FALSE(page.rows.empty());
+  CHECK(page.rows.size() < timer_count / 2);
+}
+
 } // namespace query_actor_test
