@@ -10,3 +10,6 @@ queen_unity_build(queen_bench)
 add_test(NAME bench_smoke
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/smoke $<TARGET_FILE:queen_bench>)
 set_tests_properties(bench_smoke PROPERTIES LABELS process TIMEOUT 300)
+if(QUEEN_SANITIZE)
+  set_tests_properties(bench_smoke PROPERTIES TIMEOUT 1800)
+endif()
