@@ -17,6 +17,8 @@ constexpr int64_t lag_record_step_us = 1'000'000;
 // so slewing waits until the short ones have passed.
 constexpr int64_t slew_delay_us = 60'000'000;
 constexpr int64_t jump_min_us = 250'000;
+// Messages that waited through a pause of this process arrive within this time.
+constexpr int64_t burst_max_us = 250'000;
 
 int64_t offset_from(const time_bounds& wall, domain::time_us time) {
   return wall.latest_us
@@ -61,8 +63,13 @@ int64_t cluster_clock::reported_ahead_us() const {
 // delayed.
 void cluster_clock::on_leader_clock(environment& env, raft::node_id leader,
                                     raft::term_t term, domain::time_us clock) {
-  auto ahead_us = clock - env.broker_us();
+  const auto steady_us = env.broker_us();
+  auto ahead_us = clock - steady_us;
   std::lock_guard lock{mutex_};
+  if (!first_heard_us_)
+    first_heard_us_ = steady_us;
+  confirmed_ = confirmed_ || steady_us - *first_heard_us_ > burst_max_us ||
+               clock > env.wall_us() - tolerance_us;
   if (term != leader_term_)
     leader_clock_ = 0;
   if (auto reported =
@@ -112,8 +119,12 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   else if (source_ == source::peer && wall.latest_us)
     // That peer may have been cut off since before the clock fell behind.
     time = std::min(time, *wall.latest_us - lag_us);
-  // The peer's message may have waited through a pause of this process.
-  if (source_ == source::peer && records_lag && !env.manual())
+  // A peer's message, or the first ones of a leader, may have waited through a
+  // pause of this process.
+  const bool may_be_stale =
+    source_ == source::peer ||
+    (source_ == source::leader && !confirmed_ && wall.latest_us);
+  if (may_be_stale && records_lag && !env.manual())
     time = std::max(time, wall.earliest_us - lag_us - tolerance_us);
   time = std::max(time, last_stamp);
   if (source_ == source::leader && guarded_)
@@ -122,6 +133,7 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   guarded_ = false;
   high_water_ = 0;
   source_ = source::leader;
+  confirmed_ = true;
   leader_term_ = 0;
   leads_ = true;
   slewing_ = false;

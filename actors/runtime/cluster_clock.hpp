@@ -88,6 +88,10 @@ private:
   source source_ = source::none;
   raft::term_t leader_term_ = 0;
   domain::time_us leader_clock_ = 0; // the highest of that term
+  // When a leader was first heard, by the steady clock.
+  std::optional<int64_t> first_heard_us_;
+  // Whether the estimate rests on more than one burst of messages.
+  bool confirmed_ = false;
   bool leads_ = false;
   bool slewing_ = false;
   int64_t adjusted_at_us_ = 0;

@@ -139,6 +139,20 @@ TEST_CASE("a peer's clock that waited through a pause is not continued") {
         (records_lag ? -cluster_clock::tolerance_us : -4 * second_us));
 }
 
+TEST_CASE("a leader's first messages may have waited through a pause") {
+  const bool heard_for_long = GENERATE(false, true);
+  clocked_node node;
+  node.report(3, 0);
+  node.clock.on_leader_clock(node, 2, 1, node.true_us - 4 * second_us);
+  node.run(second_us);
+  // The leader is really behind if later messages agree.
+  if (heard_for_long)
+    node.clock.on_leader_clock(node, 2, 1, node.true_us - 4 * second_us);
+  node.clock.start(node, 0, 0);
+  CHECK(node.error_us() ==
+        (heard_for_long ? -4 * second_us : -cluster_clock::tolerance_us));
+}
+
 TEST_CASE("the clock of a peer that was cut off does not skip a recorded lag") {
   clocked_node node;
   node.report(2, 0);
