@@ -44,7 +44,12 @@ transaction_draft transaction_launcher::new_draft(voted_command command,
   plan->command = std::move(command);
   plan->now = context_->now();
   plan->client = std::move(client);
-  return {std::move(plan)};
+  constexpr size_t usual_participants = 2; // a lease and a partition
+  plan->participants.reserve(usual_participants);
+  plan->actors.reserve(usual_participants);
+  transaction_draft draft{std::move(plan)};
+  draft.prepares.reserve(usual_participants);
+  return draft;
 }
 
 void transaction_launcher::launch(transaction_draft draft) {

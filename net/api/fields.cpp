@@ -21,8 +21,7 @@ void fields::fail(std::string message) {
     problem_ = {field_problem::kind::malformed, std::move(message)};
 }
 
-[[gnu::noinline]] void fields::fail(std::string_view name,
-                                    std::string_view message) {
+void fields::fail(std::string_view name, std::string_view message) {
   fail(member_path(name) + " " + std::string{message});
 }
 
@@ -32,22 +31,24 @@ result<void> fields::status() const {
   return {};
 }
 
-[[gnu::flatten]] std::string fields::required_text(std::string_view name) {
+std::string fields::required_text(std::string_view name) {
   auto value = object_.find(name);
-  if (auto plain = value ? value->plain_text() : std::nullopt)
-    return std::string{*plain};
   if (value && !value->is(json_kind::null))
     return text_of(name, *value).value_or(std::string{});
   fail(name, value ? "must be a string, not null" : "is required");
   return {};
 }
 
-[[gnu::flatten]] std::optional<std::string>
-fields::optional_text(std::string_view name) {
-  auto value = object_.present(name);
-  if (auto plain = value ? value->plain_text() : std::nullopt)
-    return std::make_optional<std::string>(*plain);
-  return value ? text_of(name, *value) : std::nullopt;
+std::optional<std::string> fields::optional_text(std::string_view name) {
+  return std::optional<std::string>{optional_view(name)};
+}
+
+std::optional<std::string_view> fields::unescape(std::string_view name,
+                                                 json_value value) {
+  auto text = text_of(name, value);
+  if (!text)
+    return std::nullopt;
+  return unescaped_ = std::move(*text);
 }
 
 std::optional<std::string> fields::optional_id(std::string_view name) {
@@ -57,8 +58,8 @@ std::optional<std::string> fields::optional_id(std::string_view name) {
   return id;
 }
 
-[[gnu::noinline]] std::optional<std::string>
-fields::text_of(std::string_view name, json_value value) {
+std::optional<std::string> fields::text_of(std::string_view name,
+                                           json_value value) {
   auto text = value.text();
   if (!text)
     fail(name, value.is(json_kind::string)

@@ -38,6 +38,19 @@ public:
   std::optional<std::string> optional_text(std::string_view name);
   /// Like optional_text, but an empty string also counts as absent.
   std::optional<std::string> optional_id(std::string_view name);
+  // The same without a copy, for members that every item of a batch has. A view
+  // is valid until the next one is requested.
+  std::string_view required_view(std::string_view name) {
+    if (auto plain = plain_text_of(object_.find(name)))
+      return *plain;
+    return unescaped_ = required_text(name);
+  }
+  std::optional<std::string_view> optional_view(std::string_view name) {
+    const auto value = object_.present(name);
+    if (auto plain = plain_text_of(value); plain || !value)
+      return plain;
+    return unescape(name, *value);
+  }
   /// For text that only people read: undecodable characters are replaced.
   std::string lenient_text(std::string_view name);
   /// `unit` appears in the error message, for names that do not include their
@@ -70,12 +83,19 @@ public:
   result<void> status() const;
 
 private:
+  static std::optional<std::string_view>
+  plain_text_of(const std::optional<json_value>& value) {
+    return value ? value->plain_text() : std::nullopt;
+  }
+  std::optional<std::string_view> unescape(std::string_view name,
+                                           json_value value);
   std::optional<std::string> text_of(std::string_view name, json_value value);
   std::string member_path(std::string_view name) const;
 
   json_value object_;
   json_path path_;
   field_problem problem_;
+  std::string unescaped_; // behind the last view, if its text had escapes
 };
 
 /// Parses the body as a JSON object, which `request` then owns. An empty body

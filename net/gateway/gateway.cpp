@@ -437,7 +437,7 @@ void gateway::close() {
 
 void gateway::send_responses(size_t max_count) {
   const auto pending_before = pending_;
-  responses_.send(max_count, [this](response_queue::item reply) {
+  responses_.send(max_count, [this](response_queue::item&& reply) {
     respond(std::move(reply));
   });
   // A completed request may have admitted waiting ones.

@@ -12,7 +12,7 @@ constexpr size_t retained_queue_capacity = 256;
 
 } // namespace
 
-void response_queue::push(item reply) {
+void response_queue::push(item&& reply) {
   const std::lock_guard lock{mutex_};
   if (closed_)
     return;
@@ -23,7 +23,7 @@ void response_queue::push(item reply) {
 }
 
 void response_queue::send(size_t max_count,
-                          const std::function<void(item)>& respond) {
+                          const std::function<void(item&&)>& respond) {
   if (sending_.empty()) {
     const std::lock_guard lock{mutex_};
     sending_.swap(queued_);

@@ -27,10 +27,10 @@ public:
     : wake_(std::move(wake)) {}
 
   /// Drops the item if the queue is closed.
-  void push(item reply);
+  void push(item&& reply);
   /// Passes at most `max_count` of the oldest items to `respond`, and wakes the
   /// io thread again if more are waiting.
-  void send(size_t max_count, const std::function<void(item)>& respond);
+  void send(size_t max_count, const std::function<void(item&&)>& respond);
   void close();
   bool closed() const;
 

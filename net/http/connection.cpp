@@ -332,7 +332,7 @@ void connection::count_as(uint64_t id, uint16_t route) {
   if (closed_ || id < first_slot_ || id - first_slot_ >= slots_.size())
     return;
   slots_[id - first_slot_].route = route;
-  slots_[id - first_slot_].start = std::chrono::steady_clock::now();
+  slots_[id - first_slot_].start = phase_start_; // when it was complete
 }
 
 // A lease stays with the client from the first byte of its response. A client

@@ -23,6 +23,22 @@ bool more_specific(const segments& a, const segments& b) {
     [](auto& x, auto& y) { return rank(x) < rank(y); });
 }
 
+/// The low byte of the length of each of the first eight segments.
+uint64_t lengths_of(const std::vector<std::string_view>& path) {
+  uint64_t lengths = 0;
+  for (size_t i = 0; i < std::min(path.size(), sizeof lengths); ++i)
+    lengths |= uint64_t{static_cast<uint8_t>(path[i].size())} << (8 * i);
+  return lengths;
+}
+
+uint64_t literal_mask_of(const segments& pattern) {
+  uint64_t mask = 0;
+  for (size_t i = 0; i < std::min(pattern.size(), sizeof mask); ++i)
+    if (rank(pattern[i]) == 0)
+      mask |= uint64_t{0xff} << (8 * i);
+  return mask;
+}
+
 bool fits(const segments& pattern, const std::vector<std::string_view>& path,
           bool escaped) {
   // From the end, since most routes differ there.
@@ -45,11 +61,15 @@ bool fits(const segments& pattern, const std::vector<std::string_view>& path,
 void router::add(std::string_view method, std::string_view pattern,
                  size_t index) {
   entry added{std::string{method}, {}, index};
-  for (auto segment : path_segments(pattern))
+  const auto parts = path_segments(pattern);
+  for (auto segment : parts)
     added.segments.emplace_back(segment);
   auto place = std::upper_bound(
     entries_.begin(), entries_.end(), added,
     [](auto& a, auto& b) { return more_specific(a.segments, b.segments); });
+  const auto literals = literal_mask_of(added.segments);
+  outlines_.insert(outlines_.begin() + (place - entries_.begin()),
+                   {lengths_of(parts) & literals, literals});
   entries_.insert(place, std::move(added));
 }
 
@@ -58,7 +78,12 @@ route_match router::match(std::string_view method,
   route_match out;
   auto parts = path_segments(path);
   bool escaped = path.find('%') != path.npos;
-  for (auto& route : entries_) {
+  const auto lengths = lengths_of(parts);
+  for (size_t position = 0; position < entries_.size(); ++position) {
+    const auto& expected = outlines_[position];
+    if (!escaped && (lengths & expected.literals) != expected.lengths)
+      continue;
+    const auto& route = entries_[position];
     if (!fits(route.segments, parts, escaped))
       continue;
     if (route.method != method) {

@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,7 +31,14 @@ private:
     std::vector<std::string> segments;
     size_t index;
   };
-  std::vector<entry> entries_; // most specific first
+  /// The lengths of a pattern's first literal segments, one byte each.
+  /// Comparing them rules out most routes without reading their segments.
+  struct outline {
+    uint64_t lengths = 0;
+    uint64_t literals = 0; // a mask of the bytes that belong to a literal
+  };
+  std::vector<entry> entries_;    // most specific first
+  std::vector<outline> outlines_; // in the same order
 };
 
 } // namespace queen::net

@@ -11,6 +11,9 @@ void recent_rows::swap(recent_rows& other) {
 }
 
 void recent_rows::write(row&& next) {
+  constexpr size_t usual_rows = 2048; // saves rehashing under load
+  if (rows_.empty())
+    by_key_.reserve(usual_rows);
   const auto known = by_key_.find(next.key);
   if (known == by_key_.end()) {
     auto& added = rows_.emplace_back(std::move(next));

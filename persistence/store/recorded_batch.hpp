@@ -9,20 +9,18 @@ namespace queen::persistence {
 class recorded_batch final : public write_batch {
 public:
   void put(std::string_view key, std::string_view value) override {
-    add({operation::kind::put, std::string{key}, std::string{value}, {}});
+    add(operation::kind::put, key, value);
   }
   void put_shared(std::string_view key, const shared_row& value) override {
-    add({operation::kind::put, std::string{key}, {}, value});
+    add(operation::kind::put, key, {}).shared = value;
+    bytes_ += value.bytes.size();
   }
   void erase(std::string_view key) override {
-    add({operation::kind::erase, std::string{key}, {}, {}});
+    add(operation::kind::erase, key, {});
   }
   void erase_range(std::string_view begin, std::string_view end) override {
     if (begin < end)
-      add({operation::kind::erase_range,
-           std::string{begin},
-           std::string{end},
-           {}});
+      add(operation::kind::erase_range, begin, end);
   }
   void clear() override {
     operations_.clear();
@@ -35,9 +33,14 @@ public:
   std::vector<operation>& operations() { return operations_; }
 
 private:
-  void add(operation next) {
-    bytes_ += next.key.size() + next.value.size() + next.shared.bytes.size();
-    operations_.push_back(std::move(next));
+  operation& add(operation::kind type, std::string_view key,
+                 std::string_view value) {
+    bytes_ += key.size() + value.size();
+    auto& added = operations_.emplace_back();
+    added.type = type;
+    added.key = key;
+    added.value = value;
+    return added;
   }
 
   std::vector<operation> operations_;

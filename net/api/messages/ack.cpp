@@ -52,7 +52,7 @@ void read_ack_delay(fields& in, domain::ack_item& out) {
 
 /// Returns 0 for an invalid id, which is then reported as an unknown partition,
 /// not as a bad request.
-domain::partition_id parse_partition_id(const std::string& text) {
+domain::partition_id parse_partition_id(std::string_view text) {
   domain::partition_id id = 0;
   const char* end = text.data() + text.size();
   auto [stop, code] = std::from_chars(text.data(), end, id);
@@ -108,8 +108,7 @@ parsed<domain::transaction> parse_ack(const request_context& request,
   auto body = TRY(read_body(request));
   auto out = new_transaction(domain::request_kind::ack, request, ids);
   field_problem problem;
-  out.acks.push_back(
-    read_ack(body, {}, std::string{domain::queue_mode_group}, bounds, problem));
+  read_ack(body, {}, domain::queue_mode_group, bounds, out.acks, problem);
   fields top{body, {}};
   read_response_format(top, request);
   if (problem.message.empty() && top.failed())
@@ -139,8 +138,8 @@ parsed<domain::transaction> parse_ack_batch(const request_context& request,
   out.acks.reserve(items.size());
   field_problem problem;
   for (size_t i = 0; i < items.size(); ++i) {
-    out.acks.push_back(
-      read_ack(items[i], {"acknowledgments", i}, group, bounds, problem));
+    read_ack(items[i], {"acknowledgments", i}, group, bounds, out.acks,
+             problem);
     if (!problem.message.empty())
       return error_response(errc::bad_request, problem.message);
   }
@@ -232,33 +231,33 @@ constexpr route ack_routes[] = {
 
 } // namespace
 
-domain::ack_item read_ack(json_value item, const json_path& path,
-                          const std::string& group, const limits& bounds,
-                          field_problem& problem) {
+void read_ack(json_value item, const json_path& path, std::string_view group,
+              const limits& bounds, std::vector<domain::ack_item>& acks,
+              field_problem& problem) {
   fields in{item, path};
-  domain::ack_item out;
-  out.transaction_id = in.required_text("transactionId");
+  auto& out = acks.emplace_back();
+  out.transaction_id = std::string{in.required_view("transactionId")};
   if (out.transaction_id.empty())
     in.fail("transactionId", "must not be empty");
   in.check_length("transactionId", out.transaction_id,
                   transaction_id_bytes_max);
-  auto partition = in.required_text("partitionId");
+  const auto partition = in.required_view("partitionId");
   if (partition.empty())
     in.fail("partitionId", "must not be empty");
   out.partition = parse_partition_id(partition);
-  if (auto item_group = in.optional_id("consumerGroup"))
-    out.group = std::move(*item_group);
-  else
-    out.group = group;
+  const auto item_group = in.optional_view("consumerGroup").value_or("");
+  out.group = item_group.empty() ? group : item_group;
   in.check_name("consumerGroup", out.group, bounds.name_bytes_max);
-  out.lease_id = in.optional_id("leaseId");
+  if (auto lease = in.optional_view("leaseId"); lease && !lease->empty())
+    out.lease_id.emplace(*lease);
   out.status = read_ack_status(in);
   read_ack_delay(in, out);
-  out.error = in.lenient_text("error");
-  truncate_utf8(out.error, error_bytes_max);
+  if (in.any("error")) {
+    out.error = in.lenient_text("error");
+    truncate_utf8(out.error, error_bytes_max);
+  }
   if (in.failed())
     problem = in.first_problem();
-  return out;
 }
 
 resource ack_resource() {

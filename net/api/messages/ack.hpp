@@ -7,10 +7,10 @@
 
 namespace queen::net {
 
-/// Reads one ack and sets `problem` if it is invalid. `group` is the default
-/// consumer group.
-domain::ack_item read_ack(json_value item, const json_path& path,
-                          const std::string& group, const limits& bounds,
-                          field_problem& problem);
+/// Appends one ack to `acks`, and sets `problem` if it is invalid. `group` is
+/// the default consumer group.
+void read_ack(json_value item, const json_path& path, std::string_view group,
+              const limits& bounds, std::vector<domain::ack_item>& acks,
+              field_problem& problem);
 
 } // namespace queen::net

@@ -87,8 +87,8 @@ parsed<domain::transaction> parse_push(const request_context& request,
   out.pushes.reserve(items.size());
   field_problem problem;
   for (size_t i = 0; i < items.size(); ++i) {
-    out.pushes.push_back(read_push_item(
-      items[i], {"items", i}, push_form::plain, request, bounds, ids, problem));
+    read_push_item(items[i], {"items", i}, push_form::plain, request, bounds,
+                   ids, out.pushes, problem);
     if (!problem.message.empty())
       return error_response(errc::bad_request, problem.message);
   }
@@ -162,21 +162,21 @@ constexpr route push_routes[] = {
 
 } // namespace
 
-domain::push_item read_push_item(json_value item, const json_path& path,
-                                 push_form form, const request_context& request,
-                                 const limits& bounds, id_source& ids,
-                                 field_problem& problem) {
+void read_push_item(json_value item, const json_path& path, push_form form,
+                    const request_context& request, const limits& bounds,
+                    id_source& ids, std::vector<domain::push_item>& pushes,
+                    field_problem& problem) {
   static const domain::slice empty_object = domain::slice::own("{}");
   fields in{item, path};
-  domain::push_item out;
-  out.queue = in.required_text("queue");
+  auto& out = pushes.emplace_back();
+  out.queue = in.required_view("queue");
   in.check_name("queue", out.queue, bounds.name_bytes_max);
-  if (auto partition = in.optional_text("partition"))
-    out.partition = std::move(*partition);
+  if (auto partition = in.optional_view("partition"))
+    out.partition = *partition;
   in.check_name("partition", out.partition, bounds.name_bytes_max);
   out.message_id = ids.next();
-  if (auto id = in.optional_text("transactionId"))
-    out.transaction_id = std::move(*id);
+  if (auto id = in.optional_view("transactionId"))
+    out.transaction_id = *id;
   in.check_length("transactionId", out.transaction_id,
                   transaction_id_bytes_max);
   if (auto trace = in.any("traceId"))
@@ -197,7 +197,6 @@ domain::push_item read_push_item(json_value item, const json_path& path,
   out.producer_sub = request.producer_sub;
   if (in.failed())
     problem = in.first_problem();
-  return out;
 }
 
 void write_transaction_id(json_writer& out, std::string_view name,

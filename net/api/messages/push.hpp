@@ -19,10 +19,10 @@ enum class push_form : uint8_t {
 void write_transaction_id(json_writer& out, std::string_view name,
                           const domain::push_item& item);
 
-/// Reads one item and sets `problem` if it is invalid.
-domain::push_item read_push_item(json_value item, const json_path& path,
-                                 push_form form, const request_context& request,
-                                 const limits& bounds, id_source& ids,
-                                 field_problem& problem);
+/// Appends one item to `pushes`, and sets `problem` if it is invalid.
+void read_push_item(json_value item, const json_path& path, push_form form,
+                    const request_context& request, const limits& bounds,
+                    id_source& ids, std::vector<domain::push_item>& pushes,
+                    field_problem& problem);
 
 } // namespace queen::net

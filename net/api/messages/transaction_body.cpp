@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kv_ops_max = 64;
 constexpr size_t kv_keys_max = 256;
 
-bool is_string(json_value value, std::string_view word) {
+[[gnu::always_inline]] inline bool is_string(json_value value,
+                                             std::string_view word) {
   auto plain = value.plain_text();
   return plain ? *plain == word : value.text() == word;
 }
@@ -72,10 +73,11 @@ private:
   bool check_types(const std::vector<json_value>& operations) {
     for (const auto& operation : operations) {
       auto type = operation.find("type");
-      if (!type || !(is_string(*type, "ack") || is_string(*type, "push")))
+      const bool is_ack = type && is_string(*type, "ack");
+      if (!is_ack && !(type && is_string(*type, "push")))
         return reject("bad_request",
                       "transaction supports only push and ack operations");
-      ack_count_ += is_string(*type, "ack") ? 1 : 0;
+      ack_count_ += is_ack ? 1 : 0;
     }
     return true;
   }
@@ -100,15 +102,14 @@ private:
   }
 
   bool read_operations(const std::vector<json_value>& operations) {
-    static const std::string queue_mode{domain::queue_mode_group};
     field_problem problem;
     out_.acks.reserve(ack_count_);
     for (size_t i = 0; i < operations.size(); ++i) {
       const auto& operation = operations[i];
       json_path path{"operations", i};
       if (is_string(*operation.find("type"), "ack")) {
-        out_.acks.push_back(
-          read_ack(operation, path, queue_mode, bounds_, problem));
+        read_ack(operation, path, domain::queue_mode_group, bounds_, out_.acks,
+                 problem);
         if (!problem.message.empty())
           return reject(problem, out_.acks.size() - 1);
       } else if (!read_push(operation, path)) {
@@ -134,8 +135,8 @@ private:
 
   bool read_item(json_value item, const json_path& path) {
     field_problem problem;
-    out_.pushes.push_back(read_push_item(item, path, push_form::in_transaction,
-                                         request_, bounds_, ids_, problem));
+    read_push_item(item, path, push_form::in_transaction, request_, bounds_,
+                   ids_, out_.pushes, problem);
     return problem.message.empty() ||
            reject(problem, ack_count_ + out_.pushes.size() - 1);
   }
