@@ -7,6 +7,18 @@
 
 namespace queen::actors {
 
+namespace {
+
+// With many partitions, an actor's state has left the CPU cache by its next
+// message. Fetching it at once is faster than one miss after the other.
+void prefetch_state(const direct_receiver* receiver) {
+  constexpr size_t state_bytes = 1024, line_bytes = 64;
+  for (size_t offset = 0; offset < state_bytes; offset += line_bytes)
+    __builtin_prefetch(reinterpret_cast<const char*>(receiver) + offset);
+}
+
+} // namespace
+
 direct_receiver* direct_dispatch_table::find(caf::actor_id id) const {
   auto slot = home(id);
   while (slots_[slot].id != id && slots_[slot].receiver)
@@ -22,6 +34,7 @@ direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
         break;
   if (!receiver)
     return nullptr;
+  prefetch_state(receiver);
   // An actor's mailbox is blocked exactly while the actor waits for messages.
   return !receiver->running_ && receiver->self_->mailbox().blocked() ? receiver
                                                                      : nullptr;

@@ -26,7 +26,7 @@ namespace {
 constexpr size_t submit_batch_size = 8;
 // Responses are sent in small batches, so the first ones leave while the rest
 // are built. With larger batches, the actors would idle meanwhile.
-constexpr size_t response_batch_size = 8;
+constexpr size_t response_batch_size = 4;
 // A node-wide query waits this long for silent peers before it reads anything.
 constexpr auto peer_grace = 5s;
 

@@ -31,9 +31,10 @@ constexpr double cpu_share_min = 0.9;
 constexpr size_t runs_max = 64;
 // Reading a thread's CPU time is a system call.
 constexpr size_t exchanges_per_sample = 4;
-// An actor that still has messages after this long lets the others run.
-constexpr auto time_slice = 2ms;
-constexpr size_t messages_per_check = 4;
+// An actor that still has messages after this long lets the others run. With a
+// longer slice, requests move from stage to stage in one convoy, and the HTTP
+// threads idle while it is with the actors.
+constexpr auto time_slice = 250us;
 
 bool blocks(const caf::resumable& job) {
   return job.subtype() == caf::resumable::io_actor;
@@ -121,22 +122,22 @@ caf::resumable* worker_pool::executor::take_local() {
 
 // Long work sends itself a message between its slices, so it never runs out of
 // messages. Requeueing every actor after a few messages would break up the
-// batches of the others; hence only an actor that has run for long yields.
+// batches of the others; hence only an actor that has run for long yields, and
+// for as long as it has run.
 bool worker_pool::executor::resume(caf::resumable* job) {
   // A blocking actor yields after each message, to those that it has woken.
   const bool blocking = blocks(*job);
-  std::optional<std::chrono::steady_clock::time_point> slice_end;
-  while (job->resume(this, blocking ? 1 : messages_per_check) ==
-         caf::resumable::resume_later) {
+  std::optional<std::chrono::steady_clock::time_point> start;
+  while (job->resume(this, 1) == caf::resumable::resume_later) {
     const auto now = std::chrono::steady_clock::now();
-    if (!slice_end)
-      slice_end = now + time_slice;
-    if (!blocking && now < *slice_end)
+    if (!start)
+      start = now;
+    if (!blocking && now < *start + time_slice)
       continue;
     exec_later(job);
     if (!blocking) {
       yielded_ = job;
-      yields_until_ = now + time_slice;
+      yields_until_ = now + (now - *start);
     }
     return !blocking;
   }
