@@ -25,6 +25,17 @@ TEST_CASE("a literal segment wins over a parameter, and names are decoded") {
   CHECK_FALSE(table.match("PUT", "/kv/").index);
 }
 
+TEST_CASE("a route is matched by its text, not by the lengths of segments") {
+  router table;
+  table.add("GET", "/q/all", 1);
+  table.add("GET", "/1/2/3/4/5/6/7/8/nine", 2);
+  CHECK(table.match("GET", "/%71/%61ll").index == 1u);
+  CHECK_FALSE(table.match("GET", "/q/any").index);
+  CHECK_FALSE(table.match("GET", "/q/all" + std::string(256, 'l')).index);
+  CHECK(table.match("GET", "/1/2/3/4/5/6/7/8/nine").index == 2u);
+  CHECK_FALSE(table.match("GET", "/1/2/3/4/5/6/7/8/ten").index);
+}
+
 TEST_CASE("the last query parameter of a name counts") {
   CHECK(query_parameters{"a=1&b=x+y%21&a=2"}.find("a") == "2");
   CHECK(query_parameters{"a=1&b=x+y%21"}.find("b") == "x y!");
