@@ -7,6 +7,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
 #include <csignal>
 #include <fstream>
 
@@ -64,8 +65,10 @@ TEST_CASE("an interrupted tail acknowledges exactly what it printed") {
                           R"({"messages":[{"transactionId":"t","data":1}]})");
   CHECK(result.code == 0);
   REQUIRE_FALSE(result.requests.empty());
-  CHECK((result.requests.back().target == "/api/v1/ack/batch") ==
-        !result.out.empty());
+  // The reader thread may pop again before the main thread handles the signal.
+  CHECK(std::ranges::count(result.requests, "/api/v1/ack/batch",
+                           &mock_request::target) ==
+        std::ranges::count(result.out, '\n'));
 }
 
 TEST_CASE("an unterminated last line is read unless Ctrl-C truncated it") {

@@ -86,6 +86,8 @@ def test_the_numbers_of_three_nodes_add_up_to_what_clients_did(cluster, promethe
     all_went_on([worker for worker in workers if worker is not other])
     leader.start()
     cluster.wait_until_healthy()
+    # A counter's reset shows only in a sample that is lower than the one before.
+    scraped()
     other.go_on()
     all_went_on(workers)
     for worker in workers:
