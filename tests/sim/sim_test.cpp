@@ -102,6 +102,8 @@ TEST_CASE("what seeds have shown once") {
   }
   // A node with another cluster's log was started until it compared nothing.
   try_it(draw_plan(990513, everything()));
+  // A node with a torn log waited for one with another cluster's data.
+  try_it(draw_plan(8004601, everything()));
   // A node kept half a copy of a dead leader's store, and refused the next
   // one's.
   auto many = everything();

@@ -172,11 +172,13 @@ bool world::step() {
   }
   note(static_cast<uint64_t>(now_));
   for (auto fallen = std::exchange(fallen_, {}); auto id : fallen) {
-    // After the faults, an operator leaves a node with another cluster's data
-    // down. If a node with a torn log waits for it, it gets an empty disk.
-    const bool rejected = calm(now_) && at_node(id).foreign();
+    // In the end, an operator leaves a node with another cluster's data down.
+    // If a node with a torn log waits for it, clients cannot finish, so it gets
+    // an empty disk as soon as the faults are over.
+    const bool foreign = healed_ && at_node(id).foreign();
+    const bool rejected = foreign && calm(now_);
     const bool awaited =
-      rejected && std::any_of(order_.begin(), order_.end(), [](auto other) {
+      foreign && std::any_of(order_.begin(), order_.end(), [](auto other) {
         return !other->foreign() && !other->whole();
       });
     crash(id, rejected && !awaited ? never : restart_us);

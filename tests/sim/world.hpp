@@ -210,7 +210,7 @@ private:
   options options_;
   std::mt19937_64 order_chance_, clients_chance_, wires_chance_;
   uint32_t port_ = 7400;
-  bool wall_clock_jumped_ = false;
+  bool wall_clock_jumped_ = false, healed_ = false;
   int64_t now_ = 0, calm_since_ = never;
   std::vector<raft::term_t> calm_terms_; // by group, when it began
   uint64_t steps_ = 0, turns_ = 0, trace_ = 0, last_number_ = 0, last_call_ = 0;

@@ -378,6 +378,7 @@ std::vector<size_t> world::actors() const {
 }
 
 void world::heal(const std::set<raft::node_id>& down) {
+  healed_ = true;
   network_->set({});
   network_->heal_all();
   for (auto& [id, m] : machines_) {
