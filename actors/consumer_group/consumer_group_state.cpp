@@ -102,10 +102,14 @@ void consumer_group_state::cursor_moved(partition_id id,
                                         const domain::cursor_record& c,
                                         time_us now) {
   auto& h = hints_[id];
+  // A delay from the queue's options ends early if they changed while its ack
+  // was in flight, or if the failed message is settled. A claim finds out when.
+  const bool may_end_early =
+    c.held_since != 0 && (h.outdated || c.retries == 0);
   h.dirty = false;
   if (!c.lease_id.nil())
     set(id, h, status::leased, c.expires_at);
-  else if (c.held_until > now)
+  else if (c.held_until > now && !may_end_early)
     set(id, h, status::delayed, c.held_until);
   else if ((h.next == 0 || h.next > c.cursor) && // 0: the end is not known
            !defers(id))
@@ -197,7 +201,7 @@ void consumer_group_state::end_delays(time_us now) {
   for (auto& [id, h] : hints_) {
     if (h.state == status::delayed)
       set(id, h, status::ready, now);
-    h.outdated = h.state == status::claiming;
+    h.outdated = true;
   }
 }
 

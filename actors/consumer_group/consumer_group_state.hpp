@@ -189,7 +189,7 @@ private:
     domain::time_us at = 0; // ready: since; leased, delayed: until
     domain::offset_t next = 0;
     bool dirty = false;    // claiming: something was pushed meanwhile
-    bool outdated = false; // claiming: the queue's delays changed meanwhile
+    bool outdated = false; // the queue's delays changed since the last claim
   };
   enum class phase : uint8_t { seeking, claiming, ending };
   struct ticket {

@@ -423,4 +423,29 @@ TEST_CASE("pop: what an ack holds back comes when its delay is over") {
   CHECK(g.next() == lines{"2 claims 1 for 10"});
 }
 
+TEST_CASE("pop: a delay that may have been shortened is asked for") {
+  group g;
+  g.state.appended(1, 3, g.now);
+  g.cursor(1, 0, start + 60 * second);
+  cursor_record row;
+  row.retries = 2;
+  row.held_since = g.now;
+  row.held_until = g.now + 10 * second;
+  g.open(1, true);
+  SECTION("the failed message is settled") {
+    g.state.cursor_moved(1, row, g.now);
+    CHECK(g.next().empty());
+    row.cursor = 1;
+    row.retries = 0;
+  }
+  SECTION("the options change while the ack is in flight") {
+    g.state.end_delays(g.now);
+  }
+  g.state.cursor_moved(1, row, g.now);
+  CHECK(g.next() == lines{"1 claims 1 for 10"});
+  g.declined(1, 1, g.now + second);
+  CHECK(g.next().empty());
+  CHECK(g.state.next_wakeup() == g.now + second);
+}
+
 } // namespace consumer_group_state_test
