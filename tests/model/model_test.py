@@ -73,6 +73,25 @@ def test_acks_of_reused_ids_agree_with_the_model(queend, tmp_path):
     run_script(queend, steps, tmp_path)
 
 
+def test_completing_a_waiting_message_shortens_its_backoff_to_the_first_delay(queend, tmp_path):
+    def ack(pop, status, **fields):
+        return {"op": "ack", "acks": [{"pop": pop, "index": 0, "status": status} | fields]}
+
+    items = [{"queue": "q", "partition": "p", "transactionId": name, "payload": 0} for name in "ab"]
+    pop = {"op": "pop", "queue": "q", "group": "g0", "batch": 1, "start": "all"}
+    first_delay = {"op": "advance", "ms": 1000}
+    steps = [
+        {"op": "configure", "queue": "q", "options": {"retryDelay": 1000, "retryBackoff": 10}},
+        {"op": "push", "items": items},
+        *(pop, ack(2, "failed"), first_delay),
+        *(pop, ack(5, "failed"), ack(5, "completed", withoutLease=True)),
+        *(pop, first_delay, pop),
+    ]
+    requests = run_script(queend, steps, tmp_path)
+    statuses = [status for _, path, _, status, _ in requests if path.startswith("/pop")]
+    assert statuses == [200, 200, 204, 200]
+
+
 def test_a_timer_that_a_full_queue_refused_fires_once_erasure_has_made_room(queend, tmp_path):
     options = {"maxStoredBytes": MIB, "maxWaitTimeSeconds": 30, "dedupWindowSeconds": 0}
     target = {"queue": "q", "timerKey": "t0"}

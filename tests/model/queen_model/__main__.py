@@ -63,6 +63,7 @@ def main():
     setup = Setup(os.path.abspath(arguments.queend), *options)
     if arguments.replay:
         return replay_script(setup, arguments.replay)
+    arguments.output.mkdir(parents=True, exist_ok=True)
     began, steps, differences = time.monotonic(), 0, 0
     for seed in range(arguments.seed, arguments.seed + arguments.runs):
         outcome = explore(setup, seed, arguments.steps, arguments.features, arguments.without)

@@ -169,6 +169,8 @@ def settle(state, partition, group, acks):
             hold(state, cursor, options, acks)
             break
         cursor.offset = offset + 1
+        if cursor.delay:
+            backoff.settle(cursor.delay)
         keeps = options["deadLetterQueue"] or options["dlqAfterMaxRetries"]
         if status == "dlq" or (status == "failed" and keeps):
             error = ack.request["error"]

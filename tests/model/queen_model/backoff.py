@@ -14,6 +14,7 @@ class Delay:
     failures: int  # of the message, including this one; 0 if only `delayMs` applies
     requested_ms: int  # the longest `delayMs` of the call
     shown: Optional[tuple] = None  # (options, until) when `explain` last showed the end
+    settled: bool = False  # an ack without a lease has settled the message since
 
 
 def range_ms(options, failures):
@@ -25,6 +26,11 @@ def range_ms(options, failures):
     return floor(delay * (1 - options["retryJitter"])), ceil(delay)
 
 
+def settle(delay):
+    """The next message has not failed, so the delay shrinks to that of a first failure."""
+    delay.settled, delay.shown = True, None
+
+
 def end_of(delay, options):
     """The earliest and the latest end. The queue's current options may shorten a delay."""
     if not delay:
@@ -32,9 +38,10 @@ def end_of(delay, options):
     if delay.shown and delay.shown[0] == options:
         return delay.shown[1], delay.shown[1]
     at_ack = range_ms(delay.options, delay.failures)
-    shortest, longest = map(min, at_ack, range_ms(options, delay.failures))
+    failures = min(delay.failures, 1) if delay.settled else delay.failures
+    shortest, longest = map(min, at_ack, range_ms(options, failures))
     # Of several delays in one call only the longest is kept, so a shorter `delayMs` may be lost.
-    if delay.requested_ms > at_ack[1] or options == delay.options:
+    if delay.requested_ms > at_ack[1] or (options == delay.options and not delay.settled):
         shortest = max(shortest, delay.requested_ms)
     longest = max(longest, delay.requested_ms)
     return delay.since + shortest * MILLISECOND, delay.since + longest * MILLISECOND
