@@ -71,6 +71,11 @@ bool key_table::lacks_bucket(const flow_key& key) const {
          refilling_ >= buckets_max_;
 }
 
+// A key that the policy used to name may be full before the unused keys are.
+time_us key_table::refilled_at(const flow_key& key) const {
+  return std::max(key.gate.full_at(), key.named ? 0 : unused_gate_.full_at());
+}
+
 standing key_table::standing_of(const flow_key& key) const {
   if (key.ready.empty())
     return standing::idle;
@@ -120,7 +125,7 @@ void key_table::list(flow_key& key) {
   if (key.state == standing::no_token)
     key.wake_at = key.gate.next_token_at();
   else if (key.refilling)
-    key.wake_at = key.gate.full_at();
+    key.wake_at = refilled_at(key);
   if (key.wake_at != 0)
     timers_.emplace(std::pair{key.wake_at, key.serial}, &key);
   if (key.spilled.done())
@@ -133,7 +138,7 @@ void key_table::list(flow_key& key) {
 void key_table::refresh(flow_key& key) {
   const bool was_open = key.state == standing::open;
   unlist(key);
-  if (key.refilling && key.gate.full_at() <= now_) {
+  if (key.refilling && refilled_at(key) <= now_) {
     key.refilling = false;
     --refilling_;
   }

@@ -109,6 +109,8 @@ private:
   void list(flow_key& key);
   flow_key::standing standing_of(const flow_key& key) const;
   bool lacks_bucket(const flow_key& key) const;
+  /// When the key's bucket no longer has to be remembered.
+  domain::time_us refilled_at(const flow_key& key) const;
   ranking* ranking_of(flow_key::standing state);
   void admit_waiting_for_bucket();
 

@@ -84,4 +84,16 @@ TEST_CASE("key table: a policy change does not refill an idle key's bucket") {
   CHECK(serve(keys, start + second / 2) == "a");
 }
 
+TEST_CASE("key table: a key that is no longer named keeps its tokens") {
+  auto policy = one_per_second;
+  policy.keys.push_back({.name = "a", .limits = {.rate = {1, 1000, 5}}});
+  key_table keys{policy, std::nullopt, 16};
+  keys.advance(start);
+  keys.change({.per_key = {.rate = {1, 1000, 5}}});
+  CHECK(keys.allowance(keys.at("a"), true) == 5);
+  CHECK(keys.allowance(keys.at("b"), true) == 1);
+  keys.advance(start + 4 * second);
+  CHECK(keys.find("a") == nullptr);
+}
+
 } // namespace key_table_test
