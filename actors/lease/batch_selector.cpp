@@ -154,18 +154,22 @@ result<batch_choice> batch_selector::select_filtered(
   auto selected = TRY(select_messages(filter, blocks, scope, limits));
   if (limits.newest_only)
     TRY(prefer_newer(filter, stored_, scope, from, selected, blocks));
+  if (selected.messages.empty())
+    return selected.scanned_end > from
+             ? batch_choice{skip_messages{selected.scanned_end}}
+             : batch_choice{nothing_deliverable{}};
   // A newer message may follow what was read.
-  bool may_have_newer = limits.newest_only && selected.first > from &&
-                        selected.scanned_end < deliverable_end;
-  if (!selected.messages.empty() && !may_have_newer)
-    return batch_choice{selected_batch{std::move(blocks), selected.first,
-                                       selected.end,
-                                       std::move(selected.messages)}};
-  auto skip_to =
-    selected.messages.empty() ? selected.scanned_end : selected.first;
-  if (skip_to > from)
-    return batch_choice{skip_messages{skip_to}};
-  return batch_choice{nothing_deliverable{}};
+  if (limits.newest_only && selected.scanned_end < deliverable_end) {
+    if (selected.first > from)
+      return batch_choice{skip_messages{selected.first}};
+    auto newer = TRY(find_newer(filter, stored_, scope, selected.scanned_end,
+                                deliverable_end));
+    if (newer)
+      return batch_choice{skip_messages{*newer}};
+  }
+  return batch_choice{selected_batch{std::move(blocks), selected.first,
+                                     selected.end,
+                                     std::move(selected.messages)}};
 }
 
 } // namespace queen::actors

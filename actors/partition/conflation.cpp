@@ -1,6 +1,7 @@
 #include "actors/partition/conflation.hpp"
 
 #include "actors/domain/replay_origin.hpp"
+#include "actors/partition/message_range.hpp"
 
 #include <algorithm>
 
@@ -11,6 +12,9 @@ using domain::offset_t;
 namespace {
 
 constexpr offset_t searched_messages_max = 100'000;
+// The search for a newer message takes one turn of the lease.
+constexpr offset_t lookahead_messages_max = 16'384;
+constexpr uint64_t lookahead_bytes_max = 16 << 20;
 
 /// The offset from which ordinary messages are newer than this one.
 result<offset_t> newer_from(const domain::message_view& message) {
@@ -117,6 +121,33 @@ result<void> prefer_newer(const group_filter& filter,
   selected.end = offset + 1;
   blocks = {block};
   return {};
+}
+
+result<std::optional<offset_t>> find_newer(const group_filter& filter,
+                                           const block_reader& stored,
+                                           const filter_scope& scope,
+                                           offset_t from, offset_t until) {
+  until = std::min(until, from + lookahead_messages_max);
+  std::optional<offset_t> newer;
+  std::optional<error> failure;
+  uint64_t bytes = 0;
+  stored.forward(from, [&](const domain::block_ptr& block) {
+    for_each_message(block, from, until, [&](const block_message& candidate) {
+      const auto message = candidate.view();
+      auto accepted = filter.accepts(*block, message, scope);
+      if (!accepted)
+        failure = accepted.reason();
+      else if (*accepted && message.replay_of.empty())
+        newer = candidate.offset;
+      return !failure && !newer;
+    });
+    bytes += block->bytes();
+    return !failure && !newer && block->end() < until &&
+           bytes < lookahead_bytes_max;
+  });
+  if (failure)
+    return *failure;
+  return newer;
 }
 
 } // namespace queen::actors

@@ -1,5 +1,6 @@
-// Finds the newest message for a conflating group when the partition ends with
-// a replayed dead letter. Such a copy is as old as its original.
+// Finds the newest message for a conflating group when that need not be the
+// partition's last: the group has a filter, or the partition ends with a
+// replayed dead letter. Such a copy is as old as its original.
 
 #pragma once
 
@@ -22,5 +23,14 @@ result<void> prefer_newer(const group_filter& filter,
                           const block_reader& stored, const filter_scope& scope,
                           domain::offset_t from, selection& selected,
                           std::vector<domain::block_ptr>& blocks);
+
+/// The first message in [from, until) that the group accepts and that is not a
+/// copy, so it is newer than all before `from`. The search is bounded, and
+/// finds nothing if it is inconclusive.
+result<std::optional<domain::offset_t>> find_newer(const group_filter& filter,
+                                                   const block_reader& stored,
+                                                   const filter_scope& scope,
+                                                   domain::offset_t from,
+                                                   domain::offset_t until);
 
 } // namespace queen::actors

@@ -88,6 +88,44 @@ TEST_CASE("a conflating group gets only the newest message that it accepts") {
   CHECK(f.selected() == offsets{1});
 }
 
+TEST_CASE("a conflating group looks for a newer match after what was read") {
+  fixture f;
+  f.group.conflation = true;
+  f.group.where = "data = 1";
+  f.push({{"a", "1"}, {"b", "0"}});
+  f.push({{"c", "0"}});
+  auto select_from_first_block = [&] {
+    f.read.blocks.resize(1);
+    return f.select();
+  };
+  auto delivers_oldest = [&] {
+    return std::get<selected_batch>(select_from_first_block()).from == 0;
+  };
+  CHECK(delivers_oldest());
+  SECTION("and skips to it, unless it is delayed") {
+    f.push({{"d", "0"}, {"e", "1"}});
+    CHECK(std::get<skip_messages>(select_from_first_block()).offset == 4);
+    f.read.deliverable_end = 4;
+    CHECK(delivers_oldest());
+  }
+  SECTION("a replayed copy is not newer") {
+    f.push({{"d", "1"}}, encode(replay_origin{}));
+    CHECK(delivers_oldest());
+  }
+  SECTION("an unreadable message may be the newest") {
+    f.push({{"d", "{"}});
+    f.read.blocks.resize(1);
+    CHECK_FALSE(f.selector.select(f.terms, f.read, {"q", "p", 0}));
+  }
+  SECTION("the search ends after 16,384 messages") {
+    const size_t between = GENERATE(16'382, 16'383);
+    f.push({between, {"d", "0"}});
+    f.push({{"e", "1"}});
+    CHECK(std::holds_alternative<skip_messages>(select_from_first_block()) ==
+          (between == 16'382));
+  }
+}
+
 TEST_CASE("the cursor skips a range in which the filter accepts nothing") {
   fixture f;
   f.push({{"a", "0"}, {"b", "2"}});
