@@ -7,6 +7,9 @@ from .core import SECOND
 from .cursors import has_foreign_copy, pending, position
 from .state import Cursor
 
+# One pop filters about 1 MiB of a partition, which includes the overhead of its rows.
+FILTERED_BYTES_MIN = 900_000
+
 
 @dataclass
 class Offer:
@@ -14,6 +17,7 @@ class Offer:
     optional: bool = False  # the contract also allows the partition to deliver nothing
     isolated: bool = False  # the first message must be alone in its pop
     has_gaps: bool = False  # copies for other groups lie between, and take room in a batch
+    is_long: bool = False  # the filter may not reach the end in one pop
     exhausted: object = None  # a message that has reached the delivery limit
 
     @property
@@ -42,6 +46,9 @@ def offer(state, partition, group, subscription):
         return Offer()
     messages = pending(partition, group, subscription)
     result = Offer(has_gaps=has_foreign_copy(partition, group, subscription))
+    if messages and subscription.filters:
+        rest = partition.messages[position(partition, group, subscription) :]
+        result.is_long = sum(each.size for each in rest) > FILTERED_BYTES_MIN
     if messages and 0 < options["deliveryLimit"] <= cursor.expiries.get(messages[0].offset, 0):
         result.exhausted = messages.pop(0)
 
@@ -67,6 +74,9 @@ def offer(state, partition, group, subscription):
             # A copy may be dropped if the partition has or had a newer message.
             age = original_of(messages[0]).sequence
             result.optional |= any(original_of(each).sequence > age for each in partition.messages)
+            # The broker cannot tell whether a removed message was a copy too.
+            removed = partition.messages[: partition.start]
+            result.optional |= any(each.sequence > age for each in removed)
     result.optional |= latest > state.now
     result.messages = messages
     result.isolated = bool(messages) and messages[0].offset < cursor.isolated_until
@@ -90,5 +100,5 @@ def legal_sizes(offered, cursor, budget):
     sizes = {min(budget, len(offered.messages)), min(budget, again)}
     # Retention may have removed the messages that were to be redelivered.
     overtaken = cursor.offset < min(cursor.delivered_until, offered.messages[0].offset)
-    may_be_short = offered.optional or offered.has_gaps or overtaken
+    may_be_short = offered.optional or offered.has_gaps or offered.is_long or overtaken
     return set(range(1, max(sizes) + 1)) if may_be_short else sizes
