@@ -232,6 +232,8 @@ void consumer_group_impl::on_subscription_changed(
     event.subscription, event.index, oldest_long_poll(), context_->now()));
   if (identity_.group != domain::queue_mode_group && !subscription_.creating())
     state_.start_scan();
+  // The group may now start before the delayed message that it waited for.
+  state_.end_delays(context_->now());
   run_actions();
 }
 

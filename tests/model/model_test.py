@@ -92,6 +92,22 @@ def test_completing_a_waiting_message_shortens_its_backoff_to_the_first_delay(qu
     assert statuses == [200, 200, 204, 200]
 
 
+def test_a_recreated_group_does_not_wait_for_the_delay_of_a_later_message(queend, tmp_path):
+    def push(name):
+        item = {"queue": "q", "partition": "p", "transactionId": name, "payload": 0}
+        return {"op": "push", "items": [item]}
+
+    pop = {"op": "pop", "queue": "q", "group": "g0", "batch": 1}
+    steps = [
+        {"op": "configure", "queue": "q", "options": {"delayedProcessing": 5}},
+        *(push("due"), {"op": "advance", "ms": 60_000}, push("delayed")),
+        pop | {"start": 3},
+        {"op": "delete_group", "queue": "q", "group": "g0"},
+        pop | {"start": "all"},
+    ]
+    assert run_script(queend, steps, tmp_path)[-1][4]["messages"][0]["transactionId"] == "due"
+
+
 def test_a_timer_that_a_full_queue_refused_fires_once_erasure_has_made_room(queend, tmp_path):
     options = {"maxStoredBytes": MIB, "maxWaitTimeSeconds": 30, "dedupWindowSeconds": 0}
     target = {"queue": "q", "timerKey": "t0"}
