@@ -33,8 +33,9 @@ void key_table::change(domain::flow_policy policy) {
   std::vector<flow_key*> all;
   for (auto& [name, key] : keys_) {
     unlist(key);
-    const bool differs = key.refilling || key.named;
+    const bool was_named = key.named;
     configure(key);
+    const bool differs = key.refilling || was_named || key.named;
     key.gate.change(limits_of(policy_, name), now_);
     refilling_ -= key.refilling ? 1 : 0;
     key.refilling = differs;

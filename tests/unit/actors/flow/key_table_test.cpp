@@ -96,4 +96,15 @@ TEST_CASE("key table: a key that is no longer named keeps its tokens") {
   CHECK(keys.find("a") == nullptr);
 }
 
+TEST_CASE("key table: a newly named key refills to its own burst") {
+  key_table keys{one_per_second, std::nullopt, 16};
+  keys.advance(start);
+  add_candidate(keys, "a");
+  keys.change({.keys = {{.name = "a", .limits = {.rate = {1, 1000, 5}}}}});
+  keys.advance(start + 4 * second - 1);
+  CHECK_FALSE(keys.buckets_are_full());
+  keys.advance(start + 4 * second);
+  CHECK(keys.buckets_are_full());
+}
+
 } // namespace key_table_test
