@@ -2,7 +2,7 @@
 
 from datetime import datetime, timezone
 
-from . import background, idle_partitions, size_limit
+from . import background, idle_partitions, retention, size_limit
 from .core import MILLISECOND, microseconds, parse_time, require, step_kind
 
 YEAR_MS = 365 * 86400 * 1000
@@ -35,7 +35,7 @@ def generate_advance(random, context):
 def advance(context, step):
     state = context.state
     end, is_long = state.now + step["ms"] * MILLISECOND, step["ms"] >= LONG_MS
-    queues = state.queues.values() if is_long else []
+    queues = [each for each in state.queues.values() if is_long and retention.is_due(state, each)]
     erasable = {queue: size_limit.overdue_bytes(state, queue) for queue in queues}
     idle = {p: len(p.messages) for queue in queues for p in idle_partitions.removable(state, queue)}
     for _ in range(STOPS_MAX):

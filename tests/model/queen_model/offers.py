@@ -32,9 +32,19 @@ def original_of(message):
     return message
 
 
-def conflate(messages):
+def age_in(partition, message):
+    """An original from another partition is placed by its time, after messages of equal time."""
+    original = original_of(message)
+    if original is message or original in partition.messages:
+        return original.sequence
+    earlier = partition.messages[: message.offset]
+    ties = [each.sequence for each in earlier if each.created_at == original.created_at]
+    return max([original.sequence, *ties])
+
+
+def conflate(partition, messages):
     """A replayed copy is as old as its original, so it never hides a newer message."""
-    newest = max(messages, key=lambda each: (original_of(each).sequence, each.offset))
+    newest = max(messages, key=lambda each: (age_in(partition, each), each.offset))
     return [newest]
 
 
@@ -69,7 +79,7 @@ def offer(state, partition, group, subscription):
         result.optional = bool(first) and young(first, "windowBuffer")
     messages = [each for each in messages if not young(each, "delayedProcessing")]
     if messages and subscription.conflation:
-        messages = conflate(messages)
+        messages = conflate(partition, messages)
         if messages[0].replay_of:
             # A copy may be dropped if the partition has or had a newer message.
             age = original_of(messages[0]).sequence

@@ -16,6 +16,12 @@ def age_limits(options):
     return min(filter(None, limits), default=0), completed
 
 
+def is_due(state, queue):
+    """Raising the retention postpones the erasure of removed messages by as much."""
+    shortest_age = min(filter(None, age_limits(queue.options)), default=0)
+    return queue.configured_at + shortest_age * SECOND <= state.now
+
+
 def older_than(state, partition, seconds):
     return sum(each.created_at + seconds * SECOND <= state.now for each in partition.messages)
 
