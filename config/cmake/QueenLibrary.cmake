@@ -93,7 +93,7 @@ function(queen_test_run name)
   add_test(NAME ${name} COMMAND ${T_COMMAND})
   set(seconds_max 600) # the slowest takes 90
   if(QUEEN_SANITIZE)
-    set(seconds_max 3600) # `sim` takes 1,800 on shared cores
+    set(seconds_max 3600) # `sim` can exceed 1,800 on shared cores
   endif()
   set_tests_properties(${name} PROPERTIES LABELS "${T_LABELS}"
     ENVIRONMENT "${T_ENVIRONMENT}" TIMEOUT ${seconds_max})
