@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 # Lines and function names are what a backtrace and a profile need; all of -g
 # takes a third more of the compiler's time.
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "")
-project(queen VERSION 0.8.0 LANGUAGES CXX)
+project(queen VERSION 0.9.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
