@@ -1,5 +1,5 @@
 // A consumer group's flow policy on one queue: its limits, and the order in
-// which its keys are served (docs/design/flow.md).
+// which its keys are served (docs/design/runtime.md).
 
 #pragma once
 

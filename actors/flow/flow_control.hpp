@@ -1,6 +1,6 @@
 // Enforces a consumer group's flow policy on the leader: which deliverable
 // partition a pop may claim next, and for how many messages
-// (docs/design/flow.md). Pure, except that it looks up partition names.
+// (docs/design/runtime.md). Pure, except that it looks up partition names.
 
 #pragma once
 

@@ -2,7 +2,7 @@
 // retention, idle partitions, expired rows and abandoned leases. It scans the
 // time indexes that apply maintains, a bounded amount per step, and returns the
 // effects that delete the data. Reads only committed state. See
-// docs/design/retention.md.
+// docs/design/storage.md.
 
 #pragma once
 

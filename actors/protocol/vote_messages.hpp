@@ -37,7 +37,7 @@ using sync_hold_ptr = std::shared_ptr<const sync_hold>;
 /// The outcome of the vote. An abort releases the participant's reservations. A
 /// commit is sent only to participants that fold it into planned state; the
 /// others keep their reservations until the entry has applied
-/// (docs/design/reservations.md).
+/// (docs/design/transactions.md).
 struct decided {
   sequence_number sequence = 0;
   bool committed = false;

@@ -1,7 +1,7 @@
 // The clock by which a Raft group expires leases and locks and fires timers, as
-// seen by this node (docs/design/time.md). It advances with the steady clock,
-// is handed from leader to leader, and is slewed towards the voters' wall
-// clocks. Thread-safe; reading it takes no lock.
+// seen by this node (docs/design/replication.md). It advances with the steady
+// clock, is handed from leader to leader, and is slewed towards the voters'
+// wall clocks. Thread-safe; reading it takes no lock.
 
 #pragma once
 

@@ -1,6 +1,6 @@
-// Executes `commit_steps` (docs/design/steps.md). The steps of a request are
-// prepared together and form a series, which one transaction actor decides in
-// order. The request's pop follows when the last step is decided. Use only
+// Executes `commit_steps` (docs/design/transactions.md). The steps of a request
+// are prepared together and form a series, which one transaction actor decides
+// in order. The request's pop follows when the last step is decided. Use only
 // inside the tenant group's activation.
 
 #pragma once

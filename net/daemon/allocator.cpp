@@ -1,6 +1,6 @@
 // How jemalloc serves this process (its manual, "TUNING"). What one thread
 // allocates another one frees, all the time: jemalloc takes that better than
-// libc's allocator or mimalloc (docs/design/request-cost.md).
+// libc's allocator or mimalloc (docs/design/runtime.md).
 
 // Huge pages: fewer faults while memory grows. Few arenas: each has some of its
 // own, and an idle node should be small. A thread of jemalloc's gives free

@@ -1,5 +1,5 @@
 // What a queue's options promise about age, on a real node that has the
-// partition loaded, and after a crash (docs/design/retention.md).
+// partition loaded, and after a crash (docs/design/storage.md).
 
 #include "tests/support/broker.hpp"
 

@@ -1,5 +1,5 @@
 // Maintains the accounts of queues that have a size limit or remove idle
-// partitions (docs/design/job-queues.md).
+// partitions (docs/design/storage.md).
 
 #include "actors/replication/applier/apply_effects.hpp"
 
