@@ -246,6 +246,15 @@ bool known(const std::string& name) {
   });
 }
 
+// Read by queenctl and by the manual's programs, which often share a shell or
+// an environment file with a node.
+bool is_client_variable(std::string_view name) {
+  constexpr std::string_view names[] = {"QUEEN_URL", "QUEEN_SERVER",
+                                        "QUEEN_TOKEN", "QUEEN_TOKEN_FILE",
+                                        "QUEEN_CONFIG"};
+  return std::find(std::begin(names), std::end(names), name) != std::end(names);
+}
+
 // -- rules between settings ---------------------------------------------------
 
 std::string accepted_by(std::string_view name) {
@@ -277,6 +286,8 @@ std::string conflict(const settings& s) {
     return "QUEEN_TENANCY_HEADER=true would let any client choose any tenant; "
            "set QUEEN_KV_TRUSTED_PROXY=true if a proxy sets x-queen-tenant, or "
            "JWT_TENANT_CLAIM if tokens carry the tenant";
+  if (s.jwt_enabled && s.jwt_scope_claim.empty())
+    return "JWT_SCOPE_CLAIM=: must be the name of a claim";
   if (s.encryption_key.empty() && !s.encryption_key_accepted.empty())
     return "QUEEN_ENCRYPTION_KEY_ACCEPTED needs QUEEN_ENCRYPTION_KEY";
   if (s.raft_token.empty() && !s.raft_token_accepted.empty())
@@ -360,7 +371,8 @@ result<settings> read_settings(const environment& variables) {
   if (auto why = conflict(out); !why.empty())
     return error{errc::bad_setting, why};
   for (auto& [name, value] : from)
-    if (name.rfind("QUEEN_", 0) == 0 && !known(name))
+    if (name.rfind("QUEEN_", 0) == 0 && !known(name) &&
+        !is_client_variable(name))
       out.warnings.push_back(
         fmt::format("unknown setting {} is ignored; did you mean {}?", name,
                     nearest(name)));

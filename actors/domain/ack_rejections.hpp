@@ -8,13 +8,18 @@
 namespace queen::domain::ack_rejection {
 
 inline constexpr std::string_view invalid_lease = "invalid or expired lease";
-/// Followed by the name of the lease's group.
+/// Followed by the quoted name of the lease's group, and advice.
 inline constexpr std::string_view wrong_group =
   "invalid or expired lease: it belongs to consumerGroup ";
+/// Replaces `wrong_group` for a client that may not see the group's name.
+inline constexpr std::string_view hidden_group =
+  "invalid or expired lease: it belongs to another consumer group";
 inline constexpr std::string_view not_in_batch =
   "the message is not in the batch of this lease";
 inline constexpr std::string_view already_committed =
   "the message is already committed";
+/// Only in a strict transaction.
+inline constexpr std::string_view no_effect = "the ack moves no cursor";
 inline constexpr std::string_view no_cursor =
   "unresolvable: the group has no cursor on this partition";
 inline constexpr std::string_view no_message =
@@ -22,7 +27,7 @@ inline constexpr std::string_view no_message =
 inline constexpr std::string_view unknown_partition = "unknown partition";
 
 constexpr std::string_view code_of(std::string_view text) {
-  if (text.starts_with(wrong_group))
+  if (text.starts_with(wrong_group) || text == hidden_group)
     return "wrong_group";
   if (text == invalid_lease)
     return "invalid_lease";

@@ -18,5 +18,7 @@ inline constexpr format_level approximate_counts_level = 7;
 inline constexpr format_level reply_details_level = 7;
 /// The log records how far the cluster clock lags.
 inline constexpr format_level recorded_lag_level = 7;
+/// A pop's reply marks the batches that follow a lease expiry.
+inline constexpr format_level expiry_mark_level = 8;
 
 } // namespace queen::domain

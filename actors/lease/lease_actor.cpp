@@ -511,6 +511,7 @@ void lease_impl::grant(const claim& request, selected_batch batch,
   if (can_reply_with_details(*context_))
     out.popped.retries =
       messages.front().offset == batch.from ? granted.retries : 0;
+  out.popped.after_expiry = granted.after_expiry && can_mark_expiry(*context_);
   std::vector<offset_t> delivered;
   if (messages.size() != batch.end - batch.from)
     for (auto& message : messages)

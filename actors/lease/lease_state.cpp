@@ -250,7 +250,7 @@ ack_result lease_state::check_ack(const transaction& request,
   }
   if (*offset < row_->cursor) {
     bool inside = fence_holds && *offset >= row_->batch_start;
-    if (completes && (!atomic || !has_lease || inside)) {
+    if (completes && !request.strict && (!atomic || !has_lease || inside)) {
       out = {};
       out.success = out.noop = true;
       return out;
@@ -294,6 +294,13 @@ lease_state::prepare_acks(const transaction& request,
       effective.push_back({out.acks.size(), item, *resolved, ack.status});
     out.acks.push_back(std::move(checked));
   }
+  if (request.strict && !effective.empty())
+    if (auto item = first_without_effect(effective, options, now)) {
+      out.reason = abort_reason::rejected_ack;
+      out.failed_item = *item;
+      out.error = ack_rejection::no_effect;
+      return out;
+    }
   if (!effective.empty()) {
     auto cursor =
       apply_acks(request, effective, options, now, keeps_errors, out);
@@ -390,6 +397,23 @@ lease_state::progress_of(const std::vector<resolved_ack>& acks,
       out.dead_lettered.emplace(offset, ack);
   }
   return out;
+}
+
+// The first ack that could be committed again with the same result. One that
+// finishes its message must get the cursor past it. One that asks for a
+// redelivery must move the cursor or end a live lease.
+std::optional<uint32_t>
+lease_state::first_without_effect(const std::vector<resolved_ack>& acks,
+                                  const queue_options& options,
+                                  time_us now) const {
+  const auto cursor = progress_of(acks, options).cursor;
+  for (auto& ack : acks) {
+    const bool finishes =
+      ack.status == ack_status::completed || ack.status == ack_status::dlq;
+    if (finishes ? ack.offset >= cursor : cursor == row_->cursor && !live(now))
+      return ack.item;
+  }
+  return std::nullopt;
 }
 
 cursor_record lease_state::row_after(const ack_progress& progress) const {
@@ -620,6 +644,8 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
     same_message && request.delivery_limit != 0 ? expired_deliveries() : 0;
   bool suspect = request.delivery_limit != 0 && request.from < suspect_end();
   next.suspect_end = suspect && request.isolates ? suspect_end() : 0;
+  out.after_expiry = suspect || next.expired > 0 ||
+                     (!closed.nil() && request.from < next.batch_end);
   if (!same_message) {
     next.retries = 0;
     next.last_error.clear();

@@ -145,6 +145,7 @@ public:
     domain::offset_t seen_below = 0; // before this delivery
     uint32_t attempt = 1;            // of messages below it
     uint32_t retries = 0;            // spent by the first message
+    bool after_expiry = false;       // an earlier lease on the batch expired
   };
   grant_result grant(const claim_grant& request) const;
 
@@ -202,6 +203,10 @@ private:
                                        const resolved_ack& ack) const;
   ack_progress progress_of(const std::vector<resolved_ack>& acks,
                            const domain::queue_options& options) const;
+  std::optional<uint32_t>
+  first_without_effect(const std::vector<resolved_ack>& acks,
+                       const domain::queue_options& options,
+                       domain::time_us now) const;
   domain::cursor_record row_after(const ack_progress& progress) const;
   void apply_retry_delay(domain::cursor_record& row,
                          const domain::transaction& request,

@@ -1,4 +1,4 @@
-// Whether replies may carry the optional fields of `reply_details_level`.
+// Whether replies may carry the optional fields of later format levels.
 
 #pragma once
 
@@ -11,6 +11,11 @@ namespace queen::actors {
 /// standalone node never encodes it.
 inline bool can_reply_with_details(const group_context& context) {
   return !context.clustered() || context.can_write(domain::reply_details_level);
+}
+
+/// Whether a pop's reply may set `after_expiry`. Replies raise no level.
+inline bool can_mark_expiry(const group_context& context) {
+  return !context.clustered() || context.can_write(domain::expiry_mark_level);
 }
 
 } // namespace queen::actors

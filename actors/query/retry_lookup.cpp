@@ -73,6 +73,9 @@ batch_of(const store& from, const lease_row& row, const uuid& lease_id,
   // A batch never mixes redelivered and new messages.
   out.seen_below = cursor->batch_end;
   out.attempt = cursor->redeliveries;
+  // The row records expiries only for a queue with a delivery limit.
+  out.after_expiry =
+    cursor->expired > 0 || cursor->batch_start < cursor->suspect_end;
   auto group = stored_subscription(from, queue->tenant, queue->name, row.group);
   auto filter =
     group ? group_filter{*group, from.payload_key} : group_filter{row.group};

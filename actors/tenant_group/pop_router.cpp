@@ -82,6 +82,9 @@ pop_router::find_stored(const domain::pop& pop) const {
   if (!can_reply_with_details(*context_))
     for (auto& popped : batch->partitions)
       popped.retries.reset();
+  if (!can_mark_expiry(*context_))
+    for (auto& popped : batch->partitions)
+      popped.after_expiry = false;
   return stored;
 }
 

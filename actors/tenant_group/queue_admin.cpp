@@ -46,8 +46,23 @@ queue_admin::check_options(const domain::configure_queue& command) {
   return {};
 }
 
+// A queue that only an unfinished push has planned is stored here, because that
+// push may still abort.
+void queue_admin::keep_unchanged(queue_table::entry& queue,
+                                 domain::reply_to client) {
+  domain::configure_reply reply{queue.record, false};
+  if (queue.stored || queue.configured)
+    return log_.reply_after_barrier(std::move(client), std::move(reply));
+  queue.configured = true;
+  std::vector<domain::effect> effects{domain::put_queue{queue.record, false}};
+  log_.append(std::move(effects), std::move(client), std::move(reply));
+}
+
 void queue_admin::configure(const domain::configure_queue& command,
                             domain::reply_to client) {
+  auto known = queues_.find(command.tenant, command.queue);
+  if (known && command.create_only)
+    return keep_unchanged(*known, std::move(client));
   const bool encrypts = enables_encryption(command);
   if (encrypts && !context_->store->payload_key)
     return client(error{errc::bad_option,
@@ -55,7 +70,6 @@ void queue_admin::configure(const domain::configure_queue& command,
                         "which is not set on the leader"});
   if (auto valid = check_options(command); !valid)
     return log_.reply_after_barrier(std::move(client), valid.reason());
-  auto known = queues_.find(command.tenant, command.queue);
   auto before = known ? std::optional{known->record} : std::nullopt;
   auto& record = queues_.configure(command, context_->now()).record;
   const bool relabelled = before && labels_of(*before) != labels_of(record);
@@ -70,8 +84,10 @@ void queue_admin::configure(const domain::configure_queue& command,
   if (encrypts)
     effects.emplace_back(
       domain::check_payload_key{encrypt_text("queen", *context_)});
-  log_.append(std::move(effects), std::move(client),
-              domain::configure_reply{record});
+  domain::configure_reply reply{record};
+  if (command.create_only)
+    reply.created = true;
+  log_.append(std::move(effects), std::move(client), std::move(reply));
 }
 
 void queue_admin::erase(const domain::delete_queue& command,

@@ -187,6 +187,8 @@ void sequencer::spawn_query(request received) {
 
 template <>
 void sequencer::execute(const domain::transaction& command, request received) {
+  if (command.strict && !command.explain)
+    raise_level_for(*received.command, *context_, log_);
   auto state = planner_.begin(share_command(received, command),
                               std::move(received.client));
   if (planner_.plan_slice(state))
@@ -223,6 +225,8 @@ void sequencer::execute(const domain::extend_lease& command, request received) {
 template <>
 void sequencer::execute(const domain::configure_queue& command,
                         request received) {
+  if (command.create_only)
+    raise_level_for(*received.command, *context_, log_);
   queue_admin_.configure(command, std::move(received.client));
 }
 

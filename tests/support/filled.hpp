@@ -149,6 +149,18 @@ inline constexpr size_t members_of_7<domain::partition_row> = 3;
 template <>
 inline constexpr size_t members_of_7<domain::trim_partition> = 1;
 
+/// Members that came with level 8. They follow those of level 7.
+template <class T>
+inline constexpr size_t members_of_8 = 0;
+template <>
+inline constexpr size_t members_of_8<domain::transaction> = 1;
+template <>
+inline constexpr size_t members_of_8<domain::popped_partition> = 1;
+template <>
+inline constexpr size_t members_of_8<domain::configure_queue> = 1;
+template <>
+inline constexpr size_t members_of_8<domain::configure_reply> = 1;
+
 class filler {
 public:
   /// The digits of `pick` are the variants' alternatives, the outermost first:
@@ -185,6 +197,7 @@ private:
       x = domain::make_uuid_v7(1, next_ += 1000, 7);
     } else {
       auto end = boost::pfr::tuple_size_v<T> -
+                 (upto_ < 8 ? members_of_8<T> : 0) -
                  (upto_ < 7 ? members_of_7<T> : 0) -
                  (upto_ < 3   ? later_members<T>
                   : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)

@@ -82,6 +82,9 @@ struct popped_partition {
   /// The retries that the first message has spent; the others have spent none.
   /// Absent if a member could not read it.
   std::optional<uint32_t> retries = std::nullopt;
+  /// An earlier lease on these messages expired, so they may have crashed a
+  /// worker. False if a member could not read it.
+  bool after_expiry = false;
 };
 template <class Codec>
 void describe(Codec& field, popped_partition& x) {
@@ -92,6 +95,7 @@ void describe(Codec& field, popped_partition& x) {
   field(x.seen_below);
   field(x.attempt);
   field.since(7, x.retries);
+  field.since(8, x.after_expiry);
 }
 
 /// The key that is named after a leased partition.

@@ -29,6 +29,7 @@ struct configure_queue {
   std::optional<std::string> name_space, task; // "" resets
   std::vector<option_change> options;
   std::string principal;
+  bool create_only = false; // an existing queue stays as it is
 };
 template <class Codec>
 void describe(Codec& field, configure_queue& x) {
@@ -39,14 +40,17 @@ void describe(Codec& field, configure_queue& x) {
   field(x.task);
   field(x.options);
   field.since(5, x.principal);
+  field.since(8, x.create_only);
 }
 
 struct configure_reply {
   queue_record queue;
+  std::optional<bool> created = std::nullopt; // only for `create_only`
 };
 template <class Codec>
 void describe(Codec& field, configure_reply& x) {
   field(x.queue);
+  field.since(8, x.created);
 }
 
 struct delete_queue {

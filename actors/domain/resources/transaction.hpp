@@ -49,6 +49,9 @@ struct transaction {
   /// The reply has counts instead of the results of acks and pushes, and does
   /// not echo written values.
   bool short_reply = false;
+  /// An ack without effect aborts the transaction, even a repeated one inside a
+  /// live batch.
+  bool strict = false;
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {
@@ -66,6 +69,7 @@ void describe(Codec& field, transaction& x) {
   field.since(2, x.removed);
   field.since(5, x.principal);
   field.since(7, x.short_reply);
+  field.since(8, x.strict);
 }
 
 /// Why a transaction wrote nothing.

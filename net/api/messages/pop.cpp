@@ -125,6 +125,8 @@ void read_timing(query_reader& in, domain::pop& out) {
       out.number("retryCount", &message == &partition.messages.front()
                                  ? *partition.retries
                                  : 0);
+    if (partition.after_expiry)
+      out.boolean("afterExpiry", true);
     out.end_object();
   }
 }
@@ -186,6 +188,17 @@ void write_retry_counts(json_writer& out, const domain::pop_reply& reply) {
   out.key("retryCounts").begin_array();
   for (auto& popped : reply.partitions)
     out.number(popped.retries.value_or(0));
+  out.end_array();
+}
+
+/// For frames, like the retry counts.
+void write_expiry_marks(json_writer& out, const domain::pop_reply& reply) {
+  if (std::none_of(reply.partitions.begin(), reply.partitions.end(),
+                   [](auto& popped) { return popped.after_expiry; }))
+    return;
+  out.key("afterExpiry").begin_array();
+  for (auto& popped : reply.partitions)
+    out.boolean(popped.after_expiry);
   out.end_array();
 }
 
@@ -304,6 +317,7 @@ http_response render_frames(const domain::command& command,
   metadata.begin_object().boolean("frames", true);
   write_pop_fields(metadata, std::get<domain::pop>(command), *reply);
   write_retry_counts(metadata, *reply);
+  write_expiry_marks(metadata, *reply);
   metadata.end_object();
   auto frames = encode_pop_frames(*reply, metadata.take());
   if (!frames)
@@ -373,6 +387,7 @@ Message = {
   consumerGroup: text
   deliveryAttempt: int
   retryCount?: int "the retries that failed acks have spent on this message in this group"
+  afterExpiry?: bool "true if an earlier lease on this message expired: it may have crashed its worker"
   replayOf?: ReplayOf "the original message, if this is a replayed dead letter"
 }
 HeldBack = {

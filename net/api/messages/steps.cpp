@@ -32,7 +32,7 @@ http_response reject_step(size_t index, const transaction_problem& problem) {
 }
 
 std::optional<transaction_problem>
-read_step(json_value object, const request_context& request,
+read_step(json_value object, bool strict, const request_context& request,
           const limits& bounds, id_source& ids, domain::step& step) {
   domain::transaction empty;
   empty.request_id = ids.next();
@@ -44,6 +44,7 @@ read_step(json_value object, const request_context& request,
         "bad_request",
         "idempotencyKey must have 1 to 255 printable characters"};
   step.body = empty;
+  step.body.strict = strict;
   auto problem = read_transaction_body(object, request, bounds, ids, step.body);
   if (!problem || !problem->failed_index)
     return problem;
@@ -118,13 +119,16 @@ parsed<domain::commit_steps> parse_steps(const request_context& request,
   if (objects.empty() || objects.size() > steps_max)
     return error{errc::bad_request, "steps must have 1 to " +
                                       std::to_string(steps_max) + " elements"};
+  fields in{body, {}};
+  const bool strict = in.optional_boolean("strict").value_or(false);
+  TRY(in.status());
   domain::commit_steps command;
   command.tenant = request.tenant;
   command.steps.resize(objects.size());
   size_t kv_keys = 0;
   for (size_t i = 0; i < objects.size(); ++i) {
     if (auto problem =
-          read_step(objects[i], request, bounds, ids, command.steps[i]))
+          read_step(objects[i], strict, request, bounds, ids, command.steps[i]))
       return reject_step(i, *problem);
     kv_keys += kv_keys_of(command.steps[i].body);
     if (kv_keys > steps_kv_keys_max)
@@ -172,6 +176,7 @@ http_response render_steps(const domain::commit_steps& command,
 constexpr std::string_view steps_schemas = R"(
 Steps = {
   steps: [StepTransaction] "1 to 256; each is atomic, and they are decided in order"
+  strict?: bool | null "the default for all steps; unlike a step's own, it may differ when a step is resent"
   next?: NextPop | null
 }
 StepTransaction = {
@@ -180,6 +185,7 @@ StepTransaction = {
   requiredLeases?: [text] | null
   kv?: [KvOperation] | null
   timers?: [TimerOperation] | null
+  strict?: bool | null "rolls the step back with rejected_ack if an ack has no effect"
 }
 NextPop = {
   queue: text

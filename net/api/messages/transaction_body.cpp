@@ -40,9 +40,9 @@ public:
         timers.elements.empty() && binary_pushes_.empty())
       return transaction_problem{
         "bad_request", "one of operations, kv and timers must not be empty"};
-    if (!check_types(operations.elements) || !read_leases(root) ||
-        !read_operations(operations.elements) || !read_kv(kv.elements) ||
-        !read_timers(timers.elements))
+    if (!check_types(operations.elements) || !read_strict(root) ||
+        !read_leases(root) || !read_operations(operations.elements) ||
+        !read_kv(kv.elements) || !read_timers(timers.elements))
       return std::move(problem_);
     if (out_.pushes.empty())
       out_.pushes.swap(binary_pushes_);
@@ -79,6 +79,17 @@ private:
                       "transaction supports only push and ack operations");
       ack_count_ += is_ack ? 1 : 0;
     }
+    return true;
+  }
+
+  bool read_strict(json_value root) {
+    auto strict = root.present("strict");
+    if (!strict)
+      return true;
+    auto value = strict->boolean();
+    if (!value)
+      return reject("bad_request", "strict must be true or false");
+    out_.strict = *value;
     return true;
   }
 

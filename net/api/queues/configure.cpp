@@ -196,9 +196,10 @@ void read_label(option_sources& sources, std::string_view name,
 
 void read_mode(fields& in, domain::configure_queue& out) {
   auto mode = in.optional_text("mode").value_or("merge");
-  if (mode != "merge" && mode != "replace")
-    in.fail("mode", "must be merge or replace");
+  if (mode != "merge" && mode != "replace" && mode != "create")
+    in.fail("mode", "must be merge, replace or create");
   out.replace = mode == "replace";
+  out.create_only = mode == "create";
 }
 
 parsed<domain::configure_queue> parse_configure(const request_context& request,
@@ -267,6 +268,8 @@ http_response render_configure(const domain::configure_reply& reply) {
     .text("storage", "segments")
     .key("options");
   write_options(out, queue.options);
+  if (reply.created)
+    out.boolean("created", *reply.created);
   if (const auto warnings = option_warnings(queue.options); !warnings.empty()) {
     out.key("warnings").begin_array();
     for (const auto& warning : warnings)
@@ -324,7 +327,7 @@ constexpr route configure_routes[] = {
      options?: {*: any} | null "members of QueueOptions; null resets an option"
      namespace?: text | null
      task?: text | null
-     mode?: 'merge' | 'replace' | null "replace also resets omitted options"
+     mode?: 'merge' | 'replace' | 'create' | null "replace also resets omitted options; create leaves an existing queue unchanged"
      leaseTime?: any
      retryLimit?: any})",
     .responses = R"(200: {
@@ -336,6 +339,7 @@ constexpr route configure_routes[] = {
      task: text
      storage: text
      options: QueueOptions
+     created?: bool "with mode create: whether this request created the queue"
      warnings?: [text] "options that are set but have no effect"})"}},
 };
 
