@@ -146,6 +146,14 @@ public:
   /// earlier is never durable without what came before it.
   virtual result<void> flush() = 0;
 
+  /// A store whose last write was torn opens at the state before that write, as
+  /// a trial that leaves its files untouched and is discarded when it closes.
+  /// Call this once the Raft log has been replayed over the store, and before
+  /// serving from it. `log_covers`: the log provably has every entry after the
+  /// store's last one. Errors: damaged if that proof is needed and missing;
+  /// io_failed.
+  virtual result<void> confirm_recovery(bool /*log_covers*/) { return {}; }
+
   /// Reads back every byte on disk against its checksum. The error names file
   /// and offset.
   virtual result<void> verify() = 0;
@@ -172,6 +180,8 @@ public:
   payload_key_ptr payload_key;
 
   /// Set before other threads read. A store in front of another passes it on.
+  /// The handler also gets the errors of background work that disable the
+  /// store.
   virtual void on_read_failure(read_failure_handler handler) {
     on_read_failure_ = std::move(handler);
   }
