@@ -147,12 +147,15 @@ public:
   virtual result<void> flush() = 0;
 
   /// A store whose last write was torn opens at the state before that write, as
-  /// a trial that leaves its files untouched and is discarded when it closes.
-  /// Call this once the Raft log has been replayed over the store, and before
-  /// serving from it. `log_covers`: the log provably has every entry after the
-  /// store's last one. Errors: damaged if that proof is needed and missing;
-  /// io_failed.
-  virtual result<void> confirm_recovery(bool /*log_covers*/) { return {}; }
+  /// a trial that leaves its files untouched. Call this once the Raft log has
+  /// been replayed over the store, and before writing to it. `log_covers`: the
+  /// log provably has every entry after the store's last one. Returns a notice
+  /// if a write was cut. Errors, after which the store may only be flushed and
+  /// closed: damaged if that proof is needed and missing; io_failed.
+  virtual result<std::optional<std::string>>
+  confirm_recovery(bool /*log_covers*/) {
+    return std::optional<std::string>{};
+  }
 
   /// Reads back every byte on disk against its checksum. The error names file
   /// and offset.

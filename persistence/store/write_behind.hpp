@@ -56,6 +56,10 @@ public:
   bool needs_drain() const override;
   result<void> drain() override { return send_down(); }
   result<void> flush() override;
+  result<std::optional<std::string>>
+  confirm_recovery(bool log_covers) override {
+    return below_->confirm_recovery(log_covers);
+  }
   result<void> verify() override { return below_->verify(); }
   result<void> checkpoint(const std::string& directory) override;
   result<void> replace_by(const std::string& directory) override;
