@@ -122,6 +122,9 @@ result<void> node::start() {
   TRY(parts_.disk->make_directory(settings_.directory));
   lock_ = TRY(parts_.disk->lock(settings_.directory));
   TRY(check_format());
+  // On a full disk, the spare segments are the space that the boot needs.
+  TRY(persistence::log::remove_spares(*parts_.disk,
+                                      settings_.directory + log_directory));
   TRY(remove_stale_snapshots());
   TRY(check_free_space());
   TRY(persistence::catch_read_failure([this] { return open_stores(); }));
@@ -249,6 +252,7 @@ result<std::vector<group_replay>> node::replay_log() {
   // segment costs as much as filling it with records.
   settings_.log.spares_max =
     settings_.checkpoint_bytes / settings_.log.segment_bytes + 1;
+  settings_.log.disk_high_percent = settings_.disk_high_percent;
   log_ = TRY(persistence::log::open(
     *parts_.disk, settings_.directory + log_directory, settings_.log, replay));
   if (auto cut = log_->cut_tail()) {
@@ -347,6 +351,7 @@ node::shared_actors node::spawn_shared() {
   out.writer = system_.spawn<io_actor<log_writer_actor>>([this](auto self) {
     return log_writer(self, log_.get(), log_stats_, parts_.fatal, &format_);
   });
+  log_writer_ = out.writer;
   out.checkpointer = blocking(store_flusher, parts_.fatal);
   out.store_writer = blocking(store_flusher, parts_.fatal);
   if (links_) {
@@ -359,7 +364,6 @@ node::shared_actors node::spawn_shared() {
     wiring.formats = formats_;
     wiring.open_store = parts_.open_store;
     wiring.pace = settings_.snapshots;
-    wiring.disk_full_percent = settings_.disk_high_percent;
     wiring.notice = parts_.notice;
     wiring.fatal = parts_.fatal;
     snapshots_ = blocking(snapshots, std::move(wiring));
@@ -401,6 +405,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.env = parts_.env;
   wiring.links = links_;
   wiring.formats = formats_;
+  wiring.member_fitness = fitness_;
   wiring.log_members = settings_.recover_members;
   wiring.tick_us = settings_.election_us / election_ticks;
   wiring.addresses =
@@ -474,6 +479,8 @@ std::vector<live_actor> node::core_actors() const {
 void node::set_storage_full(bool full) {
   for (auto& g : groups_)
     g->status->storage_full = full;
+  if (storage_full_.exchange(full) != full)
+    caf::anon_send(log_writer_, check_space{});
 }
 
 void node::transfer_leaderships() {

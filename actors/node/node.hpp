@@ -46,7 +46,7 @@ struct node_settings {
   /// Stores beyond this total size are not verified, so that the boot is quick.
   uint64_t verify_bytes_max = 32 << 20;
   uint64_t checkpoint_bytes = 256ull << 20;
-  /// Above this disk usage, snapshots from other nodes are rejected.
+  /// Above this disk usage, the log releases its spare segments.
   unsigned disk_high_percent = 85;
   persistence::log_options log;
   group_limits limits;
@@ -174,7 +174,8 @@ public:
   /// clocks.
   void tick();
 
-  /// Whether the disk is too full for writes that add data.
+  /// Whether the disk is too full for writes that add data. A full node is
+  /// unfit to lead.
   void set_storage_full(bool full);
   /// Transfers every leadership to another voter where possible. This only
   /// saves the peers an election timeout; it is not needed for safety.
@@ -225,6 +226,7 @@ private:
                                         const shared_actors& shared);
   applier_actor spawn_applier(uint32_t g, const shared_actors& shared);
   void learn_cluster();
+  fitness own_fitness() const;
   void on_peer_query(raft::node_id from, peer_query query);
 
   caf::actor_system& system_;
@@ -237,7 +239,10 @@ private:
   std::shared_ptr<peer_clocks> peer_clocks_ =
     std::make_shared<peer_clocks>(settings_.self);
   const uint64_t boot_id_ = parts_.env->random() | 1;
+  std::shared_ptr<fitness_table> fitness_ = std::make_shared<fitness_table>();
+  std::atomic<bool> storage_full_{false};
   std::unique_ptr<persistence::log> log_;
+  log_writer_actor log_writer_;
   std::shared_ptr<log_writer_stats> log_stats_ =
     std::make_shared<log_writer_stats>();
   std::vector<std::unique_ptr<group>> groups_;

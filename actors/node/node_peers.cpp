@@ -85,6 +85,11 @@ void node::learn_cluster() {
   (void)format_.name_cluster(to_string(*cluster));
 }
 
+fitness node::own_fitness() const {
+  return fitness_of_disk(storage_full_.load(),
+                         log_stats_->monitor.is_slow(parts_.env->steady_us()));
+}
+
 std::string node::announce() {
   learn_cluster();
   auto own = formats_->local_announcement();
@@ -93,11 +98,13 @@ std::string node::announce() {
     own.clocks.ahead_us.push_back(g->status->clock.reported_ahead_us());
   if (const auto& keys = store(0).payload_key)
     own.payload_keys = keys->ids();
+  own.fitness = static_cast<uint32_t>(own_fitness());
   return encode(own);
 }
 
 void node::tick() {
   queries_->tick(parts_.env->steady_us());
+  fitness_->set(settings_.self, {own_fitness(), boot_id_});
   for (auto& g : groups_)
     g->status->clock.adjust(*parts_.env);
 }
@@ -108,6 +115,9 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
   auto peer_announcement = decode_announcement(bytes);
   auto result = foreign_peers_.observe(
     from, formats_->local_announcement().cluster, peer_announcement.cluster);
+  if (result == verdict::same_cluster)
+    fitness_->set(from, {static_cast<fitness>(peer_announcement.fitness),
+                         peer_announcement.clocks.boot_id});
   peer_clocks_->on_report(from,
                           result == verdict::same_cluster
                             ? std::exchange(peer_announcement.clocks, {})

@@ -25,10 +25,15 @@ void describe(Codec& field, clock_report& value) {
 std::string encode(const announcement& announced) {
   domain::field_writer out;
   out(announced);
-  if (announced.clocks.boot_id != 0 || !announced.payload_keys.empty())
+  // Trailing fields that have their defaults are left out.
+  const bool with_fitness = announced.fitness != 0;
+  const bool with_keys = with_fitness || !announced.payload_keys.empty();
+  if (with_keys || announced.clocks.boot_id != 0)
     out(announced.clocks);
-  if (!announced.payload_keys.empty())
+  if (with_keys)
     out(announced.payload_keys);
+  if (with_fitness)
+    out(announced.fitness);
   return out.done();
 }
 
@@ -42,6 +47,9 @@ announcement decode_announcement(std::string_view bytes) {
   in(out.payload_keys);
   if (!in.good())
     out.payload_keys.clear();
+  in(out.fitness);
+  if (!in.good())
+    out.fitness = 0;
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }

@@ -27,6 +27,7 @@ struct announcement {
   std::string version;          // of queend
   clock_report clocks = {};
   std::vector<uint32_t> payload_keys = {}; // ids of the keys that it accepts
+  uint32_t fitness = 0; // to lead, as fitness.hpp numbers it; 0: unknown
 };
 std::string encode(const announcement& announced);
 /// Never fails. Missing fields keep their defaults, since a level 1 node

@@ -70,6 +70,12 @@ void queue_admin::configure(const domain::configure_queue& command,
                         "which is not set on the leader"});
   if (auto valid = check_options(command); !valid)
     return log_.reply_after_barrier(std::move(client), valid.reason());
+  // A change to an existing queue adds no data, and may be what frees the disk.
+  if (!known && context_->status->storage_full.load(std::memory_order_relaxed))
+    return log_.reply_after_barrier(
+      std::move(client),
+      error{errc::storage_full, "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT, "
+                                "so no queue can be created"});
   auto before = known ? std::optional{known->record} : std::nullopt;
   auto& record = queues_.configure(command, context_->now()).record;
   const bool relabelled = before && labels_of(*before) != labels_of(record);

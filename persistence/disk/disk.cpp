@@ -14,6 +14,11 @@ std::string parent_of(std::string_view path) {
   return slash == 0 ? "/" : std::string{path.substr(0, slash)};
 }
 
+result<disk_space> disk::space(const std::string& path) {
+  const uint64_t percent = TRY(used_percent(path));
+  return disk_space{percent << 40, (100 - percent) << 40};
+}
+
 // Each directory is durable before the next one is made in it. So when a
 // process was killed in between, only the last one may not be, and the next
 // process makes up for it.

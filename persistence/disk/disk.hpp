@@ -34,12 +34,25 @@ public:
   /// Makes what was written survive a power cut (fdatasync).
   virtual result<void> sync() = 0;
   virtual result<uint64_t> size() = 0;
+  /// The open file was renamed: later errors name this path.
+  virtual void on_renamed(const std::string& /*path*/) {}
 };
 
 /// Held while a process uses a directory; gone with the process.
 class directory_lock {
 public:
   virtual ~directory_lock() = default;
+};
+
+/// The bytes of a file system that an unprivileged process can use.
+struct disk_space {
+  uint64_t used = 0;
+  uint64_t available = 0;
+
+  /// Whether usage stays below `percent` after `bytes` more are written.
+  bool stays_below(unsigned percent, uint64_t bytes = 0) const {
+    return (used + bytes) * 100 < (used + available) * percent;
+  }
 };
 
 class disk {
@@ -65,6 +78,9 @@ public:
   lock(const std::string& directory) = 0;
   /// How full the file system of `path` is, 0 to 100.
   virtual result<unsigned> used_percent(const std::string& path) = 0;
+  /// The same in bytes. A disk that has no size reports `used_percent` of 100
+  /// TiB.
+  virtual result<disk_space> space(const std::string& path);
 };
 
 /// Builds make_directory from what an operating system offers.

@@ -82,6 +82,8 @@ public:
     return static_cast<uint64_t>(info.st_size);
   }
 
+  void on_renamed(const std::string& path) override { path_ = path; }
+
 private:
   result<void> write_all(uint64_t position, std::string_view bytes) {
     while (!bytes.empty()) {
@@ -242,6 +244,16 @@ result<unsigned> posix_disk::used_percent(const std::string& path) {
   // Of what a process without special rights can use.
   auto used = info.f_blocks - info.f_bfree;
   return static_cast<unsigned>(used * 100 / (used + info.f_bavail));
+}
+
+result<disk_space> posix_disk::space(const std::string& path) {
+  struct statvfs info {};
+  if (::statvfs(path.c_str(), &info) != 0)
+    return failed("statvfs", path);
+  if (info.f_blocks == 0) // ramfs and many FUSE file systems report no size
+    return disk::space(path);
+  return disk_space{(info.f_blocks - info.f_bfree) * info.f_frsize,
+                    info.f_bavail * info.f_frsize};
 }
 
 result<uint64_t> free_space_below(const std::string& path, unsigned percent) {

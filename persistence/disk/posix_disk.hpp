@@ -26,6 +26,7 @@ public:
   result<std::unique_ptr<directory_lock>>
   lock(const std::string& directory) override;
   result<unsigned> used_percent(const std::string& path) override;
+  result<disk_space> space(const std::string& path) override;
 
 private:
   bool has_directory(const std::string& path) const override;

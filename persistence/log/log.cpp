@@ -3,6 +3,7 @@
 #include "config/ensure.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <xxhash.h>
@@ -13,6 +14,10 @@ namespace {
 
 // One step of filling a spare: no longer than a sync.
 constexpr uint64_t fill_step = 256 << 10;
+// The size of a new segment when the disk has no space for a whole one.
+constexpr uint64_t small_segment_bytes = 4 << 20;
+constexpr const char* making_name = "segment-making";
+constexpr const char* filling_name = "spare-filling";
 // A buffer that one large batch grew past this is given back.
 constexpr size_t buffer_kept = 4 << 20;
 
@@ -176,26 +181,45 @@ result<void> log::seal() {
 
 result<void> log::find_next(uint64_t at_least) {
   auto blocks = (at_least + unbuffered_block - 1) / unbuffered_block;
-  auto capacity = std::max(options_.segment_bytes, blocks * unbuffered_block);
-  if (next_ && next_->capacity >= capacity)
+  const auto needed = blocks * unbuffered_block;
+  auto capacity = std::max(options_.segment_bytes, needed);
+  if (next_ && next_->capacity >= needed)
     return {};
-  next_file next{"segment-making", nullptr, capacity};
+  adjust_reserve();
+  next_file next{"", nullptr, capacity};
   if (capacity == options_.segment_bytes && !spares_.empty()) {
     next.name = spares_.back();
     auto opened = TRY(disk_.open(path(next.name), buffering::none));
     spares_.pop_back();
     next.what = std::move(opened);
   } else if (capacity == options_.segment_bytes && filling_) {
-    TRY(fill(*filling_, filled_, capacity));
+    if (auto done = fill(*filling_, filled_, capacity); !done) {
+      drop_spares();
+      return done;
+    }
     filled_ = 0;
-    next.name = "spare-filling";
+    next.name = filling_name;
     next.what = std::move(filling_);
   } else {
-    auto made = TRY(disk_.create(path(next.name), buffering::none));
-    next.what = std::move(made);
-    TRY(fill(*next.what, 0, capacity));
+    const auto small =
+      std::max(needed, std::min(small_segment_bytes, options_.segment_bytes));
+    if (has_space_ && capacity > small && create_next(capacity))
+      return {};
+    return create_next(small);
   }
   next_ = std::move(next);
+  return {};
+}
+
+result<void> log::create_next(uint64_t capacity) {
+  next_.reset(); // it may have the same name
+  auto made = TRY(disk_.create(path(making_name), buffering::none));
+  if (auto done = fill(*made, 0, capacity); !done) {
+    // The partial file would hold the last free bytes of the disk.
+    std::ignore = disk_.remove(path(making_name));
+    return done;
+  }
+  next_ = next_file{making_name, std::move(made), capacity};
   return {};
 }
 
@@ -215,9 +239,11 @@ result<void> log::next_segment() {
   if (!cut_tail_)
     first_blocks += end_marker(header.incarnation);
   first_blocks.resize(segment_header_bytes + unbuffered_block, '\0');
+  ENSURE(!segment_sequence(next.name)); // no live segment is overwritten
   TRY(next.what->write_at(0, first_blocks));
   TRY(next.what->sync());
   TRY(disk_.rename(path(next.name), path(segment_name(header.sequence))));
+  next.what->on_renamed(path(segment_name(header.sequence)));
   TRY(disk_.sync_directory(directory_));
   current_ = std::move(next.what);
   incarnation_ = header.incarnation;
@@ -228,11 +254,37 @@ result<void> log::next_segment() {
   return {};
 }
 
+// -- spares -------------------------------------------------------------------
+
+void log::adjust_reserve() {
+  // If the disk cannot be measured, the last measurement stands.
+  const auto space = disk_.space(directory_);
+  if (!space)
+    return;
+  const auto limit = options_.disk_high_percent;
+  above_limit_ = !space->stays_below(limit);
+  has_space_ = space->stays_below(limit, options_.segment_bytes - filled_);
+  if (above_limit_ || (filling_ && !has_space_))
+    drop_spares();
+}
+
+// A file that cannot be removed only wastes space until the next boot.
+void log::drop_spares() {
+  if (std::exchange(filling_, nullptr))
+    spares_.emplace_back(filling_name);
+  filled_ = 0;
+  for (const auto& name : std::exchange(spares_, {})) {
+    ENSURE(!segment_sequence(name));
+    std::ignore = disk_.remove(path(name));
+  }
+}
+
 result<void> log::prepare_spare() {
+  adjust_reserve();
   if (!wants_spare())
     return {};
   if (!filling_) {
-    auto made = TRY(disk_.create(path("spare-filling"), buffering::none));
+    auto made = TRY(disk_.create(path(filling_name), buffering::none));
     filling_ = std::move(made);
     filled_ = 0;
   }
@@ -249,19 +301,19 @@ result<void> log::release(uint32_t group, uint64_t index) {
     return *failed_;
   auto& upto = released_[group];
   upto = std::max(upto, index);
-  while (live_.size() > 1) {
-    auto& front = live_.front();
-    bool wanted =
-      std::any_of(front.newest.begin(), front.newest.end(), [this](auto& held) {
-        auto r = released_.find(held.first);
-        return r == released_.end() || r->second < held.second;
-      });
-    if (wanted)
-      return {};
+  while (live_.size() > 1 && is_released(live_.front())) {
     if (auto done = checked(free_front()); !done)
       return good() ? result<void>{} : done; // the next release goes on
   }
   return {};
+}
+
+bool log::is_released(const live_segment& segment) const {
+  return std::all_of(
+    segment.newest.begin(), segment.newest.end(), [this](const auto& held) {
+      const auto released = released_.find(held.first);
+      return released != released_.end() && released->second >= held.second;
+    });
 }
 
 result<void> log::free_front() {
@@ -276,7 +328,11 @@ result<void> log::free_front() {
     TRY(write(moved));
   auto front = live_.front();
   auto name = path(segment_name(front.sequence));
-  if (front.capacity == options_.segment_bytes &&
+  ENSURE(is_released(front));
+  for (const auto& [group, kept] : states_)
+    ENSURE(kept.sequence > front.sequence);
+  adjust_reserve();
+  if (front.capacity == options_.segment_bytes && !above_limit_ &&
       spares_.size() < options_.spares_max) {
     auto spare = fmt::format("spare-{:08x}", ++spare_number_);
     TRY(disk_.rename(name, path(spare)));
@@ -285,6 +341,7 @@ result<void> log::free_front() {
     return done;
   }
   live_.pop_front();
+  adjust_reserve();
   // So that segments go in order: a crash must not leave a gap.
   return disk_.sync_directory(directory_);
 }

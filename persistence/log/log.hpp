@@ -11,6 +11,10 @@
 // cannot be told apart: the very last batch, torn, from the very last batch,
 // synced and then damaged; both are cut, and `cut_tail` reports it.
 //
+// Spare segments are also a reserve of disk space. Above the disk limit they
+// are removed, so that the store can flush a deletion, and the log continues in
+// small segments.
+//
 // One thread at a time.
 
 #pragma once
@@ -26,6 +30,9 @@ struct log_options {
   uint64_t segment_bytes = 64ull << 20; // a multiple of unbuffered_block
   /// Released segments kept to be used again.
   size_t spares_max = 2;
+  /// Disk usage at which the spares are removed. No spare is preallocated that
+  /// would reach it.
+  unsigned disk_high_percent = 100;
   /// Sets this use of a file apart from all others: any number that differs
   /// from boot to boot.
   uint64_t incarnation_seed = 1;
@@ -43,6 +50,10 @@ public:
   static result<std::unique_ptr<log>> open(disk& on, std::string directory,
                                            log_options options,
                                            const on_record& replay);
+
+  /// Removes the files of a closed log that hold no record that anybody needs.
+  /// The directory need not exist. Errors: io_failed.
+  static result<void> remove_spares(disk& on, const std::string& directory);
 
   /// All of it survives a crash when this returns. After an error the log
   /// takes nothing any more, because nobody knows what the disk holds; unless
@@ -65,8 +76,12 @@ public:
   /// need not: call between appends while it is wanted.
   result<void> prepare_spare();
   bool wants_spare() const {
-    return !failed_ && spares_.empty() && filled_ < options_.segment_bytes;
+    return !failed_ && has_space_ && spares_.empty() &&
+           filled_ < options_.segment_bytes;
   }
+  /// Measures the disk, and removes the spares if it is above its limit. The
+  /// log also does so whenever it takes or frees space.
+  void adjust_reserve();
 
   uint64_t segments() const { return live_.size(); }
   uint64_t bytes() const;
@@ -94,9 +109,12 @@ private:
   result<void> seal();
   /// Has a file for the next segment ready. After an error all is as before.
   result<void> find_next(uint64_t at_least);
+  result<void> create_next(uint64_t capacity);
+  void drop_spares();
   /// Begins the segment that `find_next` has made room for.
   result<void> next_segment();
   result<void> checked(result<void> done);
+  bool is_released(const live_segment& segment) const;
   result<void> free_front();
   std::string path(const std::string& name) const;
   uint64_t new_incarnation();
@@ -119,6 +137,8 @@ private:
   };
   std::optional<next_file> next_;
   bool lacks_file_ = false; // which is why the last write failed
+  bool above_limit_ = false;
+  bool has_space_ = true; // for a whole segment, below the limit
   std::vector<std::string> spares_;
   std::unique_ptr<file> filling_; // the spare that is being written
   uint64_t filled_ = 0;

@@ -2,9 +2,34 @@
 
 #include "persistence/log/log.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace queen::persistence {
+
+namespace {
+
+bool is_spare_name(const std::string& name) {
+  return name.starts_with("spare-") || name == "segment-making";
+}
+
+} // namespace
+
+// A file has a segment's name from before its first record until every group
+// has released it, so no other file holds a record that is needed. Spares are
+// not reused after a restart, because a crash may have left them incomplete.
+result<void> log::remove_spares(disk& on, const std::string& directory) {
+  const auto siblings = TRY(on.list(parent_of(directory)));
+  if (std::find(siblings.begin(), siblings.end(),
+                directory.substr(directory.rfind('/') + 1)) == siblings.end())
+    return {};
+  const auto names = TRY(on.list(directory));
+  for (const auto& name : names)
+    if (is_spare_name(name))
+      TRY(on.remove(directory + "/" + name));
+  return {};
+}
 
 result<void> log::recover(const on_record& replay) {
   TRY(disk_.make_directory(directory_));
@@ -13,8 +38,7 @@ result<void> log::recover(const on_record& replay) {
   for (auto& name : names) {
     if (auto sequence = segment_sequence(name))
       sequences.push_back(*sequence);
-    else if (name.rfind("spare-", 0) == 0 || name == "segment-making")
-      // Whether it was full when the crash came is not known.
+    else if (is_spare_name(name))
       TRY(disk_.remove(path(name)));
   }
   // A process that was killed may have left names and records that no power cut
@@ -29,6 +53,7 @@ result<void> log::recover(const on_record& replay) {
       return error{errc::damaged,
                    fmt::format("{}: the segment {} is missing", directory_,
                                segment_name(sequences[i - 1] + 1))};
+  adjust_reserve();
   for (auto sequence : sequences)
     TRY(recover_segment(sequence, sequence == sequences.back(), replay));
   return current_ ? result<void>{} : begin_segment();

@@ -33,6 +33,7 @@ public:
   }
   void write_queued();
   void preallocate();
+  void adjust_reserve();
 
   actor_status inspect(bool detailed) const {
     actor_status out;
@@ -51,6 +52,7 @@ private:
   result<void> release_segments();
   void schedule_write();
   void retry_write();
+  void schedule_preallocation();
   void fail(const error& reason) {
     failed_ = true;
     fatal_(reason);
@@ -115,6 +117,10 @@ void log_writer_impl::write_queued() {
     self_->send(listener, written{token});
   if (auto released = release_segments(); !released)
     return fail(released.reason());
+  schedule_preallocation();
+}
+
+void log_writer_impl::schedule_preallocation() {
   if (log_.wants_spare() && !std::exchange(preallocating_, true))
     self_->send(self_, fill_spare{});
 }
@@ -125,9 +131,17 @@ result<void> log_writer_impl::append_records() {
   ENSURE(!format_ || level_ <= format_->level());
   auto& stats = *stats_;
   const auto started_us = stats.clock ? stats.clock() : 0;
-  TRY(log_.append(records_));
+  uint64_t bytes = 0;
+  for (const auto& record : records_)
+    bytes += record.payload ? record.payload->size() : 0;
+  stats.monitor.on_started(started_us, bytes);
+  auto appended = log_.append(records_);
+  const auto finished_us = stats.clock ? stats.clock() : 0;
+  stats.monitor.on_finished(finished_us);
+  if (!appended)
+    return appended;
   if (stats.clock)
-    stats.sync_us.add(static_cast<uint64_t>(stats.clock() - started_us),
+    stats.sync_us.add(static_cast<uint64_t>(finished_us - started_us),
                       sync_us_bounds);
   stats.sync_records.add(records_.size(), sync_records_bounds);
   stats.syncs.fetch_add(1, std::memory_order_relaxed);
@@ -153,6 +167,11 @@ void log_writer_impl::preallocate() {
     self_->send(self_, fill_spare{});
 }
 
+void log_writer_impl::adjust_reserve() {
+  log_.adjust_reserve();
+  schedule_preallocation();
+}
+
 } // namespace
 
 log_writer_actor::behavior_type
@@ -168,6 +187,7 @@ log_writer(log_writer_actor::pointer self, persistence::log* log,
     [impl](const release_log& release) { impl->enqueue(release); },
     [impl](const write_now&) { impl->write_queued(); },
     [impl](const fill_spare&) { impl->preallocate(); },
+    [impl](const check_space&) { impl->adjust_reserve(); },
   };
 }
 

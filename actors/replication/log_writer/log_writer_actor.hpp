@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/replication/log_writer/sync_monitor.hpp"
 #include "persistence/directory_format.hpp"
 #include "persistence/log/log.hpp"
 
@@ -37,6 +38,9 @@ struct release_log {
   uint64_t index = 0;
 };
 
+/// Disk usage has crossed its limit, in either direction.
+struct check_space {};
+
 struct write_now {};
 
 struct fill_spare {};
@@ -46,6 +50,8 @@ using log_writer_actor = caf::typed_actor<
   caf::reacts_to<write_records>,
   // A group has checkpointed its store up to an index.
   caf::reacts_to<release_log>,
+  // Release the spare segments, or preallocate again.
+  caf::reacts_to<check_space>,
   // To itself: write and sync the queued records.
   caf::reacts_to<write_now>,
   // To itself: preallocate part of the next segment.
@@ -78,6 +84,7 @@ struct log_writer_stats {
   /// Steady clock in microseconds. If null, syncs are not timed.
   std::function<int64_t()> clock;
   write_histogram sync_us, sync_records;
+  sync_monitor monitor;
   std::atomic<uint64_t> syncs{0};
   std::atomic<uint64_t> records{0};
   std::atomic<uint64_t> segments{0}; // current size of the log
@@ -98,5 +105,6 @@ log_writer(log_writer_actor::pointer self, persistence::log* log,
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::written)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::write_records)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::release_log)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::check_space)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::write_now)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::fill_spare)

@@ -34,7 +34,8 @@ public:
     : self_(self), wiring_(std::move(wiring)), core_(*wiring_.core),
       levels_(wiring_.group, wiring_.status, wiring_.formats),
       own_entries_(wiring_, levels_), outbox_(self, wiring_),
-      membership_(wiring_), balancer_(wiring_.group), publisher_(wiring_),
+      membership_(wiring_), balancer_(wiring_.group, wiring_.self),
+      publisher_(wiring_),
       inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {}
 
   const raft_inspector& inspector() const { return inspector_; }
@@ -67,6 +68,13 @@ private:
 
   void schedule_run();
   void catch_up();
+  /// Unlike `ticks_`, it never starts again from 0.
+  int64_t steady_ticks() const {
+    return wiring_.env->steady_us() / wiring_.tick_us;
+  }
+  leadership_view leadership() const {
+    return observe_leadership(core_, wiring_.member_fitness.get());
+  }
   bool leads_in(uint64_t epoch);
   void run_unless_held(bool held);
   void begin_barrier(uint64_t epoch, std::shared_ptr<const in_flight> waiting);
@@ -152,10 +160,9 @@ void raft_impl::tick() {
   if (std::exchange(plans_invalid_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
     begin_barrier(epoch_, nullptr);
-  if (core_.leads() && balancer_.is_due(ticks_))
-    if (auto target = balancer_.target(core_.members(), core_.followers(),
-                                       core_.last_index()))
-      (void)core_.transfer(target); // on failure, retried at the next interval
+  if (auto next = balancer_.tick(steady_ticks(), leadership());
+      next && core_.transfer(next->to) && !next->notice.empty())
+    wiring_.notice(next->notice);
   if (ticks_ % notice_interval_ticks == 0)
     if (auto missing = core_.unheard(); !missing.empty())
       wiring_.notice(report_waiting_for_voters(wiring_.group, missing));
@@ -169,7 +176,9 @@ void raft_impl::tick() {
 
 void raft_impl::on_transfer(const queen::actors::leadership_transfer& request) {
   catch_up();
-  auto begun = core_.transfer(request.to); // fails without another voter
+  const auto to =
+    balancer_.on_requested(steady_ticks(), request.to, leadership());
+  auto begun = core_.transfer(to); // fails without another voter
   run();
   if (request.on_reply)
     request.on_reply(std::move(begun));
@@ -268,7 +277,7 @@ void raft_impl::run() {
   if (core_.is_leader() && core_.term() != epoch_term_) {
     epoch_term_ = core_.term();
     ++epoch_;
-    balancer_.on_elected(ticks_);
+    balancer_.on_elected(steady_ticks());
     serves_from_ = own_entries_.begin_term();
   }
   own_entries_.propose_due();
@@ -457,6 +466,9 @@ void raft_impl::on_peer_message(const raft_message& received) {
   if (auto readable = check_levels(received.body); !readable)
     return wiring_.fatal(readable.reason());
   auto& message = received.body;
+  if (auto order = std::get_if<raft::timeout_now>(&message.body);
+      order && order->term == core_.term())
+    balancer_.on_handed_over(steady_ticks(), message.from, leadership());
   core_.step(message);
   // A late message from an earlier term may carry a different clock.
   auto append = std::get_if<raft::append_request>(&message.body);

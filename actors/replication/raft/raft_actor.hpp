@@ -10,6 +10,7 @@
 #include "actors/replication/applier/applier_actor.hpp"
 #include "actors/replication/log_writer/log_writer_actor.hpp"
 #include "actors/replication/peer/peer_links.hpp"
+#include "actors/replication/raft/fitness.hpp"
 #include "actors/replication/raft/raft_view.hpp"
 #include "actors/replication/snapshot/snapshots_actor.hpp"
 #include "raft/core.hpp"
@@ -84,6 +85,7 @@ struct raft_wiring {
   environment* env = nullptr;
   std::shared_ptr<peer_links> links; // null: standalone
   std::shared_ptr<format_agreement> formats;
+  std::shared_ptr<const fitness_table> member_fitness; // null: unknown
   int64_t tick_us = 100000;
   /// Forced recovery: the core's members differ from the log's, and are
   /// proposed when this node first leads.

@@ -16,16 +16,21 @@ using store_opener = std::function<result<std::unique_ptr<persistence::store>>(
 
 class incoming_snapshot {
 public:
-  /// Takes no more when the disk is `full_percent` full.
-  incoming_snapshot(persistence::disk& on, std::string directory,
-                    unsigned full_percent)
-    : disk_(on), directory_(std::move(directory)), full_percent_(full_percent) {
-  }
+  /// The free bytes that a snapshot must leave for the log and the stores. One
+  /// that is smaller than the store that it replaces needs less, because its
+  /// installation frees space.
+  static constexpr uint64_t headroom_bytes = 32 << 20;
+  static constexpr uint64_t shrinking_headroom_bytes = 1 << 20;
+
+  incoming_snapshot(persistence::disk& on, std::string directory)
+    : disk_(on), directory_(std::move(directory)) {}
 
   const std::string& directory() const { return directory_; }
 
-  /// Errors of all: io_failed, storage_full.
-  result<void> begin(const std::vector<snapshot_file>& files);
+  /// `store_bytes`: the size of the store that the snapshot replaces. Errors of
+  /// all: io_failed; storage_full if the rest of the snapshot does not fit.
+  result<void> begin(const std::vector<snapshot_file>& files,
+                     uint64_t store_bytes);
   /// `ends_file`: nothing more comes for it.
   result<void> write(const std::string& name, uint64_t position,
                      std::string_view bytes, bool ends_file);
@@ -46,7 +51,9 @@ private:
 
   persistence::disk& disk_;
   const std::string directory_;
-  const unsigned full_percent_;
+  uint64_t total_bytes_ = 0;
+  uint64_t written_bytes_ = 0;
+  bool shrinks_store_ = false;
   std::unique_ptr<persistence::file> open_;
   std::string name_; // of the open file
   uint64_t unsynced_ = 0;

@@ -44,8 +44,8 @@ private:
     bool sent_data = false;
   };
   struct receiving {
-    receiving(persistence::disk& on, std::string directory, unsigned full)
-      : copy(on, std::move(directory), full) {}
+    receiving(persistence::disk& on, std::string directory)
+      : copy(on, std::move(directory)) {}
 
     incoming_snapshot copy;
     snapshot_receiver state;
@@ -187,9 +187,8 @@ void office::tell_failure(const queen::actors::report_failure& m) {
 office::receiving& office::of_group(uint32_t group) {
   auto& in = in_[group];
   if (!in)
-    in = std::make_unique<receiving>(
-      *wiring_.disk, wiring_.directory + "/" + incoming_name(group),
-      wiring_.disk_full_percent);
+    in = std::make_unique<receiving>(*wiring_.disk, wiring_.directory + "/" +
+                                                      incoming_name(group));
   return *in;
 }
 
@@ -221,7 +220,7 @@ result<void> office::perform(uint32_t group, receiving& in,
                              const snapshot_receiver::step& step) {
   const auto& files = in.state.offer().files;
   if (std::holds_alternative<snapshot_receiver::begin_copy>(step))
-    return in.copy.begin(files);
+    return in.copy.begin(files, groups_[group].store->size().disk_bytes);
   if (std::holds_alternative<snapshot_receiver::drop_copy>(step))
     return in.copy.drop();
   if (const auto* w = std::get_if<snapshot_receiver::write_copy>(&step))

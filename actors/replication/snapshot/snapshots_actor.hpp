@@ -59,7 +59,6 @@ struct snapshots_wiring {
   std::shared_ptr<const format_agreement> formats;
   store_opener open_store;
   snapshot_pace pace;
-  unsigned disk_full_percent = 100;
   /// Told what became of each copy, in a sentence.
   std::function<void(const std::string&)> notice;
   /// Ends the node: its store and a copy are not of one cluster.

@@ -274,6 +274,25 @@ TEST_CASE("golden bytes of format level 7") {
   golden::check("level_7.hex", encoded);
 }
 
+TEST_CASE("golden bytes of format level 8") {
+  using samples::hex;
+  golden::values encoded;
+  auto add = [&]<class... Ts>(auto wrap, const Ts*...) {
+    (encoded.emplace_back(std::string{operation<Ts>::name},
+                          hex(encode(wrap(test::filler(0, 8).make<Ts>())))),
+     ...);
+  };
+  add([](auto x) { return command{std::move(x)}; },
+      static_cast<const transaction*>(nullptr),
+      static_cast<const configure_queue*>(nullptr));
+  add([](auto x) { return reply{std::move(x)}; },
+      static_cast<const pop_reply*>(nullptr),
+      static_cast<const configure_reply*>(nullptr));
+  for (const auto& [name, bytes] : encoded)
+    CHECK(bytes.starts_with("08"));
+  golden::check("level_8.hex", encoded);
+}
+
 TEST_CASE("options that a queue has by default need no later level") {
   queue_record plain;
   CHECK(level_needed(log_entry{samples::noon, {}, {put_queue{plain}}, 1}) == 1);
@@ -332,7 +351,7 @@ TEST_CASE("an effect is unknown below its level") {
 }
 
 TEST_CASE("only commands that add data count as growing the disk") {
-  CHECK(grows(configure_queue{}));
+  CHECK_FALSE(grows(configure_queue{}));
   CHECK_FALSE(grows(delete_queue{}));
   CHECK_FALSE(grows(pop{}));
   transaction request;

@@ -44,7 +44,7 @@ public:
     w.log = system_->spawn([this]() -> log_writer_actor::behavior_type {
       return {[this](write_records& w) { writing = std::move(w); },
               [](const release_log&) {}, [](const write_now&) {},
-              [](const fill_spare&) {}};
+              [](const fill_spare&) {}, [](const check_space&) {}};
     });
     auto link = system_->spawn([this]() -> peer_link_actor::behavior_type {
       return {[this](const post& p) {

@@ -21,9 +21,18 @@ namespace {
 
 constexpr raft::node_id leader = 1, follower = 2;
 
+/// Reports the free bytes that the test sets.
+struct sized_disk : persistence::simulated_disk {
+  result<persistence::disk_space> space(const std::string&) override {
+    return persistence::disk_space{100ull << 30, available};
+  }
+
+  uint64_t available = 1 << 30;
+};
+
 class two_nodes : private environment {
 public:
-  explicit two_nodes(unsigned follower_full_percent = 100) {
+  two_nodes() {
     config_.set("scheduler.policy", caf::atom("testing"));
     system_ = std::make_unique<caf::actor_system>(config_);
     scheduler_ =
@@ -33,7 +42,7 @@ public:
         return {[this](const snapshot_sent& m) { sent.push_back(m); }};
       });
     for (auto id : {leader, follower})
-      start(nodes_[id], id, id == follower ? follower_full_percent : 100);
+      start(nodes_[id], id);
   }
 
   ~two_nodes() override {
@@ -84,6 +93,9 @@ public:
       scheduler_->run_once();
     REQUIRE(messages_ == messages);
   }
+  void leave_free(raft::node_id id, uint64_t bytes) {
+    nodes_[id].disk.available = bytes;
+  }
   void cut() { connected_ = false; }
   void reconnect() {
     connected_ = true;
@@ -111,7 +123,7 @@ public:
 
 private:
   struct node {
-    persistence::simulated_disk disk;
+    sized_disk disk;
     std::shared_ptr<persistence::memory_volume> volume =
       std::make_shared<persistence::memory_volume>(&disk);
     std::unique_ptr<persistence::store> store;
@@ -120,7 +132,7 @@ private:
     peer_link_actor link_here;
   };
 
-  void start(node& n, raft::node_id id, unsigned full_percent) {
+  void start(node& n, raft::node_id id) {
     auto open = [&n](const std::string& directory) {
       return persistence::open_memory_store(n.volume, directory);
     };
@@ -131,7 +143,6 @@ private:
     wiring.directory = "snapshots";
     wiring.open_store = open;
     wiring.pace = {500, 3};
-    wiring.disk_full_percent = full_percent;
     wiring.notice = [this](const std::string& what) { notices += what + "\n"; };
     n.snapshots = system_->spawn(snapshots, std::move(wiring));
     n.raft = system_->spawn(
@@ -217,7 +228,8 @@ TEST_CASE("a snapshot goes on where a broken connection left it") {
 }
 
 TEST_CASE("a node without room refuses, and the leader hears of it later") {
-  two_nodes both{0};
+  two_nodes both;
+  both.leave_free(follower, 1000);
   both.write(leader, 100, 'a');
   both.write(follower, 7, 'x');
   both.send();
@@ -232,6 +244,34 @@ TEST_CASE("a node without room refuses, and the leader hears of it later") {
   CHECK(both.row(follower) == "x");
   CHECK(both.left_over(leader, "to-2-group-0") == 0);
   CHECK(both.left_over(follower, "group-0") == 0);
+}
+
+TEST_CASE("a snapshot needs headroom unless it shrinks the store") {
+  const std::vector<snapshot_file> files{{"a", 6 << 20}, {"b", 4 << 20}};
+  auto begin = [&](uint64_t available_mib, uint64_t store_mib) {
+    sized_disk disk; // more than 99% full
+    disk.available = available_mib << 20;
+    return incoming_snapshot{disk, "snapshots/group-0"}.begin(files,
+                                                              store_mib << 20);
+  };
+  CHECK(begin(42, 0));
+  CHECK_FALSE(begin(41, 10));
+  CHECK(begin(11, 11));
+  const auto refused = begin(10, 500);
+  REQUIRE_FALSE(refused);
+  CHECK(refused.reason().code == errc::storage_full);
+  CHECK_THAT(refused.reason().detail,
+             Catch::Contains("10 MiB are free. Enlarge the disk"));
+}
+
+TEST_CASE("a snapshot is abandoned when its remainder no longer fits") {
+  sized_disk disk;
+  incoming_snapshot copy{disk, "snapshots/group-0"};
+  REQUIRE(copy.begin({{"a", 1}, {"b", 1}, {"c", 1}}, 0));
+  disk.available = incoming_snapshot::headroom_bytes + 2;
+  CHECK(copy.write("a", 0, "x", true));
+  disk.available = incoming_snapshot::headroom_bytes;
+  CHECK_FALSE(copy.write("b", 0, "x", true));
 }
 
 TEST_CASE("a leader that asks again gets the copy that is on its way") {
