@@ -4,6 +4,7 @@
 #include "actors/node/backup/store_copier.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
+#include "config/ensure.hpp"
 #include "persistence/backup/catalog.hpp"
 #include "persistence/directory_format.hpp"
 
@@ -77,6 +78,8 @@ result<void> restorer::make_directory() {
   TRY(check_empty());
   auto lock = TRY(wiring_.target->lock(directory_));
   lock_ = std::move(lock);
+  // Under the lock, this proves that `undo` removes only what was restored.
+  TRY(check_empty());
   uint64_t bytes = wiring_.log.segment_bytes + total_bytes(manifest_);
   auto free_bytes = TRY(wiring_.free_space ? wiring_.free_space(directory_)
                                            : result<uint64_t>{bytes});
@@ -93,9 +96,11 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
   std::vector<snapshot_file> files;
   for (auto& file : manifest_.groups[number].files)
     files.push_back({file.name, file.bytes});
+  incoming_snapshot copy{*wiring_.target, directory_ + snapshots_directory +
+                                            incoming_name(number)};
   store_copier copier{
     {*wiring_.source, backup_ + "/" + backup_directory(number)},
-    {*wiring_.target, directory_ + snapshots_directory + incoming_name(number)},
+    {*wiring_.target, copy.directory()},
     wiring_.disk_full_percent};
   auto finished = result<bool>{false};
   TRY(copier.begin(files));
@@ -107,8 +112,8 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
     return error{errc::io_failed, backup_ + " changed during the restore"};
   auto store =
     TRY(wiring_.open_store(directory_ + "/group-" + std::to_string(number)));
-  auto last = TRY(copier.target().check(wiring_.open_store, *store));
-  TRY(store->replace_by(copier.target().directory()));
+  auto last = TRY(copy.check(wiring_.open_store, *store));
+  TRY(store->replace_by(copy.directory()));
   const restore_identity identity{*domain::parse_uuid(format_.cluster()),
                                   wiring_.env->wall_us()};
   TRY(reset_for_restore(*store, number, identity));
@@ -155,6 +160,7 @@ result<void> restorer::populate() {
 }
 
 void restorer::undo() {
+  ENSURE(lock_);
   auto entries = wiring_.target->list(directory_);
   if (!entries)
     return;

@@ -7,6 +7,8 @@ namespace queen::actors {
 namespace {
 
 constexpr uint64_t chunk_bytes = 1 << 20;
+// Synced this often, so that the log's own syncs never wait for much of it.
+constexpr uint64_t copy_sync_bytes = 8 * chunk_bytes;
 
 /// Fills `buffer`; a short read is an error.
 result<void> read_fully(persistence::file& from, uint64_t position,
@@ -22,7 +24,11 @@ result<void> read_fully(persistence::file& from, uint64_t position,
 
 result<void> store_copier::begin(const std::vector<snapshot_file>& files) {
   files_ = files;
-  return to_.begin(files_);
+  TRY(to_.disk.make_directory(to_.directory));
+  const auto entries = TRY(to_.disk.list(to_.directory));
+  if (!entries.empty())
+    return error{errc::io_failed, to_.directory + " is not empty"};
+  return check_free_space();
 }
 
 result<bool> store_copier::step() {
@@ -30,28 +36,41 @@ result<bool> store_copier::step() {
     TRY(copy_chunk(files_[copied_.size()]));
   if (copied_.size() < files_.size())
     return false;
-  TRY(to_disk_.sync_directory(to_.directory()));
+  TRY(to_.disk.sync_directory(to_.directory));
   return true;
 }
 
 result<void> store_copier::copy_chunk(const snapshot_file& source) {
   const auto path = from_.directory + "/" + source.name;
-  if (!open_) {
-    auto opened = TRY(from_.disk.open(path));
-    open_ = std::move(opened);
+  if (!source_) {
+    source_ = TRY(from_.disk.open(path));
+    target_ = TRY(to_.disk.create(to_.directory + "/" + source.name));
     position_ = 0;
   }
   chunk_.resize(std::min(chunk_bytes, source.bytes - position_));
-  TRY(read_fully(*open_, position_, chunk_, path));
+  TRY(read_fully(*source_, position_, chunk_, path));
   sum_.add(chunk_);
-  const auto end = position_ + chunk_.size();
   if (!chunk_.empty())
-    TRY(to_.write(source.name, position_, chunk_, end == source.bytes));
-  position_ = end;
-  if (position_ == source.bytes) {
-    open_.reset();
+    TRY(target_->write_at(position_, chunk_));
+  position_ += chunk_.size();
+  const bool finished = position_ == source.bytes;
+  if (!finished && position_ % copy_sync_bytes != 0)
+    return {};
+  TRY(target_->sync());
+  if (finished) {
+    source_.reset();
+    target_.reset();
     copied_.push_back({source.name, source.bytes, sum_.take()});
   }
+  return check_free_space();
+}
+
+result<void> store_copier::check_free_space() const {
+  const auto used = TRY(to_.disk.used_percent(to_.directory));
+  if (used >= full_percent_)
+    return error{errc::storage_full,
+                 to_.directory +
+                   ": the disk has reached QUEEN_RAFT_DISK_HIGH_PCT"};
   return {};
 }
 

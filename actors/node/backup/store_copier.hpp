@@ -18,29 +18,28 @@ public:
     std::string directory;
   };
   /// Fails once the target disk is `full_percent` full.
-  store_copier(location from, const location& to, unsigned full_percent)
-    : from_(std::move(from)), to_disk_(to.disk),
-      to_(to.disk, to.directory, full_percent) {}
+  store_copier(location from, location to, unsigned full_percent)
+    : from_(std::move(from)), to_(std::move(to)), full_percent_(full_percent) {}
 
-  /// Errors, here and in `step`: io_failed, storage_full.
+  /// The target directory must be absent or empty. Errors, here and in `step`:
+  /// io_failed, storage_full.
   result<void> begin(const std::vector<snapshot_file>& files);
   /// Copies for a few milliseconds. Returns true once all files are durable.
   result<bool> step();
 
   /// The files copied so far, with their checksums.
   const std::vector<file>& copied() const { return copied_; }
-  incoming_snapshot& target() { return to_; }
 
 private:
   result<void> copy_chunk(const snapshot_file& source);
+  result<void> check_free_space() const;
 
-  const location from_;
-  persistence::disk& to_disk_;
-  incoming_snapshot to_;
+  const location from_, to_;
+  const unsigned full_percent_;
   std::vector<snapshot_file> files_;
   std::vector<file> copied_;
-  std::unique_ptr<persistence::file> open_;
-  uint64_t position_ = 0; // in the open file
+  std::unique_ptr<persistence::file> source_, target_;
+  uint64_t position_ = 0; // in both open files
   std::string chunk_;
   persistence::sha256 sum_;
 };
