@@ -143,7 +143,7 @@ void connection::readable() {
 }
 
 // EOF can mean a half-close or a disconnect. To tell them apart, send the first
-// bytes of the response now: a disconnected peer replies with RST.
+// bytes of the response early: a disconnected peer replies with RST.
 void connection::input_ended() {
   input_closed_ = true;
   if (phase_ == phase::lingering)
@@ -155,15 +155,35 @@ void connection::input_ended() {
   if (slots_.empty() && ready_.empty() && writing_.empty())
     return close();
   watch_for_reset();
-  send_probe();
+  probe_while_waiting();
+}
+
+// A half-closed client that exits sends nothing more, so only another probe
+// reveals it. Each takes one byte of the prefix, and the last byte is kept for
+// the probe that precedes a lease.
+void connection::probe_while_waiting() {
+  if (closed_ || slots_.empty())
+    return;
+  if (prefix_sent_ + 1 < response_prefix.size())
+    send_probe(1);
+  else
+    for (size_t i = 0; i < slots_.size(); ++i)
+      if (auto notify = std::exchange(slots_[i].on_probes_exhausted, nullptr))
+        notify();
+  auto timer = std::make_shared<asio::steady_timer>(
+    socket_.get_executor(), server_.options_.half_close_probe_interval);
+  timer->async_wait([weak = weak_from_this(), timer](auto) {
+    if (auto self = weak.lock())
+      self->probe_while_waiting();
+  });
 }
 
 // Bytes that are already in flight serve as the probe.
-void connection::send_probe() {
-  if (prefix_sent_ || !ready_.empty() || !writing_.empty())
+void connection::send_probe(size_t bytes) {
+  if (!ready_.empty() || !writing_.empty())
     return;
-  prefix_sent_ = true;
-  ready_ = response_prefix;
+  ready_ = response_prefix.substr(prefix_sent_, bytes);
+  prefix_sent_ += ready_.size();
   start_write();
 }
 
@@ -323,6 +343,12 @@ void connection::on_closed(uint64_t id, std::function<void()> on_disconnect) {
     slots_[id - first_slot_].on_disconnect = std::move(on_disconnect);
 }
 
+void connection::on_probes_exhausted(uint64_t id,
+                                     std::function<void()> on_exhausted) {
+  if (!closed_ && id >= first_slot_ && id - first_slot_ < slots_.size())
+    slots_[id - first_slot_].on_probes_exhausted = std::move(on_exhausted);
+}
+
 void connection::allow(uint64_t id, std::string origin) {
   if (!closed_ && id >= first_slot_ && id - first_slot_ < slots_.size())
     slots_[id - first_slot_].framing.origin = std::move(origin);
@@ -367,13 +393,14 @@ void connection::flush() {
     return;
   size_t count = 0;
   for (; count < slots_.size() && slots_[count].response; ++count) {
-    auto& [response, on_disconnect, framing, route, start] = slots_[count];
+    auto& response = slots_[count].response;
+    auto& framing = slots_[count].framing;
     if (response->pending_delivery && !may_send_lease())
       break;
     bool last = slots_.size() == count + 1;
     framing.close =
       framing.close || (last && (server_.draining_ || input_closed_));
-    framing.begun = std::exchange(prefix_sent_, false);
+    framing.prefix_sent = std::exchange(prefix_sent_, 0);
     close_after_ = framing.close;
     auto status_class = response->status / 100;
     if (status_class < 6)
@@ -385,9 +412,11 @@ void connection::flush() {
   }
   if (count == 0) {
     if (probe_ == probe::running)
-      send_probe();
+      send_probe(response_prefix.size());
     return;
   }
+  if (probe_ == probe::finished)
+    probe_ = probe::none; // a later lease needs a probe of its own
   // Before the responses give up their reservations.
   if (ready_.size() > memory_budget::small_response_bytes)
     reserve_unsent();

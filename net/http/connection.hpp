@@ -24,6 +24,7 @@ public:
                          const error& reason);
   void put(uint64_t slot, http_response response);
   void on_closed(uint64_t slot, std::function<void()> on_disconnect);
+  void on_probes_exhausted(uint64_t slot, std::function<void()> on_exhausted);
   void allow(uint64_t slot, std::string origin);
   void count_as(uint64_t slot, uint16_t route);
   /// Sends what is ready, in order.
@@ -46,6 +47,7 @@ private:
     response_framing framing;
     uint16_t route = UINT16_MAX;
     time_point start{};
+    std::function<void()> on_probes_exhausted = {};
   };
   enum class probe : uint8_t { none, running, finished };
   enum class phase : uint8_t {
@@ -73,7 +75,8 @@ private:
   void watch_for_reset();
   void reserve_unsent();
   bool may_send_lease();
-  void send_probe();
+  void probe_while_waiting();
+  void send_probe(size_t bytes);
   void await_probe(time_point deadline);
   bool full() const;
   void enter(phase next);
@@ -95,6 +98,7 @@ private:
   std::string writing_; // being written; the kernel has `sent_` bytes of it
   size_t sent_ = 0;
   uint64_t written_bytes_ = 0; // accepted by the kernel in total
+  size_t prefix_sent_ = 0;     // of the next response's `response_prefix`
   lease_guard leases_;
   time_point phase_start_;
   transfer_meter read_meter_, write_meter_;
@@ -107,7 +111,6 @@ private:
   bool waiting_ = false;
   bool last_request_ = false; // no further request is read
   bool input_closed_ = false; // the client has half-closed
-  bool prefix_sent_ = false;  // `response_prefix` of the next response
   bool close_after_ = false;  // a `Connection: close` response is serialised
   bool closed_ = false;
 };

@@ -13,8 +13,7 @@ void append_response(std::string& out, const http_response& response,
   auto reason =
     beast::http::obsolete_reason(beast::http::int_to_status(response.status));
   out.reserve(out.size() + 160 + response.body.size());
-  if (!framing.begun)
-    out += response_prefix;
+  out += response_prefix.substr(framing.prefix_sent);
   out += std::to_string(response.status);
   out += ' ';
   out.append(reason.data(), reason.size());

@@ -17,7 +17,7 @@ struct response_framing {
   bool head_only = false; // HEAD: the length, not the body
   bool close = false;
   bool http_1_0 = false;
-  bool begun = false;      // `response_prefix` was sent already
+  size_t prefix_sent = 0;  // bytes of `response_prefix` that went ahead
   std::string origin = {}; // for Access-Control-Allow-Origin, if not empty
 };
 

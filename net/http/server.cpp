@@ -60,6 +60,10 @@ void responder::on_closed(std::function<void()> on_disconnect) const {
   connection_->on_closed(slot_, std::move(on_disconnect));
 }
 
+void responder::on_probes_exhausted(std::function<void()> on_exhausted) const {
+  connection_->on_probes_exhausted(slot_, std::move(on_exhausted));
+}
+
 void responder::allow(std::string origin) const {
   connection_->allow(slot_, std::move(origin));
 }

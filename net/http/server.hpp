@@ -42,6 +42,8 @@ struct server_options {
   std::chrono::milliseconds drain_grace{200};
   // After this, a drain closes the remaining connections.
   std::chrono::milliseconds drain_max{10000};
+  // Between the probes of a half-closed client that waits for a response.
+  std::chrono::milliseconds half_close_probe_interval{500};
   // Further connections get 429.
   size_t connections_max = 20000;
   // Request bodies reserve their memory here; null: no limit.
@@ -88,6 +90,9 @@ public:
   /// Only on the io thread. Calls `on_disconnect` if the client disconnects
   /// before the response.
   void on_closed(std::function<void()> on_disconnect) const;
+  /// Only on the io thread. Calls `on_exhausted` if the client has half-closed
+  /// and waited for so long that the server would no longer notice it leaving.
+  void on_probes_exhausted(std::function<void()> on_exhausted) const;
   /// Only on the io thread, before the response. Sets
   /// Access-Control-Allow-Origin.
   void allow(std::string origin) const;
