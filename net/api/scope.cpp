@@ -1,7 +1,9 @@
 #include "net/api/scope.hpp"
 
+#include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/positions.hpp"
+#include "config/ensure.hpp"
 
 #include <fmt/format.h>
 
@@ -55,6 +57,33 @@ static std::optional<std::string> queue_name_of(const persistence::store& store,
   if (!address || address->tenant != tenant)
     return std::nullopt;
   return std::move(address->name);
+}
+
+void hide_replay_group(const domain::token_scope& scope,
+                       std::string& encoded_origin) {
+  if (encoded_origin.empty() || !scope.limits_groups())
+    return;
+  auto origin = domain::decode_replay_origin(encoded_origin);
+  ENSURE(origin); // only the broker writes it, and its row has a checksum
+  if (scope.allows_group(origin->group))
+    return;
+  origin->group.clear();
+  encoded_origin = encode(*origin);
+}
+
+void hide_replay_group(const domain::token_scope& scope,
+                       domain::message_view& message) {
+  if (message.replay_of.empty() || !scope.limits_groups())
+    return;
+  struct buffers {
+    std::string origin;
+    std::shared_ptr<const void> other_fields;
+  };
+  auto owner = std::make_shared<buffers>(
+    buffers{std::string{message.replay_of}, std::move(message.owner)});
+  hide_replay_group(scope, owner->origin);
+  message.replay_of = owner->origin;
+  message.owner = std::move(owner);
 }
 
 std::optional<std::string> queue_of_partition(const persistence::store& store,

@@ -29,6 +29,13 @@ result<void> require_filter(const domain::token_scope& scope,
 /// name behind the id.
 error id_outside_scope(std::string_view kind);
 
+/// A copy of a dead letter names the consumer group that it was replayed for.
+/// These empty that name if it is outside the scope.
+void hide_replay_group(const domain::token_scope& scope,
+                       std::string& encoded_origin);
+void hide_replay_group(const domain::token_scope& scope,
+                       domain::message_view& message);
+
 /// Empty if the tenant has no such partition.
 std::optional<std::string> queue_of_partition(const persistence::store& store,
                                               const domain::uuid& tenant,

@@ -18,11 +18,30 @@ bool authorizer::is_public(std::string_view path) const {
     });
 }
 
+/// Whether a key that this node could not fetch might verify the token.
+static bool lacks_key(const denial& denied, key_source::fetch_status status) {
+  using enum key_source::fetch_status;
+  return (denied.unknown_key && status != current) ||
+         (denied.wrong_public_key && status == missing);
+}
+
+static bool is_unavailable(const denial& denied) {
+  return denied.status == status_of(errc::keys_unavailable);
+}
+
 authorizer::decision authorizer::decide(const std::string& token,
                                         access_level required, int64_t now_s) {
+  // Read before the keys, which a fetch replaces first.
+  const auto url_status = keys_->url_status();
   auto checked = verified_.check(token, keys_->keys(), settings_.rules, now_s);
-  if (auto denied = std::get_if<denial>(&checked))
+  if (auto denied = std::get_if<denial>(&checked)) {
+    if (lacks_key(*denied, url_status))
+      return denial{status_of(errc::keys_unavailable),
+                    "this node cannot verify the token, because it could not "
+                    "fetch the keys from JWT_JWKS_URL; retry later",
+                    true};
     return std::move(*denied);
+  }
   auto& caller = std::get<identity>(checked);
   bool other_tenant = required == access_level::cluster &&
                       settings_.multi_tenant &&
@@ -65,7 +84,9 @@ void authorizer::authorize(const http_request& request, access_level required,
       decision result) {
       if (names_other_tenant(tenant, result))
         result = denial{403, "Insufficient permissions"};
-      if (public_route && std::holds_alternative<denial>(result))
+      // /auth/me would report an unverified token as a missing one.
+      if (auto denied = std::get_if<denial>(&result);
+          denied && public_route && (public_path || !is_unavailable(*denied)))
         result = std::optional<identity>{};
       // A scope cannot withhold what is available without any token.
       if (auto caller = std::get_if<std::optional<identity>>(&result);
@@ -73,7 +94,9 @@ void authorizer::authorize(const http_request& request, access_level required,
         (*caller)->scope = {};
       on_decision(std::move(result));
     };
-  if (!denied || !denied->unknown_key)
+  // A probe of /health must not wait for a provider that is down.
+  if (!denied || !denied->unknown_key ||
+      (public_path && is_unavailable(*denied)))
     return finish(std::move(result));
   keys_->refresh_for_unknown_key(
     now.steady, [this, token, required, finish, result,
@@ -87,6 +110,8 @@ void authorizer::authorize(const http_request& request, access_level required,
 http_response render_denial(const denial& denied) {
   if (denied.status == status_of(errc::forbidden))
     return error_response(errc::forbidden, denied.text);
+  if (is_unavailable(denied))
+    return error_response(errc::keys_unavailable, denied.text);
   return error_response(denied.text == no_token ? errc::auth_required
                                                 : errc::invalid_token,
                         denied.text);

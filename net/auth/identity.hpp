@@ -15,7 +15,7 @@ struct identity {
   std::string subject;
   role roles = role::none;
   std::optional<domain::uuid> tenant; // from JWT_TENANT_CLAIM
-  domain::token_scope scope = {};     // from the claim `queen`
+  domain::token_scope scope = {};     // from JWT_SCOPE_CLAIM
 };
 
 } // namespace queen::net

@@ -12,6 +12,8 @@ namespace {
 // Rate limit, so that tokens with invented key ids cannot cause a flood of
 // fetches.
 constexpr auto unknown_key_interval = std::chrono::seconds{5};
+// Between fetches while they fail.
+constexpr auto key_fetch_retry_interval = std::chrono::seconds{2};
 
 } // namespace
 
@@ -37,6 +39,7 @@ key_source::open(boost::asio::io_context& io, key_locations locations) {
     if (!out->address_)
       return error{errc::bad_setting,
                    "JWT_JWKS_URL must be an http or https address"};
+    out->url_status_ = fetch_status::missing;
   }
   if (!configured.file.empty())
     TRY(out->read_file());
@@ -89,8 +92,12 @@ void key_source::tick(time_point now) {
   if (!locations_.file.empty())
     if (auto loaded = read_file(); !loaded)
       spdlog::warn("{}; keeping the previous keys", loaded.reason().detail);
-  if (address_ && (last_fetch_ == time_point{} ||
-                   now - last_fetch_ >= locations_.refresh_interval))
+  const auto interval =
+    url_status_ == fetch_status::current
+      ? locations_.refresh_interval
+      : std::min(locations_.refresh_interval, key_fetch_retry_interval);
+  if (address_ &&
+      (last_fetch_ == time_point{} || now - last_fetch_ >= interval))
     start_fetch(now);
 }
 
@@ -125,14 +132,21 @@ void key_source::on_fetched(result<std::string> body) {
   fetching_ = false;
   auto loaded =
     body ? read_key_set(*body) : result<std::vector<token_key>>{body.reason()};
-  if (!loaded || loaded->empty())
-    spdlog::warn("no keys from JWT_JWKS_URL: {}",
-                 loaded ? "the set has no usable key" : loaded.reason().detail);
+  const std::string problem = !loaded           ? loaded.reason().detail
+                              : loaded->empty() ? "the set has no usable key"
+                                                : "";
+  if (!problem.empty() && problem != last_problem_)
+    spdlog::warn("no keys from JWT_JWKS_URL: {}", problem);
+  else if (problem.empty() && !last_problem_.empty())
+    spdlog::info("loaded the keys from JWT_JWKS_URL");
+  last_problem_ = problem;
   // A failed fetch keeps the keys; a valid set replaces them, even if empty.
   if (loaded) {
     from_url_ = std::move(*loaded);
     publish();
   }
+  if (url_status_ != fetch_status::missing || !from_url_.empty())
+    url_status_ = loaded ? fetch_status::current : fetch_status::stale;
   for (auto& done : std::exchange(waiting_, {}))
     done(true);
 }

@@ -1,12 +1,13 @@
 // The keys that verify tokens: from the settings, from a file that may change,
 // or from a URL that is fetched periodically. Belongs to one io thread; other
-// threads may call `keys` and `refresh_for_unknown_key`.
+// threads may call `keys`, `url_status` and `refresh_for_unknown_key`.
 
 #pragma once
 
 #include "net/auth/key_fetch.hpp"
 #include "net/auth/token_keys.hpp"
 
+#include <atomic>
 #include <mutex>
 
 namespace queen::net {
@@ -29,6 +30,16 @@ public:
 
   using key_list = std::shared_ptr<const std::vector<token_key>>;
   key_list keys() const;
+  enum class fetch_status : uint8_t {
+    current, // or there is no URL
+    stale,   // the last fetch failed
+    missing  // no fetch has brought a key yet
+  };
+  fetch_status url_status() const { return url_status_; }
+  /// False until the URL has delivered keys, unless a file supplies a key set.
+  bool is_ready() const {
+    return url_status_ != fetch_status::missing || !locations_.file.empty();
+  }
   /// Called periodically: rereads the file, and fetches the key set when that
   /// is due.
   void tick(time_point now);
@@ -57,6 +68,8 @@ private:
   std::optional<key_set_address> address_;
   time_point last_fetch_{}, last_unknown_key_fetch_{};
   bool fetching_ = false;
+  std::atomic<fetch_status> url_status_{fetch_status::current};
+  std::string last_problem_; // logged once while it lasts
   std::vector<std::function<void(bool)>> waiting_;
 };
 

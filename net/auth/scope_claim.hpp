@@ -1,4 +1,5 @@
-// Parses the `queen` claim of a token: `{"queues":[…],"groups":[…],"kv":[…]}`.
+// Parses the scope claim of a token: `{"queues":[…],"groups":[…],"kv":[…]}`, as
+// an object or as JSON text.
 
 #pragma once
 
@@ -9,9 +10,15 @@
 
 namespace queen::net {
 
-/// `claims` is the token's payload. Anything unexpected in the claim is an
-/// error, because ignoring it would grant more than the issuer intended.
+inline constexpr std::string_view default_scope_claim = "queen";
+
+/// `claims` is the token's payload, and `name` a claim or a dotted path.
+/// Without that claim the default one is read, so that renaming it widens no
+/// token. Empty if the token has neither. Anything unexpected in the claim is
+/// an error, because ignoring it would grant more than the issuer intended.
 /// Errors: invalid_token.
-result<domain::token_scope> read_scope_claim(const rapidjson::Value& claims);
+result<std::optional<domain::token_scope>>
+read_scope_claim(const rapidjson::Value& claims,
+                 std::string_view name = default_scope_claim);
 
 } // namespace queen::net

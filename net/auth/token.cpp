@@ -118,12 +118,13 @@ const rapidjson::Value* find_nested(const rapidjson::Value& object,
 role roles_in(const claims& object, const token_rules& rules) {
   role out = role::none;
   auto add = [&](const std::string& value_name) {
-    for (auto& [name, granted] :
+    for (auto& [values, granted] :
          {std::pair{&rules.admin, role::admin},
           std::pair{&rules.read_write, role::read_write},
           std::pair{&rules.read_only, role::read_only},
           std::pair{&rules.write_only, role::write_only}})
-      if (!value_name.empty() && value_name == *name)
+      if (std::find(values->begin(), values->end(), value_name) !=
+          values->end())
         out = out | granted;
   };
   for (const auto* name : {&rules.role_claim, &rules.roles_claim}) {
@@ -204,8 +205,11 @@ std::variant<identity, denial> check_token(std::string_view token,
   if (!signature ||
       std::none_of(candidates.begin(), candidates.end(), [&](auto* key) {
         return key->verifies(*algorithm, token.substr(0, last_dot), *signature);
-      }))
-    return unauthorized("Invalid token signature");
+      })) {
+    auto out = unauthorized("Invalid token signature");
+    out.wrong_public_key = algorithm->kind != signature_kind::hmac;
+    return out;
+  }
   auto body =
     parse_segment(token.substr(first_dot + 1, last_dot - first_dot - 1));
   if (!body)
@@ -220,10 +224,13 @@ std::variant<identity, denial> check_token(std::string_view token,
   identity out;
   out.subject = string_of(find_claim(*body, "sub"));
   out.roles = roles_in(*body, rules);
-  auto scope = read_scope_claim(*body);
+  auto scope = read_scope_claim(*body, rules.scope_claim);
   if (!scope)
     return unauthorized(scope.reason().detail);
-  out.scope = std::move(*scope);
+  if (!*scope && rules.requires_scope)
+    return denial{403, "The token lacks the scope claim \"" +
+                         rules.scope_claim + '"'};
+  out.scope = scope->value_or(domain::token_scope{});
   if (!rules.tenant_claim.empty()) {
     out.tenant =
       domain::parse_uuid(string_of(find_claim(*body, rules.tenant_claim)));

@@ -16,14 +16,17 @@ struct token_rules {
   int64_t skew_s = 30;
   std::string role_claim = "role", roles_claim = "roles", tenant_claim;
   // The claim values that grant each role.
-  std::string admin = "admin", read_write = "read-write",
-              read_only = "read-only", write_only = "write-only";
+  std::vector<std::string> admin{"admin"}, read_write{"read-write"},
+    read_only{"read-only"}, write_only{"write-only"};
+  std::string scope_claim = "queen";
+  bool requires_scope = false;
 };
 
 struct denial {
   unsigned status = 401;
   std::string text;
-  bool unknown_key = false; // a newer key set may have it
+  bool unknown_key = false;      // a newer key set may have it
+  bool wrong_public_key = false; // the signature fits none of the keys tried
 };
 
 /// If `keys` have ids, the token's `kid` selects one; without `kid` the first

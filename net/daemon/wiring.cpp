@@ -2,6 +2,7 @@
 
 #include "actors/replication/applier/applier_state.hpp"
 #include "config/secrets.hpp"
+#include "net/auth/role_values.hpp"
 
 #include <charconv>
 
@@ -149,10 +150,12 @@ auth_settings gate_settings_of(const config::settings& from) {
   rules.role_claim = from.jwt_role_claim;
   rules.roles_claim = from.jwt_roles_claim;
   rules.tenant_claim = from.jwt_tenant_claim;
-  rules.admin = from.jwt_admin;
-  rules.read_write = from.jwt_read_write;
-  rules.read_only = from.jwt_read_only;
-  rules.write_only = from.jwt_write_only;
+  rules.admin = role_values(from.jwt_admin);
+  rules.read_write = role_values(from.jwt_read_write);
+  rules.read_only = role_values(from.jwt_read_only);
+  rules.write_only = role_values(from.jwt_write_only);
+  rules.scope_claim = from.jwt_scope_claim;
+  rules.requires_scope = from.jwt_require_scope;
   out.multi_tenant = from.tenancy_header || !rules.tenant_claim.empty();
   std::string_view paths = from.jwt_skip_paths;
   while (!paths.empty()) {

@@ -191,6 +191,7 @@ void frontend::tick() {
   if (ticks_++ % ticks_per_poll == 0)
     poll_external_state();
   verify_encryption_keys();
+  shared_.health().set_has_token_keys(!auth_ || auth_->keys->is_ready());
   services_.node.tick();
   const bool disk_full =
     disk_used_percent_ >= shared_.settings().disk_high_percent;

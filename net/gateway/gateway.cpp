@@ -6,6 +6,7 @@
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
 #include "net/gateway/reply_collector.hpp"
+#include "net/gateway/reply_scope.hpp"
 #include "net/http/encodings.hpp"
 #include "net/metrics/node_metrics.hpp"
 
@@ -39,6 +40,11 @@ const domain::uuid& tenant_of(const domain::command& command) {
 bool takes_a_lease(const domain::reply& reply) {
   auto pop = domain::pop_reply_of(reply);
   return pop && !pop->lease_id.nil();
+}
+
+bool waits_to_auto_ack(const domain::command& command) {
+  auto pop = std::get_if<domain::pop>(&command);
+  return pop && pop->auto_ack && pop->wait && !pop->explain;
 }
 
 size_t pushed_items(const domain::command& command) {
@@ -252,11 +258,32 @@ void gateway::admit(const route& target, const request_context& context,
   request->client = client.connection_id();
   request->start_us = env_.steady_us();
   request->ignored = ignored_names(context);
+  if (context.principal)
+    request->scope = context.principal->scope;
+  const bool commits_on_delivery = waits_to_auto_ack(*request->command);
   auto id = admission_.admit(std::move(request));
+  if (commits_on_delivery)
+    client.on_probes_exhausted([weak = weak_from_this(), id] {
+      if (auto self = weak.lock())
+        self->end_waiting_pop(id);
+    });
   client.on_closed([weak = weak_from_this(), id] {
     if (auto self = weak.lock())
       self->admission_.on_disconnect(id);
   });
+}
+
+// Messages that are committed on delivery cannot be handed back, so they must
+// not go to a client that may have left.
+void gateway::end_waiting_pop(uint64_t id) {
+  const auto* waiting =
+    static_cast<const client_request*>(admission_.awaited(id));
+  if (!waiting)
+    return;
+  const auto client = waiting->output;
+  auto response = waiting->render(*waiting->command, domain::pop_reply{});
+  admission_.on_disconnect(id);
+  client.send(std::move(response));
 }
 
 /// The leader's time, or this node's until it has heard from a leader.
@@ -457,6 +484,7 @@ void gateway::respond(response_queue::item reply) {
     services_.numbers.record_reply(
       *request.command, result, request.group, now(request.group),
       static_cast<uint64_t>(elapsed_us), request.client_address);
+    hide_names_outside(request.scope, reply.reply);
     auto original = original_command(*request.command, result);
     auto decrypted = domain::with_decrypted_payloads(
       result, node_.store(request.group).payload_key);

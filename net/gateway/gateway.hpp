@@ -69,6 +69,7 @@ private:
     responder output;
     std::string ignored; // Queen-Ignored
     std::string client_address;
+    domain::token_scope scope;
     int64_t start_us = 0;
     /// Set instead of `output` when the node itself sent the request.
     std::function<void(const domain::reply&)> on_reply;
@@ -109,6 +110,7 @@ private:
   void admit(const route& target, const request_context& context,
              command_ptr command, uint64_t bytes,
              memory_budget::allocation memory, const responder& client);
+  void end_waiting_pop(uint64_t id);
   void run(local_query query, const request_context& context, responder client);
   void run(const route& target, const node_task& task,
            const request_context& context, responder client);

@@ -95,8 +95,11 @@ http_response health_reporter::metrics(const node_metrics& counters) {
 
 http_response health_reporter::health() {
   observe();
-  auto missing =
-    draining_ ? "this node is shutting down" : readiness_.not_ready_reason();
+  std::string missing{readiness_.not_ready_reason()};
+  if (draining_)
+    missing = "this node is shutting down";
+  else if (missing.empty() && !has_token_keys_)
+    missing = "this node has not been able to fetch keys from JWT_JWKS_URL";
   json_writer out{512};
   auto totals = all_groups();
   auto self = node_.self();

@@ -21,6 +21,7 @@ public:
 
   /// Samples the groups; called regularly, to measure how long apply lags.
   void tick(time_point now, bool disk_full);
+  void set_has_token_keys(bool has_keys) { has_token_keys_ = has_keys; }
   /// From now on the node reports that it is shutting down.
   void drain() { draining_ = true; }
   http_response health();
@@ -42,6 +43,7 @@ private:
   time_point now_{}; // of the last tick
   bool disk_full_ = false;
   bool draining_ = false;
+  bool has_token_keys_ = true;
 };
 
 } // namespace queen::net

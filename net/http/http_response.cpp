@@ -37,6 +37,12 @@ http_response error_response(errc code, std::string_view message) {
     .end_object();
   http_response response{status_of(code), out.take(), {}};
   add_retry_after(response, code);
+  // RFC 6750, section 3: a request without a token gets no error attribute.
+  if (response.status == status_of(errc::invalid_token))
+    response.headers.emplace_back(
+      "WWW-Authenticate", code == errc::invalid_token
+                            ? R"(Bearer realm="queen", error="invalid_token")"
+                            : R"(Bearer realm="queen")");
   return response;
 }
 

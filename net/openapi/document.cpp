@@ -30,7 +30,7 @@ OperationError = {
   code?: text
 }
 Headers = {*: text}
-ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text}
+ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text "empty if it is outside the token's scope"}
 Projection = {*: any} "only with the fields parameter: the fields that it names"
 Page = {limit: int, offset: int}
 )";

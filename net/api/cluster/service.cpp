@@ -42,8 +42,7 @@ std::string_view role_name(role roles) {
 /// Without tokens every caller is an administrator.
 http_response show_identity(const request_context& request) {
   if (request.auth_enabled && !request.principal)
-    return {
-      401, R"({"error":"Authentication required","code":"auth_required"})", {}};
+    return error_response(errc::auth_required, "Authentication required");
   auto user = request.principal ? std::string_view{request.principal->subject}
                                 : "standalone";
   auto role = request.principal ? role_name(request.principal->roles) : "admin";

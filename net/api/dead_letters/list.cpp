@@ -89,9 +89,10 @@ parsed<local_query> list_dead_letters(const request_context& request) {
   TRY(require_filter(filter.scope, filter.queue, filter.group));
   return [tenant = request.tenant, filter,
           with_payload](const persistence::store& store, domain::time_us) {
-    return render_dead_letter_page(
-      queries::list_dead_letter_page(store, tenant, filter), filter,
-      with_payload);
+    auto page = queries::list_dead_letter_page(store, tenant, filter);
+    for (auto& entry : page.letters)
+      hide_replay_group(filter.scope, entry.row.replay_of);
+    return render_dead_letter_page(page, filter, with_payload);
   };
 }
 

@@ -205,6 +205,7 @@ void hide_groups_outside(const domain::token_scope& scope,
   });
   if (message.dead_letter && !scope.allows_group(message.dead_letter->group))
     message.dead_letter.reset();
+  hide_replay_group(scope, message.message);
 }
 
 parsed<local_query> list_messages(const request_context& request) {

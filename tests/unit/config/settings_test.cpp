@@ -129,6 +129,17 @@ TEST_CASE("a name that nothing knows is a warning with the nearest one") {
   CHECK(says(got->warnings[0], "QUEEN_MAX_BODY_BYTES"));
 }
 
+TEST_CASE("the variables of clients are no misspelled settings") {
+  for (auto name : {"QUEEN_URL", "QUEEN_SERVER", "QUEEN_TOKEN", "QUEEN_CONFIG"})
+    CHECK(read_settings({{name, "x"}, {"QUEEN_BIND_ADDR", "127.0.0.1"}})
+            ->warnings.empty());
+}
+
+TEST_CASE("the scope claim needs a name") {
+  CHECK(says(refusal({{"JWT_ENABLED", "true"}, {"JWT_SCOPE_CLAIM", ""}}),
+             "JWT_SCOPE_CLAIM"));
+}
+
 TEST_CASE("a short token secret is a warning") {
   auto warnings = [](size_t bytes) {
     return read_settings(

@@ -121,6 +121,46 @@ TEST_CASE("a token with an unknown key id triggers one rate-limited fetch") {
   CHECK(status(unknown, 9, "/") == 200);
 }
 
+TEST_CASE("a token whose key may exist gets 503 while fetches fail") {
+  using std::chrono::seconds;
+  provider issuer;
+  const signer first{signer::kind::p256, "a"}, second{signer::kind::p256, "b"};
+  auto keys = *key_source::open(issuer.io, issuer.locations());
+  auth_settings settings;
+  settings.rules.algorithm = "auto";
+  authorizer auth{issuer.io, keys, settings};
+  auto status = [&](const std::string& token, int at_s) {
+    http_request request;
+    request.target = "/x";
+    request.headers = {{"authorization", "Bearer " + token}};
+    std::optional<unsigned> out;
+    auth.authorize(request, access_level::read_only,
+                   {1'800'000'000, start + seconds{at_s}}, [&](auto decision) {
+                     auto denied = std::get_if<denial>(&decision);
+                     out = denied ? render_denial(*denied).status : 200;
+                   });
+    issuer.run_until([&] { return out.has_value(); });
+    return *out;
+  };
+  const std::string claims = R"({"role":"read-only"})";
+  issuer.keys = GENERATE("maintenance", R"({"keys":[]})");
+  CHECK(status(first.sign(claims), 0) == 503);
+  CHECK(status(first.sign(claims), 1) == 503); // without another fetch
+  CHECK(status("malformed", 1) == 401);
+  CHECK_FALSE(keys->is_ready());
+
+  issuer.publish(first);
+  keys->tick(start + seconds{2});
+  issuer.run_until([&] { return keys->is_ready(); });
+  CHECK(status(second.sign(claims), 10) == 401);
+
+  issuer.keys = "maintenance";
+  CHECK(status(second.sign(claims), 20) == 503);
+  CHECK(status(first.sign(claims), 20) == 200);
+  CHECK(status(signer{signer::kind::p256, "a"}.sign(claims), 20) == 401);
+  CHECK(keys->is_ready());
+}
+
 TEST_CASE("a key set URL must be http or https") {
   auto address = parse_key_set_url("https://id.example/keys?x=1");
   REQUIRE(address);

@@ -12,10 +12,14 @@ namespace {
 using namespace queen;
 using domain::matches_pattern;
 
-result<domain::token_scope> scope_in(const std::string& claims) {
+result<domain::token_scope> scope_in(const std::string& claims,
+                                     std::string_view name = "queen") {
   rapidjson::Document document;
   REQUIRE_FALSE(document.Parse(claims).HasParseError());
-  return net::read_scope_claim(document);
+  auto scope = net::read_scope_claim(document, name);
+  if (!scope)
+    return scope.reason();
+  return scope->value_or(domain::token_scope{});
 }
 
 } // namespace
@@ -52,7 +56,8 @@ TEST_CASE("a malformed scope claim invalidates the token") {
   for (int i = 0; i < 256; ++i)
     too_many += R"(,"a")";
   for (const std::string& claim : std::vector<std::string>{
-         "null", "[]", R"("orders.*")", R"({"queue":["a"]})",
+         "null", "[]", R"("orders.*")", R"("")", R"("[]")", R"("\"{}\"")",
+         R"("{}\u0000x")", R"("{\"queue\":[]}")", R"({"queue":["a"]})",
          R"({"queues":"a"})", R"({"queues":null})", R"({"queues":[1]})",
          R"({"groups":[""]})", R"({"kv":["a"],"kv":["*"]})",
          R"({"kv":["a"]},"queen":{})", too_many + "]}"}) {
@@ -61,6 +66,21 @@ TEST_CASE("a malformed scope claim invalidates the token") {
     REQUIRE_FALSE(scope);
     CHECK(scope.reason().code == errc::invalid_token);
   }
+}
+
+TEST_CASE("the scope may be JSON text, under another name or a dotted path") {
+  for (const auto* claims :
+       {R"({"ext.limits":{"queues":["a"]}})",
+        R"({"ext":{"limits":"{\"queues\":[\"a\"]}"},"queen":{}})",
+        R"({"ext":1,"queen":"{\"queues\":[\"a\"]}"})"}) {
+    INFO(claims);
+    const auto scope = scope_in(claims, "ext.limits");
+    REQUIRE(scope);
+    CHECK(scope->allows_queue("a"));
+    CHECK_FALSE(scope->allows_queue("b"));
+  }
+  CHECK_FALSE(
+    scope_in(R"({"ext":{"limits":{}},"ext.limits":{}})", "ext.limits"));
 }
 
 } // namespace scope_test

@@ -1,5 +1,6 @@
 // Token verification and identity extraction.
 
+#include "net/auth/role_values.hpp"
 #include "net/auth/token.hpp"
 #include "tests/support/tokens.hpp"
 
@@ -114,9 +115,30 @@ TEST_CASE("token: roles by claim and by list") {
   CHECK(
     checker.roles(issuer.sign(R"({"roles":["x","read-only","write-only"]})")) ==
     (role::read_only | role::write_only));
-  checker.rules.admin = "boss";
+  checker.rules.admin = {"boss", "chief"};
   CHECK(checker.roles(issuer.sign(R"({"role":"admin"})")) == role::none);
   CHECK(checker.roles(issuer.sign(R"({"role":"boss"})")) == role::admin);
+  CHECK(checker.roles(issuer.sign(R"({"roles":["chief"]})")) == role::admin);
+}
+
+TEST_CASE("token: a role setting is a list, and still matches as a whole") {
+  using values = std::vector<std::string>;
+  CHECK(role_values("boss") == values{"boss"});
+  CHECK(role_values("").empty());
+  CHECK(role_values("a, b,,c") == values{"a", "b", "c", "a, b,,c"});
+  CHECK(role_values("cn=ops,dc=example") == values{"cn=ops,dc=example"});
+  CHECK(role_values(R"(["a,b","c"])") == values{"a,b", "c", R"(["a,b","c"])"});
+  // Broken JSON grants nothing to its pieces.
+  CHECK(role_values(R"(["a",b,"c"])") == values{R"(["a",b,"c"])"});
+}
+
+TEST_CASE("token: a scope claim can be required") {
+  verifier checker{"s"};
+  signer issuer{"s"};
+  checker.rules.scope_claim = "limits";
+  checker.rules.requires_scope = true;
+  CHECK(checker.outcome(issuer.sign(R"({"role":"admin"})")) != "good");
+  CHECK(checker.outcome(issuer.sign(R"({"limits":{}})")) == "good");
 }
 
 TEST_CASE("token: the tenant claim is required when it is configured") {
