@@ -76,4 +76,35 @@ TEST_CASE("a raised format level survives a restart") {
   CHECK(raise(node).status == 200);
 }
 
+TEST_CASE("strict and create need level 8, and an expiry mark raises nothing") {
+  broker node{{{"QUEEN_FORMAT_HOLD", "7"}, {"QUEEN_CLOCK", "manual"}}};
+  auto post = [&](const std::string& path, const std::string& body) {
+    return node.connect().call_with_retry("POST", "/api/v1/" + path, body);
+  };
+  const std::string kv =
+    R"("kv":[{"op":"incr","ns":"n","key":"k","delta":1,"forever":true}])";
+  const std::pair<std::string, std::string> requests[] = {
+    {"transaction", R"({"strict":true,)" + kv + "}"},
+    {"steps", R"({"strict":true,"steps":[{)" + kv + "}]}"},
+    {"configure", R"({"queue":"new","mode":"create"})"}};
+  const auto& [path, body] = requests[GENERATE(0, 1, 2)];
+  const auto held = post(path, body);
+  CHECK(held.status == 409);
+  CHECK(held.json()["code"] == "cluster_version");
+  node.terminate();
+  node.change({{"QUEEN_CLOCK", "manual"}});
+  node.start();
+
+  post("push", R"({"items":[{"queue":"q","payload":1}]})");
+  REQUIRE(node.connect().get("/api/v1/pop/queue/q").status == 200);
+  post("admin/clock", R"({"advanceMs":3600000})");
+  const auto frames = node.connect().get("/api/v1/pop/queue/q?frames=true");
+  CHECK(frames.body.starts_with("QPF1"));
+  CHECK(frames.body.find(R"("afterExpiry":[true])") != std::string::npos);
+  CHECK(level_of(node) == 7);
+
+  CHECK(post(path, body).status == 200);
+  CHECK(eventually([&] { return level_of(node) == 8; }));
+}
+
 } // namespace format_test

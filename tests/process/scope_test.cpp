@@ -557,6 +557,54 @@ TEST_CASE("requests within the scope have their usual effect") {
   CHECK(contains(malformed.body, R"("code":"invalid_token")"));
 }
 
+TEST_CASE("no response names a consumer group outside the scope") {
+  broker node{with_tokens()};
+  fixture data{node};
+  data.fill();
+  const auto token = limited_to_mine("read-write", groups);
+  const auto check_hidden = [&](unsigned foreign, const std::string& request,
+                                const std::string& expected) {
+    const auto body = data.send(foreign, request, token).body;
+    INFO(request << "\n" << body);
+    CHECK(contains(body, expected));
+    CHECK_FALSE(contains(body, "other.g"));
+  };
+  const std::string dry_run =
+    R"(POST /api/v1/dlq/replay {"queue":"$Q","consumerGroup":"$G","dryRun":true})";
+  CHECK(contains(data.must(0, dry_run).body, "other.g"));
+  check_hidden(0, dry_run, R"("matched":1)");
+
+  const std::string ack =
+    R"({"type":"ack","transactionId":"leased","partitionId":"$P","leaseId":"$L","consumerGroup":"mine.g"})";
+  CHECK(contains(data.must(groups, "POST /api/v1/ack " + ack).body, "other.g"));
+  check_hidden(groups, "POST /api/v1/ack " + ack, R"("code":"wrong_group")");
+  const auto transaction = R"({"operations":[)" + ack + "]}";
+  for (const auto& request :
+       {"POST /api/v1/transaction " + transaction,
+        "POST /api/v1/transaction?explain=true " + transaction,
+        R"(POST /api/v1/steps {"steps":[)" + transaction + "]}"})
+    check_hidden(groups, request, "another consumer group");
+
+  // The copy of another group's dead letter names that group.
+  const auto replayed = data.must(groups, "POST /api/v1/dlq/$D/replay").json();
+  const std::string copy = replayed["replayedAs"]["transaction_id"].GetString();
+  const std::string hidden = R"("consumerGroup":""})";
+  check_hidden(groups, "GET /api/v1/messages?queue=$Q", hidden);
+  check_hidden(groups, "GET /api/v1/messages/$P/" + copy, hidden);
+  check_hidden(
+    groups,
+    R"(POST /api/v1/steps {"steps":[{"operations":[{"type":"push","items":[]}]}],"next":{"queue":"$Q","partition":"$R","consumerGroup":"mine.next","subscriptionMode":"all"}})",
+    hidden);
+  check_hidden(groups,
+               "GET /api/v1/pop/queue/$Q/partition/$R?consumerGroup=mine.g",
+               hidden);
+  data.must(
+    groups,
+    R"(POST /api/v1/ack {"partitionId":"$P","consumerGroup":"mine.g","status":"dlq","transactionId":")" +
+      copy + "\"}");
+  check_hidden(groups, "GET /api/v1/dlq", hidden);
+}
+
 TEST_CASE("a follower that lags resolves ids against the leader's state") {
   cluster nodes{3, with_tokens()};
   const int leader = nodes.wait_for_leader();
