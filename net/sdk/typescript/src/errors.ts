@@ -1,7 +1,8 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import type { Schemas } from './generated/openapi.js'
 import { type Duration, toMillis } from './support/duration.js'
+import { truncateBytes } from './support/text.js'
 
 /** The base of the SDK's errors. Branch on `code`, never on the message. */
 export class QueenError extends Error {
@@ -88,8 +89,15 @@ export const maxDelayMillis = 7 * 86_400_000
 export class RetryAfter extends QueenError {
   readonly delayMillis: number
 
-  constructor(delay: Duration) {
-    super(`retry after ${delay}`, 'RETRY_AFTER')
+  constructor(delay: Duration)
+  /** The reason and the chain of causes become the partition's `lastError`. */
+  constructor(delay: Duration, reason?: string | ErrorOptions, options?: ErrorOptions)
+  constructor(delay: Duration, reason?: string | ErrorOptions, options?: ErrorOptions) {
+    super(
+      `retry after ${delay}${typeof reason === 'string' ? `: ${reason}` : ''}`,
+      'RETRY_AFTER',
+      reason instanceof Error ? { cause: reason } : typeof reason === 'object' ? reason : options,
+    )
     this.delayMillis = toMillis(delay, 'the delay of RetryAfter')
     if (this.delayMillis > maxDelayMillis)
       throw new RangeError("the delay of RetryAfter must be at most '7d'")
@@ -97,15 +105,48 @@ export class RetryAfter extends QueenError {
 }
 
 export function toError(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown
+  if (thrown instanceof Error || types.isNativeError(thrown)) return thrown
   return new Error(typeof thrown === 'string' ? thrown : inspect(thrown), { cause: thrown })
+}
+
+const maxCauses = 8
+const maxErrorBytes = 16_384
+
+/** Node reports a failed connection to a name with several addresses without a message. */
+function textOf(error: Error): string {
+  const first: unknown = error instanceof AggregateError ? error.errors[0] : undefined
+  return String(error.message || (first === undefined ? error.name : toError(first).message))
+}
+
+/** An error's message and those of its causes, within the size that an ack can carry. */
+export function describeError(thrown: unknown): string {
+  const error = toError(thrown)
+  const texts = [textOf(error)]
+  const seen = new Set<unknown>([error])
+  let { cause } = error
+  while (cause !== undefined && cause !== null && !seen.has(cause) && seen.size <= maxCauses) {
+    seen.add(cause)
+    const text = textOf(toError(cause))
+    if (!texts.at(-1)!.includes(text)) texts.push(text)
+    cause = toError(cause).cause
+  }
+  return truncateBytes(texts.join(': caused by: '), maxErrorBytes)
 }
 
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof HttpError && (error.code === code || error.reason === code)
 
-/** Whether the same request may succeed later. */
+/** Whether a proxy or another server sent the response. The broker's errors have a code or a reason. */
+export const isForeign = ({ result: { code, reason } }: HttpError): boolean =>
+  ![code, reason].some((word) => typeof word === 'string' && /^[a-z_]+$/.test(word))
+
+/** Whether the same request may succeed later. A 413 is final, whoever sent it. */
 export const isTransient = (error: unknown): boolean =>
   error instanceof NetworkError ||
   (error instanceof HttpError &&
-    (error.status >= 500 || error.status === 429 || error.status === 408))
+    error.status !== 413 &&
+    (error.status >= 500 || error.status === 429 || error.status === 408 || isForeign(error)))
+
+/** Whether the request was refused for good, with one of these statuses. */
+export const isRejection = (error: unknown, ...statuses: number[]): error is HttpError =>
+  error instanceof HttpError && statuses.includes(error.status) && !isTransient(error)

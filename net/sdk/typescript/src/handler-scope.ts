@@ -1,14 +1,38 @@
-// Detects client writes inside a worker's handler. They would not be part of the step, so they
-// would be repeated whenever the handler runs again.
+// Tells the client whether it is called from inside a handler.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { QueenError } from './errors.js'
 
-export const handlerScope = new AsyncLocalStorage<{ running: boolean } | undefined>()
+/** One call of a worker's or consumer's handler. */
+export interface HandlerCall {
+  running: boolean
+  /** What waits for the call when it stops: the client's context, and the worker if there is one. */
+  readonly owners: readonly object[]
+}
 
+interface Scope {
+  readonly call: HandlerCall
+  readonly allowsWrites: boolean
+}
+
+export const handlerScope = new AsyncLocalStorage<Scope | undefined>()
+
+/** Client writes are not part of a step, so they would repeat whenever the handler runs again. */
 export function assertOutsideHandler(): void {
-  if (!handlerScope.getStore()?.running) return
+  const scope = handlerScope.getStore()
+  if (!scope?.call.running || scope.allowsWrites) return
   throw new QueenError(
     'a handler must write through its step; wrap a deliberate client write in step.outside()',
     'WRITE_IN_HANDLER',
   )
+}
+
+export function allowWrites<R>(task: () => R): R {
+  const scope = handlerScope.getStore()
+  return handlerScope.run(scope && { ...scope, allowsWrites: true }, task)
+}
+
+/** Whether `owner` waits for the caller, which therefore must not wait for `owner` to stop. */
+export function isCalledBy(owner: object): boolean {
+  const call = handlerScope.getStore()?.call
+  return call !== undefined && call.running && call.owners.includes(owner)
 }

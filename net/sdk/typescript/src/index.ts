@@ -24,10 +24,11 @@ export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
 export type { ConsumeOperation } from './client/consume.js'
 export type { Condition, Expiry, IncrOptions, OnceOptions } from './client/kv-operations.js'
 export type { Kv, KvGetResult, KvRow, KvWriteResult, PrefixOptions } from './client/kv.js'
-export type { AcquireOptions, Guard, Lock, LockOptions } from './client/lock.js'
+export type { AcquireOptions, Lock, LockOptions } from './client/lock.js'
 export type { LockResult, Locks } from './client/locks.js'
 export type { Headers, Message, Name } from './client/message.js'
 export type { QueenOptions } from './client/options.js'
+export type { Guard } from './client/permit.js'
 export type { HeldPartition, PopResult, TracedMessage, TraceEvent, Where } from './client/pop.js'
 export type { OutgoingItem, PushItem, PushOperation, PushResult } from './client/push.js'
 export type { DeadLetterQuery, QueueOperation } from './client/queue-admin.js'
@@ -37,14 +38,16 @@ export type { TimerBuilder, TimerResult } from './client/timer.js'
 export type { Transaction, TransactionResult } from './client/transaction.js'
 export type { Operations, Schemas } from './generated/openapi.js'
 export type { TlsOptions } from './http/connections.js'
-export type { BearerToken } from './http/transport.js'
+export type { BearerToken } from './http/token.js'
 export type { QueueDefinition, QueueOptions, QueueRef } from './queue-definition.js'
 export type { Duration } from './support/duration.js'
 export type { Logger } from './support/log.js'
 export type { WorkerEvent } from './worker/events.js'
+export type { WorkerHealth } from './worker/health.js'
 export type { StateOptions, WorkerOptions } from './worker/options.js'
 export type {
   CancelReason,
+  DeadLetterHandler,
   Handler,
   Step,
   StepKv,

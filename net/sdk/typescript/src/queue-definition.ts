@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { SchemaError } from './errors.js'
 import { queueOptionNames, type Schemas } from './generated/openapi.js'
+import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
 
 /** Queue options as the broker names them. `null` resets one. */
@@ -45,19 +46,23 @@ export function validate<O>(queue: QueueDefinition<O, unknown>, data: unknown): 
   return result instanceof Promise ? result.then(unwrap) : unwrap(result)
 }
 
+/** Validates an outgoing payload as its consumers will decode it. */
+export const validateEncoded = (queue: QueueDefinition, json: string): unknown =>
+  queue.schema && validate(queue, decode(json, true))
+
 /** Validates the payloads of synchronous calls, and collects the results of asynchronous schemas. */
 export class PendingChecks {
   readonly #pending: Promise<unknown>[] = []
 
-  validate(queue: QueueDefinition, data: unknown): void {
-    const result = validate(queue, data)
-    if (result instanceof Promise) void this.add(result)
+  validate(queue: QueueDefinition, json: string): void {
+    const result = validateEncoded(queue, json)
+    if (!(result instanceof Promise)) return
+    result.catch(() => undefined) // Reported by finish().
+    this.#pending.push(result)
   }
 
-  add<T>(check: Promise<T>): Promise<T> {
-    check.catch(() => undefined) // Reported by finish().
-    this.#pending.push(check)
-    return check
+  get isEmpty(): boolean {
+    return this.#pending.length === 0
   }
 
   /** Rejects with the first failure. */

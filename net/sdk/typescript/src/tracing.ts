@@ -2,6 +2,7 @@
 import type * as OpenTelemetry from '@opentelemetry/api'
 import { createRequire } from 'node:module'
 import type { Headers, Message } from './client/message.js'
+import { describeError } from './errors.js'
 
 function load(): typeof OpenTelemetry | undefined {
   try {
@@ -16,18 +17,34 @@ const api = load()
 
 export const traceHeaderNames = ['traceparent', 'tracestate', 'baggage']
 
-/** Adds the active trace context. Explicit headers win. */
+/** The broker's default limits for the headers of a message. */
+const headerLimits = { count: 64, bytes: 8192 }
+
+function fitsLimits(headers: Headers): boolean {
+  const entries = Object.entries(headers)
+  const bytes = Buffer.byteLength(entries.flat().join(''))
+  return entries.length <= headerLimits.count && bytes <= headerLimits.bytes
+}
+
+/** Adds as much of the active trace context as fits. Explicit headers win. */
 export function withTraceHeaders(headers: Headers | undefined): Headers | undefined {
   const carrier: Headers = {}
   api?.propagation.inject(api.context.active(), carrier)
-  const entries = Object.entries(carrier).filter(([name]) => traceHeaderNames.includes(name))
-  return entries.length > 0 ? { ...Object.fromEntries(entries), ...headers } : headers
+  let result = headers
+  for (const name of traceHeaderNames) {
+    if (carrier[name] === undefined) continue
+    const extended = { [name]: carrier[name], ...result }
+    if (!fitsLimits(extended)) break
+    result = extended
+  }
+  return result
 }
 
 /** Covers one run of a handler and the commit of its step. */
 export interface StepSpan {
   run<T>(handler: () => T): T
-  end(outcome: string, error?: string): void
+  /** A step that did not commit has an `error`, or only an outcome that says why. */
+  end(outcome: string, error?: Error): void
 }
 
 const noSpan: StepSpan = { run: (handler) => handler(), end: () => undefined }
@@ -37,6 +54,7 @@ export function startStepSpan(message: Message<unknown>): StepSpan {
   const parent = api.propagation.extract(api.ROOT_CONTEXT, message.headers ?? {})
   const attributes = {
     'messaging.system': 'queen',
+    'messaging.operation.name': 'process',
     'messaging.operation.type': 'process',
     'messaging.destination.name': message.queue,
     'messaging.destination.partition.id': message.partition,
@@ -50,7 +68,13 @@ export function startStepSpan(message: Message<unknown>): StepSpan {
     run: (handler) => api.context.with(api.trace.setSpan(parent, span), handler),
     end(outcome, error) {
       span.setAttribute('queen.outcome', outcome)
-      if (error !== undefined) span.setStatus({ code: api.SpanStatusCode.ERROR, message: error })
+      if (error || (outcome !== 'committed' && outcome !== 'handed_back')) {
+        span.setAttribute('error.type', error?.name ?? outcome)
+        span.setStatus({
+          code: api.SpanStatusCode.ERROR,
+          message: error ? describeError(error) : outcome,
+        })
+      }
       span.end()
     },
   }

@@ -1,4 +1,4 @@
-import { toError } from '../errors.js'
+import { describeError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
@@ -77,7 +77,7 @@ export function toAck(message: Ackable, status: AckStatus, options: AckOptions):
     leaseId: message.leaseId ?? undefined,
     consumerGroup: options.consumerGroup ?? options.group ?? message.consumerGroup,
     status: word,
-    error: error instanceof Error ? error.message : error,
+    error: error instanceof Error ? describeError(error) : error,
     delayMs: options.delayMs,
   }
 }
@@ -93,7 +93,7 @@ export async function sendAcks(
   if (acks.length === 0) return { success: true, processed: 0, results: [] }
   let results: AckResult[]
   try {
-    results = await context.transport.send({
+    results = await context.transport.sendOnce({
       method: 'POST',
       path: route`/ack/batch`,
       body: { acknowledgments: acks },

@@ -1,11 +1,15 @@
-import { hasCode, NetworkError, PushError, toError } from '../errors.js'
+import { hasCode, isRejection, isTransient, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { fullQueueMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { Mutex, sleep } from '../support/async.js'
 import { decode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
-import { type OutgoingItem, sendItems } from './push.js'
+import { uuidV7 } from '../support/uuid.js'
+import { type OutgoingItem, type PushResult, sendItems } from './push.js'
+import type { QueueCreator } from './queue-creator.js'
+import { type Activities, processIsExiting } from './signals.js'
 
 /** Options of client-side batching. A queue has one buffer. */
 export interface BufferOptions {
@@ -17,7 +21,7 @@ export interface BufferOptions {
   maxSize?: number
   /** Default 250. */
   retryDelayMillis?: number
-  /** Receives a batch that was rejected five times. Without it, the next flush throws. */
+  /** Receives the items that the broker refuses. Without it, the next flush throws. */
   onBufferError?: (items: OutgoingItem[], error: Error) => unknown
 }
 
@@ -53,19 +57,24 @@ export function toBufferSettings(options: BufferOptions): BufferSettings {
   }
 }
 
-const maxRejections = 5
+/** The attempts for a batch that is refused as a whole, or that fails while the client closes. */
+const maxAttempts = 5
 
 interface QueueBuffer {
-  readonly queue: string
+  queue: QueueDefinition
   settings: BufferSettings
   /** Encoded items, including the batch in flight. */
   readonly items: string[]
   /** Serializes pushes, so that those that wait for space keep their order. */
   readonly admission: Mutex
   readonly sending: Mutex
+  /** Pushes whose items are not all in `items` yet. */
+  admitting: number
   since: number
   timer?: NodeJS.Timeout
-  /** Why a batch was dropped that nobody has been told about. */
+  /** Set while there is something to flush. */
+  endActivity?: () => void
+  /** Why items were dropped that nobody has been told about. */
   dropped?: Error
 }
 
@@ -76,42 +85,49 @@ export class Buffers {
 
   constructor(
     private readonly transport: Transport,
+    private readonly queues: QueueCreator,
+    private readonly activities: Activities,
     private readonly closing: AbortSignal,
   ) {}
 
-  add(queue: string, settings: BufferSettings, prepare: () => Promise<string[]>): Promise<void> {
-    const buffer = this.#buffers.get(queue) ?? {
+  async add(
+    queue: QueueDefinition,
+    settings: BufferSettings,
+    prepare: () => Promise<string[]>,
+  ): Promise<void> {
+    // Accepting would lose the items, and throwing would end the process before the last flush.
+    if (processIsExiting()) return new Promise(() => undefined)
+    const buffer = this.#buffers.get(queue.name) ?? {
       queue,
       settings,
       items: [],
       admission: new Mutex(),
       sending: new Mutex(),
+      admitting: 0,
       since: 0,
     }
-    this.#buffers.set(queue, buffer)
-    return buffer.admission.run(async () => {
-      this.transport.assertOpen()
-      const { messageCount, maxSize, timeMillis } = settings
-      for (const item of await prepare()) {
-        while (buffer.items.length >= maxSize) await this.#drain(buffer, 1, 1)
-        if (buffer.items.length === 0) {
-          buffer.since = performance.now()
-          buffer.settings = settings
-        }
-        buffer.items.push(item)
-        if (buffer.items.length % messageCount === 0) void this.#drain(buffer, messageCount)
-        buffer.timer ??= setTimeout(() => {
-          buffer.timer = undefined
-          void this.#drain(buffer, 1)
-        }, timeMillis)
-      }
+    this.#buffers.set(queue.name, buffer)
+    if (Object.keys(queue.options).length > 0) buffer.queue = queue
+    buffer.admitting++
+    buffer.endActivity ??= this.activities.begin({
+      kind: 'buffer',
+      finish: () => this.flush(queue.name),
     })
+    try {
+      await buffer.admission.run(async () => {
+        this.transport.assertOpen()
+        await this.#admit(buffer, settings, await prepare())
+      })
+    } finally {
+      buffer.admitting--
+      this.#restIfEmpty(buffer)
+    }
   }
 
   /** Flushes one queue's buffer, or all of them. */
   async flush(queue?: string): Promise<void> {
     const buffers = [...this.#buffers.values()].filter(
-      (buffer) => queue === undefined || buffer.queue === queue,
+      (buffer) => queue === undefined || buffer.queue.name === queue,
     )
     await Promise.all(buffers.map((buffer) => buffer.admission.run(() => this.#drain(buffer, 1))))
     const dropped = buffers.find((buffer) => buffer.dropped)?.dropped
@@ -129,38 +145,85 @@ export class Buffers {
     }
   }
 
+  async #admit(buffer: QueueBuffer, settings: BufferSettings, items: string[]): Promise<void> {
+    const { messageCount, maxSize, timeMillis } = settings
+    for (const item of items) {
+      while (buffer.items.length >= maxSize) await this.#drain(buffer, 1, 1)
+      if (buffer.items.length === 0) {
+        buffer.since = performance.now()
+        buffer.settings = settings
+      }
+      buffer.items.push(item)
+      if (buffer.items.length % messageCount === 0) void this.#drain(buffer, messageCount)
+      buffer.timer ??= setTimeout(() => {
+        buffer.timer = undefined
+        void this.#drain(buffer, 1)
+      }, timeMillis)
+    }
+  }
+
   /** Sends up to `maxBatches` batches while `minimum` items are waiting. Never rejects. */
   #drain(buffer: QueueBuffer, minimum: number, maxBatches = Infinity): Promise<void> {
     return buffer.sending.run(async () => {
       for (let sent = 0; sent < maxBatches && buffer.items.length >= minimum; sent++) {
-        const batch = buffer.items.slice(0, buffer.settings.messageCount)
-        await this.#deliver(buffer, batch)
-        buffer.items.splice(0, batch.length)
+        try {
+          await this.#deliver(buffer, Math.min(buffer.items.length, buffer.settings.messageCount))
+        } catch (error) {
+          // Sending the later items would leave a gap in their partitions.
+          this.#drop(buffer, buffer.items.splice(0), toError(error))
+        }
         buffer.since = performance.now()
         this.#flushes++
       }
-      if (buffer.items.length > 0) return
-      clearTimeout(buffer.timer)
-      buffer.timer = undefined
+      this.#restIfEmpty(buffer)
     })
   }
 
-  async #deliver(buffer: QueueBuffer, batch: string[]): Promise<void> {
-    const { queue } = buffer
-    for (let rejections = 0; ;) {
+  #restIfEmpty(buffer: QueueBuffer): void {
+    if (buffer.items.length > 0) return
+    clearTimeout(buffer.timer)
+    buffer.timer = undefined
+    if (buffer.admitting > 0) return
+    buffer.endActivity?.()
+    buffer.endActivity = undefined
+  }
+
+  /** Removes the first `count` items. Throws if an outage outlasts the attempts of a closing client. */
+  async #deliver(buffer: QueueBuffer, count: number): Promise<void> {
+    const batch = buffer.items.slice(0, count)
+    try {
+      const results = await this.#send(buffer, batch)
+      const refused = batch.filter((_, index) => results[index]?.status === 'error')
+      if (refused.length > 0) this.#drop(buffer, refused, new PushError(results))
+    } catch (error) {
+      if (isTransient(error)) throw error
+      if (count > 1 && isRejection(error, 400, 413)) {
+        await this.#deliver(buffer, count >> 1)
+        return this.#deliver(buffer, count - (count >> 1))
+      }
+      this.#drop(buffer, batch, toError(error))
+    }
+    buffer.items.splice(0, count)
+  }
+
+  /** Waits out an outage or a full queue, unless the client is closing. */
+  async #send(buffer: QueueBuffer, batch: string[]): Promise<PushResult[]> {
+    const { name } = buffer.queue
+    const key = uuidV7()
+    for (let attempts = 0; ;) {
       try {
-        const results = await sendItems(this.transport, queue, batch, { rejectWhenFull: true })
-        batch = batch.filter((_, index) => results[index]?.status === 'error')
-        if (batch.length === 0) return
-        throw new PushError(results)
+        await this.queues.ensure(buffer.queue)
+        return await sendItems(this.transport, name, batch, { rejectWhenFull: true }, key)
       } catch (error) {
-        // An outage or a full queue is waited out, unless the client is closing.
+        if (isRejection(error, 400, 413)) throw error
+        const waits = isTransient(error) && !this.closing.aborted && !processIsExiting()
+        if (!waits && ++attempts === maxAttempts) throw error
         const full = hasCode(error, 'queue_full')
-        const outage =
-          error instanceof NetworkError || (error as { status?: number }).status === 503
-        if (!(full || outage) || this.closing.aborted) rejections++
-        if (rejections === maxRejections) return this.#drop(buffer, batch, toError(error))
-        if (full) this.transport.log.warnOnce(`queue "${queue}" is full; buffered pushes wait`)
+        if (full) this.transport.log.warnOnce(`queue "${name}" is full; buffered pushes wait`)
+        else if (waits)
+          this.transport.log.warnOnce(
+            `buffered pushes to "${name}" wait: ${toError(error).message}`,
+          )
         await sleep(full ? fullQueueMillis(Math.random()) : buffer.settings.retryDelayMillis)
       }
     }
@@ -173,7 +236,7 @@ export class Buffers {
       buffer.dropped = toError(cause)
       this.transport.log.write(
         'error',
-        `dropped ${batch.length} buffered messages for "${buffer.queue}": ${buffer.dropped.message}`,
+        `dropped ${batch.length} buffered messages for "${buffer.queue.name}": ${buffer.dropped.message}`,
       )
     }
     if (!onBufferError) return report(error)

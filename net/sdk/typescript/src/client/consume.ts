@@ -1,4 +1,5 @@
-import { isTransient, toError } from '../errors.js'
+import { describeError, isTransient, toError } from '../errors.js'
+import { handlerScope } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
@@ -68,7 +69,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         throw error
       }),
     )
-    await tracked(this.context, Promise.allSettled(loops))
+    await tracked(this.context, Promise.allSettled(loops), this.#stop)
     for (const unlink of links) unlink()
     await Promise.all(loops)
   }
@@ -110,6 +111,9 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const delivery = new Delivery(messages)
     const finished = new AbortController()
     const started = new Set<TracedMessage>()
+    /** An ack of a later message of their partitions would complete these. */
+    const failed = new Map<string, TracedMessage>()
+    const call = { running: true, owners: [this.context] }
     if (leaseId) this.context.deliveries.set(leaseId, delivery)
     if (leaseId && this.subscription.consume.renew) void this.#keepLease(leaseId, finished.signal)
     try {
@@ -117,14 +121,23 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         ? messages.map((message) => [message])
         : [messages.slice(0, limit)]) {
         if (leaseId && (this.#stop.signal.aborted || started.size >= limit)) break
-        if (!delivery.isOpen(unit[0]!)) continue
+        if (!delivery.isOpen(unit[0]!) || failed.has(unit[0]!.partitionId)) continue
         for (const message of unit) started.add(message)
-        await this.#handle(unit, delivery)
+        const onThrow = () => unit.forEach((message) => failed.set(message.partitionId, message))
+        await handlerScope.run({ call, allowsWrites: true }, () =>
+          this.#handle(unit, delivery, onThrow),
+        )
       }
     } finally {
-      // The first open message is named, because an ack would complete the ones before it.
+      call.running = false
       const handBack = byPartition(messages.filter((message) => !started.has(message))).flatMap(
-        ([first]) => delivery.firstOpen(first!.partitionId) ?? [],
+        ([first]) => {
+          // A failure that `onError` left without an ack comes back when its lease expires.
+          const failure = failed.get(first!.partitionId)
+          if (failure && delivery.isOpen(failure)) return []
+          // The first open message is named, because an ack would complete the ones before it.
+          return delivery.firstOpen(first!.partitionId) ?? []
+        },
       )
       await this.#ack(
         handBack.map((message) => toAck(message, 'retry', {})),
@@ -136,7 +149,11 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     return started.size
   }
 
-  async #handle(unit: TracedMessage[], delivery: Delivery<TracedMessage>): Promise<void> {
+  async #handle(
+    unit: TracedMessage[],
+    delivery: Delivery<TracedMessage>,
+    onThrow: () => void,
+  ): Promise<void> {
     const { definition, consume } = this.subscription
     const input = (consume.each ? unit[0] : unit) as Input
     const open = () => unit.filter((message) => delivery.isOpen(message))
@@ -147,11 +164,12 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       result = await this.handler(input)
     } catch (thrown) {
       const error = toError(thrown)
+      onThrow()
       if (this.#onError) await this.#onError(input, error)
       else {
         this.context.transport.log.write(
           'warn',
-          `handler failed on "${unit[0]!.queue}": ${error.message}`,
+          `handler failed on "${unit[0]!.queue}": ${describeError(error)}`,
         )
         const acks = byPartition(open()).flatMap((failed) => {
           // Earlier messages without an ack must come back, not be completed by this one.

@@ -1,25 +1,35 @@
 import type { Transport } from '../http/transport.js'
 import type { Buffers } from './buffer.js'
 import type { Deliveries } from './deliveries.js'
-import type { Lock } from './lock.js'
+import type { PushMerger } from './push-merger.js'
+import type { QueueCreator } from './queue-creator.js'
+import type { Activities } from './signals.js'
 
 /** What the parts of one client share. */
 export interface ClientContext {
   readonly transport: Transport
+  readonly queues: QueueCreator
+  readonly pushes: PushMerger
   readonly buffers: Buffers
   readonly deliveries: Deliveries
-  readonly heldLocks: Set<Lock>
+  readonly activities: Activities
   /** Aborts when `close()` begins. */
   readonly closing: AbortSignal
-  /** Running consumers and workers, which `close()` waits for. */
-  readonly tasks: Set<Promise<unknown>>
 }
 
-export async function tracked<T>(context: ClientContext, task: Promise<T>): Promise<T> {
-  context.tasks.add(task)
+/** Registers a running worker or consumer, which `close()` and signals stop and wait for. */
+export async function tracked<T>(
+  { activities }: ClientContext,
+  task: Promise<T>,
+  stop: AbortController,
+): Promise<T> {
+  const end = activities.begin({
+    kind: 'consumer',
+    finish: () => (stop.abort(), Promise.allSettled([task])),
+  })
   try {
     return await task
   } finally {
-    context.tasks.delete(task)
+    end()
   }
 }

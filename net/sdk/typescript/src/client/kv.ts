@@ -57,14 +57,17 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
     return this.#read({ op: 'getPrefix', ns, prefix, ...options })
   }
 
-  /** Iterates over all keys with a prefix, page by page. */
+  /** Iterates over all keys with a prefix, page by page. With `''` it reads the whole namespace from one node, which may lag. */
   async *listAll<T = unknown>(
     ns: string,
     prefix: string,
     options: PrefixOptions = {},
   ): AsyncGenerator<KvRow<T>> {
+    rejectUnknown(options, ['limit', 'after', 'keysOnly'], 'kv.listAll()')
     for (let after = options.after; ;) {
-      const page = await this.getPrefix<T>(ns, prefix, { ...options, after })
+      const page = await (prefix === ''
+        ? this.#browse<T>(ns, { ...options, after })
+        : this.getPrefix<T>(ns, prefix, { ...options, after }))
       yield* page.rows
       if (!page.truncated || page.nextAfter === null) return
       after = page.nextAfter
@@ -97,6 +100,15 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
       version,
       value,
     }
+  }
+
+  /** `getPrefix` rejects an empty prefix. */
+  #browse<T>(
+    namespace: string,
+    options: PrefixOptions,
+  ): Promise<{ rows: KvRow<T>[]; nextAfter: string | null; truncated: boolean }> {
+    const body = { namespace, ...options, limit: Math.min(options.limit ?? 1000, 1000) }
+    return this.transport.send({ method: 'POST', path: route`/resources/kv/list`, body })
   }
 
   async #read<T>(operation: object): Promise<T> {

@@ -6,6 +6,7 @@ import { rejectUnknown } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { ClientContext } from './context.js'
 import { lifetimeSeconds, type LockLifetime, type LockResult, Locks } from './locks.js'
+import { type Guard, Permit } from './permit.js'
 
 /** Options of a lock or semaphore. */
 export interface LockOptions extends LockLifetime {
@@ -23,15 +24,6 @@ export interface AcquireOptions {
   signal?: AbortSignal
 }
 
-/** The KV check that fences a transaction with a lock. */
-export interface Guard {
-  op: 'check'
-  ns: string
-  key: string
-  expect: number
-  required: true
-}
-
 const maxTimerMillis = 2 ** 31 - 1
 
 /** One permit of a lock or semaphore. */
@@ -43,14 +35,12 @@ export class Lock {
   readonly #renewMillis: number | undefined
   readonly #requests = new Mutex()
   readonly #listeners: ((error: Error) => void)[] = []
-  #grant?: LockResult
-  /** On the monotonic clock; 0 without a permit. */
-  #deadline = 0
-  #tenure = new AbortController()
+  readonly #neverHeld: AbortSignal
+  /** The latest permit, which may have ended. */
+  #permit?: Permit
+  #endActivity?: () => void
   #timers: NodeJS.Timeout[] = []
   #running = false
-  /** Earlier tokens belong to an earlier permit. */
-  #firstToken = 0
 
   /** @internal */
   constructor(
@@ -69,32 +59,32 @@ export class Lock {
     if (every >= this.#ttlSeconds * 1000)
       throw new RangeError('renewEvery must be shorter than ttl')
     this.#renewMillis = options.autoRenew === false ? undefined : every
-    this.#tenure.abort(this.#notHeld())
+    this.#neverHeld = AbortSignal.abort(this.#notHeld())
   }
 
   /** Whether the permit is held and has not expired on the local clock. */
   get held(): boolean {
-    return performance.now() < this.#deadline
+    return this.#permit?.held ?? false
   }
   /** The fencing token. It rises with every renewal and every holder. */
   get token(): number | null {
-    return this.held ? this.#grant!.token! : null
+    return this.held ? this.#permit!.grant.token! : null
   }
   /** The semaphore slot. */
   get slot(): number | null {
-    return this.held ? this.#grant!.slot! : null
+    return this.held ? this.#permit!.grant.slot! : null
   }
   /** A local time in epoch milliseconds before which the permit does not expire. */
   get validUntil(): number | null {
-    return this.held ? Math.floor(Date.now() + this.#deadline - performance.now()) : null
+    return this.held ? Math.floor(Date.now() + this.#permit!.deadline - performance.now()) : null
   }
   /** The expiry on the broker's clock, if the broker reports it. */
   get expiresAt(): string | null {
-    return this.held ? (this.#grant!.expiresAt ?? null) : null
+    return this.held ? (this.#permit!.grant.expiresAt ?? null) : null
   }
   /** Aborts when the current permit is lost or released. */
   get signal(): AbortSignal {
-    return this.#tenure.signal
+    return this.#permit?.signal ?? this.#neverHeld
   }
 
   /** Registers a callback for the loss of a permit. */
@@ -104,78 +94,87 @@ export class Lock {
   }
 
   /** Takes a permit. Resolves false if none became free or the signal aborted. */
-  acquire(options: AcquireOptions = {}): Promise<boolean> {
-    return this.#poll(options, () => this.#tryAcquire())
+  async acquire(options: AcquireOptions = {}): Promise<boolean> {
+    return (await this.#poll(options, () => this.#tryAcquire())) !== undefined
   }
 
   /** Extends the permit. Resolves false if it is lost. */
   renew(): Promise<boolean> {
     return this.#requests.run(async () => {
       if (!this.held) return this.#lose()
+      const permit = this.#permit!
       const sentAt = performance.now()
       const result = await this.#locks.renew(this.name, {
-        token: this.#grant!.token!,
-        slot: this.#grant!.slot,
+        token: permit.grant.token!,
+        slot: permit.grant.slot,
         owner: this.owner,
         ttlSeconds: this.#ttlSeconds,
       })
       if (!result.renewed || this.signal.aborted) return this.#lose()
-      this.#hold(result, sentAt)
+      this.#hold(permit, result, sentAt)
       return true
     })
   }
 
   /** Returns the permit. Resolves false if it was not held. */
   release(): Promise<boolean> {
-    return this.#requests.run(async () => {
-      if (this.signal.aborted) return false
-      const { token, slot } = this.#grant!
-      this.#end(this.#notHeld())
-      return (await this.#locks.release(this.name, { token: token!, slot })).released === true
-    })
+    return this.#release()
   }
 
-  /** Runs `task` with a permit and releases it. Concurrent runs on one object exclude each other. */
+  /** Runs `task` with a permit and releases that permit. Concurrent runs on one object exclude each other. */
   async run<T>(
     task: (lock: this) => T | Promise<T>,
     options: AcquireOptions = {},
   ): Promise<{ acquired: true; value: T } | { acquired: false; value?: undefined }> {
-    const acquired = await this.#poll(options, async () => {
-      if (this.#running) return false
+    const permit = await this.#poll(options, async () => {
+      if (this.#running) return undefined
       this.#running = true
-      let granted = false
+      let granted: Permit | undefined
       try {
         return (granted = await this.#tryAcquire())
       } finally {
-        this.#running = granted
+        this.#running = granted !== undefined
       }
     })
-    if (!acquired) return { acquired }
+    if (!permit) return { acquired: false }
     try {
-      return { acquired, value: await task(this) }
+      return { acquired: true, value: await task(this) }
     } finally {
-      await this.release().catch((error: unknown) => this.#warn('release', error))
+      await this.#releaseOrWarn(permit)
       this.#running = false
     }
   }
 
   /** The check for a transaction. Throws `LOCK_NOT_HELD` without a permit. */
   guard(): Guard {
+    return this.permit().guard
+  }
+
+  /** @internal */
+  permit(): Permit {
     if (!this.held) throw this.#notHeld()
-    return this.lastGuard()
+    return this.#permit!
   }
 
-  /** @internal The guard of the latest permit. The broker decides whether it still holds. */
-  lastGuard(): Guard {
-    return this.#grant!.guard as Guard
+  /** Without an argument, releases the permit that is current once earlier requests have ended. */
+  #release(only?: Permit): Promise<boolean> {
+    return this.#requests.run(async () => {
+      const permit = only ?? this.#permit
+      if (!permit || permit.signal.aborted) return false
+      const { token, slot } = permit.grant
+      this.#end(this.#notHeld())
+      return (await this.#locks.release(this.name, { token: token!, slot })).released === true
+    })
   }
 
-  /** @internal Whether `token` was replaced by a renewal of the same permit. */
-  renewedSince(token: number): Promise<boolean> {
-    return this.#requests.run(() => this.held && this.token !== token && token >= this.#firstToken)
+  #releaseOrWarn(permit: Permit): Promise<unknown> {
+    return this.#release(permit).catch((error: unknown) => this.#warn('release', error))
   }
 
-  async #poll(options: AcquireOptions, attempt: () => Promise<boolean>): Promise<boolean> {
+  async #poll(
+    options: AcquireOptions,
+    attempt: () => Promise<Permit | undefined>,
+  ): Promise<Permit | undefined> {
     rejectUnknown(options, ['wait', 'signal'], 'acquire()')
     const { wait = false } = options
     const deadline =
@@ -188,20 +187,21 @@ export class Lock {
         !stop.signal.aborted;
         delay = Math.min(1000, delay * (1.25 + Math.random() / 2))
       ) {
-        if (await attempt()) return true
+        const permit = await attempt()
+        if (permit) return permit
         const left = deadline - performance.now()
         if (left <= 0) break
         await sleep(Math.min(delay, left), stop.signal)
       }
-      return false
+      return undefined
     } finally {
       for (const unlink of links) unlink()
     }
   }
 
-  #tryAcquire(): Promise<boolean> {
+  #tryAcquire(): Promise<Permit | undefined> {
     return this.#requests.run(async () => {
-      if (this.held) return true
+      if (this.held) return this.#permit
       this.#lose()
       const lifetime = { ttlSeconds: this.#ttlSeconds, owner: this.owner }
       const sentAt = performance.now()
@@ -213,25 +213,27 @@ export class Lock {
           token: result.token!,
           slot: result.slot,
         })
-      if (!result.acquired && !result.renewed) return false
-      this.#tenure = new AbortController()
-      this.#firstToken = result.token!
-      this.#hold(result, sentAt)
-      return true
+      if (!result.acquired && !result.renewed) return undefined
+      const permit = (this.#permit = new Permit(this.name, result, 0, this.#requests))
+      this.#endActivity = this.context.activities.begin({
+        kind: 'lock',
+        finish: () => this.#releaseOrWarn(permit),
+      })
+      this.#hold(permit, result, sentAt)
+      return permit
     })
   }
 
-  #hold(grant: LockResult, sentAt: number): void {
-    this.#grant = grant
-    this.#deadline = sentAt + this.#ttlSeconds * 1000
-    this.context.heldLocks.add(this)
+  #hold(permit: Permit, grant: LockResult, sentAt: number): void {
+    permit.grant = grant
+    permit.deadline = sentAt + this.#ttlSeconds * 1000
     for (const timer of this.#timers.splice(0)) clearTimeout(timer)
     this.#watchExpiry()
     if (this.#renewMillis !== undefined) this.#renewAfter(this.#renewMillis)
   }
 
   #watchExpiry(): void {
-    this.#after(this.#deadline - performance.now(), () =>
+    this.#after(this.#permit!.deadline - performance.now(), () =>
       this.held ? this.#watchExpiry() : this.#lose(),
     )
   }
@@ -253,15 +255,15 @@ export class Lock {
     if (this.signal.aborted) return false
     const error = new QueenError(`lock "${this.name}" was lost`, 'LOCK_LOST')
     this.#end(error)
-    for (const listener of this.#listeners) listener(error)
+    for (const listener of this.#listeners)
+      this.context.transport.log.notify('onLost', () => listener(error))
     return false
   }
 
   #end(reason: Error): void {
-    this.#deadline = 0
     for (const timer of this.#timers.splice(0)) clearTimeout(timer)
-    this.context.heldLocks.delete(this)
-    this.#tenure.abort(reason)
+    this.#endActivity!()
+    this.#permit!.end(reason)
   }
 
   #notHeld(): QueenError {

@@ -1,7 +1,8 @@
 import type { Strategy } from '../http/balancer.js'
 import type { TlsOptions } from '../http/connections.js'
 import type { Retry429 } from '../http/retry.js'
-import type { BearerToken, TransportSettings } from '../http/transport.js'
+import { type BearerToken, tokenFile } from '../http/token.js'
+import type { TransportSettings } from '../http/transport.js'
 import type { Logger } from '../support/log.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 
@@ -19,13 +20,15 @@ export interface QueenOptions {
   loadBalancingStrategy?: Strategy
   /** Whether a failed request moves to the next URL. Default true. */
   enableFailover?: boolean
-  /** How long a failed node is avoided. Default 5000. */
+  /** How often a failed node is probed; it gets no requests until a probe succeeds. Default 5000. */
   healthRetryAfterMillis?: number
-  /** Whether SIGTERM and SIGINT close the client. Default true. */
+  /** Whether SIGTERM and SIGINT stop workers and consumers and flush buffers. Default true. */
   handleSignals?: boolean
   /** Default `{ maxAttempts: 10, baseMs: 500, capMs: 30000 }`. */
   retry429?: Partial<Retry429>
   bearerToken?: BearerToken
+  /** The path of a file with the token. It is read again after a 401. */
+  bearerTokenFile?: string
   /** Sent with every request. */
   headers?: Record<string, string>
   /** Replaces the `Host` header and the TLS server name. */
@@ -49,6 +52,7 @@ const names: (keyof QueenOptions)[] = [
   'handleSignals',
   'retry429',
   'bearerToken',
+  'bearerTokenFile',
   'headers',
   'hostHeader',
   'tls',
@@ -56,6 +60,16 @@ const names: (keyof QueenOptions)[] = [
   'structuredLogs',
   'bigints',
 ]
+
+export function toBearerToken({
+  bearerToken,
+  bearerTokenFile,
+}: QueenOptions): BearerToken | undefined {
+  if (bearerTokenFile === undefined) return bearerToken
+  if (bearerToken !== undefined)
+    throw new TypeError('give bearerToken or bearerTokenFile, not both')
+  return tokenFile(bearerTokenFile)
+}
 
 export function toTransportSettings(options: QueenOptions): TransportSettings {
   rejectUnknown(options, names, 'new Queen()')

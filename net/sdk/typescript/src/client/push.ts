@@ -3,8 +3,8 @@ import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { Lazy } from '../support/async.js'
-import { encode, encodeWith } from '../support/json.js'
-import { rejectUnknown, toName } from '../support/options.js'
+import { encodeWith } from '../support/json.js'
+import { toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
@@ -31,6 +31,8 @@ export interface OutgoingItem extends Envelope {
   payload: unknown
 }
 
+const envelopeNames = ['data', 'payload', 'partition', 'transactionId', 'traceId', 'headers']
+
 export function toOutgoing(
   item: unknown,
   queue: string,
@@ -41,11 +43,13 @@ export function toOutgoing(
     data?: unknown
     payload?: unknown
   }
-  rejectUnknown(
-    envelope,
-    ['data', 'payload', 'partition', 'transactionId', 'traceId', 'headers'],
-    'a pushed item',
-  )
+  const unknown = Object.keys(envelope).find((name) => !envelopeNames.includes(name))
+  if (unknown !== undefined) {
+    throw new TypeError(
+      `unknown option "${unknown}" in a pushed item; the options are ${envelopeNames.join(', ')}. ` +
+        'Wrap a payload that has its own "data" or "payload" property: push({ data: value })',
+    )
+  }
   return {
     queue,
     partition: toName(envelope.partition ?? defaultPartition, 'partition'),
@@ -56,23 +60,29 @@ export function toOutgoing(
   }
 }
 
-export const encodeItem = ({ payload, ...fields }: OutgoingItem): string =>
-  encodeWith(fields, 'payload', encode(payload))
+/** `json` is the encoded payload. */
+export const encodeItem = (item: OutgoingItem, json: string): string => {
+  const { queue, partition, transactionId, traceId, headers } = item
+  return encodeWith({ queue, partition, transactionId, traceId, headers }, 'payload', json)
+}
 
-/** Retries are safe because every item has its id before the first attempt. */
 export const sendItems = (
   transport: Transport,
   queue: string,
   items: string[],
-  options: Pick<Request, 'rejectWhenFull'> = {},
+  options: Pick<Request, 'rejectWhenFull' | 'onRetry'>,
+  idempotencyKey?: string,
 ): Promise<PushResult[]> =>
-  transport.send({
-    method: 'POST',
-    path: route`/push`,
-    body: `{"items":[${items.join()}]}`,
-    affinity: queue,
-    ...options,
-  })
+  transport.sendOnce(
+    {
+      method: 'POST',
+      path: route`/push`,
+      body: `{"items":[${items.join()}]}`,
+      affinity: queue,
+      ...options,
+    },
+    idempotencyKey,
+  )
 
 type ItemCallback = (items: OutgoingItem[]) => unknown
 
@@ -118,7 +128,10 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
       await this.#onError(this.items, toError(error))
       return this.resultOfFailure(toError(error))
     }
-    if (Array.isArray(outcome)) await this.#report(outcome as PushResult[])
+    if (!Array.isArray(outcome)) return outcome
+    const results = outcome as PushResult[]
+    if (this.#onSuccess || this.#onDuplicate || results.some(({ status }) => status === 'error'))
+      await this.#report(results)
     return outcome
   }
 

@@ -1,5 +1,5 @@
-import { toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
+import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import { Transport } from '../http/transport.js'
 import { type QueueRef, toDefinition } from '../queue-definition.js'
@@ -9,6 +9,7 @@ import { integerAtLeast, toList } from '../support/options.js'
 import { LeaseKeeper } from '../worker/keeper.js'
 import type { WorkerOptions } from '../worker/options.js'
 import type { Handler } from '../worker/step.js'
+import { Turns } from '../worker/turns.js'
 import { Worker } from '../worker/worker.js'
 import {
   type Ackable,
@@ -27,9 +28,11 @@ import type { ClientContext } from './context.js'
 import { Kv } from './kv.js'
 import { Lock, type LockOptions } from './lock.js'
 import { Locks } from './locks.js'
-import { type QueenOptions, toTransportSettings } from './options.js'
+import { type QueenOptions, toBearerToken, toTransportSettings } from './options.js'
+import { PushMerger } from './push-merger.js'
 import { QueueBuilder } from './queue-builder.js'
-import { closeOnSignal, ignoreSignals } from './signals.js'
+import { QueueCreator } from './queue-creator.js'
+import { Activities } from './signals.js'
 import { TimerBuilder } from './timer.js'
 import { Transaction } from './transaction.js'
 
@@ -45,6 +48,7 @@ export class Queen {
   readonly admin: Admin
   readonly #context: ClientContext
   readonly #keeper: LeaseKeeper
+  readonly #turns = new Turns()
   readonly #closing = sharedController()
   #closed?: Promise<void>
 
@@ -57,21 +61,23 @@ export class Queen {
           : (target ?? {})
     ) as QueenOptions
     const log = new Log(options.logger, options.structuredLogs ?? false)
-    const transport = new Transport(toTransportSettings(options), options.bearerToken, log)
+    const transport = new Transport(toTransportSettings(options), toBearerToken(options), log)
     const closing = this.#closing.signal
+    const queues = new QueueCreator(transport)
+    const activities = new Activities(options.handleSignals ?? true)
     this.#context = {
       transport,
       closing,
-      buffers: new Buffers(transport, closing),
+      queues,
+      activities,
+      pushes: new PushMerger(transport),
+      buffers: new Buffers(transport, queues, activities, closing),
       deliveries: new Map(),
-      heldLocks: new Set(),
-      tasks: new Set(),
     }
     this.#keeper = new LeaseKeeper(transport)
     this.kv = new Kv(transport)
     this.locks = new Locks(transport)
     this.admin = new Admin(transport, closing)
-    if (options.handleSignals ?? true) closeOnSignal(this)
   }
 
   /** Creates a worker whose handler's effects commit exactly once with the ack. Start it with `run()`. */
@@ -83,8 +89,9 @@ export class Queen {
     return new Worker(
       this.#context,
       this.#keeper,
+      this.#turns,
       toDefinition(queue),
-      options,
+      options as WorkerOptions<unknown>,
       handler as Handler<unknown, unknown>,
     )
   }
@@ -103,7 +110,7 @@ export class Queen {
 
   /** Starts a timer operation. */
   timer<Input>(queue: QueueRef<unknown, Input>): TimerBuilder<Input> {
-    return new TimerBuilder(this.#context.transport, toDefinition(queue))
+    return new TimerBuilder(this.#context.transport, this.#context.queues, toDefinition(queue))
   }
 
   /** Creates a handle for a lock. It holds nothing until `acquire` or `run`. */
@@ -185,36 +192,40 @@ export class Queen {
     })
   }
 
-  /** Makes SIGTERM and SIGINT close this client. This is the default. */
+  /** Makes SIGTERM and SIGINT stop workers and consumers and flush buffers. This is the default. */
   enableGracefulShutdown(): this {
-    closeOnSignal(this)
+    this.#context.activities.handleSignals(true)
     return this
   }
 
   /** Leaves signals to the application. */
   disableGracefulShutdown(): this {
-    ignoreSignals(this)
+    this.#context.activities.handleSignals(false)
     return this
   }
 
-  /** Stops workers and consumers, flushes buffers, releases locks and closes sockets. */
+  /**
+   * Stops workers and consumers, flushes buffers, releases locks and closes sockets. Inside one of
+   * the client's handlers it only begins to, because closing waits for that handler.
+   */
   close(): Promise<void> {
-    return (this.#closed ??= this.#close())
+    const closed = (this.#closed ??= handlerScope.run(undefined, () => this.#close()))
+    if (!isCalledBy(this.#context)) return closed
+    this.#context.transport.log.notify('close()', () => closed)
+    return Promise.resolve()
   }
 
   async #close(): Promise<void> {
-    const { tasks, buffers, heldLocks, transport } = this.#context
+    const { activities, buffers, transport } = this.#context
     this.#closing.abort()
-    await Promise.allSettled(tasks)
+    await activities.finish('consumer')
     try {
       await buffers.flush()
     } finally {
-      const warn = (error: unknown) =>
-        transport.log.write('warn', `could not release a lock: ${toError(error).message}`)
-      await Promise.all([...heldLocks].map((lock) => lock.release().catch(warn)))
+      await activities.finish('lock')
       await this.#keeper.close()
       transport.close()
-      ignoreSignals(this)
+      activities.handleSignals(false)
     }
   }
 }

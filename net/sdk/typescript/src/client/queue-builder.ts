@@ -1,7 +1,12 @@
 import { type Operations, queueOptionNames, type Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
-import { type QueueDefinition, type QueueOptions, validate } from '../queue-definition.js'
+import {
+  type QueueDefinition,
+  type QueueOptions,
+  validate,
+  validateEncoded,
+} from '../queue-definition.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toList, toName } from '../support/options.js'
 import {
@@ -28,23 +33,9 @@ import {
   type PushItem,
   PushOperation,
   type PushResult,
-  sendItems,
   toOutgoing,
 } from './push.js'
 import { DeadLetterQuery, QueueOperation } from './queue-admin.js'
-
-const defaultOptions: QueueOptions = {
-  leaseTime: 300,
-  retryLimit: 3,
-  encryptionEnabled: false,
-  priority: 0,
-  delayedProcessing: 0,
-  windowBuffer: 0,
-  maxSize: 0,
-  retentionSeconds: 0,
-  // Its default depends on whether the queue is unordered.
-  completedRetentionSeconds: null,
-}
 
 /** Options of `fetch`: the first offset by partition (default 0), and a size limit (default 8 MiB). */
 export interface FetchOptions {
@@ -177,24 +168,39 @@ export class QueueBuilder<
     return this
   }
 
-  /** Creates the queue or updates its options. */
+  /** Creates the queue. If it exists, only the options that the definition or `config` names change. */
   create(): QueueOperation<Operations['configureQueue']['response']> {
     const { name, options } = this.#queue()
     const body = {
       queue: name,
       namespace: this.#pop.namespace,
       task: this.#pop.task,
-      options: { ...defaultOptions, ...options, ...this.#options },
+      options: { ...options, ...this.#options },
     }
-    return new QueueOperation(() =>
-      this.context.transport.write({ method: 'POST', path: route`/configure`, body }),
-    )
+    const { transport, queues } = this.context
+    return new QueueOperation(async () => {
+      const response = await transport.write<Operations['configureQueue']['response']>({
+        method: 'POST',
+        path: route`/configure`,
+        body,
+      })
+      queues.remember(name)
+      return response
+    })
   }
 
   /** Deletes the queue with its messages, groups, timers and dead letters. */
   delete(): QueueOperation<Operations['deleteQueue']['response']> {
-    const path = route`/resources/queues/${this.#queue().name}`
-    return new QueueOperation(() => this.context.transport.write({ method: 'DELETE', path }))
+    const { name } = this.#queue()
+    const { transport, queues } = this.context
+    return new QueueOperation(() =>
+      transport
+        .write<Operations['deleteQueue']['response']>({
+          method: 'DELETE',
+          path: route`/resources/queues/${name}`,
+        })
+        .finally(() => queues.forget(name)),
+    )
   }
 
   /** Makes `push` collect messages in memory and send them in batches. */
@@ -216,14 +222,22 @@ export class QueueBuilder<
     const outgoing = toList<unknown>(items).map((item) =>
       toOutgoing(item, queue.name, this.#pop.partition),
     )
+    const { queues, pushes, buffers } = this.context
     const prepare = async () => {
-      if (queue.schema) for (const item of outgoing) await validate(queue, item.payload)
-      return outgoing.map(encodeItem)
+      const payloads = outgoing.map((item) => encode(item.payload))
+      if (queue.schema) for (const json of payloads) await validateEncoded(queue, json)
+      return outgoing.map((item, index) => encodeItem(item, payloads[index]!))
     }
     const send = async () => {
-      if (!buffer) return sendItems(this.context.transport, queue.name, await prepare())
-      await this.context.buffers.add(queue.name, buffer, prepare)
-      return { buffered: true, count: outgoing.length }
+      if (buffer) {
+        await buffers.add(queue, buffer, prepare)
+        return { buffered: true, count: outgoing.length }
+      }
+      const items = await prepare()
+      const creation = queues.ensure(queue)
+      if (creation) await creation
+      const transactionIds = outgoing.map((item) => item.transactionId)
+      return await pushes.push(queue.name, { items, transactionIds })
     }
     const failed = (error: Error) =>
       buffer ? { buffered: false, count: 0 } : failedResults(outgoing, error)

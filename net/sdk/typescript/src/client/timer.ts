@@ -1,12 +1,14 @@
 import type { Schemas } from '../generated/openapi.js'
+import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
-import { type QueueDefinition, validate } from '../queue-definition.js'
+import { type QueueDefinition, validateEncoded } from '../queue-definition.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
+import type { QueueCreator } from './queue-creator.js'
 import {
   emulateEnsure,
   encodeTimer,
@@ -29,7 +31,7 @@ export abstract class TimerFields<Input, R> {
   /** @internal */
   constructor(protected readonly queue: QueueDefinition<unknown, Input>) {}
 
-  protected abstract submit(operation: TimerOperation, payload: unknown): R
+  protected abstract submit(operation: TimerOperation): R
 
   /** Names the timer. Scheduling an existing key replaces it. */
   key(key: Name): this {
@@ -71,19 +73,21 @@ export abstract class TimerFields<Input, R> {
 
   /** Schedules the timer, or replaces it. */
   schedule(): R {
-    return this.submit(this.toSchedule('schedule'), this.#payload)
+    return this.submit(this.toSchedule('schedule'))
   }
 
   /** Removes the timer. A missing one has the status `absent`. */
   cancel(): R {
-    return this.submit(
-      { op: 'cancel', queue: this.queue.name, timerKey: this.timerKey(), txn: this.#fields.txn },
-      undefined,
-    )
+    return this.submit({
+      op: 'cancel',
+      queue: this.queue.name,
+      timerKey: this.timerKey(),
+      txn: this.#fields.txn,
+    })
   }
 
   protected submitEnsure(): R {
-    return this.submit(this.toSchedule('ensure'), this.#payload)
+    return this.submit(this.toSchedule('ensure'))
   }
 
   protected timerKey(): string {
@@ -115,6 +119,7 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
   /** @internal */
   constructor(
     private readonly transport: Transport,
+    private readonly queues: QueueCreator,
     queue: QueueDefinition<unknown, Input>,
   ) {
     super(queue)
@@ -140,8 +145,12 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
     })
   }
 
-  protected async submit(operation: TimerOperation, payload: unknown): Promise<TimerResult> {
-    if (operation.op !== 'cancel') await validate(this.queue, payload)
+  protected async submit(operation: TimerOperation): Promise<TimerResult> {
+    assertOutsideHandler()
+    if (operation.json !== undefined) {
+      await validateEncoded(this.queue, operation.json)
+      await this.queues.ensure(this.queue)
+    }
     try {
       return await this.#send(operation)
     } catch (error) {

@@ -1,5 +1,6 @@
 import { TransactionError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
+import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import {
   PendingChecks,
@@ -15,6 +16,7 @@ import { recordAcks } from './deliveries.js'
 import { KvWrites, type OnceOptions } from './kv-operations.js'
 import type { Lock } from './lock.js'
 import type { Name } from './message.js'
+import type { Permit } from './permit.js'
 import { encodeItem, type PushItem, toOutgoing } from './push.js'
 import { encodeTimer, type TimerOperation } from './timer-operation.js'
 import { TimerFields } from './timer.js'
@@ -56,7 +58,7 @@ export class TransactionTimer<Input> extends TimerFields<Input, Transaction> {
   /** @internal */
   constructor(
     queue: QueueDefinition<unknown, Input>,
-    protected readonly submit: (operation: TimerOperation, payload: unknown) => Transaction,
+    protected readonly submit: (operation: TimerOperation) => Transaction,
   ) {
     super(queue)
   }
@@ -71,8 +73,10 @@ export class Transaction {
   readonly #acks: AckOperation[] = []
   readonly #kv: string[] = []
   readonly #timers: string[] = []
-  readonly #guards: Lock[] = []
+  readonly #guards: Permit[] = []
+  readonly #targets = new Set<QueueDefinition>()
   readonly #checks = new PendingChecks()
+  #strict = false
 
   /** Adds KV operations. */
   readonly kv: TransactionKv = new TransactionKv((operation) => {
@@ -109,8 +113,10 @@ export class Transaction {
       push: (items) => {
         for (const item of toList<unknown>(items)) {
           const outgoing = toOutgoing(item, definition.name, partition)
-          this.#checks.validate(definition, outgoing.payload)
-          this.#operations.push(`{"type":"push","items":[${encodeItem(outgoing)}]}`)
+          const json = encode(outgoing.payload)
+          this.#checks.validate(definition, json)
+          this.#targets.add(definition)
+          this.#operations.push(`{"type":"push","items":[${encodeItem(outgoing, json)}]}`)
         }
         return this
       },
@@ -121,8 +127,11 @@ export class Transaction {
   /** Starts a timer operation. */
   timer<Input>(queue: QueueRef<unknown, Input>): TransactionTimer<Input> {
     const definition = toDefinition(queue)
-    return new TransactionTimer(definition, (operation, payload) => {
-      if (operation.op !== 'cancel') this.#checks.validate(definition, payload)
+    return new TransactionTimer(definition, (operation) => {
+      if (operation.json !== undefined) {
+        this.#checks.validate(definition, operation.json)
+        this.#targets.add(definition)
+      }
       this.#timers.push(encodeTimer(operation))
       return this
     })
@@ -137,10 +146,18 @@ export class Transaction {
     return this.kv.putIfAbsent(ns, key, value, { ...expiry, required })
   }
 
-  /** Commits only while the lock is held. Throws `LOCK_NOT_HELD` if it is not held now. */
+  /** Commits only while the lock's current permit is held. Throws `LOCK_NOT_HELD` without one. */
   guard(lock: Lock): this {
-    lock.guard()
-    this.#guards.push(lock)
+    this.#guards.push(lock.permit())
+    return this
+  }
+
+  /**
+   * Rolls back with `rejected_ack` if an ack moves no cursor, as a repeated one does. Needs format
+   * level 8; a broker before 0.9.0 ignores it.
+   */
+  strict(): this {
+    this.#strict = true
     return this
   }
 
@@ -152,9 +169,11 @@ export class Transaction {
     ) {
       throw new TypeError('the transaction is empty')
     }
+    assertOutsideHandler()
     await this.#checks.finish()
+    for (const queue of this.#targets) await this.context.queues.ensure(queue)
     for (let resends = 0; ; resends++) {
-      const guards = this.#guards.map((lock) => lock.lastGuard())
+      const guards = this.#guards.map((permit) => permit.guard)
       const result = await this.#send(guards.map(encode))
       if (result.success) {
         recordAcks(this.context.deliveries, this.#acks)
@@ -172,7 +191,12 @@ export class Transaction {
 
   #send(guards: string[]): Promise<TransactionResult> {
     const leases = encode([...new Set(this.#acks.flatMap((ack) => ack.leaseId ?? []))])
-    const body = `{"operations":[${this.#operations.join()}],"requiredLeases":${leases},"kv":[${[...this.#kv, ...guards].join()}],"timers":[${this.#timers.join()}]}`
-    return this.context.transport.writeOnce({ method: 'POST', path: route`/transaction`, body })
+    const body = `{${this.#strict ? '"strict":true,' : ''}"operations":[${this.#operations.join()}],"requiredLeases":${leases},"kv":[${[...this.#kv, ...guards].join()}],"timers":[${this.#timers.join()}]}`
+    return this.context.transport.writeOnce({
+      method: 'POST',
+      path: route`/transaction`,
+      body,
+      needsKey: this.#strict,
+    })
   }
 }

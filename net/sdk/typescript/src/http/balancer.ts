@@ -7,34 +7,49 @@ function hash(text: string): number {
   return value >>> 0
 }
 
-/** Chooses the node for each request and avoids nodes that failed recently. */
+/** Chooses the node for each request. A node that failed gets none while another one is up. */
 export class Balancer {
-  readonly #avoidUntil: number[]
+  /** For each node that is down, when its next probe is due. */
+  readonly #probeAt = new Map<number, number>()
   #turn = 0
 
   constructor(
     private readonly nodes: number,
     private readonly strategy: Strategy,
-    private readonly retryAfterMillis: number,
+    private readonly probeMillis: number,
     private readonly session: number,
-  ) {
-    this.#avoidUntil = new Array<number>(nodes).fill(0)
+  ) {}
+
+  first(affinity: string | undefined): number {
+    if (this.strategy === 'round-robin') return this.#firstUp(this.#turn++)
+    const byQueue = this.strategy === 'affinity' && affinity !== undefined
+    return this.#firstUp(byQueue ? hash(affinity) : this.session)
   }
 
-  first(affinity: string | undefined, now: number): number {
-    let preferred = this.session
-    if (this.strategy === 'round-robin') preferred = this.#turn++
-    else if (this.strategy === 'affinity' && affinity !== undefined) preferred = hash(affinity)
+  after(node: number): number {
+    return this.#firstUp(node + 1)
+  }
+
+  markDown(node: number, now: number): void {
+    if (this.nodes > 1) this.#probeAt.set(node, now + this.probeMillis)
+  }
+
+  markUp(node: number): void {
+    this.#probeAt.delete(node)
+  }
+
+  /** The nodes to probe now. The caller reports each result with `markUp` or `markDown`. */
+  takeDueProbes(now: number): number[] {
+    const due = [...this.#probeAt].filter(([, at]) => at <= now).map(([node]) => node)
+    for (const node of due) this.#probeAt.set(node, Infinity)
+    return due
+  }
+
+  #firstUp(preferred: number): number {
     for (let step = 0; step < this.nodes; step++) {
       const node = (preferred + step) % this.nodes
-      if (this.#avoidUntil[node]! <= now) return node
+      if (!this.#probeAt.has(node)) return node
     }
     return preferred % this.nodes
-  }
-
-  /** Records a failure of `node` and returns the node to try next. */
-  failOver(node: number, now: number): number {
-    this.#avoidUntil[node] = now + this.retryAfterMillis
-    return (node + 1) % this.nodes
   }
 }

@@ -3,6 +3,7 @@ import * as https from 'node:https'
 import { isIP } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
 import { NetworkError, toError } from '../errors.js'
+import { halfClose, reset, TlsAgent } from './sockets.js'
 
 /** PEM material for `https` URLs. */
 export interface TlsOptions {
@@ -23,6 +24,8 @@ export interface Exchange {
    * way then still arrives, and its lease can be handed back.
    */
   drainOnAbort?: boolean
+  /** The request does not keep the process alive. */
+  background?: boolean
 }
 
 export interface RawResponse {
@@ -42,6 +45,8 @@ export class Connections {
   readonly #agent: http.Agent
   readonly #target: http.RequestOptions
   readonly #basePath: string
+  /** Ends a half-closed request. */
+  readonly #draining = new Set<() => void>()
 
   constructor(address: string, tls: TlsOptions | undefined, hostHeader: string | undefined) {
     if (!/^https?:\/\//i.test(address))
@@ -54,7 +59,7 @@ export class Connections {
     this.#module = url.protocol === 'https:' ? https : http
     this.#agent =
       url.protocol === 'https:'
-        ? new https.Agent({ ...pool, ...tls, ...(name && !isIP(name) && { servername: name }) })
+        ? new TlsAgent({ ...pool, ...tls, ...(name && !isIP(name) && { servername: name }) })
         : new http.Agent(pool)
     this.#target = { hostname, port, agent: this.#agent }
     this.#basePath = url.pathname.replace(/\/+$/, '')
@@ -69,6 +74,7 @@ export class Connections {
     timeoutMillis,
     signal,
     drainOnAbort,
+    background,
   }: Exchange): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
       const request = this.#module.request({
@@ -77,20 +83,26 @@ export class Connections {
         path: this.#basePath + path,
         headers,
       })
-      const expire = () =>
-        request.destroy(Object.assign(new Error('request timed out'), { code: 'ETIMEDOUT' }))
+      const expire = () => {
+        fail(Object.assign(new Error('request timed out'), { code: 'ETIMEDOUT' }))
+        if (request.socket) reset(request.socket)
+        request.destroy()
+      }
       let timer = setTimeout(expire, timeoutMillis)
       const abort = () => {
-        if (!drainOnAbort || !request.socket || request.socket.connecting) {
-          request.destroy(new Error('request aborted'))
+        if (!drainOnAbort || !request.socket || !request.writableFinished) {
+          fail(new Error('request aborted'))
+          request.destroy()
           return
         }
-        request.socket.end()
+        halfClose(request.socket)
+        this.#draining.add(expire)
         clearTimeout(timer)
         timer = setTimeout(expire, drainMillis)
       }
       const finish = () => {
         clearTimeout(timer)
+        this.#draining.delete(expire)
         signal?.removeEventListener('abort', abort)
       }
       const fail = (cause: NodeJS.ErrnoException) => {
@@ -102,6 +114,10 @@ export class Connections {
         )
       }
       signal?.addEventListener('abort', abort)
+      if (background) {
+        timer.unref()
+        request.on('socket', (socket) => socket.unref())
+      }
       request.on('error', fail)
       request.on('response', (response) => {
         const chunks: Buffer[] = []
@@ -121,6 +137,7 @@ export class Connections {
   }
 
   close(): void {
+    for (const expire of this.#draining) expire()
     this.#agent.destroy()
   }
 }

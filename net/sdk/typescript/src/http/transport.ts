@@ -1,7 +1,15 @@
-import { hasCode, HttpError, isTransient, NetworkError, QueenError, toError } from '../errors.js'
+import {
+  hasCode,
+  HttpError,
+  isForeign,
+  isTransient,
+  NetworkError,
+  QueenError,
+  toError,
+} from '../errors.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type Probe, probes } from '../probe.js'
-import { forwardAbort, sharedController, sleep } from '../support/async.js'
+import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
@@ -9,9 +17,7 @@ import { Balancer, type Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
-
-/** A token, or a function that is called before each request. `refresh` is true after a 401. */
-export type BearerToken = string | ((context: { refresh: boolean }) => string | Promise<string>)
+import type { BearerToken } from './token.js'
 
 /** Plain data, so that it can be sent to the lease keeper's thread. */
 export interface TransportSettings {
@@ -43,10 +49,16 @@ export interface Request {
   retry?: RetryPolicy
   /** Throws `queue_full` at once, for a caller that does its own waiting. */
   rejectWhenFull?: boolean
+  /** For a request that needs a newer format level than idempotency keys do. */
+  needsKey?: boolean
+  /** A field that an older broker may ignore without a warning. */
+  optionalField?: string
   bigints?: boolean
   /** Called after each failed attempt that will be repeated. */
   onRetry?: (error: Error) => void
 }
+
+const probeTimeoutMillis = 2000
 
 /** Sends requests with authentication, retries and failover. */
 export class Transport {
@@ -75,10 +87,22 @@ export class Transport {
     return probes.get(this.#nodes[0]!.origin)
   }
 
-  async resolveToken(refresh: boolean): Promise<string | undefined> {
+  /** Ends after the request timeout, even if the token function never returns. */
+  async resolveToken(refresh: boolean, signal?: AbortSignal): Promise<string | undefined> {
     const source = this.bearerToken
     try {
-      return (this.token = typeof source === 'function' ? await source({ refresh }) : source)
+      const token = typeof source === 'function' ? source({ refresh }) : source
+      if (typeof token !== 'object') return (this.token = token)
+      const timeout = new AbortController()
+      const timer = setTimeout(
+        () => timeout.abort(new Error('it timed out')),
+        this.settings.timeoutMillis,
+      )
+      try {
+        return (this.token = await abortable(token, timeout.signal, signal, this.#closed.signal))
+      } finally {
+        clearTimeout(timer)
+      }
     } catch (cause) {
       // An identity provider's outage is retried like the broker's.
       throw new NetworkError(`bearerToken failed: ${toError(cause).message}`, 'TOKEN_UNAVAILABLE', {
@@ -93,13 +117,19 @@ export class Transport {
     return this.send(request)
   }
 
-  /** Like `write`, under an idempotency key if the cluster's format level has them. */
+  /** Like `write`, under an idempotency key. */
   async writeOnce<T>(request: Request): Promise<T> {
+    assertOutsideHandler()
+    return this.sendOnce(request)
+  }
+
+  /** Like `send`, under an idempotency key if the cluster's format level has them. */
+  async sendOnce<T>(request: Request, key = uuidV7()): Promise<T> {
     try {
-      return await this.write({ ...request, headers: { 'idempotency-key': uuidV7() } })
+      return await this.send({ ...request, headers: { 'idempotency-key': key } })
     } catch (error) {
-      if (!hasCode(error, 'cluster_version')) throw error
-      return this.write(request)
+      if (!hasCode(error, 'cluster_version') || request.needsKey) throw error
+      return this.send(request)
     }
   }
 
@@ -108,11 +138,14 @@ export class Transport {
     const { failover } = this.settings
     const body = typeof request.body === 'object' ? encode(request.body) : request.body
     const counts = { throttled: 0, failed: 0 }
-    let node = this.#balancer.first(request.affinity, performance.now())
+    let node = this.#balancer.first(request.affinity)
     for (let refresh = false; ;) {
       this.assertOpen()
+      for (const due of this.#balancer.takeDueProbes(performance.now())) void this.#probeNode(due)
       try {
-        return (await this.#attempt(this.#nodes[node]!, request, body, refresh)) as T
+        const result = await this.#attempt(this.#nodes[node]!, request, body, refresh)
+        this.#balancer.markUp(node)
+        return result as T
       } catch (error) {
         request.signal?.throwIfAborted()
         const response = error instanceof HttpError ? error : undefined
@@ -122,7 +155,10 @@ export class Transport {
         if (request.rejectWhenFull && hasCode(error, 'queue_full')) throw error
         const throttled = response?.status === 429
         const count = throttled ? ++counts.throttled : ++counts.failed
-        if (failover && !throttled) node = this.#balancer.failOver(node, performance.now())
+        if (failover && !throttled) {
+          if (blamesNode(error)) this.#balancer.markDown(node, performance.now())
+          node = this.#balancer.after(node)
+        }
         const failure = { throttled, count, retryAfterSeconds: response?.retryAfterSeconds }
         const delay = retryDelay(
           request.retry ?? this.settings.retry,
@@ -135,6 +171,30 @@ export class Transport {
         await this.#pause(delay, request.signal)
       }
     }
+  }
+
+  /** Requests return to a failed node only after this has succeeded, so that none waits for it. */
+  async #probeNode(node: number): Promise<void> {
+    try {
+      const response = await this.#nodes[node]!.send({
+        method: 'GET',
+        path: '/health',
+        headers: this.#headers(this.token),
+        timeoutMillis: Math.min(this.settings.timeoutMillis, probeTimeoutMillis),
+        background: true,
+      })
+      parseResponse(response, false)
+      this.#balancer.markUp(node)
+    } catch {
+      this.#balancer.markDown(node, performance.now())
+    }
+  }
+
+  #headers(token: string | undefined, own?: Record<string, string>): Record<string, string> {
+    const headers = { ...this.settings.headers, ...own }
+    if (token !== undefined) headers.authorization = `Bearer ${token}`
+    if (this.settings.hostHeader) headers.host = this.settings.hostHeader
+    return headers
   }
 
   /** Ends early if the request is aborted or the client is closed. */
@@ -151,11 +211,10 @@ export class Transport {
     body: string | undefined,
     refresh: boolean,
   ): Promise<unknown> {
-    const token = await this.resolveToken(refresh)
+    const token = await this.resolveToken(refresh, request.signal)
     request.signal?.throwIfAborted()
-    const headers = { ...this.settings.headers, ...request.headers }
-    if (token !== undefined) headers.authorization = `Bearer ${token}`
-    if (this.settings.hostHeader) headers.host = this.settings.hostHeader
+    this.assertOpen()
+    const headers = this.#headers(token, request.headers)
     if (body !== undefined) headers['content-type'] = 'application/json'
     const response = await node.send({
       method: request.method,
@@ -169,17 +228,13 @@ export class Transport {
     })
     if (this.probe?.dropsResponse(request.path))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
-    if (response.status >= 300) throw toHttpError(response)
+    const result = parseResponse(response, request.bigints ?? this.settings.bigints)
     const ignored = response.headers['queen-ignored']
-    if (ignored)
+    if (ignored && ignored !== request.optionalField)
       this.log.warnOnce(
         `the broker ignored ${String(ignored)} in ${request.method} ${request.path}`,
       )
-    if (response.status === 204) return undefined
-    const result = decode(response.text, request.bigints ?? this.settings.bigints) as {
-      warnings?: unknown[]
-    }
-    for (const warning of result.warnings ?? [])
+    for (const warning of result?.warnings ?? [])
       this.log.warnOnce(typeof warning === 'string' ? warning : encode(warning))
     return result
   }
@@ -194,13 +249,33 @@ export class Transport {
   }
 }
 
-function toHttpError({ status, headers, text }: RawResponse): HttpError {
-  let body: object = { error: text.slice(0, 200) }
+/** Another node would not help with a missing token, and a full disk still serves reads and acks. */
+const blamesNode = (error: unknown): boolean =>
+  error instanceof HttpError
+    ? error.status !== 507 || isForeign(error)
+    : (error as QueenError).code !== 'TOKEN_UNAVAILABLE'
+
+/** Throws for an error status, and for a success whose body cannot be the broker's. */
+function parseResponse(
+  response: RawResponse,
+  bigints: boolean,
+): { warnings?: unknown[] } | undefined {
+  if (response.status === 204) return undefined
+  const succeeded = response.status < 300
+  let body: unknown
   try {
-    body = { ...(JSON.parse(text) as object) }
-  } catch {
-    // A proxy's error page: its text is the best description.
+    body = decode(response.text, bigints && succeeded)
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
   }
+  if (typeof body !== 'object' || body === null)
+    // A proxy's page: its text is the best description.
+    throw toHttpError(response, { error: response.text.slice(0, 200) })
+  if (!succeeded) throw toHttpError(response, body)
+  return body
+}
+
+function toHttpError({ status, headers }: RawResponse, body: object): HttpError {
   const retryAfter = Number(headers['retry-after'])
   return new HttpError(status, body, retryAfter >= 0 ? retryAfter : undefined)
 }

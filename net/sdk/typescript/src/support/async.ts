@@ -28,6 +28,23 @@ export function forwardAbort(
   return () => signal?.removeEventListener('abort', abort)
 }
 
+/** Like `promise`, but rejects as soon as one of `signals` aborts. The work itself continues. */
+export async function abortable<T>(
+  promise: Promise<T>,
+  ...signals: (AbortSignal | undefined)[]
+): Promise<T> {
+  const stop = new AbortController()
+  const aborted = new Promise<never>((_, reject) =>
+    stop.signal.addEventListener('abort', () => reject(stop.signal.reason as Error)),
+  )
+  const links = signals.map((signal) => forwardAbort(signal, stop))
+  try {
+    return await Promise.race([promise, aborted])
+  } finally {
+    for (const unlink of links) unlink()
+  }
+}
+
 /** Runs asynchronous tasks one at a time, in order. */
 export class Mutex {
   #tail: Promise<unknown> = Promise.resolve()

@@ -1,31 +1,84 @@
 import { randomUUID } from 'node:crypto'
+import { types } from 'node:util'
 import * as lossless from 'lossless-json'
 
-function rejectNonFinite(key: string, value: unknown): unknown {
-  if (typeof value === 'number' && !Number.isFinite(value)) {
-    throw new RangeError(`${value} cannot be sent as JSON${key ? ` (at "${key}")` : ''}`)
+/** Objects whose contents JSON would drop or turn into something else. */
+const isOpaque = (value: object): boolean =>
+  (Symbol.iterator in value && !types.isStringObject(value)) ||
+  types.isNativeError(value) ||
+  types.isRegExp(value) ||
+  types.isPromise(value) ||
+  types.isAnyArrayBuffer(value) ||
+  types.isDataView(value) ||
+  types.isWeakMap(value) ||
+  types.isWeakSet(value)
+
+/** Cycles are only searched below this depth, which ordinary values never reach. */
+const cycleDepth = 64
+
+/** Throws if JSON would lose a part of `value`. Returns whether it contains a `bigint`. */
+function inspect(value: unknown, key: string | number, ancestors: object[]): boolean {
+  const toJSON = typeof value === 'object' && (value as { toJSON?: unknown } | null)?.toJSON
+  if (typeof toJSON === 'function') {
+    if (value instanceof Date || Buffer.isBuffer(value)) return false
+    value = toJSON.call(value, String(key))
   }
-  return value
+  if (typeof value === 'number' && !Number.isFinite(value))
+    throw new RangeError(refusal(String(value), key))
+  if (typeof value === 'function' || typeof value === 'symbol')
+    throw new TypeError(refusal(`a ${typeof value}`, key))
+  if (typeof value !== 'object' || value === null) return typeof value === 'bigint'
+  if (ancestors.length > cycleDepth && ancestors.includes(value))
+    throw new TypeError(refusal('a circular structure', key))
+  let bigints = false
+  ancestors.push(value)
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++)
+      if (inspect(value[index], index, ancestors)) bigints = true
+  } else if (Object.getPrototypeOf(value) !== Object.prototype && isOpaque(value)) {
+    const type = Object.prototype.toString.call(value).slice('[object '.length, -1)
+    throw new TypeError(
+      `${refusal(`a value of type ${type}`, key)}; use an array or a plain object`,
+    )
+  } else {
+    for (const name of Object.keys(value))
+      if (inspect((value as Record<string, unknown>)[name], name, ancestors)) bigints = true
+  }
+  ancestors.pop()
+  return bigints
 }
 
-/** Like `JSON.stringify`, but writes `bigint` as an integer and rejects NaN and infinities. */
+const refusal = (subject: string, key: string | number): string =>
+  `${subject} cannot be sent as JSON${key === '' ? '' : ` (at "${key}")`}`
+
+/** Reads each `bigint` from its holder, because applications define `BigInt.prototype.toJSON`. */
+function encodeBigints(value: unknown): string {
+  const tag = randomUUID()
+  const text = JSON.stringify(value, function (this: Record<string, unknown>, key, item: unknown) {
+    const integer = typeof this[key] === 'bigint' ? this[key] : item
+    return typeof integer === 'bigint' ? `${tag}${integer}` : item
+  })
+  return text.replace(new RegExp(`"${tag}(-?\\d+)"`, 'g'), '$1')
+}
+
+/**
+ * Like `JSON.stringify`, but writes `bigint` as an integer, and rejects what would be lost: NaN,
+ * infinities, functions, and containers such as `Set` and `Map`.
+ */
 export function encode(value: unknown): string {
-  let text: string | undefined
-  try {
-    text = JSON.stringify(value)
-  } catch (error) {
-    if (!(error instanceof TypeError) || !error.message.includes('BigInt')) throw error
-    text = lossless.stringify(value)
-  }
-  if (text === undefined)
-    throw new TypeError(`a value of type ${typeof value} cannot be sent as JSON`)
-  // Non-finite numbers were written as null, so only such texts need the slow pass.
-  if (text.includes('null')) {
-    JSON.stringify(value, (key, item) =>
-      typeof item === 'bigint' ? 0 : rejectNonFinite(key, item),
-    )
-  }
+  const text = inspect(value, '', []) ? encodeBigints(value) : JSON.stringify(value)
+  if (text === undefined) throw new TypeError(refusal(`a value of type ${typeof value}`, ''))
   return text
+}
+
+/** A deep copy of a decoded value. */
+export function copyDecoded(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map(copyDecoded)
+  const copy: Record<string, unknown> = { ...value }
+  for (const key of Object.keys(copy))
+    if (typeof copy[key] === 'object') copy[key] = copyDecoded(copy[key])
+  return copy
 }
 
 /** Encodes `fields`, which must not be empty, plus one member that is already JSON text. */

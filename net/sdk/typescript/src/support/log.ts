@@ -1,3 +1,5 @@
+import { describeError } from '../errors.js'
+
 type Level = 'warn' | 'error'
 
 /** Receives `(message)`, or `(fields, message)` with `structuredLogs`. `console` and pino fit. */
@@ -8,6 +10,15 @@ export interface Logger {
 
 const maxRemembered = 1000
 
+function isolate(callback: () => unknown, onError: (error: unknown) => void): void {
+  try {
+    const result = callback()
+    if (result) Promise.resolve(result).catch(onError)
+  } catch (error) {
+    onError(error)
+  }
+}
+
 export class Log {
   readonly #seen = new Set<string>()
 
@@ -16,10 +27,23 @@ export class Log {
     private readonly structured: boolean,
   ) {}
 
+  /** A logger that fails must not fail the work that it reports on. */
   write(level: Level, message: string, fields: object = {}): void {
-    if (!this.structured) (this.logger ?? console)[level](`queen: ${message}`)
-    else if (this.logger) this.logger[level](fields, message)
-    else console.error(JSON.stringify({ time: new Date(), level, message, ...fields }))
+    isolate(
+      () => {
+        if (!this.structured) return (this.logger ?? console)[level](`queen: ${message}`)
+        if (this.logger) return this.logger[level](fields, message)
+        return console.error(JSON.stringify({ time: new Date(), level, message, ...fields }))
+      },
+      () => console.error(`queen: ${message}`),
+    )
+  }
+
+  /** Calls an application's callback without waiting for it, and logs its error or rejection. */
+  notify(name: string, callback: () => unknown, fields?: object): void {
+    isolate(callback, (error) =>
+      this.write('error', `${name} threw: ${describeError(error)}`, fields),
+    )
   }
 
   /** For warnings that every request would repeat. */

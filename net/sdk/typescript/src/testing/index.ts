@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toAck } from '../client/ack.js'
 import type { Message } from '../client/message.js'
-import { type QueenOptions, toTransportSettings } from '../client/options.js'
+import { type QueenOptions, toBearerToken, toTransportSettings } from '../client/options.js'
 import { Queen } from '../client/queen.js'
 import type { Operations, Schemas } from '../generated/openapi.js'
 import { type Query, route } from '../http/path.js'
@@ -52,7 +52,7 @@ export class TestBroker {
     const settings = toTransportSettings({ ...options.client, url, bigints: true })
     this.#transport = new Transport(
       settings,
-      options.client?.bearerToken,
+      toBearerToken(options.client ?? {}),
       new Log(undefined, false),
     )
     this.queen = this.client()
@@ -111,7 +111,10 @@ export class TestBroker {
       const { now, next } = await this.#clock({ advanceMs: 0 })
       // The broker knows a token's due time only while a pop waits for it, which a settled
       // worker may not have sent yet.
-      const tokens = (await this.#explain()).flat().filter(({ state }) => state === 'rate limit')
+      const explained = await Promise.all(
+        [...this.#workers].map((worker) => this.#explainFor(worker)),
+      )
+      const tokens = explained.flat().filter(({ state }) => state === 'rate limit')
       const waits = [next?.at, ...tokens.map(({ until }) => until)].map((at) =>
         at ? Math.max(1, Date.parse(at) - Date.parse(now)) : left,
       )
@@ -174,37 +177,47 @@ export class TestBroker {
     }
   }
 
-  #describe(details: (worker: ObservedWorker, index: number) => string[]): string[] {
-    return [...this.#workers].flatMap((worker, index) =>
-      details(worker, index).map(
-        (detail) => `group "${worker.group}" on "${worker.queue}": ${detail}`,
-      ),
+  #describe(details: (worker: ObservedWorker) => string[]): string[] {
+    return [...this.#workers].flatMap((worker) =>
+      details(worker).map((detail) => `group "${worker.group}" on "${worker.queue}": ${detail}`),
     )
   }
 
   async #backlog(): Promise<string[]> {
     // Fires the timers that are due now.
     if (this.options.env?.QUEEN_CLOCK !== 'system') await this.#clock({ advanceMs: 0 })
-    const explained = await this.#explain()
-    return this.#describe((_, index) =>
-      (explained[index] ?? [])
-        .filter(({ state }) => state === 'ready' || state === 'leased')
-        .map(({ partition, state }) => `partition "${partition}" is ${state}`),
-    )
+    const workers = [...this.#workers]
+    const details = await Promise.all(workers.map((worker) => this.#backlogOf(worker)))
+    return this.#describe((worker) => details[workers.indexOf(worker)] ?? ['starting'])
   }
 
-  /** For each worker, the partitions that have messages for it. */
-  async #explain(): Promise<Schemas['HeldBack'][][]> {
-    const explained = await Promise.all(
-      [...this.#workers].map(({ queue, subscription }) =>
-        this.#transport.send<Schemas['Popped']>({
-          method: 'GET',
-          path: route`/pop/queue/${queue}`,
-          query: { ...subscription, explain: true },
-        }),
-      ),
-    )
-    return explained.map(({ partitions }) => partitions ?? [])
+  /**
+   * A pop takes its tokens before its lease commits. In between, `explain` reports the partitions
+   * that it is leasing as held back by the flow policy, whose own count includes them.
+   */
+  async #backlogOf(worker: ObservedWorker): Promise<string[]> {
+    let partitions = await this.#explainFor(worker)
+    if (partitions.some(({ state }) => state === 'rate limit')) {
+      const { leased } = await this.#transport.send<{ leased: number | null }>({
+        method: 'GET',
+        path: route`/consumer-groups/${worker.group}/queues/${worker.queue}/flow`,
+      })
+      if (leased) return [`${leased} partitions are leased`]
+      partitions = await this.#explainFor(worker)
+    }
+    return partitions
+      .filter(({ state }) => ['ready', 'leased', 'concurrency limit'].includes(state))
+      .map(({ partition, state }) => `partition "${partition}" is ${state}`)
+  }
+
+  /** The partitions that have messages for the worker. */
+  async #explainFor({ queue, subscription }: ObservedWorker): Promise<Schemas['HeldBack'][]> {
+    const { partitions } = await this.#transport.send<Schemas['Popped']>({
+      method: 'GET',
+      path: route`/pop/queue/${queue}`,
+      query: { ...subscription, explain: true },
+    })
+    return partitions ?? []
   }
 
   #clock(body: { advanceMs: number }): Promise<Clock> {

@@ -1,7 +1,6 @@
 // A leased batch, and the request that leases the next one together with a commit.
 import type { Message } from '../client/message.js'
-import { encode } from '../support/json.js'
-import type { StoredKey } from './session.js'
+import { StoredKey } from './reader.js'
 
 /** The parts of a pop's response that a worker uses. */
 export interface Batch {
@@ -20,12 +19,15 @@ export interface NextPop {
 /** `retryCount`, the pop parameter `state` and the steps route came with the same format level. */
 export const supportsSteps = (message: Message): boolean => message.retryCount !== undefined
 
+/** Whether an earlier lease on the message expired, so that it may have crashed its worker. */
+export const isSuspect = (message: Message): boolean => message.afterExpiry === true
+
 /** The state that came with a batch, for each of its partitions. */
 export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | undefined {
   if (!batch.state) return undefined
   const rows = new Map(batch.state.map((row) => [row.partitionId, row]))
   return partitions.map(([first]) => {
     const { found, value, version } = rows.get(first!.partitionId)!
-    return found ? { version, json: encode(value) } : { version: 0 }
+    return found ? new StoredKey(version, value) : StoredKey.absent
   })
 }

@@ -1,35 +1,48 @@
 // Turns finished steps into transactions within the broker's limits. Pure functions.
-import type { Lock } from '../client/lock.js'
 import type { Message } from '../client/message.js'
+import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
+import { describeError } from '../errors.js'
 import { encode, encodeWith } from '../support/json.js'
+import { encodeClaimCheck } from './claims.js'
 import {
   collapseTimers,
   collapseWrites,
   type Effects,
   isBounded,
   type KeyId,
+  noEffects,
   splitKeyId,
   timerId,
   type Write,
 } from './effects.js'
 
-export type Outcome =
-  | { status: 'completed' }
-  /** Without an error, the message is handed back unprocessed. */
-  | {
-      status: 'failed' | 'retry' | 'dlq'
-      error?: Error
-      delayMs?: number
-      /** Without `delayMs`: the delay that the queue applies, before jitter. */
-      queueDelayMs?: number
-    }
+/** A negative ack. Without an error, the message is handed back unprocessed. */
+export interface Failure {
+  status: 'failed' | 'retry' | 'dlq'
+  error?: Error
+  delayMs?: number
+  /** Without `delayMs`: the delay that the queue applies, before jitter. */
+  queueDelayMs?: number
+  /** The ack will dead-letter the message. */
+  final?: boolean
+}
+
+export type Outcome = { status: 'completed' } | Failure
 
 export interface FinishedStep {
   message: Message
   outcome: Outcome
   effects: Effects
+  /** The effects are those of `onDeadLetter`. */
+  compensates?: boolean
 }
+
+export const handBack = (message: Message, delayMs?: number): FinishedStep => ({
+  message,
+  outcome: { status: 'retry', delayMs },
+  effects: noEffects(),
+})
 
 /** The version of a key that the partition has read, or undefined if it has not read it. */
 export type VersionOf = (id: KeyId) => number | undefined
@@ -40,7 +53,9 @@ export interface Part {
   acks: string[]
   pushes: string[]
   kv: { id: KeyId; op: string; json: string }[]
-  guards: Lock[]
+  guards: Permit[]
+  /** Written keys that no other step may have claimed. */
+  claimChecks: KeyId[]
   timers: TimerOperation[]
   bytes: number
 }
@@ -53,8 +68,18 @@ function exceededLimit(kv: number, timers: number, bytes: number): string | unde
   return bytes > limits.bytes ? `${bytes} bytes exceed the limit of ${limits.bytes}` : undefined
 }
 
+const kvCount = ({ kv, guards, claimChecks }: Part) =>
+  kv.length + guards.length + claimChecks.length
+
 export const exceededBy = (part: Part): string | undefined =>
-  exceededLimit(part.kv.length + part.guards.length, part.timers.length, part.bytes)
+  exceededLimit(kvCount(part), part.timers.length, part.bytes)
+
+/** Whether the part is a negative ack and nothing else, so that no simpler commit is left to try. */
+export const isOnlyAck = ({ steps, kv }: Part): boolean =>
+  steps.length === 1 &&
+  steps[0]!.outcome.status !== 'completed' &&
+  !steps[0]!.compensates &&
+  kv.length === 0
 
 function kvOperations(id: KeyId, write: Write | undefined, expect: number | undefined): Part['kv'] {
   const target = splitKeyId(id)
@@ -108,7 +133,7 @@ function acksOf(steps: FinishedStep[]): string[] {
         outcome.status === 'completed'
           ? {}
           : {
-              error: outcome.error && String(outcome.error.message).slice(0, 16_384),
+              error: outcome.error && describeError(outcome.error),
               delayMs: outcome.delayMs,
             }
       return JSON.stringify({
@@ -124,9 +149,15 @@ function acksOf(steps: FinishedStep[]): string[] {
 }
 
 /** Merges steps. Returns undefined if their writes to one key cannot collapse. */
-function merge(steps: FinishedStep[], versionOf: VersionOf): Part | undefined {
+function merge(
+  steps: FinishedStep[],
+  versionOf: VersionOf,
+  checksClaim: (id: KeyId) => boolean,
+): Part | undefined {
   const keys = new Map<KeyId, Write | undefined>()
   const timers = new Map<string, TimerOperation>()
+  const pushes: string[] = []
+  const guards: Permit[] = []
   for (const { effects } of steps) {
     for (const [id, write] of effects.keys) {
       try {
@@ -136,36 +167,40 @@ function merge(steps: FinishedStep[], versionOf: VersionOf): Part | undefined {
       }
     }
     for (const [id, timer] of effects.timers) timers.set(id, collapseTimers(timers.get(id), timer))
+    for (const push of effects.pushes) pushes.push(push)
+    for (const guard of effects.guards) if (!guards.includes(guard)) guards.push(guard)
   }
-  const pushes = steps.flatMap(({ effects }) => effects.pushes)
-  const kv = [...keys].flatMap(([id, write]) => kvOperations(id, write, versionOf(id)))
-  const texts = [
-    ...pushes,
-    ...kv.map(({ json }) => json),
-    ...[...timers.values()].map(({ json = '' }) => json),
-  ]
-  return {
-    steps,
-    acks: acksOf(steps),
-    pushes,
-    kv,
-    guards: [...new Set(steps.flatMap(({ effects }) => effects.guards))],
-    timers: [...timers.values()],
-    bytes: texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0),
+  const kv: Part['kv'] = []
+  const claimChecks: KeyId[] = []
+  for (const [id, write] of keys) {
+    kv.push(...kvOperations(id, write, versionOf(id)))
+    if (write && checksClaim(id)) claimChecks.push(id)
   }
+  // A step that fits the limit without these checks must still commit.
+  if (steps.length === 1) claimChecks.splice(Math.max(0, limits.kv - kv.length - guards.length))
+  let bytes = 0
+  for (const push of pushes) bytes += Buffer.byteLength(push)
+  for (const { json } of kv) bytes += Buffer.byteLength(json)
+  for (const { json = '' } of timers.values()) bytes += Buffer.byteLength(json)
+  const acks = acksOf(steps)
+  return { steps, acks, pushes, kv, guards, claimChecks, timers: [...timers.values()], bytes }
 }
 
 export const endsBatch = ({ outcome, effects }: FinishedStep): boolean =>
   outcome.status !== 'completed' || [...effects.keys.values()].some(isBounded)
 
 /** The longest prefix of `steps` that fits in one transaction, or the first step if none does. */
-export function planPart(steps: FinishedStep[], versionOf: VersionOf): Part {
-  const whole = merge(steps, versionOf)
+export function planPart(
+  steps: FinishedStep[],
+  versionOf: VersionOf,
+  checksClaim: (id: KeyId) => boolean = () => false,
+): Part {
+  const whole = merge(steps, versionOf, checksClaim)
   if (whole && (steps.length === 1 || !exceededBy(whole))) return whole
-  let best = merge(steps.slice(0, 1), versionOf)!
+  let best = merge(steps.slice(0, 1), versionOf, checksClaim)!
   for (let tooMany = steps.length; tooMany - best.steps.length > 1;) {
     const count = (best.steps.length + tooMany) >> 1
-    const part = merge(steps.slice(0, count), versionOf)
+    const part = merge(steps.slice(0, count), versionOf, checksClaim)
     if (part && !exceededBy(part)) best = part
     else tooMany = count
   }
@@ -182,7 +217,7 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
       ...timers.map(timerId),
       ...guards.map(({ name }) => `#${name}`),
     ]
-    const operations = kv.length + guards.length
+    const operations = kvCount(entry.part)
     let bin = bins.find(
       (bin) =>
         !exceededLimit(bin.kv + operations, bin.timers + timers.length, bin.bytes + bytes) &&
@@ -220,7 +255,7 @@ export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
   return [...packParts(entries.filter(completes)), ...failures.map((entry) => [entry])]
 }
 
-/** Results come in the order acks, pushes, KV operations, guards, timers. */
+/** Results come in the order acks, pushes, KV operations, guards, claim checks, timers. */
 export function encodeTransaction(
   parts: Part[],
   guards: object[],
@@ -229,6 +264,10 @@ export function encodeTransaction(
   const pushes = parts.flatMap((part) => part.pushes)
   const operations = parts.flatMap((part) => part.acks)
   if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
-  const kv = [...parts.flatMap((part) => part.kv.map(({ json }) => json)), ...guards.map(encode)]
+  const kv = [
+    ...parts.flatMap((part) => part.kv.map(({ json }) => json)),
+    ...guards.map(encode),
+    ...parts.flatMap((part) => part.claimChecks.map(encodeClaimCheck)),
+  ]
   return `{"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]}`
 }

@@ -1,14 +1,16 @@
-import type { Guard } from '../client/lock.js'
+import type { Guard } from '../client/permit.js'
 import { emulateEnsure, lacksEnsure } from '../client/timer-operation.js'
 import { maxGuardResends } from '../client/transaction.js'
-import { HttpError, toError } from '../errors.js'
+import { hasCode, HttpError, isRejection, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
+import type { Request } from '../http/transport.js'
 import { forwardAbort, sharedController } from '../support/async.js'
 import { encode } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
+import type { Claims } from './claims.js'
 import { encodeTransaction, packParts, packRequests, packSteps, type Part } from './commit-plan.js'
 import { classifyRollback, guardIndex, type Rollback } from './failures.js'
 import { maxPartitionsPerPop } from './options.js'
@@ -18,6 +20,8 @@ export type CommitResult =
   | { kind: 'committed'; kv: Schemas['StepResult'][]; deadLettered: boolean }
   /** It rolled back, but an earlier attempt may still be on its way, so the lease must end. */
   | { kind: 'uncertain' }
+  /** It wrote nothing, and must be planned again without claim checks. */
+  | { kind: 'replan' }
   | Rollback
 
 /** A part, and what its commit means for the partition's run. */
@@ -38,12 +42,29 @@ interface Attempt {
   entries: Entry[]
   parts: Part[]
   guards: Guard[]
-  /** It was sent more than once. */
+  /** Stays the same on every route and with every body, so at most one of them can commit. */
+  key: string
+  /** It was sent before with an unknown outcome. */
   repeated: boolean
 }
 
 /** Within the broker's idempotency window of ten minutes. */
 const abandonMillis = 300_000
+/** How long commits omit `strict` after a cluster below format level 8 has refused it. */
+const lenientMillis = 60_000
+
+type Verdict = Schemas['Verdict']
+
+const hasClaimChecks = (parts: Part[]) => parts.some((part) => part.claimChecks.length > 0)
+
+const rollback = (error: HttpError): Verdict => ({
+  transactionId: '',
+  success: false,
+  reason: error.code,
+  error: error.message,
+  queue: error.result.queue,
+  results: [],
+})
 
 /**
  * Sends the commits of one worker. Parts that are ready together share a transaction. Those that
@@ -51,9 +72,11 @@ const abandonMillis = 300_000
  */
 export class Committer {
   #ready: Entry[] = []
+  #lenientUntil = 0
 
   constructor(
     private readonly session: Session,
+    private readonly claims: Claims,
     private readonly halted: AbortSignal,
     private readonly worker: {
       fail(error: Error): void
@@ -104,8 +127,8 @@ export class Committer {
   ): Promise<void> {
     const attempts = transactions.map((entries) => {
       const parts = entries.map(({ part }) => part)
-      const guards = parts.flatMap((part) => part.guards.map((lock) => lock.lastGuard()))
-      return { entries, parts, guards, repeated: false }
+      const guards = parts.flatMap((part) => part.guards.map((permit) => permit.guard))
+      return { entries, parts, guards, key: uuidV7(), repeated: false }
     })
     await this.session.transport.probe?.beforeCommit(attempts[0]!.parts[0]!.steps[0]!.message)
     const verdicts = await this.#sendSteps(attempts, slotsFreed, signal)
@@ -123,7 +146,7 @@ export class Committer {
 
   async #conclude(
     { entries, parts, guards, repeated }: Attempt,
-    verdict: Schemas['Verdict'],
+    verdict: Verdict,
     signal: AbortSignal,
     resends: number,
   ): Promise<void> {
@@ -138,6 +161,12 @@ export class Committer {
       }
     } else if (repeated) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
+    } else if (
+      verdict.reason === 'scope_denied' &&
+      hasClaimChecks(parts) &&
+      !this.claims.available
+    ) {
+      for (const entry of entries) entry.resolve({ kind: 'replan' })
     } else if (entries.length > 1) {
       // Separate transactions find the part that is at fault.
       await this.#resolve(entries.map((entry) => [entry]))
@@ -159,7 +188,7 @@ export class Committer {
     attempts: Attempt[],
     slotsFreed: number,
     signal: AbortSignal,
-  ): Promise<(Schemas['Verdict'] | undefined)[]> {
+  ): Promise<(Verdict | undefined)[]> {
     if (
       !this.worker.sendsSteps() ||
       !attempts.every(({ entries }) => entries.every(({ endsRun }) => endsRun))
@@ -168,41 +197,53 @@ export class Committer {
     const next = this.worker.reserveNext(slotsFreed)
     if (!next && attempts.length === 1) return []
     let batch: Batch | undefined
+    let verdicts: Verdict[]
     try {
-      const steps = attempts.map(({ parts, guards }) => {
-        const timers = parts.flatMap((part) => part.timers)
-        return `{"idempotencyKey":"${uuidV7()}",${encodeTransaction(parts, guards, timers).slice(1)}`
-      })
-      const response = await this.session.send<{ results: Schemas['Verdict'][]; next?: Batch }>({
-        method: 'POST',
-        path: route`/steps`,
-        headers: next?.headers,
-        body: `{"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
-        signal,
-        onRetry: () => attempts.forEach((attempt) => (attempt.repeated = true)),
-      })
-      batch = response.next
-      return response.results.map((verdict, index) => {
-        if (verdict.reason === 'retry') attempts[index]!.repeated = true
-        return verdict.reason === 'retry' || verdict.reason === 'storage_full' ? undefined : verdict
-      })
+      ;({ results: verdicts, next: batch } = await this.#postSteps(attempts, next, signal))
     } catch (error) {
-      if (error instanceof HttpError && [400, 404, 409, 413].includes(error.status)) return []
+      if (isRejection(error, 400, 403, 404, 409, 413)) return []
       throw error
     } finally {
       next?.deliver(batch)
     }
+    for (const [index, attempt] of attempts.entries()) {
+      // The step may have committed, and only this route can return its result.
+      while (verdicts[index]!.reason === 'retry') {
+        attempt.repeated = true
+        verdicts[index] = (await this.#postSteps([attempt], undefined, signal)).results[0]!
+      }
+    }
+    return verdicts.map((verdict) => (verdict.reason === 'storage_full' ? undefined : verdict))
+  }
+
+  #postSteps(
+    attempts: Attempt[],
+    next: NextPop | undefined,
+    signal: AbortSignal,
+  ): Promise<{ results: Verdict[]; next?: Batch }> {
+    const steps = attempts.map(({ parts, guards, key }) => {
+      const timers = parts.flatMap((part) => part.timers)
+      return `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards, timers).slice(1)}`
+    })
+    return this.#postStrictly({
+      method: 'POST',
+      path: route`/steps`,
+      headers: next?.headers,
+      body: `{"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
+      signal,
+      onRetry: () => attempts.forEach((attempt) => (attempt.repeated = true)),
+    })
   }
 
   /** A malformed or oversized transaction and a full queue become rollbacks. Faults of configuration throw. */
-  async #send(attempt: Attempt, signal: AbortSignal): Promise<Schemas['Verdict']> {
-    const { parts, guards } = attempt
+  async #send(attempt: Attempt, signal: AbortSignal): Promise<Verdict> {
+    const { parts, guards, key } = attempt
     const timers = parts.flatMap((part) => part.timers)
     const post = (body: string) =>
-      this.session.send<Schemas['Verdict']>({
+      this.#postStrictly<Verdict>({
         method: 'POST',
         path: route`/transaction`,
-        headers: { 'idempotency-key': uuidV7() },
+        headers: { 'idempotency-key': key },
         body,
         signal,
         rejectWhenFull: true,
@@ -220,15 +261,28 @@ export class Committer {
         )
       })
     } catch (error) {
-      if (!(error instanceof HttpError) || ![400, 413, 429].includes(error.status)) throw error
-      return {
-        transactionId: '',
-        success: false,
-        reason: error.code,
-        error: error.message,
-        queue: error.result.queue,
-        results: [],
+      if (!(error instanceof HttpError)) throw error
+      // The claim checks may be what the scope excludes. Otherwise the next attempt throws.
+      if (hasCode(error, 'scope_denied') && hasClaimChecks(parts)) this.claims.disable()
+      else if (![400, 413, 422, 429].includes(error.status)) throw error
+      return rollback(error)
+    }
+  }
+
+  /** Makes an ack that moves no cursor roll its step back, where the cluster supports that. */
+  async #postStrictly<T>(request: Request & { body: string }): Promise<T> {
+    if (performance.now() >= this.#lenientUntil) {
+      try {
+        return await this.session.send({
+          ...request,
+          body: `{"strict":true,${request.body.slice(1)}`,
+          optionalField: 'strict',
+        })
+      } catch (error) {
+        if (!hasCode(error, 'cluster_version')) throw error
+        this.#lenientUntil = performance.now() + lenientMillis
       }
     }
+    return this.session.send(request)
   }
 }

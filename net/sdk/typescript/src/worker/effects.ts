@@ -1,7 +1,8 @@
 // What a step stages, and how staged writes to one key or timer collapse. Pure functions.
 import type { WireExpiry } from '../client/kv-operations.js'
-import type { Lock } from '../client/lock.js'
+import type { Permit } from '../client/permit.js'
 import { sameRule, type TimerOperation } from '../client/timer-operation.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { decode, encode } from '../support/json.js'
 
 type Numeric = number | bigint
@@ -26,13 +27,23 @@ export const splitKeyId = (id: KeyId) => ({
   key: id.slice(id.indexOf('/') + 1),
 })
 
+const markerPrefix = 'queen-once/'
+
+/** The key that `step.once` writes. */
+export const markerId = (group: string, key: string): KeyId =>
+  `${markerPrefix}${encodeURIComponent(group)}/${key}`
+
+export const isMarker = (id: KeyId): boolean => id.startsWith(markerPrefix)
+
 export interface Effects {
   /** Encoded items. */
   pushes: string[]
   /** The keys that the step read or wrote. A key that it only read maps to undefined. */
   keys: Map<KeyId, Write | undefined>
   timers: Map<string, TimerOperation>
-  guards: Lock[]
+  guards: Permit[]
+  /** The queues of its pushes and timers. */
+  targets: QueueDefinition[]
 }
 
 export const noEffects = (): Effects => ({
@@ -40,6 +51,7 @@ export const noEffects = (): Effects => ({
   keys: new Map(),
   timers: new Map(),
   guards: [],
+  targets: [],
 })
 
 /** Keeps the reads, because the decision to fail or skip a message depends on them too. */

@@ -1,4 +1,5 @@
 import type { Message } from '../client/message.js'
+import { describeError } from '../errors.js'
 
 /** What a worker reports to `onEvent`. */
 export type WorkerEvent =
@@ -23,9 +24,9 @@ export function describeEvent(event: WorkerEvent): string | undefined {
     case 'committed':
       return undefined
     case 'retried':
-      return `${name(event.message)} will be retried in ${event.delayMillis} ms: ${event.error.message}`
+      return `${name(event.message)} will be retried in ${event.delayMillis} ms: ${describeError(event.error)}`
     case 'deadLettered':
-      return `${name(event.message)} was dead-lettered: ${event.error.message}`
+      return `${name(event.message)} was dead-lettered: ${describeError(event.error)}`
     case 'leaseLost':
       return `lost the lease on ${name(event.messages[0]!)}: ${event.reason}`
     case 'queueFull':
@@ -33,6 +34,6 @@ export function describeEvent(event: WorkerEvent): string | undefined {
     case 'blocked':
       return `the event loop was blocked for ${event.millis} ms`
     case 'connection':
-      return `connection ${event.state}${event.error ? `: ${event.error.message}` : ''}`
+      return `connection ${event.state}${event.error ? `: ${describeError(event.error)}` : ''}`
   }
 }

@@ -1,10 +1,7 @@
-import type { Message } from '../client/message.js'
 import { QueenError } from '../errors.js'
-import { handlerScope } from '../handler-scope.js'
-import { type QueueDefinition, validate } from '../queue-definition.js'
-import type { StepSpan } from '../tracing.js'
+import { type HandlerCall, handlerScope } from '../handler-scope.js'
 import { type Effects, noEffects } from './effects.js'
-import type { CancelReason, Handler, StagedStep } from './step.js'
+import type { CancelReason, StagedStep } from './step.js'
 
 export interface ExecutionResult {
   effects: Effects
@@ -12,37 +9,28 @@ export interface ExecutionResult {
   cancelled?: CancelReason
 }
 
-/** One call of the handler, with its timeout and cancellation. */
-export class Execution {
-  /** Resolves when the handler ends or is cancelled. */
+/** One call of application code that stages a step, with its timeout and cancellation. */
+export class Execution implements HandlerCall {
+  /** Resolves when the code ends or is cancelled. */
   readonly result: Promise<ExecutionResult>
-  /** Resolves when the handler ends, which may be long after its cancellation. */
+  /** Resolves when the code ends, which may be long after its cancellation. */
   readonly returned: Promise<void>
-  readonly #scope = { running: true }
+  readonly startedAt = performance.now()
+  /** Whether the code has not returned yet. */
+  running = true
   #settled = false
   #resolve!: (result: ExecutionResult) => void
   readonly #timer: NodeJS.Timeout
 
   constructor(
-    queue: QueueDefinition,
-    handler: Handler<unknown, unknown>,
-    message: Message,
+    code: () => unknown,
     private readonly step: StagedStep,
-    span: StepSpan,
     private readonly timeoutMillis: number,
+    readonly owners: readonly object[],
   ) {
     this.result = new Promise((resolve) => (this.#resolve = resolve))
     this.#timer = setTimeout(() => this.cancel('timeout'), timeoutMillis)
-    this.returned = this.#run(async () => {
-      // A rerun after a conflict must not see changes that the first run made to the payload.
-      const data = await validate(queue, copy(message.data))
-      await span.run(() => handler({ ...message, data }, step))
-    })
-  }
-
-  /** Whether the handler has not returned yet. */
-  get running(): boolean {
-    return this.#scope.running
+    this.returned = this.#run(code)
   }
 
   /** Does nothing once there is a result. */
@@ -59,18 +47,18 @@ export class Execution {
     this.step.abort(reason)
   }
 
-  async #run(call: () => Promise<void>): Promise<void> {
-    const startedAt = performance.now()
+  async #run(code: () => unknown): Promise<void> {
     let failure: ExecutionResult['failure']
     try {
-      await handlerScope.run(this.#scope, call)
+      await handlerScope.run({ call: this, allowsWrites: false }, code)
     } catch (error) {
       failure = { error }
     }
-    this.#scope.running = false
-    // A handler that blocked the event loop returns before its timer can fire.
-    if (performance.now() - startedAt > this.timeoutMillis) this.cancel('timeout')
-    this.#settle(await this.step.finish(failure))
+    this.running = false
+    // Code that blocked the event loop returns before its timer can fire.
+    if (performance.now() - this.startedAt > this.timeoutMillis) this.cancel('timeout')
+    const result = this.step.finish(failure)
+    this.#settle(result instanceof Promise ? await result : result)
   }
 
   #settle(result: ExecutionResult): void {
@@ -79,6 +67,3 @@ export class Execution {
     this.#resolve(result)
   }
 }
-
-const copy = (data: unknown): unknown =>
-  typeof data === 'object' && data !== null ? structuredClone(data) : data

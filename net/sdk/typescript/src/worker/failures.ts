@@ -3,35 +3,49 @@ import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { backoffMillis } from '../http/retry.js'
-import type { Outcome, Part } from './commit-plan.js'
-import type { Backoff } from './options.js'
+import type { Failure, Part } from './commit-plan.js'
+import type { KeyId } from './effects.js'
+import type { Backoff, WorkerSettings } from './options.js'
 
-/** `failures` includes this one. `random` is in [0, 1). */
-export function outcomeOfError(
-  error: Error,
-  backoff: Backoff,
-  failures: number,
-  random: number,
-): Outcome {
-  if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
-  if (error instanceof NonRetryable || error instanceof SchemaError) return { status: 'dlq', error }
+/** `failures` includes this one. `random` is in [0, 1), and 0 gives the delay without jitter. */
+function delayAfter(failures: number, backoff: Backoff, random: number): number {
   const { initialMillis, maxMillis } = backoff
-  if (backoff.of === 'worker')
-    return {
-      status: 'failed',
-      error,
-      delayMs: backoffMillis(initialMillis, maxMillis, failures, random),
-    }
-  const queueDelayMs = Math.round(
-    Math.min(maxMillis, initialMillis * backoff.factor ** (failures - 1)),
-  )
-  return { status: 'failed', error, queueDelayMs }
+  if (backoff.of === 'worker') return backoffMillis(initialMillis, maxMillis, failures, random)
+  if (initialMillis === 0) return 0
+  const millis = Math.min(maxMillis, initialMillis * backoff.factor ** (failures - 1))
+  return Math.round(millis * (1 - random / 5))
+}
+
+/** Decides the ack of a message that failed. */
+export class FailurePolicy {
+  readonly #counts = new FailureCounts()
+
+  /** `thrown` is true for a `NonRetryable` of the application, as opposed to one of the SDK. */
+  outcomeOf(message: Message, error: Error, thrown: boolean, settings: WorkerSettings): Failure {
+    const failures = this.#counts.record(message, error instanceof RetryAfter ? 'retry' : 'failed')
+    if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
+    if (settings.retriesForever && !thrown) return this.wait(message, error, settings)
+    if (error instanceof NonRetryable || error instanceof SchemaError)
+      return { status: 'dlq', error, final: true }
+    const { backoff, retryLimit } = settings
+    const delay =
+      backoff.of === 'worker'
+        ? { delayMs: delayAfter(failures, backoff, Math.random()) }
+        : { queueDelayMs: delayAfter(failures, backoff, 0) }
+    return { status: 'failed', error, final: failures > retryLimit, ...delay }
+  }
+
+  /** Backs off without spending a retry, so only the deliveries tell how often the message failed. */
+  wait({ deliveryAttempt }: Message, error: Error, { backoff }: WorkerSettings): Failure {
+    const delayMs = delayAfter(Math.max(1, deliveryAttempt), backoff, Math.random())
+    return { status: 'retry', error, delayMs }
+  }
 }
 
 export type Rollback =
   | { kind: 'lost'; reason: string }
-  /** A key changed after it was read. */
-  | { kind: 'conflict' }
+  /** The key changed after it was read, or another step has `claimed` it. */
+  | { kind: 'conflict'; id: KeyId | undefined; claimed: boolean }
   /** A queue that a step pushes to is at its size limit. The same commit can succeed later. */
   | { kind: 'full'; queue: string }
   /** One of the steps cannot commit. */
@@ -53,13 +67,17 @@ export function classifyRollback(verdict: Verdict, part: Part): Rollback {
   if (reason === 'internal') return { kind: 'rejected', error: new QueenError(error, reason) }
   if (reason !== 'kv_precondition')
     return { kind: 'rejected', error: new NonRetryable(`${reason}: ${error}`) }
-  const lock = part.guards[guardIndex(verdict, part)]
+  const index = guardIndex(verdict, part)
+  const lock = part.guards[index]
   if (lock)
     return {
       kind: 'rejected',
       error: new QueenError(`lock "${lock.name}" is not held`, 'LOCK_NOT_HELD'),
     }
-  if (kvReason !== 'limit' && kvReason !== 'type') return { kind: 'conflict' }
+  const claimed = part.claimChecks[index - part.guards.length]
+  if (claimed !== undefined) return { kind: 'conflict', id: claimed, claimed: true }
+  if (kvReason !== 'limit' && kvReason !== 'type')
+    return { kind: 'conflict', id: part.kv[part.kv.length + index]?.id, claimed: false }
   return { kind: 'rejected', error: new QueenError(`kv.incr() was rejected: ${kvReason}`, reason) }
 }
 
@@ -70,10 +88,10 @@ const maxRemembered = 10_000
  * `deliveryAttempt` also counts the failures of earlier messages in its batch, so the count starts
  * at the first failure that this worker sees.
  */
-export class FailureCounts {
+class FailureCounts {
   readonly #latest = new Map<string, { id: string; attempt: number; failures: number }>()
 
-  record(message: Message, status: Outcome['status']): number {
+  record(message: Message, status: 'failed' | 'retry'): number {
     const { partitionId, id, deliveryAttempt, retryCount } = message
     if (retryCount !== undefined) return retryCount + (status === 'failed' ? 1 : 0)
     const known = this.#latest.get(partitionId)

@@ -6,6 +6,7 @@ import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import type { WorkerEvent } from './events.js'
+import type { DeadLetterHandler } from './step.js'
 
 /** Per-partition state: the KV row in `ns` whose key is the partition name. Needs `ttl` or `forever`. */
 export interface StateOptions<S> extends Omit<Expiry, 'until'> {
@@ -19,9 +20,9 @@ export interface WorkerOptions<S = undefined> {
   group: string
   /** Where a new group starts. Default `all`. */
   from?: 'all' | 'new' | Date
-  /** Partitions in progress at once. Default 8. */
+  /** Partitions in progress at once. Default 32. */
   concurrency?: number
-  /** Messages per pop. Default 50, or 64 on an unordered queue. */
+  /** Messages per pop. By default 50 for each partition and 1,000 in all, or 64 on an unordered queue. */
   batch?: number
   /** Default `'30s'`. It is renewed at a third of its length. */
   lease?: Duration
@@ -35,6 +36,13 @@ export interface WorkerOptions<S = undefined> {
    * unordered or has a `retryBackoff` above 1; otherwise the default is `'1s'` to `'5m'`.
    */
   backoff?: Duration | { initial?: Duration; max?: Duration }
+  /**
+   * `'limit'`, the default, dead-letters a message after the queue's `retryLimit`. With `'forever'`
+   * it keeps its place and is retried with the backoff, unless the handler throws `NonRetryable`.
+   */
+  retry?: 'limit' | 'forever'
+  /** Runs before the worker dead-letters a message. It cannot run for a `deliveryLimit` dead letter. */
+  onDeadLetter?: DeadLetterHandler<NoInfer<S>>
   where?: Where
   state?: StateOptions<S>
   /** Replaces the default logging. */
@@ -43,7 +51,7 @@ export interface WorkerOptions<S = undefined> {
 
 export type Backoff =
   | { of: 'worker'; initialMillis: number; maxMillis: number }
-  /** The broker applies it. The numbers only serve to report the delay. */
+  /** The broker applies it to a `failed` ack, and the worker to a `retry` ack. */
   | { of: 'queue'; initialMillis: number; maxMillis: number; factor: number }
 
 export const maxPartitionsPerPop = 64
@@ -53,10 +61,16 @@ export interface WorkerSettings {
   subscription: Record<string, string | undefined>
   concurrency: number
   batch: number
+  /** Whether `batch` applies to each partition of a pop, where the broker supports that. */
+  batchPerPartition: boolean
   leaseSeconds: number
   timeoutMillis: number
   graceMillis: number
   backoff: Backoff
+  retriesForever: boolean
+  onDeadLetter?: DeadLetterHandler<unknown>
+  retryLimit: number
+  limitsDeliveries: boolean
   unordered: boolean
   state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry }
 }
@@ -92,16 +106,22 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
       'timeout',
       'grace',
       'backoff',
+      'retry',
+      'onDeadLetter',
       'where',
       'state',
       'onEvent',
     ],
     'worker()',
   )
-  const { group, from = 'all', where, state } = options
+  const { group, from = 'all', retry = 'limit', onDeadLetter, where, state } = options
   if (typeof group !== 'string' || group === '') throw new TypeError('worker() needs a group')
   if (from !== 'all' && from !== 'new' && !(from instanceof Date))
     throw new TypeError("from must be 'all', 'new' or a Date")
+  if (retry !== 'limit' && retry !== 'forever')
+    throw new TypeError("retry must be 'limit' or 'forever'")
+  if (onDeadLetter !== undefined && typeof onDeadLetter !== 'function')
+    throw new TypeError('onDeadLetter must be a function')
   if (state) {
     rejectUnknown(
       state,
@@ -123,12 +143,13 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
         : { subscriptionMode: from }),
       where: typeof where === 'object' ? encode(where) : where,
     },
-    concurrency: integerAtLeast(1, options.concurrency ?? 8, 'concurrency'),
+    concurrency: integerAtLeast(1, options.concurrency ?? 32, 'concurrency'),
     batch: integerAtLeast(
       1,
       options.batch ?? (queue.unordered ? maxPartitionsPerPop : 50),
       'batch',
     ),
+    batchPerPartition: options.batch === undefined && !queue.unordered,
     leaseSeconds: integerAtLeast(
       1,
       Math.ceil(toTimerMillis(options.lease ?? '30s', 'lease') / 1000),
@@ -141,6 +162,10 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     ),
     graceMillis: toTimerMillis(options.grace ?? '25s', 'grace'),
     backoff: toBackoff(options, queue),
+    retriesForever: retry === 'forever',
+    onDeadLetter,
+    retryLimit: queue.retryLimit ?? Infinity,
+    limitsDeliveries: Boolean(queue.deliveryLimit),
     unordered: queue.unordered ?? false,
     state: state && {
       ns: state.ns,

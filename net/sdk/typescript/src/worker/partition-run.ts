@@ -1,39 +1,38 @@
 import type { Message } from '../client/message.js'
-import { NonRetryable, QueenError, toError } from '../errors.js'
+import { NonRetryable } from '../errors.js'
 import { fullQueueMillis } from '../http/retry.js'
-import type { QueueDefinition } from '../queue-definition.js'
-import { LazyAbort, Mutex, sleep } from '../support/async.js'
-import { encode } from '../support/json.js'
-import { startStepSpan, type StepSpan } from '../tracing.js'
+import { LazyAbort, sleep } from '../support/async.js'
+import { SharedMutex } from '../support/shared-mutex.js'
+import type { Claims } from './claims.js'
 import {
   endsBatch,
   exceededBy,
   type FinishedStep,
-  type Outcome,
+  handBack,
+  isOnlyAck,
   type Part,
   planPart,
 } from './commit-plan.js'
 import type { CommitResult, Committer } from './committer.js'
-import { applyWrite, type KeyId, keyId, noEffects, splitKeyId } from './effects.js'
+import { Contention } from './contention.js'
+import { applyWrite, type KeyId, noEffects } from './effects.js'
 import type { WorkerEvent } from './events.js'
-import { Execution } from './execution.js'
-import type { WorkerSettings } from './options.js'
-import type { Session, StoredKey } from './session.js'
-import { type Handler, StagedStep } from './step.js'
+import type { Execution } from './execution.js'
+import { KeyCache } from './key-cache.js'
+import { type Reader, StoredKey } from './reader.js'
+import { type RunnerContext, StepRunner } from './step-runner.js'
+import type { Turns } from './turns.js'
 
-export interface RunContext {
-  queue: QueueDefinition
-  settings: WorkerSettings
-  handler: Handler<unknown, unknown>
-  session: Session
+export interface RunContext extends RunnerContext {
+  reader: Reader
   committer: Committer
+  turns: Turns
+  claims: Claims
   stopping: AbortSignal
   emit(event: WorkerEvent): void
-  outcomeOf(message: Message, error: Error): Outcome
 }
 
 const lingerMillis = 50
-const maxConflicts = 10
 
 /**
  * Runs one partition's leased messages in order and commits their steps.
@@ -43,20 +42,22 @@ const maxConflicts = 10
  * `#stored` with the writes of `#pending` applied is always what the next step must see.
  */
 export class PartitionRun {
-  readonly #stored = new Map<KeyId, StoredKey>()
-  readonly #mutex = new Mutex()
-  /** Ends reads, and the wait for a full queue. */
-  readonly #waits = new LazyAbort()
-  readonly #spans = new Map<Message, StepSpan>()
+  readonly #mutex = new SharedMutex()
+  readonly #stored: KeyCache
+  readonly #runner: StepRunner
+  readonly #contention: Contention
+  /** Aborts when the run may start nothing more, and ends its waits. */
+  readonly #cancelled = new LazyAbort()
   #pending: FinishedStep[] = []
   #committed = 0
   /** Increases when pending steps are discarded, which also invalidates the running one. */
   #generation = 0
-  #conflicts = 0
   #singly = false
   #ended = false
-  /** The latest call of the handler. */
-  #execution?: Execution
+  /** Why the commit of the next message was rejected, until `onDeadLetter` can be considered. */
+  #rejection?: Error
+  /** Ends the wait for contended keys. */
+  #waitForKeys?: AbortController
   /** The message whose step was last reported as waiting for a full queue. */
   #reportedFull?: Message
   #linger?: { timer: NodeJS.Timeout; since: number }
@@ -65,82 +66,89 @@ export class PartitionRun {
     private readonly context: RunContext,
     readonly messages: Message[],
     /** Tells the lease keeper whether a handler is running. */
-    private readonly markRunning: (running: boolean) => void,
-    /** Called when the run has ended and its latest handler has returned. */
-    private readonly freeSlot: (run: PartitionRun) => void,
-  ) {}
+    markRunning: (running: boolean) => void,
+  ) {
+    this.#stored = new KeyCache(context.reader, this.#mutex)
+    this.#contention = new Contention(context.turns, context.claims)
+    this.#runner = new StepRunner(
+      context,
+      messages[0]!.partition,
+      (id) => this.#read(id),
+      this.#cancelled,
+      markRunning,
+    )
+  }
 
+  /** The handlers that have not returned. A cancelled one can outlive the run. */
+  get running(): Execution[] {
+    return this.#runner.running
+  }
+
+  /** `state` is the partition's state if it came with the batch. */
   async run(state: StoredKey | undefined): Promise<void> {
-    const { settings, stopping } = this.context
-    const stateId = settings.state && keyId(settings.state.ns, this.messages[0]!.partition)
-    if (stateId && state) this.#stored.set(stateId, state)
+    if (state && this.#runner.stateId) this.#stored.set(this.#runner.stateId, state)
     while (!this.#ended) {
+      if (this.#contention.wantsKeys) await this.#acquireKeys()
       const message = this.messages[this.#committed + this.#pending.length]!
       const generation = this.#generation
-      const step = stopping.aborted ? handBack(message) : await this.#execute(message, stateId)
-      const due = await this.#mutex.run(
-        () => generation === this.#generation && !this.#ended && this.#add(step),
-      )
+      const step = await this.#produce(message)
+      const turn = this.#mutex.acquire('exclusive')
+      if (turn) await turn
+      const due = generation === this.#generation && !this.#ended && this.#add(step)
+      this.#mutex.release()
       if (due) await this.#flush()
+      if (this.#contention.holdsKeys) await this.#contention.release()
     }
     this.#discard('lease_lost')
-    // A cancelled handler keeps its slot until it returns.
-    if (this.#execution?.running) void this.#execution.returned.then(() => this.freeSlot(this))
-    else this.freeSlot(this)
+  }
+
+  /** Returns all messages without running them. */
+  async handBack(delayMs: number): Promise<void> {
+    this.#pending = [handBack(this.messages[0]!, delayMs)]
+    await this.#flush()
+  }
+
+  /** Lets a running handler finish, and starts no other. */
+  stop(): void {
+    this.#waitForKeys?.abort()
   }
 
   /** Cancels the running handler, whose message is then handed back. */
   shutDown(): void {
-    this.#execution?.cancel('shutdown')
-    this.#waits.abort()
+    this.#cancel('shutdown')
   }
 
   /** A commit in flight decides first, because it may be what ended the lease. */
-  loseLease(reason: string): void {
-    this.#execution?.cancel('lease_lost')
-    this.#waits.abort()
-    void this.#mutex.run(() => this.#lose(reason))
+  async loseLease(reason: string): Promise<void> {
+    this.#cancel('lease_lost')
+    await this.#mutex.acquire('exclusive')
+    this.#lose(reason)
+    this.#mutex.release()
   }
 
-  async #execute(message: Message, stateId: KeyId | undefined): Promise<FinishedStep> {
-    const { queue, handler, settings, stopping } = this.context
-    let state: string | undefined
-    try {
-      if (stateId) state = await this.#read(stateId)
-    } catch (error) {
-      return this.#waits.aborted ? handBack(message) : this.#failure(message, toError(error))
-    }
-    if (this.#ended || stopping.aborted || this.#waits.aborted) return handBack(message)
-    const span = startStepSpan(message)
-    this.#spans.get(message)?.end('conflict')
-    this.#spans.set(message, span)
-    this.markRunning(true)
-    const step = new StagedStep(message, settings, state, (id) => this.#read(id))
-    this.#execution = new Execution(queue, handler, message, step, span, settings.timeoutMillis)
-    const { effects, failure, cancelled } = await this.#execution.result
-    this.markRunning(false)
-    if (cancelled) return handBack(message)
-    return {
-      message,
-      effects,
-      outcome: failure
-        ? this.context.outcomeOf(message, toError(failure.error))
-        : { status: 'completed' },
-    }
+  #produce(message: Message): Promise<FinishedStep> | FinishedStep {
+    const rejection = this.#rejection
+    this.#rejection = undefined
+    if (this.context.stopping.aborted || this.#cancelled.aborted) return handBack(message)
+    if (rejection) return this.#runner.fail(message, rejection, false)
+    if (!this.#contention.holdsKeys) return this.#runner.handle(message)
+    const startedAt = performance.now()
+    return this.#runner
+      .handle(message)
+      .finally(() => this.#contention.recordRun(performance.now() - startedAt))
   }
 
-  async #read(id: KeyId): Promise<string | undefined> {
-    if (this.#stored.has(id)) return this.#current(id)
-    return this.#mutex.run(async () => {
-      const { ns, key } = splitKeyId(id)
-      if (!this.#stored.has(id))
-        this.#stored.set(id, (await this.context.session.read(ns, [key], this.#waits.signal))[0]!)
-      return this.#current(id)
-    })
+  async #acquireKeys(): Promise<void> {
+    if (this.context.stopping.aborted || this.#cancelled.aborted) return
+    this.#waitForKeys = new AbortController()
+    await this.#contention.acquire(this.#waitForKeys.signal)
+    this.#stored.clear()
   }
 
-  #current(id: KeyId): string | undefined {
-    let json = this.#stored.get(id)!.json
+  #read(id: KeyId): string | undefined | Promise<string | undefined> {
+    const stored = this.#stored.get(id)
+    if (!stored) return this.#stored.load(id).then(() => this.#read(id))
+    let { json } = stored
     for (const { effects } of this.#pending) {
       const write = effects.keys.get(id)
       if (write) json = applyWrite(json, write)
@@ -160,36 +168,42 @@ export class PartitionRun {
   }
 
   async #flush(): Promise<void> {
-    // The wait is outside the mutex, so that a handler that is still running can read.
-    while (!(await this.#mutex.run(() => this.#commitPending())))
-      await sleep(fullQueueMillis(Math.random()), this.#waits.signal)
+    for (;;) {
+      const turn = this.#mutex.acquire('exclusive')
+      if (turn) await turn
+      this.#stopLingering()
+      let full = false
+      while (this.#pending.length > 0 && !this.#ended && !full) {
+        const part = planPart(
+          this.#singly ? this.#pending.slice(0, 1) : [...this.#pending],
+          (id) => this.#stored.get(id)?.version,
+          this.#contention.checksClaim,
+        )
+        const result = await this.#commit(part)
+        this.#apply(part, result)
+        full = result.kind === 'full' && part.steps.length === 1 && !this.#cancelled.aborted
+      }
+      // The wait is outside the mutex, so that a handler that is still running can read.
+      this.#mutex.release()
+      if (!full) return
+      await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
+    }
   }
 
-  /** Returns false if the first pending step must wait for a full queue. */
-  async #commitPending(): Promise<boolean> {
-    clearTimeout(this.#linger?.timer)
-    this.#linger = undefined
-    while (this.#pending.length > 0 && !this.#ended) {
-      const part = planPart(
-        this.#pending.slice(0, this.#singly ? 1 : undefined),
-        (id) => this.#stored.get(id)?.version,
-      )
-      const exceeded = exceededBy(part)
-      const endsRun = this.#endsRun(part.steps)
-      const freesSlot = endsRun && !this.#execution?.running
-      const result: CommitResult = exceeded
-        ? { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
-        : await this.context.committer.commit({ part, endsRun, freesSlot })
-      this.#apply(part, result)
-      if (result.kind === 'full' && part.steps.length === 1 && !this.#waits.aborted) return false
-    }
-    return true
+  #commit(part: Part): Promise<CommitResult> | CommitResult {
+    const exceeded = exceededBy(part)
+    if (exceeded)
+      return { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
+    const taken = part.kv.find(
+      ({ id, op }) => op !== 'check' && this.#contention.isTakenByOther(id),
+    )
+    if (taken) return { kind: 'conflict', id: taken.id, claimed: false }
+    const endsRun = this.#endsRun(part.steps)
+    const freesSlot = endsRun && this.running.length === 0
+    return this.context.committer.commit({ part, endsRun, freesSlot })
   }
 
   #apply(part: Part, result: CommitResult): void {
-    const first = part.steps[0]!
-    const onlyAck =
-      part.steps.length === 1 && first.outcome.status !== 'completed' && part.kv.length === 0
     switch (result.kind) {
       case 'committed':
         return this.#advance(part, result)
@@ -197,24 +211,16 @@ export class PartitionRun {
         return this.#lose(result.reason)
       case 'full':
         return this.#onFull(part, result.queue)
-      case 'uncertain':
-        return onlyAck ? this.#lose('the ack was rejected') : this.#replace(handBack(first.message))
-      case 'rejected':
-        if (onlyAck) return this.#lose(result.error.message)
-        // Committing one step at a time finds the one that is at fault.
-        if (part.steps.length === 1) this.#replace(this.#failure(first.message, result.error))
-        this.#singly = true
+      case 'replan':
         return
+      case 'uncertain':
+        if (isOnlyAck(part)) return this.#lose('the ack was rejected')
+        return this.#replace(handBack(part.steps[0]!.message))
+      case 'rejected':
+        return this.#onRejected(part, result.error)
       case 'conflict':
         this.#singly = true
-        if (++this.#conflicts >= maxConflicts) {
-          return this.#replace(
-            this.#failure(
-              first.message,
-              new QueenError(`${maxConflicts} version conflicts in a row`, 'STATE_CONFLICT'),
-            ),
-          )
-        }
+        this.#contention.recordConflict(result.id, result.claimed)
         this.#discard('conflict')
         this.#stored.clear()
     }
@@ -225,13 +231,30 @@ export class PartitionRun {
     return message === this.messages.at(-1) || outcome.status !== 'completed'
   }
 
+  #onRejected(part: Part, error: Error): void {
+    if (isOnlyAck(part)) return this.#lose(error.message)
+    // Committing one step at a time finds the one that is at fault.
+    this.#singly = true
+    if (part.steps.length > 1) return
+    const { message, compensates } = part.steps[0]!
+    const { failures, settings } = this.context
+    if (compensates) return this.#replace(this.#runner.failCompensation(message, error))
+    if (!settings.onDeadLetter) {
+      const outcome = failures.outcomeOf(message, error, false, settings)
+      return this.#replace({ message, outcome, effects: noEffects() })
+    }
+    // The hook runs like a handler, so it waits until a later message's handler has returned.
+    this.#rejection = error
+    this.#discard('conflict', message)
+  }
+
   /** The step is kept, so that its handler need not run again and no retry is spent. */
   #onFull({ steps }: Part, queue: string): void {
     const { message } = steps[0]!
     // Steps before the one that pushes there can commit, and no later handler starts.
     this.#singly = true
     if (steps.length > 1) return
-    if (this.#waits.aborted) return this.#replace(handBack(message))
+    if (this.#cancelled.aborted) return this.#replace(handBack(message))
     if (this.#reportedFull !== message) this.context.emit({ type: 'queueFull', message, queue })
     this.#reportedFull = message
   }
@@ -239,43 +262,37 @@ export class PartitionRun {
   #advance({ steps, kv }: Part, result: Extract<CommitResult, { kind: 'committed' }>): void {
     // The response to a run's last commit may omit the values, which nothing reads any more.
     const endsRun = this.#endsRun(steps)
-    kv.forEach(({ id, op }, index) => {
-      if (endsRun || op === 'check' || !this.#stored.has(id)) return
-      const { version, value } = result.kv[index]!
-      this.#stored.set(
-        id,
-        op === 'delete' ? { version: 0 } : { version: version!, json: encode(value) },
-      )
-    })
+    if (!endsRun) {
+      kv.forEach(({ id, op }, index) => {
+        if (op === 'check' || !this.#stored.has(id)) return
+        const { version, value } = result.kv[index]!
+        this.#stored.set(id, op === 'delete' ? StoredKey.absent : new StoredKey(version!, value))
+      })
+    }
     this.#pending.splice(0, steps.length)
     this.#committed += steps.length
-    this.#conflicts = 0
-    const completed = steps
-      .filter(({ outcome }) => outcome.status === 'completed')
-      .map(({ message }) => message)
-    for (const message of completed) this.#endSpan(message, 'committed')
-    if (completed.length > 0) this.context.emit({ type: 'committed', messages: completed })
-    const { message, outcome } = steps.at(-1)!
-    if (outcome.status !== 'completed') {
-      const { error, delayMs = outcome.queueDelayMs ?? 0 } = outcome
-      const dead = result.deadLettered || outcome.status === 'dlq'
-      this.#endSpan(
-        message,
-        !error ? 'handed_back' : dead ? 'dead_lettered' : 'retried',
-        error?.message,
-      )
-      if (error)
-        this.context.emit(
-          dead
-            ? { type: 'deadLettered', message, error }
-            : { type: 'retried', message, error, delayMillis: delayMs },
-        )
-    }
+    this.#contention.recordCommit((id) => kv.some((operation) => operation.id === id))
+    this.#report(steps, result.deadLettered)
     if (endsRun) this.#end()
   }
 
-  #failure(message: Message, error: Error): FinishedStep {
-    return { message, outcome: this.context.outcomeOf(message, error), effects: noEffects() }
+  #report(steps: FinishedStep[], deadLettered: boolean): void {
+    const completed = steps
+      .filter(({ outcome }) => outcome.status === 'completed')
+      .map(({ message }) => message)
+    for (const message of completed) this.#runner.endSpan(message, 'committed')
+    if (completed.length > 0) this.context.emit({ type: 'committed', messages: completed })
+    const { message, outcome } = steps.at(-1)!
+    if (outcome.status === 'completed') return
+    const { error, delayMs = outcome.queueDelayMs ?? 0 } = outcome
+    if (!error) return this.#runner.endSpan(message, 'handed_back')
+    const dead = deadLettered || outcome.status === 'dlq'
+    this.#runner.endSpan(message, dead ? 'dead_lettered' : 'retried', error)
+    this.context.emit(
+      dead
+        ? { type: 'deadLettered', message, error }
+        : { type: 'retried', message, error, delayMillis: delayMs },
+    )
   }
 
   /** Replaces all pending steps with a negative ack of the first. */
@@ -284,12 +301,16 @@ export class PartitionRun {
     this.#pending = [step]
   }
 
-  #discard(outcome: string): void {
+  #discard(outcome: string, keepSpanOf?: Message): void {
     this.#generation++
     this.#pending = []
+    this.#stopLingering()
+    this.#runner.endSpans(outcome, keepSpanOf)
+  }
+
+  #stopLingering(): void {
     clearTimeout(this.#linger?.timer)
     this.#linger = undefined
-    for (const message of this.#spans.keys()) this.#endSpan(message, outcome, outcome)
   }
 
   #lose(reason: string): void {
@@ -300,18 +321,13 @@ export class PartitionRun {
 
   #end(): void {
     this.#ended = true
-    this.#execution?.cancel('lease_lost')
-    this.#waits.abort()
+    this.#cancel('lease_lost')
   }
 
-  #endSpan(message: Message, outcome: string, error?: string): void {
-    this.#spans.get(message)?.end(outcome, error)
-    this.#spans.delete(message)
+  #cancel(reason: 'lease_lost' | 'shutdown'): void {
+    this.#runner.cancel(reason)
+    this.#cancelled.abort()
+    this.#waitForKeys?.abort()
+    this.#stored.close()
   }
 }
-
-const handBack = (message: Message): FinishedStep => ({
-  message,
-  outcome: { status: 'retry' },
-  effects: noEffects(),
-})

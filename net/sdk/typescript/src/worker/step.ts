@@ -1,9 +1,15 @@
-import { type Expiry, expiryNames, type IncrOptions, toExpiry } from '../client/kv-operations.js'
+import {
+  type Expiry,
+  expiryNames,
+  type IncrOptions,
+  toExpiry,
+  type WireExpiry,
+} from '../client/kv-operations.js'
 import type { Lock } from '../client/lock.js'
 import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { QueenError } from '../errors.js'
-import { handlerScope } from '../handler-scope.js'
+import { allowWrites } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
@@ -17,6 +23,7 @@ import {
   type Effects,
   type KeyId,
   keyId,
+  markerId,
   noEffects,
   readsOnly,
   timerId,
@@ -26,6 +33,12 @@ import type { WorkerSettings } from './options.js'
 
 /** Handles one message. It may run more than once; what it stages commits once. */
 export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
+
+/**
+ * Runs before a message is dead-lettered. What it stages commits with that ack. The payload has not
+ * passed the queue's schema, because that may be what failed.
+ */
+export type DeadLetterHandler<S> = (message: Message, error: Error, step: Step<S>) => unknown
 
 /** The reason of an aborted `step.signal`. */
 export type CancelReason = 'lease_lost' | 'timeout' | 'shutdown'
@@ -83,13 +96,19 @@ export interface Step<S = undefined> {
   cancel(queue: QueueRef, key: Name): void
   /** Marks a fact for this group. If it is marked already, resolves false and the step stages nothing. */
   once(key: Name, expiry: Expiry): Promise<boolean>
-  /** Commits only while the lock is held. */
+  /** Commits only while the lock's current permit is held. */
   guard(lock: Lock): void
   /** Allows `task` to write through the client. Such writes repeat when the handler runs again. */
   outside<R>(task: () => R): R
 }
 
-const onceNamespace = 'queen-once'
+/** Reads a key as JSON text, as the partition's earlier steps left it. */
+export type KeySource = (id: KeyId) => string | undefined | Promise<string | undefined>
+
+interface StepResult {
+  effects: Effects
+  failure?: { error: unknown }
+}
 
 export class StagedStep implements Step<unknown> {
   readonly #effects = noEffects()
@@ -99,6 +118,9 @@ export class StagedStep implements Step<unknown> {
   readonly #stateJson: string | undefined
   #state: unknown
   #markers?: Map<KeyId, Promise<boolean>>
+  #kv?: StepKv
+  #unfinishedMarks = 0
+  #markFailure?: { error: unknown }
   #ended = false
   #repeatedFact = false
 
@@ -106,8 +128,7 @@ export class StagedStep implements Step<unknown> {
     private readonly message: Message,
     private readonly settings: WorkerSettings,
     storedState: string | undefined,
-    /** Reads a key as the partition's earlier steps left it. */
-    private readonly read: (id: KeyId) => Promise<string | undefined>,
+    private readonly read: KeySource,
   ) {
     if (!settings.state) return
     this.#stateId = keyId(settings.state.ns, message.partition)
@@ -131,32 +152,33 @@ export class StagedStep implements Step<unknown> {
     return this.#cancellation.signal
   }
 
-  readonly kv: StepKv = {
-    get: <T>(ns: string, key: string) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
-    put: (ns, key, value, expiry = {}) => {
-      rejectUnknown(expiry, expiryNames, 'step.kv.put()')
-      this.#write(keyId(ns, key), { op: 'put', json: encode(value), expiry: toExpiry(expiry) })
-    },
-    delete: (ns, key) => this.#write(keyId(ns, key), { op: 'delete' }),
-    incr: (ns, key, delta, options = {}) => {
-      rejectUnknown(options, [...expiryNames, 'min', 'max'], 'step.kv.incr()')
-      const { min, max } = options
-      if (
-        [delta, min ?? 0, max ?? 0].some(
-          (value) => typeof value !== 'bigint' && !Number.isFinite(value),
-        )
-      ) {
-        throw new RangeError('the delta and bounds of step.kv.incr() must be finite numbers')
-      }
-      this.#write(keyId(ns, key), { op: 'incr', delta, min, max, expiry: toExpiry(options) })
-    },
+  get kv(): StepKv {
+    return (this.#kv ??= {
+      get: <T>(ns: string, key: string) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
+      put: (ns, key, value, expiry = {}) => {
+        rejectUnknown(expiry, expiryNames, 'step.kv.put()')
+        this.#write(keyId(ns, key), { op: 'put', json: encode(value), expiry: toExpiry(expiry) })
+      },
+      delete: (ns, key) => this.#write(keyId(ns, key), { op: 'delete' }),
+      incr: (ns, key, delta, options = {}) => {
+        rejectUnknown(options, [...expiryNames, 'min', 'max'], 'step.kv.incr()')
+        const { min, max } = options
+        if (
+          [delta, min ?? 0, max ?? 0].some(
+            (value) => typeof value !== 'bigint' && !Number.isFinite(value),
+          )
+        ) {
+          throw new RangeError('the delta and bounds of step.kv.incr() must be finite numbers')
+        }
+        this.#write(keyId(ns, key), { op: 'incr', delta, min, max, expiry: toExpiry(options) })
+      },
+    })
   }
 
   push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): void {
     rejectUnknown(options, ['partition', 'headers'], 'step.push()')
-    this.#effects.pushes.push(
-      encodeWith(this.#address(queue, data, options), 'payload', encode(data)),
-    )
+    const json = encode(data)
+    this.#effects.pushes.push(encodeWith(this.#address(queue, json, options), 'payload', json))
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
@@ -165,17 +187,24 @@ export class StagedStep implements Step<unknown> {
       ['delay', 'every', 'cron', 'timeZone', 'until', 'count', 'catchUp', 'partition', 'headers'],
       'step.schedule()',
     )
-    const { delay, every, ...rule } = options ?? {}
-    if (!delay && !every && !rule.cron)
-      throw new TypeError('step.schedule() needs delay, every or cron')
+    const { delay, every, cron, timeZone, until, count, catchUp } = options ?? {}
+    if (!delay && !every && !cron) throw new TypeError('step.schedule() needs delay, every or cron')
+    const json = encode(data)
+    const { queue: name, partition, headers } = this.#address(queue, json, options)
     this.#stageTimer({
-      ...rule,
-      ...this.#address(queue, data, options),
-      op: every || rule.cron ? 'ensure' : 'schedule',
+      op: every || cron ? 'ensure' : 'schedule',
+      queue: name,
+      partition,
+      headers,
+      cron,
+      timeZone,
+      until,
+      count,
+      catchUp,
       timerKey: toName(key, 'key'),
       delayMs: delay ? toMillis(delay, 'delay') : undefined,
       every: every ? toMillis(every, 'every') : undefined,
-      json: encode(data),
+      json,
     })
   }
 
@@ -192,30 +221,24 @@ export class StagedStep implements Step<unknown> {
     this.#assertRunning()
     rejectUnknown(options, expiryNames, 'step.once()')
     const expiry = toExpiry(options)
-    const id = keyId(
-      onceNamespace,
-      `${encodeURIComponent(this.settings.group)}/${toName(key, 'key')}`,
-    )
-    const mark = async () => {
-      const first = (await this.read(id)) === undefined
-      this.#effects.keys.set(id, first ? { op: 'put', json: 'true', expiry } : undefined)
-      this.#repeatedFact ||= !first
-      return first
-    }
+    const id = markerId(this.settings.group, toName(key, 'key'))
     this.#markers ??= new Map()
-    if (!this.#markers.has(id)) this.#markers.set(id, this.#checks.add(mark()))
+    if (!this.#markers.has(id)) {
+      const marked = this.#mark(id, expiry)
+      marked.catch(() => undefined) // Reported by finish().
+      this.#markers.set(id, marked)
+    }
     return this.#markers.get(id)!
   }
 
   guard(lock: Lock): void {
     this.#assertRunning()
-    lock.guard()
-    this.#effects.guards.push(lock)
+    this.#effects.guards.push(lock.permit())
   }
 
   outside<R>(task: () => R): R {
     // A lazy client call starts when it is resolved, so that must happen out here too.
-    return handlerScope.run(undefined, () => {
+    return allowWrites(() => {
       const result = task()
       return result instanceof Lazy ? (result.then() as R) : result
     })
@@ -227,18 +250,40 @@ export class StagedStep implements Step<unknown> {
   }
 
   /** Ends staging. `failure` holds the handler's error, if any. */
-  async finish(failure?: {
-    error: unknown
-  }): Promise<{ effects: Effects; failure?: { error: unknown } }> {
+  finish(failure?: { error: unknown }): StepResult | Promise<StepResult> {
     this.#ended = true
-    try {
-      await this.#checks.finish()
-      if (!failure && !this.#repeatedFact) this.#stageState()
-    } catch (error) {
-      failure ??= { error }
-    }
+    if (this.#unfinishedMarks === 0 && this.#checks.isEmpty) return this.#result(failure)
+    return Promise.allSettled(this.#markers?.values() ?? [])
+      .then(() => this.#checks.finish())
+      .then(
+        () => this.#result(failure),
+        (error: unknown) => this.#result(failure ?? { error }),
+      )
+  }
+
+  #result(failure = this.#markFailure): StepResult {
     if (this.#repeatedFact) return { effects: readsOnly(this.#effects) }
+    try {
+      if (!failure) this.#stageState()
+    } catch (error) {
+      failure = { error }
+    }
     return { effects: failure ? readsOnly(this.#effects) : this.#effects, failure }
+  }
+
+  async #mark(id: KeyId, expiry: WireExpiry): Promise<boolean> {
+    this.#unfinishedMarks++
+    try {
+      const first = (await this.read(id)) === undefined
+      this.#effects.keys.set(id, first ? { op: 'put', json: 'true', expiry } : undefined)
+      this.#repeatedFact ||= !first
+      return first
+    } catch (error) {
+      this.#markFailure ??= { error }
+      throw error
+    } finally {
+      this.#unfinishedMarks--
+    }
   }
 
   #stageState(): void {
@@ -270,10 +315,11 @@ export class StagedStep implements Step<unknown> {
     this.#effects.keys.set(id, collapseWrites(this.#effects.keys.get(id), write))
   }
 
-  #address<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions) {
+  #address<I>(queue: QueueRef<unknown, I>, json: string, options: StepPushOptions) {
     this.#assertRunning()
     const definition = toDefinition(queue)
-    this.#checks.validate(definition, data)
+    this.#checks.validate(definition, json)
+    if (typeof queue !== 'string') this.#effects.targets.push(definition)
     return {
       queue: definition.name,
       partition: toName(options.partition ?? this.#inputPartition(), 'partition'),

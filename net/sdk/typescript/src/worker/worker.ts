@@ -1,42 +1,39 @@
-import { hostname } from 'node:os'
 import { type ClientContext, tracked } from '../client/context.js'
 import { byPartition, type Message } from '../client/message.js'
-import { HttpError, RetryAfter, toError } from '../errors.js'
+import { isRejection, toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
-import { handlerScope } from '../handler-scope.js'
+import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
-import { forwardAbort, sharedController, sleep } from '../support/async.js'
-import { type Batch, type NextPop, statesOf, supportsSteps } from './batch.js'
-import type { Outcome } from './commit-plan.js'
+import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
+import { type Batch, isSuspect, statesOf } from './batch.js'
+import { Claims } from './claims.js'
 import { Committer } from './committer.js'
+import { keyId } from './effects.js'
 import { describeEvent, type WorkerEvent } from './events.js'
-import { FailureCounts, outcomeOfError } from './failures.js'
+import { FailurePolicy } from './failures.js'
+import { assessHealth, Totals, type WorkerHealth } from './health.js'
 import type { LeaseKeeper } from './keeper.js'
-import {
-  maxPartitionsPerPop,
-  toSettings,
-  type WorkerOptions,
-  type WorkerSettings,
-} from './options.js'
+import { LoopMonitor } from './loop-monitor.js'
+import { toSettings, type WorkerOptions, type WorkerSettings } from './options.js'
 import { PartitionRun, type RunContext } from './partition-run.js'
-import { Session, type StoredKey } from './session.js'
+import { Poller } from './poller.js'
+import { quarantine, suspectDelayMillis } from './quarantine.js'
+import { Reader, type StoredKey } from './reader.js'
+import { Session } from './session.js'
 import { Slots } from './slots.js'
 import type { Handler } from './step.js'
+import type { Turns } from './turns.js'
 
-const longPollMillis = 30_000
 /** After the grace period, the time for handing messages back. */
 const handBackMillis = 3000
-const blockedCheckMillis = 250
-const blockedThresholdMillis = 1000
-/** How long pops take single messages after a batch with a repeated id. */
-const singlePopMillis = 60_000
-
-const popHeaders = { 'queen-worker': `${hostname().slice(0, 100)}:${process.pid}` }
+/** How old the queue's options may be when they decide whether `onDeadLetter` runs. */
+const optionsMaxAgeMillis = 10_000
 
 /** Brokers before 0.8.0 may put one id into a batch twice, which no ack can tell apart. */
 const repeatsId = (messages: Message[]) =>
+  messages.length > 1 &&
   new Set(messages.map(({ transactionId }) => transactionId)).size < messages.length
 
 const looksLikeJob = ({ partition, transactionId }: Message) =>
@@ -46,21 +43,18 @@ const looksLikeJob = ({ partition, transactionId }: Message) =>
 export class Worker {
   readonly #options: WorkerOptions<unknown>
   readonly #context: RunContext
+  readonly #session: Session
+  readonly #poller: Poller
+  readonly #slots: Slots
   readonly #stopping = sharedController()
   readonly #halted = sharedController()
-  readonly #failures = new FailureCounts()
-  readonly #slots: Slots
+  readonly #loop = new LoopMonitor()
+  readonly #totals = new Totals()
   /** The partitions that occupy a slot or wait for one. */
   readonly #runs = new Set<PartitionRun>()
-  readonly #polls = new Set<Promise<void>>()
-  #reservedSlots = 0
-  #openPops = 0
-  #refillScheduled = false
-  #optionsReread?: Promise<void>
+  #optionsRead = { at: -Infinity, done: Promise.resolve() }
+  #checkedUnordered?: Promise<void>
   #batches = 0
-  #subscribed = false
-  #brokerHasSteps = false
-  #singlePopsUntil = 0
   #running?: Promise<void>
   #fatal?: Error
 
@@ -68,32 +62,46 @@ export class Worker {
   constructor(
     private readonly client: ClientContext,
     private readonly keeper: LeaseKeeper,
+    turns: Turns,
     queue: QueueDefinition,
     options: WorkerOptions<unknown>,
     handler: Handler<unknown, unknown>,
   ) {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
     const settings = toSettings(options, {})
+    const [stopping, halted] = [this.#stopping.signal, this.#halted.signal]
+    const emit = (event: WorkerEvent) => this.#emit(event)
+    const fail = (error: Error) => this.#fail(error)
+    const session = (this.#session = new Session(client.transport, queue.name, emit))
+    const claims = new Claims(session, halted)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
-    const emit = (event: WorkerEvent) => this.#emit(event)
-    const session = new Session(client.transport, queue.name, emit)
-    const committer = new Committer(session, this.#halted.signal, {
-      fail: (error) => this.#fail(error),
-      // The manual clock would never expire the lease in a response that a test drops.
-      sendsSteps: () => this.#brokerHasSteps && !client.transport.probe?.willDropResponse(),
-      reserveNext: (slotsFreed) => this.#reserveNext(slotsFreed),
+    this.#poller = new Poller(queue.name, session, stopping, {
+      settings: () => this.#settings,
+      partitions: () => this.#runs.size,
+      process: (batch, sentAt) => this.#process(batch, sentAt),
+      fail,
     })
-    const outcomeOf = (message: Message, error: Error) => this.#outcomeOf(message, error)
     this.#context = {
       queue,
       settings,
       handler,
-      session,
-      committer,
-      stopping: this.#stopping.signal,
+      turns,
+      claims,
+      stopping,
       emit,
-      outcomeOf,
+      owners: [client, this],
+      queues: client.queues,
+      failures: new FailurePolicy(),
+      reader: new Reader(session, halted),
+      refreshOptions: () => this.#refreshOptions(optionsMaxAgeMillis),
+      committer: new Committer(session, claims, halted, {
+        fail,
+        // The manual clock would never expire the lease in a response that a test drops.
+        sendsSteps: () =>
+          this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
+        reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
+      }),
     }
   }
 
@@ -103,13 +111,35 @@ export class Worker {
 
   /** Runs until `stop()`, `close()` or a signal. Rejects only for faults of configuration. */
   run(): Promise<void> {
-    return (this.#running ??= handlerScope.run(undefined, () => tracked(this.client, this.#run())))
+    return (this.#running ??= handlerScope.run(undefined, () =>
+      tracked(this.client, this.#run(), this.#stopping),
+    ))
   }
 
-  /** Stops polling, hands back unstarted messages and lets running handlers commit within `grace`. */
+  /**
+   * Stops polling, hands back unstarted messages and lets running handlers commit within `grace`.
+   * Inside one of the worker's handlers it does not wait, because the stop waits for that handler.
+   */
   async stop(): Promise<void> {
-    this.#stopping.abort()
-    await Promise.allSettled([this.#running])
+    const calledByHandler = isCalledBy(this)
+    handlerScope.run(undefined, () => this.#stopping.abort())
+    if (!calledByHandler) await Promise.allSettled([this.#running])
+  }
+
+  /** Describes the worker without sending a request. Use `healthy` for a liveness probe. */
+  health(): WorkerHealth {
+    const { concurrency: slots, timeoutMillis } = this.#settings
+    const now = performance.now()
+    const ages = [...this.#runs].flatMap((run) =>
+      run.running.map(({ startedAt }) => now - startedAt),
+    )
+    const busy = Math.min(slots, this.#runs.size)
+    return assessHealth({ state: this.#state(), slots, busy }, this.#totals, ages, timeoutMillis)
+  }
+
+  #state(): WorkerHealth['state'] {
+    if (!this.#stopping.signal.aborted) return this.#poller.subscribed ? 'running' : 'starting'
+    return this.#running && !this.#halted.signal.aborted ? 'stopping' : 'stopped'
   }
 
   async #run(): Promise<void> {
@@ -117,18 +147,20 @@ export class Worker {
     const unlink = forwardAbort(this.client.closing, this.#stopping)
     const observed = this.#observed()
     const { probe } = this.client.transport
-    const watchdog = this.#watchEventLoop()
+    this.#loop.start((millis) => this.#emit({ type: 'blocked', millis }))
     probe?.workers.add(observed)
     try {
       if (!signal.aborted)
         await Promise.all([this.keeper.start(), this.#configureQueue(this.#context.queue.options)])
-      this.#fillSlots()
+      quarantine.onResume.add(this.#poller.fillSoon)
+      this.#poller.fill()
     } catch (error) {
       if (!signal.aborted) this.#fail(toError(error))
     }
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+    quarantine.onResume.delete(this.#poller.fillSoon)
     await this.#drain()
-    clearInterval(watchdog)
+    this.#loop.stop()
     probe?.workers.delete(observed)
     unlink()
     if (this.#fatal) throw this.#fatal
@@ -136,162 +168,150 @@ export class Worker {
 
   /** Merges `changes` into the queue's options, and adapts the worker's settings to the result. */
   async #configureQueue(changes: QueueOptions): Promise<void> {
-    const { queue, session } = this.#context
-    const body = { queue: queue.name, mode: 'merge', options: changes }
-    const { options } = await session.send<Operations['configureQueue']['response']>({
+    const { name } = this.#context.queue
+    const { options } = await this.#session.send<Operations['configureQueue']['response']>({
       method: 'POST',
       path: route`/configure`,
-      body,
+      body: { queue: name, mode: 'merge', options: changes },
       signal: this.#stopping.signal,
     })
+    this.client.queues.remember(name)
     this.#context.settings = toSettings(this.#options, options)
-    const warn = (text: string) => session.transport.log.warnOnce(`queue "${queue.name}" ${text}`)
-    if (options.deliveryLimit === 0)
+    const warn = (text: string) => this.client.transport.log.warnOnce(`queue "${name}" ${text}`)
+    if (this.#settings.retriesForever) {
+      if (options.deliveryLimit)
+        warn("has a deliveryLimit, which dead-letters after crashes despite retry: 'forever'")
+    } else if (options.deliveryLimit === 0)
       warn('has no deliveryLimit: a message that crashes its worker is redelivered forever')
     if (!options.deadLetterQueue && !options.dlqAfterMaxRetries)
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }
 
-  /** A queue can become unordered after the worker has started, but only before its first message. */
-  #rereadOptions(): Promise<void> {
-    return (this.#optionsReread ??= this.#configureQueue({}).catch((error: unknown) => {
-      if (!this.#stopping.signal.aborted) this.#fail(toError(error))
-    }))
-  }
-
-  /** Starts pops for all free slots. A pop reserves the slots that it may fill. */
-  #fillSlots(): void {
-    const { concurrency, unordered } = this.#settings
-    const batch = performance.now() < this.#singlePopsUntil ? 1 : this.#settings.batch
-    const slotsPerPop = Math.min(batch, maxPartitionsPerPop)
-    while (!this.#stopping.signal.aborted) {
-      const slots = Math.min(concurrency - this.#runs.size - this.#reservedSlots, slotsPerPop)
-      if (slots <= 0) return
-      // Jobs free their slots one by one. Waiting for the open pop keeps each from getting its own.
-      if (unordered && slots < slotsPerPop && this.#openPops > 0) return
-      this.#reservedSlots += slots
-      this.#track(this.#poll(slots, batch))
-    }
-  }
-
-  /** Registers work that a shutdown waits for. */
-  #track(work: Promise<void>): void {
-    const poll: Promise<void> = work
-      .catch((error: unknown) => {
+  #refreshOptions(maxAgeMillis: number): Promise<void> {
+    if (performance.now() - this.#optionsRead.at >= maxAgeMillis) {
+      const done = this.#configureQueue({}).catch((error: unknown) => {
         if (!this.#stopping.signal.aborted) this.#fail(toError(error))
       })
-      .finally(() => this.#polls.delete(poll))
-    this.#polls.add(poll)
-  }
-
-  #popParameters(slots: number, batch: number) {
-    const { subscription, leaseSeconds, state } = this.#settings
-    const ns = this.#brokerHasSteps ? state?.ns : undefined
-    return { ...subscription, batch, partitions: slots, leaseSeconds, state: ns }
-  }
-
-  #reserveNext(slotsFreed: number): NextPop | undefined {
-    const { batch } = this.#settings
-    const slots = Math.min(slotsFreed - this.#slots.waiting, batch)
-    if (slots <= 0 || this.#stopping.signal.aborted) return undefined
-    this.#reservedSlots += slots
-    let deliver!: NextPop['deliver']
-    const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
-    this.#track(delivered.then((next) => this.#accept(next, slots)))
-    const parameters = { queue: this.#context.queue.name, ...this.#popParameters(slots, batch) }
-    return { parameters, headers: popHeaders, deliver }
-  }
-
-  async #poll(slots: number, batch: number): Promise<void> {
-    const { queue, session } = this.#context
-    this.#openPops++
-    const response = await session.send<Batch | undefined>({
-      method: 'GET',
-      path: route`/pop/queue/${queue.name}`,
-      query: {
-        ...this.#popParameters(slots, batch),
-        wait: this.#subscribed,
-        timeout: longPollMillis,
-      },
-      headers: popHeaders,
-      waitMillis: longPollMillis,
-      signal: this.#stopping.signal,
-      drainOnAbort: true,
-    })
-    this.#openPops--
-    this.#subscribed = true
-    await this.#accept(response, slots)
-  }
-
-  /** Turns the reservation of `slots` into runs. */
-  async #accept(batch: Batch | undefined, slots: number): Promise<void> {
-    const processing = batch?.messages.length ? this.#process(batch) : undefined
-    this.#reservedSlots -= slots
-    this.#fillSlots()
-    await processing
-  }
-
-  async #process(batch: Batch): Promise<void> {
-    const { messages } = batch
-    this.#brokerHasSteps = supportsSteps(messages[0]!)
-    const { leaseSeconds, timeoutMillis } = this.#settings
-    const leaseId = messages[0]!.leaseId!
-    const leased = byPartition(messages)
-    const partitions = leased.filter((partition) => !repeatsId(partition))
-    if (partitions.length < leased.length)
-      this.#singlePopsUntil = performance.now() + singlePopMillis
-    const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
-    const timeoutNanos = BigInt(timeoutMillis) * 1_000_000n
-    const runs = partitions.map(
-      (partition, index) =>
-        new PartitionRun(
-          this.#context,
-          partition,
-          (running) =>
-            Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
-          this.#freeSlot,
-        ),
-    )
-    this.#batches++
-    for (const run of runs) this.#runs.add(run)
-    const lost = (reason: string, kept: string[] = []) => {
-      for (const run of runs)
-        if (!kept.includes(run.messages[0]!.partitionId)) run.loseLease(reason)
+      this.#optionsRead = { at: performance.now(), done }
     }
-    this.keeper.keep(leaseId, leaseSeconds, deadlines, {
-      lost,
-      failed: (error) => this.#fail(error),
-    })
+    return this.#optionsRead.done
+  }
+
+  async #process(batch: Batch, sentAt: number): Promise<void> {
+    const leaseId = batch.messages[0]!.leaseId!
+    const leased = byPartition(batch.messages)
+    const partitions = leased.filter((partition) => !repeatsId(partition))
+    if (partitions.length < leased.length) this.#poller.popSingly()
+    const runs = this.#keep(leaseId, partitions)
     try {
-      if (!this.#settings.unordered && messages.every(looksLikeJob)) await this.#rereadOptions()
-      const states = statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
-      await Promise.all(
-        runs.map((run, index) => {
-          const start = () => run.run(states[index])
-          return this.#slots.take()?.then(start) ?? start()
-        }),
-      )
+      const prepared = this.#prepare(batch, partitions, runs, sentAt)
+      await Promise.all(runs.map((run, index) => this.#admit(run, prepared, index)))
     } finally {
       this.keeper.drop(leaseId)
     }
     if (partitions.length < leased.length) await this.#expireSoon(leaseId)
   }
 
-  /** Without a result here, each partition loads its own state and reports its own error. */
-  async #loadStates(partitions: Message[][]): Promise<StoredKey[]> {
-    const { state } = this.#settings
-    if (!state || partitions.length === 0) return []
+  /** Creates a run for each partition, and has the keeper renew their lease. */
+  #keep(leaseId: string, partitions: Message[][]): PartitionRun[] {
+    const { leaseSeconds, timeoutMillis } = this.#settings
+    const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
+    const timeoutNanos = BigInt(timeoutMillis) * 1_000_000n
+    const runs = partitions.map(
+      (partition, index) =>
+        new PartitionRun(this.#context, partition, (running) =>
+          Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
+        ),
+    )
+    this.#batches++
+    for (const run of runs) this.#runs.add(run)
+    this.keeper.keep(leaseId, leaseSeconds, deadlines, {
+      lost: (reason, kept) => loseLeases(runs, reason, kept),
+      failed: (error) => this.#fail(error),
+    })
+    return runs
+  }
+
+  /** Does what must precede a batch's handlers, and resolves with the states that it could load. */
+  async #prepare(
+    batch: Batch,
+    partitions: Message[][],
+    runs: PartitionRun[],
+    sentAt: number,
+  ): Promise<(StoredKey | undefined)[]> {
+    if (this.#loop.maxWaitMillis(sentAt) > (this.#settings.leaseSeconds * 1000) / 3)
+      await this.#confirmLease(batch.messages[0]!.leaseId!, runs)
+    // A queue can become unordered after the worker has started, but only before its first message.
+    if (!this.#settings.unordered && batch.messages.every(looksLikeJob))
+      await (this.#checkedUnordered ??= this.#refreshOptions(0))
+    return statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
+  }
+
+  /** A batch that arrived while the process was blocked may already belong to another worker. */
+  async #confirmLease(leaseId: string, runs: PartitionRun[]): Promise<void> {
+    const reason = 'it expired while the process was blocked'
     try {
-      return await this.#context.session.read(
-        state.ns,
-        partitions.map(([first]) => first!.partition),
-        this.#stopping.signal,
-      )
+      const { success, partitionIds } = await this.#extend(leaseId, this.#settings.leaseSeconds)
+      if (!success || partitionIds) loseLeases(runs, reason, success ? partitionIds : [])
     } catch (error) {
-      if (error instanceof HttpError && (error.status === 401 || error.status === 403))
-        this.#fail(error)
-      return []
+      loseLeases(runs, toError(error).message)
     }
+  }
+
+  /** Without a result here, each partition loads its own state and reports its own error. */
+  #loadStates(partitions: Message[][]): Promise<(StoredKey | undefined)[]> | [] {
+    const { state } = this.#settings
+    if (!state) return []
+    const load = ([first]: Message[]) =>
+      new Promise<StoredKey | undefined>((resolve) =>
+        this.#context.reader.read({
+          id: keyId(state.ns, first!.partition),
+          resolve,
+          reject: (error) => {
+            if (isRejection(error, 401, 403)) this.#fail(error)
+            resolve(undefined)
+          },
+        }),
+      )
+    return abortable(Promise.all(partitions.map(load)), this.#stopping.signal).catch(() => [])
+  }
+
+  #admit(
+    run: PartitionRun,
+    prepared: Promise<(StoredKey | undefined)[]>,
+    index: number,
+  ): Promise<void> {
+    if (!this.#settings.limitsDeliveries || !isSuspect(run.messages[0]!))
+      return this.#runInSlot(run, prepared, index)
+    return quarantine.admit(
+      () => this.#runInSlot(run, prepared, index),
+      () => run.handBack(suspectDelayMillis).then(() => this.#remove(run)),
+      this.#stopping.signal,
+    )
+  }
+
+  async #runInSlot(
+    run: PartitionRun,
+    prepared: Promise<(StoredKey | undefined)[]>,
+    index: number,
+  ): Promise<void> {
+    const state = (await prepared)[index]
+    const slot = this.#slots.take()
+    if (slot) await slot
+    await run.run(state)
+    const free = () => {
+      this.#slots.release()
+      this.#remove(run)
+    }
+    // A cancelled handler keeps its slot until it returns.
+    const { running } = run
+    if (running.length === 0) free()
+    else void Promise.all(running.map(({ returned }) => returned)).then(free)
+  }
+
+  #remove(run: PartitionRun): void {
+    this.#runs.delete(run)
+    this.#poller.fillSoon()
   }
 
   /** Gives up partitions that no ack can address. They come back one message at a time. */
@@ -299,53 +319,32 @@ export class Worker {
     this.client.transport.log.warnOnce(
       `a batch of queue "${this.#context.queue.name}" repeats a transactionId; popping single messages for a minute`,
     )
-    this.#singlePopsUntil = performance.now() + singlePopMillis
-    await this.#context.session.send({
-      method: 'POST',
-      path: route`/lease/${leaseId}/extend`,
-      body: { seconds: 1 },
-      signal: this.#halted.signal,
-    })
+    this.#poller.popSingly()
+    await this.#extend(leaseId, 1)
   }
 
-  readonly #freeSlot = (run: PartitionRun): void => {
-    this.#runs.delete(run)
-    this.#slots.release()
-    // Slots that one commit frees are refilled by one pop.
-    if (this.#refillScheduled) return
-    this.#refillScheduled = true
-    setImmediate(() => {
-      this.#refillScheduled = false
-      this.#fillSlots()
+  #extend(
+    leaseId: string,
+    seconds: number,
+  ): Promise<{ success: boolean; partitionIds?: string[] }> {
+    return this.#session.send({
+      method: 'POST',
+      path: route`/lease/${leaseId}/extend`,
+      body: { seconds },
+      signal: this.#halted.signal,
     })
   }
 
   async #drain(): Promise<void> {
     this.#slots.open()
+    for (const run of this.#runs) run.stop()
     const drained = new AbortController()
-    void Promise.all(this.#polls).then(() => drained.abort())
+    void this.#poller.drained().then(() => drained.abort())
     await sleep(this.#settings.graceMillis, drained.signal)
     for (const run of this.#runs) run.shutDown()
     await sleep(handBackMillis, drained.signal)
     this.#halted.abort(new Error('the worker stopped'))
-    await Promise.all(this.#polls)
-  }
-
-  #outcomeOf(message: Message, error: Error): Outcome {
-    const failures = this.#failures.record(
-      message,
-      error instanceof RetryAfter ? 'retry' : 'failed',
-    )
-    return outcomeOfError(error, this.#settings.backoff, failures, Math.random())
-  }
-
-  #watchEventLoop(): NodeJS.Timeout {
-    let checkedAt = performance.now()
-    return setInterval(() => {
-      const millis = Math.round(performance.now() - checkedAt - blockedCheckMillis)
-      checkedAt = performance.now()
-      if (millis >= blockedThresholdMillis) this.#emit({ type: 'blocked', millis })
-    }, blockedCheckMillis)
+    await this.#poller.drained()
   }
 
   #fail(error: Error): void {
@@ -354,19 +353,16 @@ export class Worker {
   }
 
   #emit(event: WorkerEvent): void {
+    this.#totals.record(event)
     const { log } = this.client.transport
-    const fields = {
-      event: event.type,
-      queue: this.#context.queue.name,
-      group: this.#settings.group,
-    }
-    try {
-      const { onEvent } = this.#options
-      const line = onEvent ? void onEvent(event) : describeEvent(event)
-      if (line) log.write('warn', `worker ${fields.group} on "${fields.queue}": ${line}`, fields)
-    } catch (error) {
-      log.write('error', `onEvent threw: ${toError(error).message}`, fields)
-    }
+    const { onEvent, group } = this.#options
+    const fields = { event: event.type, queue: this.#context.queue.name, group }
+    // A shared request reports its outage in the asynchronous context of whichever handler began it.
+    const call = () =>
+      event.type === 'connection' ? handlerScope.run(undefined, onEvent!, event) : onEvent!(event)
+    if (onEvent) return log.notify('onEvent', call, fields)
+    const line = describeEvent(event)
+    if (line) log.write('warn', `worker ${group} on "${fields.queue}": ${line}`, fields)
   }
 
   #observed(): ObservedWorker {
@@ -376,10 +372,15 @@ export class Worker {
       subscription: this.#settings.subscription,
       batches: () => this.#batches,
       busyWith: () =>
-        this.#subscribed
+        this.#poller.subscribed
           ? [...this.#runs].map((run) => `partition "${run.messages[0]!.partition}"`)
           : ['starting'],
       stop: () => this.stop(),
     }
   }
+}
+
+function loseLeases(runs: PartitionRun[], reason: string, kept: string[] = []): void {
+  for (const run of runs)
+    if (!kept.includes(run.messages[0]!.partitionId)) void run.loseLease(reason)
 }

@@ -1,0 +1,94 @@
+import { setImmediate } from 'node:timers'
+import { isRejection } from '../errors.js'
+import type { Transport } from '../http/transport.js'
+import { type PushResult, sendItems } from './push.js'
+
+/** One call of `push`. */
+export interface PushCall {
+  /** Encoded items. */
+  items: string[]
+  transactionIds: string[]
+}
+
+interface WaitingCall extends PushCall {
+  resolve(results: PushResult[]): void
+  reject(error: unknown): void
+}
+
+const limits = { items: 1000, characters: 1 << 20 }
+
+/**
+ * Cuts calls into requests. A call is never split. Calls that repeat an id stay apart, because
+ * within one request a repeat is a duplicate even if the queue does not deduplicate.
+ */
+export function packCalls<T extends PushCall>(calls: T[]): T[][] {
+  const requests: T[][] = []
+  const ids = new Set<string>()
+  let items = Infinity
+  let characters = 0
+  for (const call of calls) {
+    const size = call.items.reduce((sum, item) => sum + item.length, 0)
+    if (
+      items + call.items.length > limits.items ||
+      characters + size > limits.characters ||
+      call.transactionIds.some((id) => ids.has(id))
+    ) {
+      requests.push([])
+      ids.clear()
+      items = characters = 0
+    }
+    requests.at(-1)!.push(call)
+    for (const id of call.transactionIds) ids.add(id)
+    items += call.items.length
+    characters += size
+  }
+  return requests
+}
+
+/** Sends the pushes of one tick to a queue in one request. Each gets the result it would get alone. */
+export class PushMerger {
+  #waiting = new Map<string, WaitingCall[]>()
+
+  constructor(private readonly transport: Transport) {}
+
+  push(queue: string, { items, transactionIds }: PushCall): Promise<PushResult[]> {
+    if (this.#waiting.size === 0) setImmediate(() => this.#dispatch())
+    if (!this.#waiting.has(queue)) this.#waiting.set(queue, [])
+    return new Promise((resolve, reject) =>
+      this.#waiting.get(queue)!.push({ items, transactionIds, resolve, reject }),
+    )
+  }
+
+  #dispatch(): void {
+    const waiting = this.#waiting
+    this.#waiting = new Map()
+    for (const [queue, calls] of waiting) {
+      for (const request of packCalls(calls.filter(({ items }) => items.length > 0)))
+        void this.#send(queue, request)
+      for (const call of calls) if (call.items.length === 0) void this.#send(queue, [call])
+    }
+  }
+
+  async #send(queue: string, calls: WaitingCall[]): Promise<void> {
+    let repeated = false
+    try {
+      const items = calls.flatMap((call) => call.items)
+      const results = await sendItems(this.transport, queue, items, {
+        onRetry: () => (repeated = true),
+      })
+      let start = 0
+      for (const call of calls) {
+        const own = results.slice(start, (start += call.items.length))
+        own.forEach((result, index) => (result.index = index))
+        call.resolve(own)
+      }
+    } catch (error) {
+      // A malformed request fails on every attempt. The other rejections may follow a lost success.
+      const wroteNothing = isRejection(error, 400) || (!repeated && isRejection(error, 403, 413))
+      for (const call of calls) {
+        if (wroteNothing && calls.length > 1) void this.#send(queue, [call])
+        else call.reject(error)
+      }
+    }
+  }
+}

@@ -1,0 +1,72 @@
+import { hasCode, isRejection } from '../errors.js'
+import { route } from '../http/path.js'
+import type { Transport } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
+
+const maxRemembered = 10_000
+
+/**
+ * Creates a queue as defined before the client's first write to it, which would create it with
+ * the default options. An existing queue is never changed.
+ */
+export class QueueCreator {
+  /** A creation in progress, or null for a queue that is known to exist. */
+  readonly #queues = new Map<string, Promise<void> | null>()
+
+  constructor(private readonly transport: Transport) {}
+
+  /** Returns a promise only if there is something to wait for. */
+  ensure(queue: QueueDefinition): Promise<void> | undefined {
+    const known = this.#queues.get(queue.name)
+    if (known !== undefined) return known ?? undefined
+    if (Object.values(queue.options).every((value) => value === undefined)) return undefined
+    const creation = this.#create(queue).then(
+      () => this.remember(queue.name),
+      (error: unknown) => {
+        this.forget(queue.name)
+        if (!isRejection(error, 403)) throw error
+        this.transport.log.warnOnce(
+          `this token cannot create queue "${queue.name}" as defined; create it before the first push`,
+        )
+        this.remember(queue.name)
+      },
+    )
+    this.#queues.set(queue.name, creation)
+    return creation
+  }
+
+  remember(name: string): void {
+    if (this.#queues.size >= maxRemembered) this.#queues.clear()
+    this.#queues.set(name, null)
+  }
+
+  forget(name: string): void {
+    this.#queues.delete(name)
+  }
+
+  async #create({ name, options }: QueueDefinition): Promise<void> {
+    const configure = (mode: 'create' | 'merge') =>
+      this.transport.send({
+        method: 'POST',
+        path: route`/configure`,
+        body: { queue: name, mode, options },
+      })
+    try {
+      await configure('create')
+    } catch (error) {
+      // The mode needs format level 8.
+      if (!isRejection(error, 400, 409)) throw error
+      if (!(await this.#exists(name))) await configure('merge')
+    }
+  }
+
+  async #exists(name: string): Promise<boolean> {
+    try {
+      await this.transport.send({ method: 'GET', path: route`/resources/queues/${name}` })
+      return true
+    } catch (error) {
+      if (hasCode(error, 'not_found')) return false
+      throw error
+    }
+  }
+}

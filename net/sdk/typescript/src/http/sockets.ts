@@ -1,0 +1,37 @@
+// Resets sockets. After a half-close, an ordinary close sends nothing, so the broker would keep
+// the request waiting and lease messages to it.
+import type { ClientRequestArgs } from 'node:http'
+import * as https from 'node:https'
+import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
+import type { Duplex } from 'node:stream'
+
+const tcpSockets = new WeakMap<Duplex, Socket>()
+const halfClosed = new Set<Socket>()
+
+/** Opens the TCP socket itself, because Node cannot reset a TLS socket. */
+export class TlsAgent extends https.Agent {
+  override createConnection(options: ClientRequestArgs): Duplex {
+    const socket = connect({ ...options, path: undefined, timeout: undefined } as TcpNetConnectOpts)
+    const secured = super.createConnection({ ...options, socket } as ClientRequestArgs)!
+    tcpSockets.set(secured, socket)
+    return secured
+  }
+}
+
+export function reset(socket: Socket): void {
+  const tcp = tcpSockets.get(socket) ?? socket
+  if (!tcp.destroyed && !tcp.connecting) tcp.resetAndDestroy()
+}
+
+const resetHalfClosed = () => halfClosed.forEach(reset)
+
+/** Closes the sending side. The socket is reset if the process exits before it has closed. */
+export function halfClose(socket: Socket): void {
+  if (halfClosed.size === 0) process.on('exit', resetHalfClosed)
+  halfClosed.add(socket)
+  socket.once('close', () => {
+    halfClosed.delete(socket)
+    if (halfClosed.size === 0) process.off('exit', resetHalfClosed)
+  })
+  socket.end()
+}

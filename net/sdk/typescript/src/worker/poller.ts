@@ -1,0 +1,160 @@
+import { hostname } from 'node:os'
+import { hasCode, toError } from '../errors.js'
+import { route } from '../http/path.js'
+import { type Batch, type NextPop, supportsSteps } from './batch.js'
+import { maxPartitionsPerPop, type WorkerSettings } from './options.js'
+import { quarantine } from './quarantine.js'
+import type { Session } from './session.js'
+
+/** The worker, as its poller sees it. */
+export interface BatchConsumer {
+  settings(): WorkerSettings
+  /** The partitions that occupy a slot or wait for one. */
+  partitions(): number
+  /** Must count the batch's partitions before it returns. */
+  process(batch: Batch, sentAt: number): Promise<void>
+  fail(error: Error): void
+}
+
+const longPollMillis = 30_000
+/** How long pops take single messages after `popSingly`. */
+const singlePopMillis = 60_000
+/** How long format level 7 is not tried again after a cluster has refused it. */
+const noStepsMillis = 60_000
+const maxScaledBatch = 1000
+
+const popHeaders = { 'queen-worker': `${hostname().slice(0, 100)}:${process.pid}` }
+
+/** Leases batches for a worker's free slots. A pop reserves the slots that it may fill. */
+export class Poller {
+  /** Whether a pop has returned, so that the consumer group exists. */
+  subscribed = false
+  /** Pops, each until its batch has been processed. */
+  readonly #work = new Set<Promise<void>>()
+  #reservedSlots = 0
+  #openPops = 0
+  #refillScheduled = false
+  #singlePopsUntil = 0
+  #sawRetryCount = false
+  #noStepsUntil = 0
+
+  constructor(
+    private readonly queue: string,
+    private readonly session: Session,
+    private readonly stopping: AbortSignal,
+    private readonly worker: BatchConsumer,
+  ) {}
+
+  get brokerHasSteps(): boolean {
+    return this.#sawRetryCount && performance.now() >= this.#noStepsUntil
+  }
+
+  /** Starts pops for all free slots. */
+  fill(): void {
+    const { concurrency } = this.worker.settings()
+    const slotsPerPop = Math.min(this.#batchSize(), maxPartitionsPerPop)
+    while (!this.stopping.aborted && !quarantine.pausesPops) {
+      const free = concurrency - this.worker.partitions() - this.#reservedSlots
+      const slots = Math.min(free, slotsPerPop)
+      // Slots become free one by one. Waiting for the open pop keeps each from getting its own.
+      if (slots <= 0 || (slots < slotsPerPop && this.#openPops > 0)) return
+      this.#reservedSlots += slots
+      this.#track(this.#accept(this.#poll(slots), slots))
+    }
+  }
+
+  /** Slots that one commit frees are refilled by one pop. */
+  readonly fillSoon = (): void => {
+    if (this.#refillScheduled) return
+    this.#refillScheduled = true
+    setImmediate(() => {
+      this.#refillScheduled = false
+      this.fill()
+    })
+  }
+
+  /** Reserves slots that a commit frees, for a pop that travels with it. */
+  reserveNext(slotsFreed: number): NextPop | undefined {
+    const slots = Math.min(slotsFreed, this.#batchSize())
+    if (slots <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
+    this.#reservedSlots += slots
+    let deliver!: NextPop['deliver']
+    const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
+    this.#track(this.#accept(delivered, slots))
+    return {
+      parameters: { queue: this.queue, ...this.#parameters(slots) },
+      headers: popHeaders,
+      deliver,
+    }
+  }
+
+  popSingly(): void {
+    this.#singlePopsUntil = performance.now() + singlePopMillis
+  }
+
+  /** After `stopping` has aborted: resolves when every pop has ended and its batch is finished. */
+  async drained(): Promise<void> {
+    await Promise.all(this.#work)
+  }
+
+  #batchSize(): number {
+    return performance.now() < this.#singlePopsUntil ? 1 : this.worker.settings().batch
+  }
+
+  #parameters(slots: number) {
+    const { subscription, leaseSeconds, state, batchPerPartition } = this.worker.settings()
+    const batch = this.#batchSize()
+    const size =
+      this.brokerHasSteps && batchPerPartition && batch > 1
+        ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
+        : { batch }
+    const ns = this.brokerHasSteps ? state?.ns : undefined
+    return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns }
+  }
+
+  async #poll(slots: number): Promise<Batch | undefined> {
+    const usesSteps = this.brokerHasSteps
+    this.#openPops++
+    try {
+      const batch = await this.session.send<Batch | undefined>({
+        method: 'GET',
+        path: route`/pop/queue/${this.queue}`,
+        query: { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis },
+        headers: popHeaders,
+        waitMillis: longPollMillis,
+        signal: this.stopping,
+        drainOnAbort: true,
+      })
+      this.subscribed = true
+      return batch
+    } catch (error) {
+      // A node that is held below level 7 can still report `retryCount`.
+      if (!usesSteps || !hasCode(error, 'cluster_version')) throw error
+      this.#noStepsUntil = performance.now() + noStepsMillis
+      return undefined
+    } finally {
+      this.#openPops--
+    }
+  }
+
+  /** Turns the reservation of `slots` into runs. */
+  async #accept(response: Promise<Batch | undefined>, slots: number): Promise<void> {
+    const sentAt = performance.now()
+    const batch = await response.finally(quarantine.trackPop())
+    const first = batch?.messages[0]
+    if (first) this.#sawRetryCount = supportsSteps(first)
+    const processing = first && this.worker.process(batch, sentAt)
+    this.#reservedSlots -= slots
+    this.fill()
+    await processing
+  }
+
+  #track(work: Promise<void>): void {
+    const tracked: Promise<void> = work
+      .catch((error: unknown) => {
+        if (!this.stopping.aborted) this.worker.fail(toError(error))
+      })
+      .finally(() => this.#work.delete(tracked))
+    this.#work.add(tracked)
+  }
+}

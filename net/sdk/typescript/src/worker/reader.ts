@@ -1,0 +1,112 @@
+import { setImmediate } from 'node:timers'
+import type { KvRow } from '../client/kv.js'
+import { isRejection, QueenError } from '../errors.js'
+import { route } from '../http/path.js'
+import { encode } from '../support/json.js'
+import { type KeyId, splitKeyId } from './effects.js'
+import type { Session } from './session.js'
+
+/** A key's committed value. An absent key has version 0. */
+export class StoredKey {
+  static readonly absent = new StoredKey(0, undefined)
+  #json?: string
+
+  constructor(
+    readonly version: number,
+    private readonly value: unknown,
+  ) {}
+
+  /** Encoded on demand, so that a value such as `1e999` fails only the message that reads it. */
+  get json(): string | undefined {
+    return this.value === undefined ? undefined : (this.#json ??= encode(this.value))
+  }
+}
+
+/** A request for one key. Exactly one of its callbacks is called. */
+export interface Read {
+  id: KeyId
+  resolve(stored: StoredKey): void
+  reject(error: unknown): void
+}
+
+const limits = { keys: 256, namespaces: 64 }
+
+/** The keys of the longest prefix of `reads` that fits in one request, by namespace. */
+function planRead(reads: Read[]): { count: number; keys: Map<string, Set<string>> } {
+  const keys = new Map<string, Set<string>>()
+  let count = 0
+  for (const { id } of reads.slice(0, limits.keys)) {
+    const { ns, key } = splitKeyId(id)
+    if (!keys.has(ns) && keys.size === limits.namespaces) break
+    keys.set(ns, (keys.get(ns) ?? new Set<string>()).add(key))
+    count++
+  }
+  return { count, keys }
+}
+
+/**
+ * Merges the reads of a worker's handlers. One request is in flight at a time, and the next takes
+ * all reads that have gathered by the end of the tick. No read joins a request that has been sent.
+ */
+export class Reader {
+  readonly #waiting: Read[] = []
+  #busy = false
+
+  constructor(
+    private readonly session: Session,
+    private readonly halted: AbortSignal,
+  ) {}
+
+  read(read: Read): void {
+    this.#waiting.push(read)
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#busy || this.#waiting.length === 0) return
+    this.#busy = true
+    setImmediate(() => void this.#dispatch())
+  }
+
+  async #dispatch(): Promise<void> {
+    const { count, keys } = planRead(this.#waiting)
+    await this.#send(this.#waiting.splice(0, count), keys)
+    this.#busy = false
+    this.#schedule()
+  }
+
+  async #send(reads: Read[], keys: Map<string, Set<string>>): Promise<void> {
+    const operations = [...keys].map(([ns, names]) => ({ op: 'getMany', ns, keys: [...names] }))
+    const stored = new Map<KeyId, StoredKey>()
+    let failure: unknown
+    try {
+      const { results } = await this.session.send<{
+        results: { rows: KvRow[]; missing: string[] }[]
+      }>({
+        method: 'POST',
+        path: route`/kv`,
+        body: JSON.stringify({ operations }),
+        signal: this.halted,
+      })
+      results.forEach(({ rows, missing }, index) => {
+        const { ns } = operations[index]!
+        for (const key of missing) stored.set(`${ns}/${key}`, StoredKey.absent)
+        for (const { key, version, value } of rows)
+          stored.set(`${ns}/${key}`, new StoredKey(version, value))
+      })
+    } catch (error) {
+      if (!isRejection(error, 400, 403, 413)) return reads.forEach((read) => read.reject(error))
+      failure = error
+    }
+    for (const read of reads) {
+      const result = stored.get(read.id)
+      if (result) read.resolve(result)
+      // One invalid key, or a response that reached its size limit, must not fail the others.
+      else if (reads.length > 1) void this.#send([read], planRead([read]).keys)
+      else
+        read.reject(
+          failure ?? new QueenError(`the broker did not return "${read.id}"`, 'READ_INCOMPLETE'),
+        )
+    }
+  }
+}
