@@ -13,4 +13,8 @@ queen_test_run(deployment_rotation LABELS packaging ENVIRONMENT ${programs}
 queen_test_run(deployment_containers LABELS packaging ENVIRONMENT ${programs}
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/in-namespaces ${pytest}
   ${CMAKE_CURRENT_SOURCE_DIR}/containers_test.py)
-set_tests_properties(deployment_containers PROPERTIES SKIP_RETURN_CODE 77)
+queen_test_run(deployment_kubernetes LABELS packaging ENVIRONMENT ${programs}
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/in-namespaces ${pytest}
+  ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_test.py)
+set_tests_properties(deployment_containers deployment_kubernetes
+  PROPERTIES SKIP_RETURN_CODE 77)

@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from containers import Host
 from deployment import QUEEND, code_blocks, eventually, free_port, http
 
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "queen-tools"
@@ -24,6 +25,16 @@ def spawn():
         process.terminate()
     for process in processes:
         process.wait(60)
+
+
+@pytest.fixture
+def host(tmp_path):
+    if not os.environ.get("QUEEN_TEST_IN_NAMESPACES"):
+        pytest.skip("run it through in-namespaces")
+    os.umask(0o022)
+    created = Host(tmp_path)
+    yield created
+    created.close()
 
 
 @pytest.fixture

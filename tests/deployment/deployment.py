@@ -1,5 +1,7 @@
 """Helpers of the deployment tests."""
 
+import base64
+import hmac
 import json
 import os
 import re
@@ -44,8 +46,16 @@ def code_blocks(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```", text, re.S | re.M)
 
 
-def kubernetes_objects():
-    return list(yaml.safe_load_all((PACKAGING / "kubernetes/queen.yaml").read_text()))
+def kubernetes_objects(name="queen.yaml"):
+    return list(yaml.safe_load_all((PACKAGING / "kubernetes" / name).read_text()))
+
+
+def hs256_token(secret, **claims):
+    def encode(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    signed = encode(b'{"alg":"HS256"}') + b"." + encode(json.dumps(claims).encode())
+    return (signed + b"." + encode(hmac.digest(secret.encode(), signed, "sha256"))).decode()
 
 
 def compose_project(name):

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import time
@@ -101,3 +102,15 @@ def test_the_nginx_configuration_of_the_guide(start_node, start_nginx, tmp_path)
     assert http(url + "/api/v1/push", large | {"items": []},
                 {"Origin": "https://other.example"}, tls)[0] == 403
     assert http(url + "/api/v1/admin/backups", {"to": f"{tmp_path}/backup"}, tls=tls)[0] == 403
+
+
+def test_a_half_closed_client_stops_waiting_for_messages_that_commit_on_delivery(start_node):
+    node = start_node()
+    eventually(lambda: is_healthy(node), "the node is healthy")
+    with socket.create_connection(("127.0.0.1", node.port), timeout=50) as client:
+        client.sendall(b"GET /api/v1/pop/queue/q?commitOnDelivery=true&wait=true&timeout=60000 "
+                       b"HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        client.shutdown(socket.SHUT_WR)
+        assert client.makefile("rb").read().startswith(b"HTTP/1.1 204 ")
+    assert http(node.url + "/api/v1/push", {"items": [{"queue": "q", "payload": 1}]})[0] == 201
+    assert http(node.url + "/api/v1/pop/queue/q?wait=true")[0] == 200

@@ -6,6 +6,7 @@ import pytest
 from deployment import compose_project, kubernetes_objects
 from kubernetes import client
 
+BACKUPS_KEPT = 7
 SCALARS = {"str": str, "int": int, "bool": bool, "object": (str, int)}
 
 
@@ -29,8 +30,21 @@ def to_model(value, type_name):
 def test_kubernetes_manifests_match_the_api():
     objects = kubernetes_objects()
     assert {each["kind"] for each in objects} == {"Service", "PodDisruptionBudget", "StatefulSet"}
-    for each in objects:
+    for each in objects + kubernetes_objects("restore.yaml"):
         to_model(each, "V1" + each["kind"])
+
+
+def test_the_controller_never_restarts_a_pod_itself():
+    assert kubernetes_objects()[-1]["spec"]["updateStrategy"] == {"type": "OnDelete"}
+
+
+def test_the_claims_fit_each_other():
+    claims = {claim["metadata"]["name"]: claim["spec"]
+              for claim in kubernetes_objects()[-1]["spec"]["volumeClaimTemplates"]}
+    data, backups = (int(claims[name]["resources"]["requests"]["storage"].removesuffix("Gi"))
+                     for name in ("data", "backups"))
+    assert backups >= (BACKUPS_KEPT + 1) * data
+    assert kubernetes_objects("restore.yaml")[0]["spec"] == claims["data"]
 
 
 def test_a_misspelled_or_missing_field_is_found():

@@ -39,6 +39,9 @@ spec:
   replicas: 3
   # No node is ready without the others, so they must start together.
   podManagementPolicy: Parallel
+  # Under Parallel, a RollingUpdate deletes a pod even while another is unready,
+  # which takes the quorum. The script restart-pods rolls changes out instead.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: queen}
   template:
@@ -81,9 +84,15 @@ spec:
                 2=queen-1.queen-peers:6700/queen-1.queen-peers:6632,\
                 3=queen-2.queen-peers:6700/queen-2.queen-peers:6632"
             - {name: QUEEN_RAFT_TOKEN_FILE, value: /run/secrets/queen/raft-token}
+            - name: QUEEN_RAFT_TOKEN_ACCEPTED_FILE
+              value: /run/secrets/queen/raft-token-accepted
             - {name: QUEEN_ENCRYPTION_KEY_FILE, value: /run/secrets/queen/encryption-key}
+            - name: QUEEN_ENCRYPTION_KEY_ACCEPTED_FILE
+              value: /run/secrets/queen/encryption-key-accepted
             - {name: JWT_ENABLED, value: "true"}
             - {name: JWT_SECRET_FILE, value: /run/secrets/queen/jwt-secret}
+            - name: JWT_SECRET_ACCEPTED_FILE
+              value: /run/secrets/queen/jwt-secret-accepted
             # The kubelet's probes carry no token.
             - {name: JWT_SKIP_PATHS, value: "/health,/livez,/metrics/prometheus,/metrics,/"}
             - {name: QUEEN_BACKUP_DIR, value: /var/lib/queen/backups}
@@ -130,4 +139,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 100Gi}
+          # Seven backups and one in progress, each as large as the data volume.
+          requests: {storage: 160Gi}
