@@ -95,6 +95,7 @@ result<bool> directory_format::load() {
   if (named != with_checksum(cluster_))
     return corrupt("the cluster id is corrupt");
   named_ = !cluster_.empty();
+  recovery_mark_ = text_after(rest, "\nrecovered ");
   return true;
 }
 
@@ -124,8 +125,19 @@ error directory_format::corrupt(std::string_view reason) const {
 }
 
 result<void> directory_format::write(format_level level) {
-  return replace_file(disk_, directory_, file_name,
-                      format_text(level, groups_, cluster_));
+  auto text = format_text(level, groups_, cluster_);
+  if (!recovery_mark_.empty())
+    text += fmt::format("recovered {}\n", recovery_mark_);
+  return replace_file(disk_, directory_, file_name, text);
+}
+
+result<void> directory_format::record_recovery(const std::string& id,
+                                               const std::string& mark) {
+  const std::lock_guard lock{mutex_};
+  cluster_ = id;
+  recovery_mark_ = mark;
+  named_ = !cluster_.empty();
+  return write(level());
 }
 
 result<void> directory_format::name_cluster(const std::string& id) {

@@ -5,6 +5,7 @@
 //   groups 1       Raft groups, fixed when the directory is created
 //   reader 0.2.0   the oldest version that reads it; absent at level 1
 //   cluster <id> <XXH3 of the id>   the cluster id, once it is known
+//   recovered <mark>   a forced recovery chose that id (forced_recovery.hpp)
 //
 // The level is raised before the first byte of a higher level is written.
 // Corruption is detected by redundancy: the level determines the reader, and
@@ -42,6 +43,12 @@ public:
   /// Thread safe; does nothing if an id is already recorded.
   result<void> name_cluster(const std::string& id);
 
+  /// Replaces the cluster id and the mark of a forced recovery in one write.
+  /// Only during the boot.
+  result<void> record_recovery(const std::string& id, const std::string& mark);
+  /// Empty unless the directory has been through a forced recovery.
+  const std::string& recovery_mark() const { return recovery_mark_; }
+
   bool named() const { return named_.load(std::memory_order_acquire); }
   /// Valid after `load`.
   const std::string& cluster() const { return cluster_; }
@@ -57,7 +64,7 @@ private:
   std::mutex mutex_; // serializes writes of the file
   std::atomic<format_level> level_{first_level};
   uint32_t groups_ = 0;
-  std::string cluster_;
+  std::string cluster_, recovery_mark_;
   std::atomic<bool> named_{false};
 };
 

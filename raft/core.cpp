@@ -7,7 +7,7 @@
 namespace queen::raft {
 
 core::core(options given, restored from)
-  : options_(given), state_(from.state),
+  : options_(given), state_(from.state), origin_(from.origin),
     log_(from.snapshot_index, from.snapshot_term, {}),
     membership_(std::max(from.snapshot_index, from.applied),
                 std::move(from.members)),
@@ -35,12 +35,22 @@ core::core(options given, restored from)
                membership_.voters() == std::set<node_id>{options_.self};
   if (alone) {
     founder_ = log_.last() == 0;
+    origin_ = log_origin::alone;
     campaign(election::vote);
     return;
   }
   if (from.nothing)
     state_.vote = forgotten_vote;
   recovering_ = state_.vote == forgotten_vote;
+  if (recovering_ && log_.last() == 0)
+    origin_ = log_origin::rejoining;
+  if (!recovering_ && origin_ == log_origin::rejoining)
+    origin_ = log_origin::shared;
+  if (origin_ == log_origin::rejoining && from.set_aside) {
+    set_aside_ = from.set_aside;
+    // A leader of an earlier term may lack entries of that log.
+    state_.term = std::max(state_.term, set_aside_->term);
+  }
   mute_until_ = now_ + options_.election_ticks * 3 / 2;
   restored_term_ = state_.term;
   founder_ = !recovering_ && log_.last() == 0;
@@ -84,7 +94,7 @@ void core::tick(uint32_t count) {
   }
 }
 
-void core::step(const message& m) {
+void core::step(const message& m, const std::optional<data_status>& sender) {
   if (m.to != options_.self || m.from == options_.self || m.from == 0)
     return;
   auto term = std::visit([](auto& what) { return what.term; }, m.body);
@@ -94,7 +104,8 @@ void core::step(const message& m) {
       log && !same_history(m.from, *log))
     return;
   if (ask) {
-    record_voter_log(m.from, *ask);
+    if (sender)
+      record_voter_log(m.from, *ask, *sender);
     if (ask->pre_vote && ask->transfer)
       return on_log_report(m.from);
     if ((recovering_ && m.from != source_) || m.from == foreign_leader_.id)
@@ -217,8 +228,10 @@ output core::take_output() {
     finish_transfer();
     compact_log();
   }
+  note_commit();
   if (std::exchange(state_changed_, false)) {
     out_.state = state_;
+    out_.origin = origin_;
     ++states_written_;
   }
   if (std::exchange(members_changed_, false))

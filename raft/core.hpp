@@ -23,6 +23,7 @@
 #include "raft/membership.hpp"
 #include "raft/messages.hpp"
 #include "raft/progress.hpp"
+#include "raft/recovery_source.hpp"
 
 #include <map>
 #include <optional>
@@ -45,9 +46,6 @@ struct options {
   uint32_t retain_factor_shipping = 8;
   uint32_t retain_ticks = 300;
   uint64_t seed = 1;
-  /// False: the group is known to have had data, so voters that all have none
-  /// do not start it again.
-  bool may_found = true;
 };
 
 /// The state that a node recovered from its disk.
@@ -65,6 +63,11 @@ struct restored {
   /// No hard state, entry or snapshot was found: the node is new, or has lost
   /// its disk and with it its promises to other nodes.
   bool nothing = false;
+  /// As stored with `state`.
+  log_origin origin = log_origin::unknown;
+  /// The node moved a corrupt log aside, which ended here. Zero if that is
+  /// unknown. It has no effect once the node has caught up.
+  std::optional<log_position> set_aside = std::nullopt;
 };
 
 /// The result of core::read.
@@ -86,6 +89,7 @@ struct log_divergence {
 
 struct output {
   std::optional<hard_state> state;
+  log_origin origin = log_origin::unknown; // to persist with `state`
   std::vector<entry>
     entries; // to persist; they replace any entries at their indexes
   std::vector<message> messages; // after both are durable
@@ -120,7 +124,10 @@ public:
   /// Advances time. After a pause, report the whole pause before any message,
   /// because leases may have expired.
   void tick(uint32_t count = 1);
-  void step(const message& m);
+  /// `sender` is what the sender has announced on the connection that carried
+  /// the message; empty if nothing yet. Only vote requests need it.
+  void step(const message& m,
+            const std::optional<data_status>& sender = data_status{});
   /// Leader only: the index that the entry gets, if it commits. Errors:
   /// no_leader.
   result<index_t> propose(std::shared_ptr<const std::string> payload);
@@ -184,8 +191,12 @@ public:
   bool is_founder() const { return founder_; }
   /// The voters that such a node waits for, when there is no leader.
   std::set<node_id> unheard() const;
-  /// No voter has any data, and this node may not found the group.
-  bool data_lost() const { return data_lost_; }
+  /// Set while all voters have reported, and no log is known to be complete.
+  const std::optional<recovery_block>& blocked() const { return blocked_; }
+  /// What this node must announce to its peers.
+  data_status data() const {
+    return {origin_, set_aside_.value_or(log_position{})};
+  }
   /// In force: the newest in the log, committed or not.
   const queen::raft::members& members() const { return membership_.now(); }
   /// Empty unless this node is the leader.
@@ -211,13 +222,6 @@ private:
     uint64_t begun = 0; // at this tick
   };
   enum class election : uint8_t { pre_vote, vote, transfer };
-  struct voter_log { // as its last request for votes had it
-    // `some`: it will not stand for election, and its term is unknown.
-    enum class part : uint8_t { nothing, some, all } holds = part::nothing;
-    term_t term = 0; // of the voter
-    term_t last_term = 0;
-    index_t last_index = 0;
-  };
 
   void on(node_id from, const vote_request& m);
   void on(node_id from, const vote_response& m);
@@ -248,8 +252,9 @@ private:
   vote_request log_report() const;
   void on_log_report(node_id from);
   void report_recovering();
-  void record_voter_log(node_id from, const vote_request& m);
+  void record_voter_log(node_id from, const vote_request& m, data_status data);
   void find_source();
+  void note_commit();
   bool is_stuck_in_term();
   void recovered(node_id vote);
   index_t acknowledgeable_index(const append_request& m, index_t matching);
@@ -285,6 +290,7 @@ private:
 
   options options_;
   hard_state state_;
+  log_origin origin_;
   entry_log log_;
   membership membership_;
   queen::raft::role role_ = role::follower;
@@ -314,7 +320,8 @@ private:
   // Of a node that may have lost data.
   term_t restored_term_ = 0;
   bool recovering_ = false;
-  bool data_lost_ = false;
+  std::optional<log_position> set_aside_; // until it has caught up
+  std::optional<recovery_block> blocked_;
   uint64_t mute_until_ = 0;           // no responses to a leader before this
   uint64_t report_recovering_at_ = 0; // next time
   std::map<node_id, voter_log> voter_logs_; // since there was a leader

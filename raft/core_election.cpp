@@ -31,6 +31,7 @@ void core::heard_leader(node_id from) {
   pre_votes_.clear();
   votes_.clear();
   voter_logs_.clear();
+  blocked_.reset();
   source_ = from == source_ ? from : 0;
   silent_until_ = now_ + options_.election_ticks;
   await_leader();

@@ -10,12 +10,10 @@
 // - It has reports from all other voters, and its own log is the newest.
 //
 // If all other voters have reported and another log is the newest, it votes
-// only for that node, the source. While fewer than a majority have
-// lost acknowledged data, the newest log has all that was committed. A torn
-// write was never acknowledged, so this also restarts a group in which every
-// node lost power in the middle of a write. If a majority has lost data,
-// entries that only they had are lost, or there never were any: the group grows
-// out of a single node.
+// only for that node, the source. A torn write was never acknowledged, so this
+// also restarts a group in which every node lost power in the middle of a
+// write. The newest log counts only if it must have all that was committed
+// (recovery_source.hpp). Otherwise the group waits for an operator.
 //
 // Without a leader, healthy voters report their logs by their pre-votes, and
 // recovering ones by `log_report`.
@@ -23,7 +21,6 @@
 #include "raft/core.hpp"
 
 #include <algorithm>
-#include <tuple>
 
 namespace queen::raft {
 
@@ -36,6 +33,10 @@ vote_request core::log_report() const {
   report.pre_vote = true;
   report.transfer = log_.last() != 0 && may_lead();
   report.term = report.transfer ? state_.term + 1 : 1;
+  // A node that once had data never reports an empty log: its peers, of any
+  // version, would found a new group.
+  if (set_aside_ && log_.last() == 0)
+    report.last_index = 1;
   return report;
 }
 
@@ -64,7 +65,8 @@ std::set<node_id> core::unheard() const {
   return out;
 }
 
-void core::record_voter_log(node_id from, const vote_request& request) {
+void core::record_voter_log(node_id from, const vote_request& request,
+                            data_status data) {
   if (!recovering_ || installing_ || has_quorum() || !may_lead())
     return;
   // The lost tail may have made the sender a voter.
@@ -75,21 +77,11 @@ void core::record_voter_log(node_id from, const vote_request& request) {
                        : request.pre_vote && request.term == 1 ? part::some
                                                                : part::all,
                        request.pre_vote ? request.term - 1 : request.term,
-                       request.last_term, request.last_index};
+                       {request.last_term, request.last_index},
+                       data};
   if (!unheard().empty())
     return;
   find_source();
-  const bool all_empty =
-    log_.last() == 0 &&
-    std::all_of(voter_logs_.begin(), voter_logs_.end(),
-                [](auto& h) { return h.second.holds == part::nothing; });
-  data_lost_ = founder_ && !options_.may_found;
-  if (data_lost_) {
-    founder_ = false;
-    return;
-  }
-  founder_ = all_empty && options_.may_found;
-  data_lost_ = all_empty && !options_.may_found;
   if (founder_ || source_ != 0)
     silent_until_ = now_; // no leader counts on this node
   if (!founder_ && source_ != options_.self)
@@ -106,28 +98,26 @@ void core::record_voter_log(node_id from, const vote_request& request) {
     now_ + uint64_t{2} * options_.heartbeat_ticks + random_timeout();
 }
 
-// Of equal logs the lowest id wins, so that all nodes choose the same one.
 void core::find_source() {
+  using part = voter_log::part;
   auto logs = voter_logs_;
-  if (log_.last() != 0)
-    logs[options_.self] = {voter_log::part::all, restored_term_,
-                           log_.last_term(), log_.last()};
-  source_ = 0;
+  logs[options_.self] = {log_.last() != 0 ? part::all
+                         : set_aside_     ? part::some
+                                          : part::nothing,
+                         restored_term_,
+                         {log_.last_term(), log_.last()},
+                         data()};
+  const auto choice = choose_source(logs, membership_.voters().size());
+  founder_ = choice.all_empty;
+  source_ = choice.source;
+  blocked_ = choice.block;
   others_term_ = 0;
-  voter_log newest;
-  for (auto& [id, log] : logs)
-    if (log.holds == voter_log::part::all &&
-        std::tie(log.last_term, log.last_index) >
-          std::tie(newest.last_term, newest.last_index)) {
-      source_ = id;
-      newest = log;
-    }
   if (source_ == 0)
     return;
-  source_last_ = newest.last_index;
+  source_last_ = logs.at(source_).last.index;
   others_term_ = restored_term_;
   for (auto& [id, log] : logs)
-    if (id != source_ && log.holds == voter_log::part::all)
+    if (id != source_ && log.holds == part::all)
       others_term_ = std::max(others_term_, log.term);
   if (others_term_ > state_.term)
     become_follower(others_term_); // so that the source learns of the term
@@ -145,11 +135,27 @@ bool core::is_stuck_in_term() {
 
 void core::recovered(node_id vote) {
   recovering_ = false;
+  set_aside_.reset();
+  blocked_.reset();
+  if (origin_ == log_origin::rejoining)
+    origin_ = founder_ ? log_origin::unknown : log_origin::shared;
   state_.vote = vote;
   // Persisted even before the first entry: a founder that stops now must not be
   // mistaken for a wiped node when it restarts.
   state_.term = std::max<term_t>(state_.term, 1);
   state_changed_ = true;
+}
+
+// Once several voters have committed an entry together, some of them can
+// commit the next one without this node.
+void core::note_commit() {
+  if (recovering_ || membership_.voters().size() < 2)
+    return;
+  if (origin_ != log_origin::shared && commit_ != 0 && leader_ != 0 &&
+      log_.term_at(commit_) == state_.term) {
+    origin_ = log_origin::shared;
+    state_changed_ = true;
+  }
 }
 
 // How much of its log this node may acknowledge: only what is committed without

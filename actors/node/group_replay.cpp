@@ -35,6 +35,7 @@ result<void> group_replay::add(persistence::log_append record) {
     if (!state)
       return state.reason();
     state_ = *state;
+    origin_ = raft::origin_from(record.tag);
     return {};
   }
   if (record.kind == record_kind::entry)
@@ -95,7 +96,7 @@ persistence::log_append group_replay::mark_tail_lost(uint32_t group) {
   if (!entries_.empty())
     state_.term = std::max(state_.term, entries_.back().term);
   return {record_kind::hard_state,
-          0,
+          static_cast<uint8_t>(origin_),
           group,
           state_.term,
           0,
@@ -107,6 +108,7 @@ raft::restored group_replay::take() {
     begin_at(store_);
   raft::restored out;
   out.state = state_;
+  out.origin = origin_;
   out.snapshot_index = base_.index;
   out.snapshot_term = base_.term;
   out.applied = store_.index;

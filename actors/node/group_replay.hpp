@@ -50,6 +50,7 @@ private:
 
   const place store_;
   raft::hard_state state_;
+  raft::log_origin origin_ = raft::log_origin::unknown;
   place base_;
   std::deque<raft::entry> entries_; // after `base_`, without a gap
   // The log had another entry where the store ends, and nothing has replaced it

@@ -1,6 +1,7 @@
 #include "actors/node/node.hpp"
 
-#include "actors/node/group_replay.hpp"
+#include "actors/node/directory_layout.hpp"
+#include "actors/node/recovery/log_recovery.hpp"
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
@@ -10,7 +11,6 @@
 #include "actors/runtime/lane_actor.hpp"
 #include "actors/tenant_group/registry_query.hpp"
 #include "config/version.hpp"
-#include "persistence/log/segment.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
@@ -37,7 +37,6 @@ namespace queen::actors {
 
 namespace {
 
-constexpr const char* log_directory = "/log";
 constexpr const char* probe_file = "FORMAT.room";
 constexpr size_t boot_probe_bytes = 1 << 20;
 // Dedup ids get 1/N of the tail cache.
@@ -124,7 +123,7 @@ result<void> node::start() {
   TRY(check_format());
   // On a full disk, the spare segments are the space that the boot needs.
   TRY(persistence::log::remove_spares(*parts_.disk,
-                                      settings_.directory + log_directory));
+                                      log_directory(settings_.directory)));
   TRY(remove_stale_snapshots());
   TRY(check_free_space());
   TRY(persistence::catch_read_failure([this] { return open_stores(); }));
@@ -143,13 +142,15 @@ result<void> node::check_format() {
   const bool exists = TRY(format_.load());
   if (!exists)
     return {}; // a fresh directory: written when there is a log
-  if (format_.groups() == 0)
-    return error{errc::damaged, settings_.directory +
-                                  " contains an incomplete restore: empty "
-                                  "the directory and restore again"};
-  settings_.log.must_exist = true;
-  if (auto cluster = domain::parse_uuid(format_.cluster()))
-    formats_->set_cluster(*cluster);
+  if (format_.groups() == 0) {
+    // A restore writes the log last, so beside one the digit is likely corrupt.
+    const auto names = TRY(parts_.disk->list(settings_.directory));
+    const bool has_log =
+      std::find(names.begin(), names.end(), "log") != names.end();
+    return error{has_log ? errc::damaged : errc::recovery_needed,
+                 settings_.directory + " contains an incomplete restore: empty "
+                                       "the directory and restore again"};
+  }
   return format_.check_groups(settings_.groups);
 }
 
@@ -180,7 +181,8 @@ result<void> node::open_stores() {
   auto verify_budget = settings_.verify_bytes_max;
   for (uint32_t g = 0; g < settings_.groups; ++g) {
     auto opened = std::make_unique<group>();
-    opened->store = TRY(parts_.open_store(store_directory(g)));
+    opened->store =
+      TRY(parts_.open_store(store_directory(settings_.directory, g)));
     if (const auto bytes = opened->store->size().disk_bytes;
         settings_.verify_stores && bytes <= verify_budget) {
       TRY(opened->store->verify());
@@ -196,108 +198,17 @@ result<void> node::open_stores() {
   return {};
 }
 
-std::string node::store_directory(uint32_t g) const {
-  return settings_.directory + "/group-" + std::to_string(g);
-}
-
-// The log releases entries once the stores hold them. If it has released some,
-// and has none for a Raft group whose store is empty, that store was lost.
-result<void> node::check_store(uint32_t g, const raft::restored& core) {
-  if (core.nothing || core.snapshot_index != 0 || !core.entries.empty())
-    return {};
-  const auto names =
-    TRY(parts_.disk->list(settings_.directory + log_directory));
-  auto first = UINT64_MAX;
-  for (const auto& name : names)
-    first =
-      std::min(first, persistence::segment_sequence(name).value_or(UINT64_MAX));
-  if (first == 1)
-    return {};
-  return error{
-    errc::damaged,
-    store_directory(g) +
-      ": the store is empty, and the log no longer contains its entries"};
-}
-
 result<std::vector<raft::restored>> node::recover_log() {
-  auto replays = TRY(replay_log());
-  if (!settings_.log.must_exist)
-    TRY(format_.create(settings_.groups));
-  std::vector<raft::restored> out;
-  for (uint32_t g = 0; g < groups_.size(); ++g)
-    out.push_back(TRY(recover_group(g, replays[g])));
-  return out;
-}
-
-/// Opens the log and sorts its records by Raft group.
-result<std::vector<group_replay>> node::replay_log() {
-  std::vector<group_replay> replays;
+  std::vector<opened_store> stores;
+  stores.reserve(groups_.size());
   for (auto& g : groups_)
-    replays.emplace_back(g->state->applied_index(), g->state->applied_term(),
-                         settings_.retain_bytes);
-  auto replay = [&](persistence::log_append record) -> result<void> {
-    if (record.group >= replays.size())
-      return error{errc::damaged, "the log has a record of group " +
-                                    std::to_string(record.group) +
-                                    ", which this node does not have"};
-    const auto g = record.group;
-    auto added = replays[g].add(std::move(record));
-    if (added)
-      return added;
-    auto failure = added.reason();
-    failure.detail += " (" + store_directory(g) + ")";
-    return failure;
-  };
-  // Keep the segments that one checkpoint frees for reuse: zero-filling a new
-  // segment costs as much as filling it with records.
-  settings_.log.spares_max =
-    settings_.checkpoint_bytes / settings_.log.segment_bytes + 1;
-  settings_.log.disk_high_percent = settings_.disk_high_percent;
-  log_ = TRY(persistence::log::open(
-    *parts_.disk, settings_.directory + log_directory, settings_.log, replay));
-  if (auto cut = log_->cut_tail()) {
-    std::vector<persistence::log_append> marks;
-    for (uint32_t g = 0; g < replays.size(); ++g)
-      marks.push_back(replays[g].mark_tail_lost(g));
-    TRY(log_->append(marks));
-    parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
-  }
-  return replays;
-}
-
-result<raft::restored> node::recover_group(uint32_t g, group_replay& replay) {
-  auto& state = *groups_[g]->state;
-  if (replay.begins_anew()) {
-    persistence::log_append restart;
-    restart.kind = persistence::record_kind::snapshot;
-    restart.group = g;
-    restart.term = state.applied_term();
-    restart.index = state.applied_index();
-    TRY(log_->append({&restart, 1}));
-  }
-  TRY(log_->release(g, state.applied_index()));
-  auto core = replay.take();
-  core.nothing = core.state == raft::hard_state{} && core.entries.empty() &&
-                 core.snapshot_index == 0;
-  if (auto intact = check_store(g, core); !intact) {
-    // In a cluster, the node may also have received nothing for this Raft
-    // group yet. Either way it does not participate until it has caught up.
-    const bool standalone = settings_.members.size() == 1;
-    if (standalone || intact.reason().code != errc::damaged)
-      return intact.reason();
-    core.nothing = true;
-  }
-  core.members = settings_.members;
-  if (settings_.recover_members) {
-    for (auto& entry : core.entries)
-      if (entry.kind == raft::entry_kind::members)
-        entry.kind = raft::entry_kind::noop;
-    return core;
-  }
-  const auto stored_members = TRY(state.members());
-  if (stored_members)
-    core.members = TRY(raft::decode_members(*stored_members));
-  return core;
+    stores.push_back({*g->store, *g->state});
+  auto recovered =
+    TRY(actors::recover_log(settings_, parts_, format_, std::move(stores)));
+  log_ = std::move(recovered.log);
+  if (auto cluster = domain::parse_uuid(format_.cluster()))
+    formats_->set_cluster(*cluster);
+  return std::move(recovered.groups);
 }
 
 void node::spawn(std::vector<raft::restored> recovered) {
@@ -390,7 +301,6 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
                             const shared_actors& shared) {
   raft::options options;
   options.self = settings_.self;
-  options.may_found = !settings_.repairing;
   options.election_ticks = election_ticks;
   options.retain_bytes_max = settings_.retain_bytes;
   options.retain_ticks = settings_.retain_ticks;
@@ -399,6 +309,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.group = g;
   wiring.self = settings_.self;
   wiring.core = std::make_shared<raft::core>(options, std::move(recovered));
+  formats_->set_data_status(g, wiring.core->data());
   wiring.log = shared.writer;
   wiring.status = groups_[g]->status;
   wiring.counters = groups_[g]->counters;
@@ -412,6 +323,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
     settings_.addresses.empty() ? settings_.members : settings_.addresses;
   wiring.notice = parts_.notice;
   wiring.fatal = parts_.fatal;
+  wiring.warn = parts_.warn;
   return system_.spawn<lane_actor<raft_actor>>(
     parts_.lanes.of(lane_role::raft, g).number,
     [wiring = std::move(wiring)](auto self) {
@@ -474,6 +386,11 @@ std::vector<live_actor> node::core_actors() const {
     out.push_back(std::move(listed));
   }
   return out;
+}
+
+bool node::caught_up() const {
+  return std::all_of(groups_.begin(), groups_.end(),
+                     [](auto& g) { return g->status->caught_up.load(); });
 }
 
 void node::set_storage_full(bool full) {

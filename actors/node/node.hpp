@@ -37,7 +37,12 @@
 namespace queen::actors {
 
 struct backup_request;
-class group_replay;
+
+/// What a repair recorded of one Raft group before it set the data aside.
+struct set_aside_log {
+  raft::log_position end = {}; // zero: unknown
+  raft::members members = {};  // empty: unknown
+};
 
 struct node_settings {
   std::string directory;
@@ -67,11 +72,14 @@ struct node_settings {
   /// node that waits to be added. Empty: use `members`.
   raft::members addresses;
   /// Use `members` instead of the membership in the log, because a majority is
-  /// permanently lost.
+  /// permanently lost (forced_recovery.hpp).
   bool recover_members = false;
-  /// The node set corrupt data aside. It must get the data of its peers, and
-  /// never founds a new group with them.
-  bool repairing = false;
+  /// Whether corrupt data may be replaced (repair/self_repair.hpp).
+  bool auto_repair = true;
+  /// By Raft group, if the node set its data aside. It must then get at least
+  /// that data from the members of `set_aside_cluster`.
+  std::vector<set_aside_log> set_aside;
+  std::string set_aside_cluster; // empty: unknown
   /// A clock that starts from the wall clocks skips the lag that it had.
   bool reset_clock = false;
   int64_t election_us = 1000000; // election timeout
@@ -101,6 +109,8 @@ struct node_parts {
   std::function<void(const error&)> store_failed;
   /// Logs an event of interest to the operator. Called from any thread.
   std::function<void(const std::string&)> notice = [](const std::string&) {};
+  /// The same for a state that the operator may have to resolve.
+  std::function<void(const std::string&)> warn = [](const std::string&) {};
   /// Opens a link to a peer. Null on a standalone node.
   peer_links::opener link_to;
   /// The scheduler must use the same plan.
@@ -110,7 +120,8 @@ struct node_parts {
 class node {
 public:
   /// Errors: io_failed, damaged (with file, offset and reason), format_newer,
-  /// bad_setting (the number of Raft groups differs from the directory's).
+  /// bad_setting (the number of Raft groups differs from the directory's),
+  /// recovery_needed (starting could give up acknowledged data).
   static result<std::unique_ptr<node>>
   boot(caf::actor_system& system, node_settings settings, node_parts parts);
   ~node();
@@ -130,6 +141,8 @@ public:
   const raft_counters& counters(uint32_t group) const {
     return *groups_[group]->counters;
   }
+  /// Whether every Raft group has a leader whose data this node has applied.
+  bool caught_up() const;
   /// Whether every member of the group reads this format level.
   bool members_support(uint32_t group, format_level level) const {
     return bool{formats_->check_members(group, level)};
@@ -213,11 +226,7 @@ private:
   result<void> remove_stale_snapshots();
   result<void> check_free_space();
   result<void> open_stores();
-  std::string store_directory(uint32_t g) const;
-  result<void> check_store(uint32_t g, const raft::restored& core);
   result<std::vector<raft::restored>> recover_log();
-  result<std::vector<group_replay>> replay_log();
-  result<raft::restored> recover_group(uint32_t g, group_replay& replay);
   void spawn(std::vector<raft::restored> recovered);
   shared_actors spawn_shared();
   raft_actor spawn_raft(uint32_t g, raft::restored recovered,

@@ -12,6 +12,10 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   // The sender has a different configuration, or belongs to another cluster.
   if (message.group >= groups_.size() || foreign_peers_.contains(from))
     return;
+  // A cluster at format level 1 has no id, so its members do not look foreign.
+  if (!format_.recovery_mark().empty() &&
+      formats_->is_unnamed_stranger(from, message.group))
+    return;
   if (auto query = std::get_if<peer_query>(&message.body))
     return on_peer_query(from, std::move(*query));
   if (auto response = std::get_if<peer_query_response>(&message.body))

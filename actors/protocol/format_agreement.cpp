@@ -22,11 +22,26 @@ void describe(Codec& field, clock_report& value) {
   field(value.ahead_us);
 }
 
+namespace {
+
+struct encoded_data_status {
+  uint64_t origin = 0, term = 0, index = 0;
+};
+
+template <class Codec>
+void describe(Codec& field, encoded_data_status& value) {
+  field(value.origin);
+  field(value.term);
+  field(value.index);
+}
+
+} // namespace
+
 std::string encode(const announcement& announced) {
   domain::field_writer out;
   out(announced);
   // Trailing fields that have their defaults are left out.
-  const bool with_fitness = announced.fitness != 0;
+  const bool with_fitness = announced.fitness != 0 || !announced.data.empty();
   const bool with_keys = with_fitness || !announced.payload_keys.empty();
   if (with_keys || announced.clocks.boot_id != 0)
     out(announced.clocks);
@@ -34,6 +49,12 @@ std::string encode(const announcement& announced) {
     out(announced.payload_keys);
   if (with_fitness)
     out(announced.fitness);
+  std::vector<encoded_data_status> data;
+  data.reserve(announced.data.size());
+  for (const auto& [origin, end] : announced.data)
+    data.push_back({static_cast<uint64_t>(origin), end.term, end.index});
+  if (!data.empty())
+    out(data);
   return out.done();
 }
 
@@ -50,6 +71,11 @@ announcement decode_announcement(std::string_view bytes) {
   in(out.fitness);
   if (!in.good())
     out.fitness = 0;
+  std::vector<encoded_data_status> data;
+  in(data);
+  if (in.good())
+    for (const auto& [origin, term, index] : data)
+      out.data.push_back({raft::origin_from(origin), {term, index}});
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }
@@ -62,6 +88,33 @@ announcement format_agreement::local_announcement() const {
 void format_agreement::set_cluster(const domain::uuid& id) {
   std::lock_guard lock{mutex_};
   announcements_.at(self_).cluster = id;
+}
+
+void format_agreement::set_data_status(uint32_t group,
+                                       raft::data_status status) {
+  const std::lock_guard lock{mutex_};
+  auto& data = announcements_.at(self_).data;
+  data.resize(std::max<size_t>(data.size(), size_t{group} + 1));
+  data[group] = status;
+}
+
+std::optional<raft::data_status>
+format_agreement::data_status_of(raft::node_id node, uint32_t group) const {
+  const std::lock_guard lock{mutex_};
+  if (!is_known(node))
+    return std::nullopt;
+  const auto& data = announcements_.at(node).data;
+  return group < data.size() ? data[group] : raft::data_status{};
+}
+
+bool format_agreement::is_unnamed_stranger(raft::node_id node,
+                                           uint32_t group) const {
+  const std::lock_guard lock{mutex_};
+  const auto members = members_.find(group);
+  if (members != members_.end() && members->second.contains(node))
+    return false;
+  const auto announced = announcements_.find(node);
+  return announced == announcements_.end() || announced->second.cluster.nil();
 }
 
 void format_agreement::on_announcement(raft::node_id from,

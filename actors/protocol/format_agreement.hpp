@@ -8,6 +8,7 @@
 #include "actors/runtime/clock_report.hpp"
 #include "config/error.hpp"
 #include "persistence/format_level.hpp"
+#include "raft/data_status.hpp"
 #include "raft/membership.hpp"
 
 #include <map>
@@ -28,6 +29,7 @@ struct announcement {
   clock_report clocks = {};
   std::vector<uint32_t> payload_keys = {}; // ids of the keys that it accepts
   uint32_t fitness = 0; // to lead, as fitness.hpp numbers it; 0: unknown
+  std::vector<raft::data_status> data = {}; // by Raft group
 };
 std::string encode(const announcement& announced);
 /// Never fails. Missing fields keep their defaults, since a level 1 node
@@ -42,6 +44,13 @@ public:
   announcement local_announcement() const;
   /// Records which cluster this node's data belongs to.
   void set_cluster(const domain::uuid& id);
+
+  void set_data_status(uint32_t group, raft::data_status status);
+  /// What a peer has announced since it last connected; empty if nothing.
+  std::optional<raft::data_status> data_status_of(raft::node_id node,
+                                                  uint32_t group) const;
+  /// Whether the node is no member of the group and has announced no cluster.
+  bool is_unnamed_stranger(raft::node_id node, uint32_t group) const;
 
   void on_announcement(raft::node_id from, announcement announced);
   /// After a reconnect the node may run another version, so its level is

@@ -7,6 +7,7 @@
 #include "net/daemon/failure_policy.hpp"
 #include "net/daemon/logging.hpp"
 #include "net/daemon/platform.hpp"
+#include "net/daemon/repair_wait.hpp"
 #include "net/daemon/service_manager.hpp"
 #include "net/daemon/storage_monitor.hpp"
 #include "net/daemon/system_environment.hpp"
@@ -94,6 +95,8 @@ class daemon {
 public:
   daemon(const config::settings& settings, daemon_config parsed);
 
+  /// Continues a repair, if there is one. False: a signal has ended the wait.
+  result<bool> resume_repair();
   /// Boots the node and opens its ports. Returns the HTTP port.
   result<uint16_t> start();
   /// Serves until SIGTERM or SIGINT.
@@ -111,17 +114,14 @@ private:
     return static_cast<worker_pool&>(system_.scheduler());
   }
   bool is_clustered() const { return !config_.cluster.listen.empty(); }
-  bool has_peers() const { return config_.cluster.peers.size() > 1; }
   peer_options link_options();
-  result<void> resume_repair();
   result<std::unique_ptr<persistence::store>>
   open_store(const std::string& directory);
-  void on_store_failure(const error& failure);
+  actors::node_parts node_parts();
   result<void> boot_node();
   result<void> connect_peers();
   void start_monitors();
   result<uint16_t> start_frontend();
-  bool is_caught_up() const;
   domain::time_us maintenance_time();
   void maintain();
 
@@ -131,8 +131,7 @@ private:
   const actors::lane_plan lanes_;
   system_environment env_;
   persistence::posix_disk disk_;
-  persistence::repair repair_;
-  std::optional<std::string> quarantine_; // set while a repair is in progress
+  actors::self_repair repair_;
   const std::shared_ptr<peer_traffic> traffic_ =
     std::make_shared<peer_traffic>();
   peer_network peers_; // outlives the link actors
@@ -158,7 +157,8 @@ daemon::daemon(const config::settings& settings, daemon_config parsed)
   : settings_(settings), config_(std::move(parsed)),
     cores_(settings.cores != 0 ? settings.cores : available_cores()),
     lanes_(lanes_for(cores_)), env_(settings.clock == "manual"),
-    repair_(disk_, settings.directory), peers_(link_options()),
+    repair_(node_settings_of(settings, config_.cluster, env_), node_parts()),
+    peers_(link_options()),
     store_resources_(persistence::make_shared_resources(
       settings.memory_mb << 18, settings.memory_mb << 19)),
     system_config_(lanes_.count()), system_(system_config_),
@@ -178,7 +178,6 @@ daemon::node_stopper::~node_stopper() {
 }
 
 result<uint16_t> daemon::start() {
-  TRY(resume_repair());
   TRY(boot_node());
   if (is_clustered())
     TRY(connect_peers());
@@ -200,30 +199,29 @@ peer_options daemon::link_options() {
   return options;
 }
 
-result<void> daemon::resume_repair() {
-  if (!std::filesystem::is_directory(settings_.directory))
-    return {};
-  auto resumed = repair_.resume();
-  // A corrupt marker hides how far the repair got, so it starts over.
-  if (!resumed && resumed.reason().code == errc::damaged)
-    on_store_failure(resumed.reason());
-  quarantine_ = TRY(std::move(resumed));
-  if (!quarantine_)
-    return {};
-  if (!has_peers())
-    return error{errc::damaged, "the corrupt data of this node was moved to " +
-                                  *quarantine_ +
-                                  ", and it has no peers to copy from. Restore "
-                                  "a backup (docs/backups.md)"};
-  spdlog::warn("repair in progress: corrupt data was moved to {}; waiting for "
-               "the data of the other members",
-               *quarantine_);
-  return {};
+result<bool> daemon::resume_repair() {
+  if (auto* watch = TRY(repair_.resume())) {
+    spdlog::warn("waiting for another member to show that it holds the data of "
+                 "this node");
+    auto options = peer_options_of(settings_, config_.cluster);
+    options.alive = [announced = repair_.announce()] { return announced; };
+    if (!TRY(wait_for_source(*watch, std::move(options), env_)))
+      return false;
+    TRY(repair_.set_aside());
+  }
+  if (const auto folder = repair_.quarantine())
+    spdlog::warn("repair in progress: corrupt data was moved to {}", *folder);
+  return true;
 }
 
 result<std::unique_ptr<persistence::store>>
 daemon::open_store(const std::string& directory) {
-  auto rocks = TRY(persistence::open_rocks_store(directory, store_resources_));
+  // A copy in transit has no log that could redo a torn write.
+  const bool has_log = directory.starts_with(settings_.directory + "/group-");
+  auto rocks = TRY(persistence::open_rocks_store(
+    directory, store_resources_,
+    has_log ? persistence::store_recovery::from_log
+            : persistence::store_recovery::none));
   TRY(persistence::catch_read_failure(
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
   const auto row_cache_bytes =
@@ -240,13 +238,7 @@ daemon::open_store(const std::string& directory) {
   return std::unique_ptr<persistence::store>{std::move(store)};
 }
 
-void daemon::on_store_failure(const error& failure) {
-  const bool repairable =
-    settings_.auto_repair && has_peers() && !settings_.raft_recover;
-  on_storage_failure(failure, repairable ? &repair_ : nullptr);
-}
-
-result<void> daemon::boot_node() {
+actors::node_parts daemon::node_parts() {
   actors::node_parts parts;
   parts.env = &env_;
   parts.disk = &disk_;
@@ -257,20 +249,23 @@ result<void> daemon::boot_node() {
   parts.notice = [](const std::string& message) {
     spdlog::info("{}", message);
   };
+  parts.warn = [](const std::string& message) { spdlog::warn("{}", message); };
   parts.fatal = stop_process;
   parts.store_failed = [this](const error& failure) {
-    on_store_failure(failure);
+    on_storage_failure(failure, repair_);
   };
   if (is_clustered())
     parts.link_to = [this](raft::node_id peer, const raft::member& addresses) {
       return peers_.link_to(system_, peer, addresses);
     };
-  auto node_settings = node_settings_of(settings_, config_.cluster, env_);
-  node_settings.repairing = quarantine_.has_value();
+  return parts;
+}
+
+result<void> daemon::boot_node() {
   auto booted =
-    actors::node::boot(system_, std::move(node_settings), std::move(parts));
+    actors::node::boot(system_, repair_.boot_settings(), node_parts());
   if (!booted && booted.reason().code == errc::damaged)
-    on_store_failure(booted.reason());
+    on_storage_failure(booted.reason(), repair_);
   node_ = TRY(std::move(booted));
   return {};
 }
@@ -306,9 +301,13 @@ void daemon::start_monitors() {
       storage.unverified.push_back(storage.stores.back());
   }
   storage.scrub_interval = std::chrono::seconds{settings_.scrub_interval_s};
-  storage.repair = quarantine_ ? &repair_ : nullptr;
-  storage.caught_up = [this] { return is_caught_up(); };
-  storage.on_repaired = [this] { maintenance_->report_repair(*quarantine_); };
+  storage.caught_up = [this] { return node_->caught_up(); };
+  if (auto folder = repair_.quarantine())
+    storage.finish_repair = [this, folder = std::move(*folder)] {
+      auto finished = repair_.finish();
+      maintenance_->report_repair(folder);
+      return finished;
+    };
   storage_monitor_.emplace(std::move(storage));
   if (config_.backups)
     backup_scheduler_ = std::make_shared<backup_scheduler>(
@@ -346,13 +345,6 @@ result<uint16_t> daemon::start_frontend() {
   return port;
 }
 
-bool daemon::is_caught_up() const {
-  for (uint32_t group = 0; group < node_->groups(); ++group)
-    if (!node_->status(group).caught_up)
-      return false;
-  return true;
-}
-
 domain::time_us daemon::maintenance_time() {
   const auto ahead_us = node_->status(0).clock_ahead.load();
   return env_.manual() && ahead_us != 0 ? env_.broker_us() + ahead_us
@@ -360,7 +352,7 @@ domain::time_us daemon::maintenance_time() {
 }
 
 void daemon::maintain() {
-  if (backup_scheduler_ && is_caught_up())
+  if (backup_scheduler_ && node_->caught_up())
     backup_scheduler_->poll(*node_);
   certificate_expiries expiries;
   if (tls_)
@@ -386,6 +378,8 @@ result<void> serve(const config::settings& settings,
                    const std::string& manager) {
   auto parsed = TRY(configure_daemon(settings));
   daemon broker{settings, std::move(parsed)};
+  if (!TRY(broker.resume_repair()))
+    return {};
   const auto port = TRY(broker.start());
   spdlog::info("queend {} listens on {}:{}, data in {}", version,
                settings.bind_address, port, settings.directory);

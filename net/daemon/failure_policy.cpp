@@ -1,5 +1,7 @@
 #include "net/daemon/failure_policy.hpp"
 
+#include "actors/node/recovery/self_repair.hpp"
+
 #include <spdlog/spdlog.h>
 
 #include <csignal>
@@ -43,19 +45,13 @@ void stop_process(const error& reason) {
   std::_Exit(1);
 }
 
-void on_storage_failure(const error& reason, persistence::repair* repair) {
+void on_storage_failure(const error& reason, actors::self_repair& repair) {
   failing.lock();
-  if (reason.code != errc::damaged)
-    stop_process(reason);
-  if (!repair)
-    stop_process({reason.code, reason.detail +
-                                 ". If no other node has the data, restore "
-                                 "a backup (docs/backups.md)"});
-  spdlog::error("{}: {}", to_string(reason.code), reason.detail);
-  if (auto requested = repair->request(reason); !requested)
+  if (auto requested = repair.request(reason); !requested)
     stop_process(requested.reason());
+  spdlog::error("{}: {}", to_string(reason.code), reason.detail);
   spdlog::warn(
-    "restarting to replace the corrupt data with that of the other members");
+    "restarting to find out whether the corrupt data can be replaced");
   restart_process();
   stop_process({errc::io_failed, std::string{"cannot restart: "} +
                                    std::strerror(errno) +

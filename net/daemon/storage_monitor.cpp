@@ -14,7 +14,7 @@ constexpr std::chrono::milliseconds repair_poll_interval{200};
 
 storage_monitor::storage_monitor(parts given)
   : parts_(std::move(given)), thread_([this](const std::stop_token& stop) {
-      if (parts_.repair)
+      if (parts_.finish_repair)
         complete_repair(stop);
       if (!parts_.unverified.empty())
         verify(stop);
@@ -27,11 +27,10 @@ void storage_monitor::complete_repair(const std::stop_token& stop) {
   while (!parts_.caught_up())
     if (!sleep(stop, repair_poll_interval))
       return;
-  if (auto finished = parts_.repair->finish(); !finished)
+  if (auto finished = parts_.finish_repair(); !finished)
     spdlog::warn("{}", finished.reason().detail);
   else
-    spdlog::info("repair complete: this node has caught up with its peers");
-  parts_.on_repaired();
+    spdlog::info("repair complete: this node has caught up");
 }
 
 void storage_monitor::verify(const std::stop_token& stop) {

@@ -5,7 +5,6 @@
 
 #pragma once
 
-#include "persistence/repair.hpp"
 #include "persistence/store/scrubbable.hpp"
 
 #include <chrono>
@@ -24,10 +23,9 @@ public:
     store_list stores;
     store_list unverified;                  // a subset
     std::chrono::seconds scrub_interval{0}; // 0: never
-    /// Null unless a repair is in progress.
-    persistence::repair* repair = nullptr;
     std::function<bool()> caught_up;
-    std::function<void()> on_repaired;
+    /// Null unless a repair is in progress.
+    std::function<result<void>()> finish_repair;
   };
 
   explicit storage_monitor(parts given);

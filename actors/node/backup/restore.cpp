@@ -31,7 +31,7 @@ public:
     : wiring_(wiring), backup_(std::move(backup)),
       directory_(std::move(directory)), format_(*wiring_.target, directory_) {}
 
-  result<void> check_backup();
+  result<void> read_backup();
   result<void> make_directory();
   result<void> populate();
   /// Removes everything that was created.
@@ -48,16 +48,14 @@ private:
   persistence::directory_format format_;
   std::unique_ptr<persistence::directory_lock> lock_;
   backup_manifest manifest_;
+  bool existed_ = false; // the directory, before the restore
 };
 
 // -- the backup ---------------------------------------------------------------
 
-result<void> restorer::check_backup() {
+result<void> restorer::read_backup() {
   manifest_ = TRY(persistence::read_manifest(*wiring_.source, backup_));
-  wiring_.notice(fmt::format(
-    "{}: created by queend {} on node {} at {}; verifying checksums", backup_,
-    manifest_.version, manifest_.node, manifest_.created_at));
-  return persistence::verify_backup(*wiring_.source, backup_, manifest_);
+  return {};
 }
 
 // -- the directory ------------------------------------------------------------
@@ -74,6 +72,7 @@ result<void> restorer::check_empty() const {
 }
 
 result<void> restorer::make_directory() {
+  existed_ = static_cast<bool>(wiring_.target->list(directory_));
   TRY(wiring_.target->make_directory(directory_));
   TRY(check_empty());
   auto lock = TRY(wiring_.target->lock(directory_));
@@ -145,9 +144,14 @@ restorer::create_log(std::vector<persistence::log_append> records) const {
 }
 
 result<void> restorer::populate() {
-  // Writes FORMAT with zero groups, so that a partial restore cannot boot.
+  // Writes FORMAT with zero groups, so that a partial restore cannot boot. That
+  // precedes the long verification: an empty directory would boot without data.
   TRY(format_.allow(std::max(manifest_.level, identity_level)));
   TRY(format_.name_cluster(to_string(wiring_.env->new_uuid())));
+  wiring_.notice(fmt::format(
+    "{}: created by queend {} on node {} at {}; verifying checksums", backup_,
+    manifest_.version, manifest_.node, manifest_.created_at));
+  TRY(persistence::verify_backup(*wiring_.source, backup_, manifest_));
   std::vector<persistence::log_append> records;
   const auto groups = static_cast<uint32_t>(manifest_.groups.size());
   for (uint32_t number = 0; number < groups; ++number) {
@@ -171,6 +175,8 @@ void restorer::undo() {
     if (!is_ignorable(name))
       if (!wiring_.target->remove_directory(directory_ + "/" + name))
         return;
+  if (!existed_)
+    (void)wiring_.target->remove_directory(directory_);
 }
 
 } // namespace
@@ -179,7 +185,7 @@ result<backup_manifest> restore(const restore_wiring& wiring,
                                 const std::string& backup,
                                 const std::string& directory) {
   restorer job{wiring, backup, directory};
-  TRY(job.check_backup());
+  TRY(job.read_backup());
   TRY(job.make_directory());
   if (auto done = job.populate(); !done) {
     job.undo();

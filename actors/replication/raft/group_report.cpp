@@ -129,12 +129,24 @@ std::string report_waiting_for_voters(uint32_t group,
     group, fmt::join(unheard, ", "));
 }
 
-error report_data_lost(uint32_t group) {
-  return {errc::damaged,
-          fmt::format("group {}: the corrupt data of this node was set aside, "
-                      "and no other member has the data. Restore a backup "
-                      "(docs/backups.md)",
-                      group)};
+std::string report_recovery_block(uint32_t group,
+                                  const raft::recovery_block& block) {
+  using cause = raft::recovery_block::cause;
+  if (block.reason == cause::no_log)
+    return fmt::format("group {}: a member has set corrupt data aside, and no "
+                       "other member has that data. Restore a backup "
+                       "(docs/backups.md)",
+                       group);
+  return fmt::format(
+    "group {}: {}, so node {} may lack acknowledged writes, although it has "
+    "the newest log. Bring the missing data back, restore a backup, or accept "
+    "that log: start node {} once with QUEEN_RAFT_RECOVER=true "
+    "(docs/backups.md)",
+    group,
+    block.reason == cause::majority_lost
+      ? "a majority of the voters have lost their data"
+      : "a member has set aside corrupt data that no other member has",
+    block.newest, block.newest);
 }
 
 std::string report_leader(uint32_t group, raft::node_id self,

@@ -53,7 +53,9 @@ private:
 /// exit.
 std::string report_log_divergence(uint32_t group,
                                   const raft::log_divergence& divergence);
-error report_data_lost(uint32_t group);
+/// Explains why the group elects no leader, and what an operator can do.
+std::string report_recovery_block(uint32_t group,
+                                  const raft::recovery_block& block);
 /// `unheard` must not be empty.
 std::string report_waiting_for_voters(uint32_t group,
                                       const std::set<raft::node_id>& unheard);

@@ -154,8 +154,6 @@ void raft_impl::catch_up() {
 
 void raft_impl::tick() {
   catch_up();
-  if (core_.data_lost())
-    return wiring_.fatal(report_data_lost(wiring_.group));
   // No other node took over, so start a new epoch without planned state.
   if (std::exchange(plans_invalid_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
@@ -164,8 +162,7 @@ void raft_impl::tick() {
       next && core_.transfer(next->to) && !next->notice.empty())
     wiring_.notice(next->notice);
   if (ticks_ % notice_interval_ticks == 0)
-    if (auto missing = core_.unheard(); !missing.empty())
-      wiring_.notice(report_waiting_for_voters(wiring_.group, missing));
+    publisher_.log_waiting();
   run();
   ticking_ = !is_idle();
   publisher_.publish_quorum_time(ticking_);
@@ -285,6 +282,8 @@ void raft_impl::run() {
       core_.propose_members(core_.members()))
     wiring_.log_members = false;
   auto out = core_.take_output();
+  if (out.state && wiring_.formats)
+    wiring_.formats->set_data_status(wiring_.group, core_.data());
   if (core_.leader() != 0)
     leader_seen_at_ = ticks_;
   if (!core_.is_leader())
@@ -342,8 +341,9 @@ void raft_impl::write(const raft::output& out) {
   write.records.reserve(out.entries.size() + 1);
   if (out.state)
     write.records.push_back(
-      {persistence::record_kind::hard_state, 0, wiring_.group, out.state->term,
-       0, std::make_shared<const std::string>(raft::encode(*out.state))});
+      {persistence::record_kind::hard_state, static_cast<uint8_t>(out.origin),
+       wiring_.group, out.state->term, 0,
+       std::make_shared<const std::string>(raft::encode(*out.state))});
   for (auto& e : out.entries)
     write.records.push_back({persistence::record_kind::entry,
                              static_cast<uint8_t>(e.kind), wiring_.group,
@@ -469,7 +469,12 @@ void raft_impl::on_peer_message(const raft_message& received) {
   if (auto order = std::get_if<raft::timeout_now>(&message.body);
       order && order->term == core_.term())
     balancer_.on_handed_over(steady_ticks(), message.from, leadership());
-  core_.step(message);
+  if (wiring_.formats &&
+      std::holds_alternative<raft::vote_request>(message.body))
+    core_.step(message,
+               wiring_.formats->data_status_of(message.from, wiring_.group));
+  else
+    core_.step(message);
   // A late message from an earlier term may carry a different clock.
   auto append = std::get_if<raft::append_request>(&message.body);
   bool from_leader =

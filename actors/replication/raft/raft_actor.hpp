@@ -95,6 +95,7 @@ struct raft_wiring {
   raft::members addresses;
   /// Operator log messages, and fatal errors.
   std::function<void(const std::string&)> notice = [](const std::string&) {};
+  std::function<void(const std::string&)> warn = [](const std::string&) {};
   std::function<void(const error&)> fatal = [](const error&) {};
 
   /// Whether a member can read this format level. Errors: as

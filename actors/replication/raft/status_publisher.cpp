@@ -45,4 +45,11 @@ void status_publisher::publish_quorum_time(bool needs_quorum) {
     needs_quorum ? wiring_.env->steady_us() - silent_us : raft_counters::always;
 }
 
+void status_publisher::log_waiting() const {
+  if (const auto missing = core_.unheard(); !missing.empty())
+    wiring_.notice(report_waiting_for_voters(wiring_.group, missing));
+  else if (const auto& block = core_.blocked())
+    wiring_.warn(report_recovery_block(wiring_.group, *block));
+}
+
 } // namespace queen::actors

@@ -24,6 +24,8 @@ public:
   /// Publishes when a majority last responded. `needs_quorum` is false on a
   /// standalone leader.
   void publish_quorum_time(bool needs_quorum);
+  /// Logs what a node that has lost data waits for, if anything.
+  void log_waiting() const;
 
 private:
   const raft_wiring& wiring_;

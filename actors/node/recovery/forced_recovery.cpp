@@ -1,0 +1,108 @@
+#include "actors/node/recovery/forced_recovery.hpp"
+
+#include "config/ensure.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace queen::actors {
+
+namespace {
+
+// While the setting is on, the mark lists the forced members instead.
+constexpr const char* ended_mark = "earlier";
+
+std::string mark_of(const raft::members& members) {
+  std::string out = "with";
+  for (const auto& [id, member] : members)
+    out += fmt::format(" {}", id);
+  return out;
+}
+
+/// Several survivors must arrive at the same identity without a leader.
+domain::uuid derived_identity(const std::string& previous,
+                              const std::string& mark) {
+  const auto part = [&](int number) {
+    return domain::id_hash(fmt::format("{} {} {}", number, previous, mark));
+  };
+  return domain::make_uuid_v7(static_cast<int64_t>(part(0) >> 17), part(1),
+                              part(2));
+}
+
+} // namespace
+
+result<void> force_recovery(const raft::members& members,
+                            const node_parts& parts,
+                            persistence::directory_format& format,
+                            std::vector<raft::restored>& groups) {
+  bool has_data = format.named(), has_grown = false;
+  for (auto& core : groups) {
+    for (auto& entry : core.entries)
+      if (entry.kind == raft::entry_kind::members)
+        entry.kind = raft::entry_kind::noop;
+    core.set_aside.reset();
+    has_grown |= core.origin == raft::log_origin::shared;
+    if (core.snapshot_index != 0 || !core.entries.empty()) {
+      has_data = true;
+      core.origin = raft::log_origin::alone;
+    }
+  }
+  const auto mark = mark_of(members);
+  const bool sole = members.size() == 1;
+  if (format.recovery_mark() == mark && !(sole && has_grown))
+    return {};
+  if (!has_data)
+    return format.record_recovery({}, mark);
+  const auto identity = to_string(
+    sole ? parts.env->new_uuid() : derived_identity(format.cluster(), mark));
+  TRY(format.record_recovery(identity, mark));
+  parts.warn(fmt::format(
+    "QUEEN_RAFT_RECOVER: this node continues as cluster {}. Writes that only "
+    "other nodes had are lost, and former members can join again only on "
+    "empty directories. Remove the setting before the next start",
+    identity));
+  return {};
+}
+
+result<void> end_forced_recovery(persistence::directory_format& format) {
+  const auto& mark = format.recovery_mark();
+  if (mark.empty() || mark == ended_mark)
+    return {};
+  const auto identity = format.cluster();
+  return format.record_recovery(identity, ended_mark);
+}
+
+result<void>
+adopt_recovered_identity(const persistence::directory_format& format,
+                         persistence::store& store, applier_state& state,
+                         raft::restored& core) {
+  const auto identity = domain::parse_uuid(format.cluster());
+  if (format.recovery_mark().empty() || !identity ||
+      (core.snapshot_index == 0 && core.entries.empty()))
+    return {};
+  const bool renames = TRY(cluster_of(store)) != *identity;
+  if (renames) {
+    auto batch = store.new_batch();
+    batch->put(domain::key::meta(cluster_row),
+               std::string{identity->bytes.begin(), identity->bytes.end()});
+    TRY(store.write(*batch));
+  }
+  // A new member that replayed the log from its start would apply the entry
+  // that named the previous identity. Without the first entry, which is a
+  // no-op, it gets a snapshot instead.
+  const bool has_first_entry = core.snapshot_index == 0;
+  if (has_first_entry) {
+    const auto first = core.entries.front();
+    ENSURE(first.index == 1 && first.kind == raft::entry_kind::noop);
+    state.skip(first.index, first.term);
+    TRY(state.commit());
+    core.entries.erase(core.entries.begin());
+    core.snapshot_index = first.index;
+    core.snapshot_term = first.term;
+    core.applied = state.applied_index();
+  }
+  return renames || has_first_entry ? store.flush() : result<void>{};
+}
+
+} // namespace queen::actors

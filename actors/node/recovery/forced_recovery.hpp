@@ -1,0 +1,30 @@
+// QUEEN_RAFT_RECOVER: the operator declares that the data of the listed members
+// is all that remains. That forks the history, so the cluster takes a new
+// identity, and former members that return with their data are foreign to it.
+//
+// One write of the FORMAT file commits the new identity. Every later boot makes
+// the store agree with it, so a crash in between does no harm.
+
+#pragma once
+
+#include "actors/node/node.hpp"
+
+namespace queen::actors {
+
+/// Makes the groups' logs authoritative for `members`, and records the new
+/// identity. Repeating the start with the same members keeps that identity.
+result<void> force_recovery(const raft::members& members,
+                            const node_parts& parts,
+                            persistence::directory_format& format,
+                            std::vector<raft::restored>& groups);
+
+/// A start without the setting: the next one with it is another recovery.
+result<void> end_forced_recovery(persistence::directory_format& format);
+
+/// Gives group 0 the identity that a forced recovery recorded, if any.
+result<void>
+adopt_recovered_identity(const persistence::directory_format& format,
+                         persistence::store& store, applier_state& state,
+                         raft::restored& core);
+
+} // namespace queen::actors

@@ -1,0 +1,208 @@
+#include "actors/node/recovery/log_recovery.hpp"
+
+#include "actors/node/directory_layout.hpp"
+#include "actors/node/group_replay.hpp"
+#include "actors/node/recovery/forced_recovery.hpp"
+#include "persistence/log/segment.hpp"
+
+#include <algorithm>
+
+namespace queen::actors {
+
+namespace {
+
+bool is_empty(const raft::restored& core) {
+  return core.snapshot_index == 0 && core.entries.empty();
+}
+
+class log_recovery {
+public:
+  log_recovery(const node_settings& settings, const node_parts& parts,
+               persistence::directory_format& format,
+               std::vector<opened_store> stores)
+    : settings_(settings), parts_(parts), format_(format),
+      stores_(std::move(stores)) {}
+
+  result<recovered_log> run();
+
+private:
+  result<void> replay();
+  result<bool> has_released_segments() const;
+  result<raft::restored> restore_group(uint32_t g, bool released);
+  bool had_entries(uint32_t g, const raft::restored& core) const;
+  result<void> choose_members(uint32_t g, raft::restored& core) const;
+  result<void> check_sole_member(const raft::restored& core) const;
+
+  const node_settings& settings_;
+  const node_parts& parts_;
+  persistence::directory_format& format_;
+  const std::vector<opened_store> stores_;
+  std::vector<group_replay> replays_;
+  std::vector<bool> has_entries_; // by group, in the log on disk
+  recovered_log out_;
+};
+
+result<recovered_log> log_recovery::run() {
+  TRY(replay());
+  const bool released = TRY(has_released_segments());
+  if (format_.groups() == 0)
+    TRY(format_.create(settings_.groups));
+  if (!settings_.set_aside_cluster.empty())
+    TRY(format_.name_cluster(settings_.set_aside_cluster));
+  for (uint32_t g = 0; g < stores_.size(); ++g) {
+    auto core = TRY(restore_group(g, released));
+    TRY(choose_members(g, core));
+    out_.groups.push_back(std::move(core));
+  }
+  if (settings_.recover_members)
+    TRY(force_recovery(settings_.members, parts_, format_, out_.groups));
+  else
+    TRY(end_forced_recovery(format_));
+  TRY(adopt_recovered_identity(format_, stores_[0].store, stores_[0].state,
+                               out_.groups[0]));
+  return std::move(out_);
+}
+
+/// Opens the log and sorts its records by Raft group.
+result<void> log_recovery::replay() {
+  auto options = settings_.log;
+  options.must_exist = format_.groups() != 0;
+  for (const auto& opened : stores_) {
+    replays_.emplace_back(opened.state.applied_index(),
+                          opened.state.applied_term(), settings_.retain_bytes);
+    // Without the log, the writes since the last checkpoint would be missing.
+    options.must_exist |= opened.state.applied_index() != 0;
+  }
+  has_entries_.resize(stores_.size());
+  auto add = [&](persistence::log_append record) -> result<void> {
+    const auto g = record.group;
+    if (g >= replays_.size())
+      return error{errc::damaged, "the log has a record of group " +
+                                    std::to_string(g) +
+                                    ", which this node does not have"};
+    if (record.kind == persistence::record_kind::entry)
+      has_entries_[g] = true;
+    auto added = replays_[g].add(std::move(record));
+    if (added)
+      return added;
+    auto failure = added.reason();
+    failure.detail += " (" + store_directory(settings_.directory, g) + ")";
+    return failure;
+  };
+  // Keep the segments that one checkpoint frees for reuse: zero-filling a new
+  // segment costs as much as filling it with records.
+  options.spares_max = settings_.checkpoint_bytes / options.segment_bytes + 1;
+  options.disk_high_percent = settings_.disk_high_percent;
+  out_.log = TRY(persistence::log::open(
+    *parts_.disk, log_directory(settings_.directory), options, add));
+  if (auto cut = out_.log->cut_tail()) {
+    std::vector<persistence::log_append> marks;
+    for (uint32_t g = 0; g < replays_.size(); ++g)
+      marks.push_back(replays_[g].mark_tail_lost(g));
+    TRY(out_.log->append(marks));
+    parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
+  }
+  return {};
+}
+
+result<bool> log_recovery::has_released_segments() const {
+  const auto names = TRY(parts_.disk->list(log_directory(settings_.directory)));
+  return std::none_of(names.begin(), names.end(), [](const auto& name) {
+    return persistence::segment_sequence(name) == 1;
+  });
+}
+
+result<raft::restored> log_recovery::restore_group(uint32_t g, bool released) {
+  auto& [store, state] = stores_[g];
+  if (auto cut = TRY(store.confirm_recovery(has_entries_[g] || !released)))
+    parts_.notice(*cut);
+  if (replays_[g].begins_anew()) {
+    persistence::log_append restart;
+    restart.kind = persistence::record_kind::snapshot;
+    restart.group = g;
+    restart.term = state.applied_term();
+    restart.index = state.applied_index();
+    TRY(out_.log->append({&restart, 1}));
+  }
+  auto core = replays_[g].take();
+  core.nothing = core.state == raft::hard_state{} && is_empty(core);
+  // The log releases entries once the stores hold them. If it has released
+  // some, and has none for a group whose store is empty, that store was lost,
+  // or this member has yet to receive the group's first entry.
+  if (released && !core.nothing && is_empty(core)) {
+    if (had_entries(g, core))
+      return error{
+        errc::damaged,
+        store_directory(settings_.directory, g) +
+          ": the store is empty, and the log no longer contains its entries"};
+    core.nothing = true;
+  }
+  TRY(out_.log->release(g, state.applied_index()));
+  if (g < settings_.set_aside.size())
+    core.set_aside = settings_.set_aside[g].end;
+  return core;
+}
+
+bool log_recovery::had_entries(uint32_t g, const raft::restored& core) const {
+  if (core.origin != raft::log_origin::unknown)
+    return core.origin != raft::log_origin::rejoining;
+  // The cluster id comes from an entry of group 0.
+  return settings_.members.size() == 1 || (g == 0 && format_.named());
+}
+
+result<void> log_recovery::choose_members(uint32_t g,
+                                          raft::restored& core) const {
+  core.members = settings_.members;
+  if (settings_.recover_members)
+    return core.set_aside ? check_sole_member(core) : result<void>{};
+  if (const auto stored = TRY(stores_[g].state.members())) {
+    core.members = TRY(raft::decode_members(*stored));
+    return {};
+  }
+  if (core.set_aside && parts_.link_to) {
+    // The settings of a member that joined may list only itself.
+    if (const auto& recorded = settings_.set_aside[g].members;
+        !recorded.empty() || core.members.size() == 1)
+      core.members = recorded;
+  }
+  const bool logged =
+    std::any_of(core.entries.begin(), core.entries.end(), [](const auto& e) {
+      return e.kind == raft::entry_kind::members;
+    });
+  return logged ? result<void>{} : check_sole_member(core);
+}
+
+// A sole member elects itself at once, with whatever data it has.
+result<void> log_recovery::check_sole_member(const raft::restored& core) const {
+  if (core.members.size() != 1)
+    return {};
+  const bool rejoining = core.origin == raft::log_origin::rejoining;
+  if (core.set_aside && (rejoining || is_empty(core)))
+    return error{errc::recovery_needed,
+                 settings_.directory +
+                   ": the corrupt data of this node was moved into a corrupt-* "
+                   "folder, and it has no peers to copy from. List the other "
+                   "members in QUEEN_RAFT_PEERS, or restore a backup "
+                   "(docs/backups.md)"};
+  const bool was_member =
+    core.origin == raft::log_origin::shared || (rejoining && !is_empty(core));
+  if (was_member && !settings_.recover_members)
+    return error{errc::recovery_needed,
+                 settings_.directory +
+                   " belongs to a cluster of several nodes, which may have "
+                   "writes that this one lacks. List all members in "
+                   "QUEEN_RAFT_PEERS. If they are lost, start this node once "
+                   "with QUEEN_RAFT_RECOVER=true (docs/backups.md)"};
+  return {};
+}
+
+} // namespace
+
+result<recovered_log> recover_log(const node_settings& settings,
+                                  const node_parts& parts,
+                                  persistence::directory_format& format,
+                                  std::vector<opened_store> stores) {
+  return log_recovery{settings, parts, format, std::move(stores)}.run();
+}
+
+} // namespace queen::actors

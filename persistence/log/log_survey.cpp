@@ -1,0 +1,85 @@
+#include "persistence/log/log_survey.hpp"
+
+#include <algorithm>
+
+namespace queen::persistence {
+
+namespace {
+
+/// Whether the records end early for another reason than a torn last write.
+bool ends_in_corruption(const segment_scan& scan, bool last_segment) {
+  if (scan.sealed)
+    return false;
+  auto torn = scan.batch_complete ? scan.last_batch + 1 : scan.last_batch;
+  if (scan.last_batch == 0)
+    torn = scan.header.batch;
+  return !last_segment || (scan.survivor && scan.survivor_batch > torn);
+}
+
+/// Reads the records behind a corrupt one. Returns whether a seal ends them.
+result<bool> salvage(file& segment, const segment_scan& scan,
+                     const log_surveyor& surveyor) {
+  std::string rest(scan.header.capacity - scan.end, '\0');
+  rest.resize(TRY(segment.read_at(scan.end, rest)));
+  std::optional<uint64_t> chain;
+  for (size_t at = 0; at + record_header_bytes <= rest.size();) {
+    auto record =
+      parse_record(std::string_view{rest}.substr(at), scan.header.incarnation);
+    if (record.state != record_state::good) {
+      at += 8;
+      continue;
+    }
+    if (chain && record.where.chain != *chain)
+      surveyor.on_gap();
+    if (record.what.kind == record_kind::seal)
+      return true;
+    record.what.payload = std::make_shared<const std::string>(record.payload);
+    surveyor.on_record(std::move(record.what));
+    chain = record.checksum;
+    at += record.bytes;
+  }
+  return false;
+}
+
+result<void> survey_segment(disk& storage, const std::string& path, bool last,
+                            const log_surveyor& surveyor) {
+  const auto segment = TRY(storage.open(path));
+  const auto scan = scan_segment(*segment, path, [&](log_append record) {
+    surveyor.on_record(std::move(record));
+    return result<void>{};
+  });
+  if (!scan && scan.reason().code != errc::damaged)
+    return scan.reason();
+  if (scan && !ends_in_corruption(*scan, last))
+    return {};
+  surveyor.on_gap();
+  if (scan && !TRY(salvage(*segment, *scan, surveyor)) && !last)
+    surveyor.on_gap();
+  return {};
+}
+
+} // namespace
+
+result<bool> survey_log(disk& storage, const std::string& directory,
+                        const log_surveyor& surveyor) {
+  std::vector<uint64_t> sequences;
+  const auto siblings = TRY(storage.list(parent_of(directory)));
+  if (std::find(siblings.begin(), siblings.end(),
+                directory.substr(directory.rfind('/') + 1)) != siblings.end()) {
+    const auto names = TRY(storage.list(directory));
+    for (const auto& name : names)
+      if (const auto sequence = segment_sequence(name))
+        sequences.push_back(*sequence);
+  }
+  if (sequences.empty())
+    surveyor.on_gap();
+  for (size_t i = 0; i < sequences.size(); ++i) {
+    if (i > 0 && sequences[i] != sequences[i - 1] + 1)
+      surveyor.on_gap();
+    TRY(survey_segment(storage, directory + "/" + segment_name(sequences[i]),
+                       i + 1 == sequences.size(), surveyor));
+  }
+  return !sequences.empty() && sequences.front() == 1;
+}
+
+} // namespace queen::persistence

@@ -1,0 +1,21 @@
+// Reads whatever is intact in a log that may be corrupt, and changes nothing.
+
+#pragma once
+
+#include "persistence/log/segment.hpp"
+
+namespace queen::persistence {
+
+struct log_surveyor {
+  /// The intact records, in the order in which they were appended.
+  std::function<void(log_append)> on_record;
+  /// Records are unreadable or missing here. A torn last write is no gap.
+  std::function<void()> on_gap;
+};
+
+/// Returns whether the log still has its first segment. A directory without
+/// segments is a gap. Errors: io_failed, format_newer.
+result<bool> survey_log(disk& storage, const std::string& directory,
+                        const log_surveyor& surveyor);
+
+} // namespace queen::persistence
