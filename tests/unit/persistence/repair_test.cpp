@@ -44,25 +44,59 @@ const error corruption{errc::damaged, "000012.sst: checksum mismatch"};
 TEST_CASE("a repair moves replicated data aside once and deletes nothing") {
   data_directory data;
   repair member{data.disk, data.path};
-  CHECK_FALSE(*member.resume());
+  CHECK_FALSE(*member.load());
   REQUIRE(member.request(corruption));
+  CHECK(data.has("log"));
+  auto record = member.load()->value();
+  CHECK(record.cause == corruption.detail);
+  record.cluster = "a-b";
+  record.groups = {{3, 70, std::string{"\0\xff m", 4}}, {}};
   SECTION("without interruption") {}
   SECTION("after a crash between two moves") {
     fs::create_directory(data.path + "/corrupt-1");
     fs::rename(data.path + "/log", data.path + "/corrupt-1/log");
   }
-  CHECK(*member.resume() == data.path + "/corrupt-1");
+  REQUIRE(member.set_aside(record));
   for (const std::string name : {"FORMAT", "log", "group-0", "group-1.2"}) {
     CHECK_FALSE(data.has(name));
     CHECK(data.has("corrupt-1/" + name));
   }
   CHECK(data.has("history"));
+  record.stage = repair_record::step::rejoining;
+  CHECK(*member.load() == record);
 
-  data.fill(); // from the peers, before another restart
-  CHECK(*member.resume() == data.path + "/corrupt-1");
-  CHECK(data.has("group-0"));
+  // A second request keeps what the first has recorded, even if it is
+  // withdrawn.
+  REQUIRE(member.request(corruption));
+  REQUIRE(member.withdraw(member.load()->value()));
+  CHECK(member.load()->value().groups == record.groups);
   REQUIRE(member.finish());
-  CHECK_FALSE(*member.resume());
+  CHECK_FALSE(*member.load());
+}
+
+TEST_CASE("a rebuild moves only the generations of its store") {
+  data_directory data;
+  fs::create_directory(data.path + "/group-10");
+  repair member{data.disk, data.path};
+  REQUIRE(member.request(corruption));
+  auto record = member.load()->value();
+  record.stores = {1};
+  REQUIRE(member.set_aside(record));
+  CHECK(data.has("corrupt-1/group-1.2"));
+  for (const std::string name : {"FORMAT", "log", "group-0", "group-10"})
+    CHECK(data.has(name));
+}
+
+TEST_CASE("a REPAIR file without a valid checksum still says that the node had "
+          "data") {
+  data_directory data;
+  std::ofstream{data.path + "/REPAIR"}
+    << GENERATE("rejoining corrupt-1\nwritten by 0.8.0\n",
+                "rejoining corrupt-1\nx\ngroup 1 2 \nchecksum 00\n",
+                "sejoining corrupt-1\n", "moving corrupt-1/../..\n");
+  const auto record = repair{data.disk, data.path}.load()->value();
+  CHECK(record.folder == "corrupt-1");
+  CHECK(record.groups == std::vector<repair_record::group>(1));
 }
 
 TEST_CASE("repairs stop when corrupt data keeps piling up") {
@@ -70,13 +104,15 @@ TEST_CASE("repairs stop when corrupt data keeps piling up") {
   repair member{data.disk, data.path};
   for (size_t i = 0; i < repair::quarantines_max; ++i) {
     REQUIRE(member.request(corruption));
-    REQUIRE(member.resume());
+    auto record = member.load()->value();
+    record.groups.resize(1);
+    REQUIRE(member.set_aside(record));
     data.fill();
   }
   CHECK_FALSE(member.request(corruption));
   fs::remove_all(data.path + "/corrupt-1");
   REQUIRE(member.request(corruption));
-  CHECK(*member.resume() == data.path + "/corrupt-1");
+  CHECK(member.load()->value().folder == "corrupt-1");
 }
 
 TEST_CASE("a flipped bit in the scratch file is an error, not other bytes") {

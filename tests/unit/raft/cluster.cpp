@@ -36,6 +36,7 @@ void cluster::wipe(node_id id) {
   crash(id);
   auto& n = at(id);
   n.state = {};
+  n.origin = log_origin::unknown;
   n.disk.clear();
   n.base = {};
   if (first_.count(id) == 1)
@@ -54,7 +55,7 @@ void cluster::start(node_id id) {
   seen.started(id, n.base.index + 1, n.disk);
   n.raft = std::make_unique<core>(
     mine, restored{n.state, n.base.index, n.base.term, n.base.members, n.disk,
-                   0, n.nothing && n.state.term == 0});
+                   0, n.nothing && n.state.term == 0, n.origin, n.set_aside});
   take(id);
 }
 
@@ -125,8 +126,10 @@ void cluster::sync(node_id id) {
   auto& n = at(id);
   auto out = std::move(n.writing.front());
   n.writing.pop_front();
-  if (out.state)
+  if (out.state) {
     n.state = *out.state;
+    n.origin = out.origin;
+  }
   for (auto& e : out.entries) {
     n.disk.resize(e.index - n.base.index - 1);
     seen.wrote(n.disk.empty() ? n.base.term : n.disk.back().term, e);
@@ -151,7 +154,8 @@ void cluster::deliver(size_t which) {
   if (cut_.count(m.from) || cut_.count(m.to) ||
       cut_links_.count({m.from, m.to}) || !up(m.to))
     return;
-  raft(m.to).step(m);
+  raft(m.to).step(m, up(m.from) ? raft(m.from).data()
+                                : data_status{at(m.from).origin});
   take(m.to);
 }
 

@@ -47,6 +47,8 @@ public:
     snapshot base;
     std::vector<entry> disk; // after the base
     bool nothing = false;    // is on its disk, and it may have been a member
+    log_origin origin = log_origin::unknown;
+    std::optional<log_position> set_aside; // see restored
     // Taken from the core, not durable yet.
     std::deque<output> writing;
     std::vector<entry> applied; // from index 1, whatever came by snapshot

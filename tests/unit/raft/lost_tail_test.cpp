@@ -146,17 +146,6 @@ TEST_CASE("a demoted leader with entries in flight hands over without an "
   CHECK(c.raft(c.leader()).commit_index() > last);
 }
 
-TEST_CASE("nodes that set their data aside do not found a new group") {
-  cluster c(3);
-  c.given.may_found = false;
-  for (node_id id : {1, 2, 3})
-    c.wipe(id);
-  c.start_all();
-  c.run(100);
-  CHECK(c.leader() == 0);
-  CHECK(c.raft(1).data_lost());
-}
-
 TEST_CASE("a recovering node still recovers after a restart with a snapshot of "
           "a later term") {
   options settings;

@@ -1,0 +1,101 @@
+// Groups in which a majority is empty or has set its data aside.
+
+#include "cluster.hpp"
+
+namespace lost_majority_test {
+
+using namespace queen::raft;
+using namespace queen::raft::testing;
+
+namespace {
+
+/// All three nodes are down. Node 3 has the last write only if it is `current`.
+cluster after_writes(bool current) {
+  cluster c(3);
+  c.start_all();
+  c.elect(1);
+  c.write(1);
+  c.run(5);
+  if (!current)
+    c.crash(3);
+  c.write(1, "precious");
+  c.run(5);
+  for (node_id id : {1, 2, 3})
+    c.crash(id);
+  return c;
+}
+
+void set_aside(cluster& c, node_id id) {
+  const auto last = c.at(id).disk.back();
+  c.wipe(id);
+  c.at(id).set_aside = log_position{last.term, last.index};
+}
+
+} // namespace
+
+TEST_CASE("two empty members of three adopt no log without an operator") {
+  auto c = after_writes(GENERATE(true, false));
+  c.wipe(1);
+  c.wipe(2);
+  c.start_all();
+  c.run(200);
+  CHECK(c.leader() == 0);
+  CHECK(c.raft(1).blocked() ==
+        recovery_block{recovery_block::cause::majority_lost, 3});
+}
+
+TEST_CASE("members that set their data aside accept no source behind it") {
+  auto c = after_writes(false);
+  set_aside(c, 1);
+  if (GENERATE(true, false))
+    set_aside(c, 2);
+  else
+    c.wipe(2);
+  c.start_all();
+  c.run(200);
+  CHECK(c.leader() == 0);
+  CHECK(c.raft(2).blocked() ==
+        recovery_block{recovery_block::cause::source_behind, 3});
+}
+
+TEST_CASE(
+  "members that set their data aside copy a source that has all of it") {
+  auto c = after_writes(true);
+  set_aside(c, 1);
+  if (GENERATE(true, false))
+    set_aside(c, 2);
+  else
+    c.wipe(2);
+  c.start_all();
+  c.run(200);
+  REQUIRE(c.leader() == 3);
+  CHECK(c.at(1).applied.size() == c.at(3).applied.size());
+  CHECK(c.raft(1).data() == data_status{log_origin::shared});
+}
+
+TEST_CASE("no group is founded beside a member that once had data") {
+  auto c = after_writes(true);
+  for (node_id id : {1, 2, 3})
+    c.wipe(id);
+  c.at(1).set_aside = log_position{}; // its log was unreadable
+  c.start_all();
+  c.run(200);
+  CHECK(c.leader() == 0);
+  for (node_id id : {1, 2, 3})
+    CHECK(c.raft(id).blocked() ==
+          recovery_block{recovery_block::cause::no_log, 0});
+}
+
+TEST_CASE("a member that has copied only part of the data is no source") {
+  using part = voter_log::part;
+  const data_status rejoining{log_origin::rejoining},
+    shared{log_origin::shared};
+  std::map<node_id, voter_log> logs{{1, {part::nothing, 0, {}, rejoining}},
+                                    {2, {part::all, 2, {2, 9}, rejoining}},
+                                    {3, {part::all, 2, {2, 5}, shared}}};
+  CHECK(choose_source(logs, 3).source == 0);
+  logs[2].data = shared;
+  CHECK(choose_source(logs, 3).source == 2);
+}
+
+} // namespace lost_majority_test
