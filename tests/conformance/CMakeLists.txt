@@ -1,0 +1,37 @@
+# One set of scenarios for every SDK; see README.md.
+add_subdirectory(drivers/cpp)
+
+function(queen_conformance_test name tests)
+  add_test(NAME conformance_${name} COMMAND /usr/bin/python3 -m pytest -q
+    -p no:cacheprovider -p no:asyncio -p no:queen_sdk ${tests} ${ARGN}
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(conformance_${name} PROPERTIES LABELS "sdk;conformance"
+    TIMEOUT 1800 ENVIRONMENT
+    "QUEEND=$<TARGET_FILE:queend>;PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+
+queen_conformance_test(cpp scenarios --driver=cpp
+  --cpp-driver=$<TARGET_FILE:conformance_driver>)
+if(QUEEN_SANITIZE)
+  return()
+endif()
+queen_conformance_test(blocking scenarios --driver=blocking)
+queen_conformance_test(asyncio scenarios --driver=asyncio)
+
+add_test(NAME conformance_lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint)
+set_tests_properties(conformance_lint PROPERTIES LABELS "sdk;conformance"
+  SKIP_RETURN_CODE 77)
+
+# ../sdk/typescript builds the package only if it has found a suitable Node.
+get_property(typescript_tests DIRECTORY ../sdk/typescript PROPERTY TESTS)
+if(sdk_typescript_build IN_LIST typescript_tests)
+  set(package ${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree/net/sdk/typescript)
+  queen_conformance_test(typescript scenarios --driver=typescript
+    --typescript-sdk=${package})
+  queen_conformance_test(parity parity_test.py --typescript-sdk=${package})
+  add_test(NAME conformance_lint_typescript
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${package})
+  set_tests_properties(conformance_typescript conformance_parity
+    conformance_lint_typescript PROPERTIES LABELS "sdk;conformance"
+    FIXTURES_REQUIRED sdk_typescript_tree)
+endif()

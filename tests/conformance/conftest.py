@@ -1,0 +1,196 @@
+"""Fixtures. Scenarios share one driver and two brokers, and keep apart by their queues' names."""
+
+import contextlib
+import itertools
+import os
+import sys
+from pathlib import Path
+
+import pytest
+from differences import reason_for_lacking
+from harness import waiting
+from harness.brokers import ManualBroker
+from harness.driver import Driver
+from harness.proxy import Proxy
+from harness.sdk import Client
+from processes import Processes
+
+HERE = Path(__file__).resolve().parent
+QUEUE_NUMBERS = itertools.count()
+
+
+def pytest_addoption(parser):
+    parser.addoption("--driver", choices=["typescript", "blocking", "asyncio", "cpp"])
+    parser.addoption("--checkout", default=HERE.parents[1], type=Path, help="has the SDKs")
+    parser.addoption("--typescript-sdk", type=Path, help="a built package; default: the checkout's")
+    parser.addoption("--cpp-driver", type=Path, help="the program conformance_driver")
+    parser.addoption("--seeds", default="1", help="for the random scenario: 7, or a range as 1-100")
+
+
+def pytest_generate_tests(metafunc):
+    if "seed" in metafunc.fixturenames:
+        first, _, last = metafunc.config.getoption("seeds").partition("-")
+        metafunc.parametrize("seed", range(int(first), int(last or first) + 1))
+
+
+def pytest_runtest_setup(item):
+    for marker in item.iter_markers("feature"):
+        if reason := reason_for_lacking(item.config.getoption("driver"), marker.args[0]):
+            pytest.skip(reason)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item):
+    item.passed = (yield).excinfo is None
+
+
+@pytest.fixture(scope="session")
+def checkout(pytestconfig):
+    return pytestconfig.getoption("checkout").resolve()
+
+
+@pytest.fixture(scope="session")
+def typescript_sdk(pytestconfig, checkout):
+    return (pytestconfig.getoption("typescript_sdk") or checkout / "net/sdk/typescript").resolve()
+
+
+@pytest.fixture(scope="session")
+def start_driver(pytestconfig, checkout, typescript_sdk):
+    kind, environment = pytestconfig.getoption("driver"), {}
+    if kind is None:
+        pytest.exit("choose an SDK with --driver", returncode=4)
+    elif kind == "typescript":
+        command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
+    elif kind == "cpp":
+        command = [pytestconfig.getoption("cpp_driver")]
+    else:
+        command = [sys.executable, HERE / "drivers/python.py", kind]
+        environment = {"PYTHONPATH": os.fspath(checkout / "net/sdk/python")}
+    return lambda: Driver(command, environment)
+
+
+@pytest.fixture(scope="session")
+def idle_drivers():
+    """Holds the driver that the previous scenario left in good order."""
+    drivers = []
+    yield drivers
+    for driver in drivers:
+        driver.kill()
+
+
+@pytest.fixture(scope="session")
+def session_processes(tmp_path_factory):
+    with Processes(tmp_path_factory.mktemp("brokers")) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def plain_broker(session_processes):
+    return ManualBroker(session_processes)
+
+
+@pytest.fixture(scope="session")
+def secured_broker(session_processes):
+    return ManualBroker(session_processes, secured=True)
+
+
+@pytest.fixture
+def broker(request):
+    """Requires TLS and tokens, unless the scenario needs a proxy, which reads plain HTTP."""
+    uses_proxy = "new_proxy" in request.fixturenames
+    return request.getfixturevalue("plain_broker" if uses_proxy else "secured_broker")
+
+
+@pytest.fixture
+def queue():
+    """A new name. Scenarios also use it as their KV namespace."""
+    return f"queue{next(QUEUE_NUMBERS)}"
+
+
+@pytest.fixture
+def out(queue):
+    return queue + ".out"
+
+
+@pytest.fixture
+def counter(queue):
+    """The `state` option for a number per partition."""
+    return {"ns": queue, "initial": 0}
+
+
+@pytest.fixture
+def cleanup():
+    """Its callbacks run after the scenario's clients were told to close."""
+    waiting.background_failures.clear()
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def processes(cleanup, tmp_path):
+    """For a scenario that needs brokers of its own."""
+    return cleanup.enter_context(Processes(tmp_path))
+
+
+@pytest.fixture
+def new_gate(cleanup):
+    def create():
+        gate = waiting.Gate()
+        cleanup.callback(gate.open)
+        return gate
+
+    return create
+
+
+@pytest.fixture
+def gate(new_gate):
+    return new_gate()
+
+
+@pytest.fixture
+def new_proxy(cleanup):
+    return lambda target: cleanup.enter_context(contextlib.closing(Proxy(target.port)))
+
+
+@pytest.fixture
+def proxy(new_proxy, broker):
+    return new_proxy(broker)
+
+
+@pytest.fixture
+def connect(request, cleanup, start_driver, idle_drivers):
+    """Creates a client of brokers or proxies. `own_process` gives it a driver to itself."""
+    shared = idle_drivers.pop() if idle_drivers else start_driver()
+    clients, own_drivers = [], []
+
+    def create(*targets, own_process=False, **options):
+        if own_process:
+            own_drivers.append(start_driver())
+        defaults = {
+            "urls": [target.url for target in targets],
+            "retryDelayMs": 5,
+            "handleSignals": own_process,
+            **getattr(targets[0], "client_options", {}),
+        }
+        client = Client(own_drivers[-1] if own_process else shared, **{**defaults, **options})
+        if not own_process:
+            clients.append(client)
+        return client
+
+    yield create
+    try:
+        waiting.raise_background_failure()
+        if getattr(request.node, "passed", False) and not shared.open_calls:
+            # Closing can take seconds, and does not disturb the next scenario.
+            for client in clients:
+                client.start("close")
+            idle_drivers.append(shared)
+    finally:
+        for driver in {shared, *own_drivers} - {*idle_drivers}:
+            driver.kill()
+
+
+@pytest.fixture
+def sdk(request, connect, broker):
+    """A client of the scenario's `proxy` if it has one, and else of its broker."""
+    return connect(request.getfixturevalue("proxy") if "proxy" in request.fixturenames else broker)

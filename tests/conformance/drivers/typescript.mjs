@@ -1,0 +1,260 @@
+// The driver of the TypeScript SDK. Usage: node typescript.mjs <folder of the built package>
+import { once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { createInterface } from 'node:readline'
+
+const { Queen, defineQueue, NonRetryable, RetryAfter } = createRequire(import.meta.url)(
+  process.argv[2],
+)
+
+const forever = { forever: true }
+const objects = new Map()
+const messages = new Map()
+const inboxes = new Map()
+let calls = 0
+
+// Integers beyond the safe range pass through JSON as strings with this prefix.
+const bigPrefix = 'bigint:'
+
+function parse(line) {
+  const quoted = line.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.e+-]*/g, (token) =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(+token) ? `"${bigPrefix}${token}"` : token,
+  )
+  return JSON.parse(quoted, (_, value) =>
+    value?.startsWith?.(bigPrefix) ? BigInt(value.slice(bigPrefix.length)) : value,
+  )
+}
+
+function write(line) {
+  const text = JSON.stringify(line, (_, value) =>
+    typeof value === 'bigint' ? bigPrefix + value : value,
+  )
+  process.stdout.write(`${text.replace(/"bigint:(-?\d+)"/g, '$1')}\n`)
+}
+
+const present = (options) =>
+  Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
+const duration = (millis) => (millis === undefined ? undefined : `${millis}ms`)
+const discard = async (result) => void (await result)
+
+const objectSchema = {
+  '~standard': {
+    version: 1,
+    vendor: 'conformance',
+    validate: (value) =>
+      value?.constructor === Object
+        ? { value }
+        : { issues: [{ message: 'the schema expects an object' }] },
+  },
+}
+
+const toQueue = ({ name, options, schema }) =>
+  defineQueue(name, present({ ...options, schema: schema ? objectSchema : undefined }))
+const describe = ({ id, data, partition, deliveryAttempt }) => ({
+  id,
+  data,
+  partition,
+  deliveryAttempt,
+})
+const keep = (message) => (messages.set(message.id, message), describe(message))
+const builder = ({ client, queue }) => objects.get(client).queue(toQueue(queue))
+const reader = (command) =>
+  builder(command).group(command.group).subscriptionMode('all').batch(command.batch)
+
+function execute(command, step) {
+  const run = () => commands[command.op](command, step)
+  return command.outside ? step.outside(run) : run()
+}
+
+async function replyTo(command, step) {
+  try {
+    write({ id: command.id, result: (await execute(command, step)) ?? null })
+  } catch ({ message, code, status }) {
+    write({ id: command.id, error: { message, code, status } })
+  }
+}
+
+/** Commands run in this loop, so that they share the asynchronous context of the SDK's call. */
+async function callBack(callback, args, step) {
+  const call = ++calls
+  const inbox = { commands: [], wake() {} }
+  inboxes.set(call, inbox)
+  write({ call, callback, args })
+  for (;;) {
+    if (inbox.commands.length === 0) await new Promise((resolve) => (inbox.wake = resolve))
+    const command = inbox.commands.shift()
+    if (command.op === 'return' || command.op === 'throw') {
+      inboxes.delete(call)
+      if (command.op === 'throw') throw toError(command)
+      return
+    }
+    await replyTo(command, step)
+  }
+}
+
+function toError({ kind, message, cause, delayMs }) {
+  const options = cause ? { cause: new Error(cause) } : undefined
+  if (kind === 'retry_after') return new RetryAfter(duration(delayMs), message, options)
+  return new (kind === 'non_retryable' ? NonRetryable : Error)(message, options)
+}
+
+function createClient(command) {
+  const { tokenFile, caFile } = command
+  return new Queen(
+    present({
+      urls: command.urls,
+      timeoutMillis: command.timeoutMs,
+      retryDelayMillis: command.retryDelayMs,
+      tls: caFile && { ca: readFileSync(caFile) },
+      bearerToken: tokenFile && (() => readFileSync(tokenFile, 'utf8')),
+      retryAttempts: command.impatient ? 1 : undefined,
+      retry429: command.impatient ? { maxAttempts: 1 } : undefined,
+      handleSignals: command.handleSignals,
+    }),
+  )
+}
+
+function createTransaction({ client, acks, pushes = [], incr, guard, strict }) {
+  const transaction = objects.get(client).transaction()
+  if (acks) transaction.ack(acks.map((id) => messages.get(id)))
+  for (const { queue, data } of pushes) transaction.queue(toQueue(queue)).push({ data })
+  if (incr) transaction.kv.incr(incr.ns, incr.key, 1, forever)
+  if (guard) transaction.guard(objects.get(guard))
+  if (strict) transaction.strict()
+  return transaction
+}
+
+function createBuffer(command) {
+  return builder(command).buffer(
+    present({
+      messageCount: command.messageCount,
+      timeMillis: command.timeMs,
+      retryDelayMillis: command.retryDelayMs,
+      onBufferError(items, error) {
+        for (const { payload } of items)
+          write({ event: 'dropped', buffer: command.name, data: payload, error: error.message })
+      },
+    }),
+  )
+}
+
+function consume(command) {
+  const controller = new AbortController()
+  objects.set(command.name, controller)
+  const source = reader(command).each()
+  if (command.limit) source.limit(command.limit)
+  if (command.commitOnDelivery) source.commitOnDelivery()
+  const handle = (message) => callBack(command.handler, { message: keep(message) })
+  const operation = source.consume(handle, { signal: controller.signal })
+  if (command.onError) {
+    operation.onError((message, error) =>
+      callBack(command.onError, { message: describe(message), error: error.message }),
+    )
+  }
+  return operation
+}
+
+function createWorker(command) {
+  async function handle(message, step) {
+    if (command.handler)
+      await callBack(command.handler, { message: describe(message), key: step.key }, step)
+    else for (const operation of message.data.ops) await execute(operation, step)
+  }
+  function onDeadLetter(message, error, step) {
+    const args = { message: describe(message), key: step.key, error: error.message }
+    return callBack(command.onDeadLetter, args, step)
+  }
+  function onEvent({ type, message, messages = [message], error }) {
+    const event = type.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+    for (const each of messages)
+      write({ event, worker: command.name, data: each?.data, error: error?.message })
+  }
+  const limits = { initial: duration(command.backoffMs), max: duration(command.backoffMaxMs) }
+  const options = present({
+    group: command.group,
+    state: command.state && { ...command.state, ...forever },
+    where: command.where,
+    concurrency: command.concurrency,
+    batch: command.batch,
+    lease: duration(command.leaseMs),
+    timeout: duration(command.timeoutMs),
+    grace: duration(command.graceMs),
+    backoff: command.queueBackoff ? 'queue' : (limits.initial ?? limits.max) && present(limits),
+    retry: command.retryForever ? 'forever' : undefined,
+    onDeadLetter: command.onDeadLetter && onDeadLetter,
+    onEvent,
+  })
+  return objects.get(command.client).worker(toQueue(command.queue), options, handle)
+}
+
+function block({ until }) {
+  const cell = new Int32Array(new SharedArrayBuffer(4))
+  while (!existsSync(until)) Atomics.wait(cell, 0, 0, 20)
+}
+
+const creates = (create) => (command) => void objects.set(command.name, create(command))
+
+const commands = {
+  client: creates(createClient),
+  close: ({ client }) => objects.get(client).close(),
+  create: (command) => discard(builder(command).create()),
+  push: async (command) =>
+    (await builder(command).push(command.items)).map(({ status }) => ({
+      duplicate: status === 'duplicate',
+    })),
+  pop: async (command) => (await reader(command).wait(false).pop()).map(keep),
+  ack: async ({ client, message, status }) =>
+    (await objects.get(client).ack(messages.get(message), status)).success,
+  transaction: creates(createTransaction),
+  commit: async ({ transaction }) => (await objects.get(transaction).commit()).success,
+  buffer: creates(createBuffer),
+  'buffer.push': ({ buffer, items }) => discard(objects.get(buffer).push(items)),
+  'buffer.flush': ({ buffer }) => objects.get(buffer).flushBuffer(),
+  consume,
+  'consume.stop': ({ consumer }) => objects.get(consumer).abort(),
+  lock: creates(({ client, key, ttlMs }) =>
+    objects.get(client).lock(key, { ttl: duration(ttlMs) }),
+  ),
+  'lock.acquire': ({ lock }) => objects.get(lock).acquire(),
+  'lock.renew': ({ lock }) => objects.get(lock).renew(),
+  'lock.release': ({ lock }) => objects.get(lock).release(),
+  'lock.run': async ({ lock, body, wait }) =>
+    (await objects.get(lock).run(() => callBack(body, {}), { wait })).acquired,
+  worker: creates(createWorker),
+  'worker.run': ({ worker }) => objects.get(worker).run(),
+  'worker.stop': ({ worker }) => objects.get(worker).stop(),
+  'worker.health': ({ worker }) => objects.get(worker).health(),
+  block,
+  'step.state': (_, step) => step.state,
+  'step.setState': ({ value }, step) => void (step.state = value ?? undefined),
+  'step.push': ({ queue, data, partition, headers }, step) =>
+    step.push(toQueue(queue), data, present({ partition, headers })),
+  'step.schedule': ({ queue, key, data, delayMs, everyMs }, step) => {
+    const timing = present({ delay: duration(delayMs), every: duration(everyMs) })
+    step.schedule(toQueue(queue), key, data, timing)
+  },
+  'step.cancel': ({ queue, key }, step) => step.cancel(toQueue(queue), key),
+  'step.get': ({ ns, key }, step) => step.kv.get(ns, key),
+  'step.put': ({ ns, key, value }, step) => step.kv.put(ns, key, value, forever),
+  'step.delete': ({ ns, key }, step) => step.kv.delete(ns, key),
+  'step.incr': ({ ns, key, delta, max }, step) =>
+    step.kv.incr(ns, key, delta, present({ max, ...forever })),
+  'step.once': ({ key, unawaited }, step) => {
+    const result = step.once(key, forever)
+    return unawaited ? Boolean(result) : result
+  },
+  'step.guard': ({ lock }, step) => step.guard(objects.get(lock)),
+  'step.aborted': async (_, { signal }) => {
+    if (!signal.aborted) await once(signal, 'abort')
+    return signal.reason
+  },
+}
+
+createInterface({ input: process.stdin }).on('line', (line) => {
+  const command = parse(line)
+  const inbox = inboxes.get(command.in)
+  if (!inbox) return void replyTo(command)
+  inbox.commands.push(command)
+  inbox.wake()
+})

@@ -1,0 +1,1 @@
+"""Drivers, brokers and the proxy, as the scenarios use them."""

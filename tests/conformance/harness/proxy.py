@@ -1,0 +1,198 @@
+"""An HTTP proxy on loopback that drops, delays, repeats and replaces what passes through it.
+
+`proxy.rule(request)` runs in the connection's thread, so it delays by blocking. It returns None to
+let the request pass, `DROP` to reset the connection, or the `Response` to send. It may call
+`request.forward()` any number of times, or keep the request and call that later.
+"""
+
+import contextlib
+import dataclasses
+import json
+import re
+import select
+import socket
+import struct
+import threading
+
+from . import waiting
+
+DROP = object()
+
+
+@dataclasses.dataclass(frozen=True)
+class Response:
+    raw: bytes
+
+    @property
+    def status(self):
+        return int(self.raw.split(b" ", 2)[1])
+
+
+def foreign(status, body=b"<html>upstream unavailable</html>"):
+    """A response of a load balancer, not of the broker."""
+    head = f"HTTP/1.1 {status} Proxy\r\nContent-Type: text/html\r\nContent-Length: {len(body)}"
+    return Response(head.encode() + b"\r\n\r\n" + body)
+
+
+def lose_response(request):
+    request.forward()
+    return DROP
+
+
+def on_first(matches, action, count=1):
+    """A rule that applies `action` to the first `count` matching requests."""
+    remaining = threading.Semaphore(count)
+
+    def rule(request):
+        if matches(request) and remaining.acquire(blocking=False):
+            return action(request)
+
+    return rule
+
+
+def is_commit(request):
+    return request.route in ("steps", "transaction")
+
+
+def is_push(request):
+    return request.route == "push"
+
+
+def is_pop(request):
+    return request.route == "pop"
+
+
+class Request:
+    def __init__(self, proxy, raw):
+        self._proxy = proxy
+        self.raw = raw
+        self.head, _, self.body = raw.partition(b"\r\n\r\n")
+        self.target = self.head.split(b" ", 2)[1].decode()
+        # `pop`, `steps`, `health` and so on.
+        self.route = re.split("[/?]", self.target.removeprefix("/api/v1"))[1]
+        # Of the broker's response to a request that passed.
+        self.status = None
+        self.finished = False
+
+    @property
+    def json(self):
+        return json.loads(self.body)
+
+    def forward(self):
+        """Sends the request to the broker, and returns the response."""
+        with self._proxy.connect_upstream() as upstream:
+            upstream.sendall(self.raw)
+            return Response(_receive(upstream))
+
+
+class Proxy:
+    def __init__(self, port):
+        self.rule = None
+        self.requests = []
+        self._upstream_port = port
+        self._sockets = set()
+        self._listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def count(self, route, status=None):
+        return sum(r.route == route and status in (None, r.status) for r in self.requests)
+
+    def commits(self):
+        return [request for request in self.requests if is_commit(request)]
+
+    def open_pops(self):
+        return [request for request in self.requests if is_pop(request) and not request.finished]
+
+    def close(self):
+        for connection in [self._listener, *self._sockets]:
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+
+    def connect_upstream(self):
+        return self._owned(socket.create_connection(("127.0.0.1", self._upstream_port)))
+
+    @contextlib.contextmanager
+    def _owned(self, connection):
+        """Lets `close` wake the connection's thread, and ends the connection with a reset."""
+        self._sockets.add(connection)
+        try:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            yield connection
+        finally:
+            self._sockets.discard(connection)
+            connection.close()
+
+    def _accept(self):
+        with self._listener, contextlib.suppress(OSError):
+            while True:
+                client, _ = self._listener.accept()
+                threading.Thread(target=self._serve, args=(client,), daemon=True).start()
+
+    def _serve(self, client):
+        request = None
+        try:
+            with self._owned(client), self.connect_upstream() as upstream:
+                while True:
+                    request = Request(self, _receive(client))
+                    self.requests.append(request)
+                    rule = self.rule
+                    response = rule and rule(request)
+                    if response is DROP:
+                        return
+                    if response is None:
+                        _relay(request, client, upstream)
+                    else:
+                        client.sendall(response.raw)
+                    request.finished = True
+        except OSError:
+            pass  # Either side may go away at any time.
+        except BaseException as error:
+            waiting.background_failures.append(error)
+        finally:
+            if request:
+                request.finished = True
+
+
+def _is_complete(data):
+    head, separator, body = data.partition(b"\r\n\r\n")
+    if not separator:
+        return False
+    assert b"\r\ntransfer-encoding:" not in head.lower(), "the proxy needs a Content-Length"
+    length = re.search(rb"\r\ncontent-length: *(\d+)", head, re.IGNORECASE)
+    return len(body) >= (int(length[1]) if length else 0)
+
+
+def _receive_some(connection):
+    if chunk := connection.recv(1 << 20):
+        return chunk
+    raise ConnectionResetError
+
+
+def _receive(connection):
+    data = b""
+    while not _is_complete(data):
+        data += _receive_some(connection)
+    return data
+
+
+def _relay(request, client, upstream):
+    """Passes on a half-close and a reset too, because the broker ends a waiting pop by them."""
+    upstream.sendall(request.raw)
+    poller = select.poll()
+    poller.register(client, select.POLLRDHUP)
+    poller.register(upstream, select.POLLIN)
+    response = b""
+    while request.status is None:
+        for descriptor, events in poller.poll():
+            if descriptor == upstream.fileno():
+                response += (chunk := _receive_some(upstream))
+                if _is_complete(response):
+                    request.status = Response(response).status
+                client.sendall(chunk)
+            elif events & (select.POLLERR | select.POLLHUP):
+                raise ConnectionResetError
+            else:
+                upstream.shutdown(socket.SHUT_WR)
+                poller.modify(client, 0)

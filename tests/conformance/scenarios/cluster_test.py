@@ -1,0 +1,48 @@
+"""Three nodes on the system clock, with crashes."""
+
+import itertools
+
+from harness.proxy import is_commit, lose_response
+from harness.sdk import defined
+from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
+from processes import Cluster
+
+
+def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(
+    connect, processes, new_proxy, queue, out, counter
+):
+    def handler(message, step):
+        count = step.state + 1
+        step.state = count
+        step.push(out, [message.data, count])
+
+    def start_worker():
+        client = connect(*proxies, own_process=True)
+        options = {"state": counter, "leaseMs": 3000, "batch": 10, "concurrency": 8}
+        return client, client.worker(defined(queue, retryLimit=0), handler, **options)
+
+    def lose_some(request):
+        if is_commit(request) and next(commits) % 20 == 19:
+            return lose_response(request)
+
+    partitions, each = (1000, 100) if FULL_SIZE else (20, 30)
+    cluster, commits = Cluster(processes), itertools.count()
+    leader = cluster.leader()
+    for index in range(partitions):
+        leader.push(queue, list(range(each)), f"p{index}")
+    proxies = [new_proxy(node) for node in cluster.nodes]
+    for proxy in proxies:
+        proxy.rule = lose_some
+
+    share = partitions * each // 5
+    client, worker = start_worker()
+    eventually(lambda: len(worker.reported("committed")) >= share, 5 * DEADLINE_S)
+    client.driver.kill()
+    _, worker = start_worker()
+    eventually(lambda: len(worker.reported("committed")) >= share, 5 * DEADLINE_S)
+    leader.restart()
+    start_worker()
+    leader = cluster.leader()
+    for index in range(partitions):
+        eventually(lambda: leader.value(queue, f"p{index}") == each, 5 * DEADLINE_S)
+        assert leader.payloads(out, f"p{index}") == [[n, n + 1] for n in range(each)]

@@ -1,0 +1,75 @@
+"""The at-least-once loop of the client."""
+
+import pytest
+from harness.driver import Throw
+from harness.proxy import foreign, is_pop, on_first
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.feature("queue.consume")
+
+
+def test_messages_are_handled_in_order_and_the_rest_is_handed_back(sdk, broker, queue):
+    seen = []
+    broker.push(queue, range(5))
+    sdk.consume(queue, lambda message, call: seen.append(message.data), limit=3).run.wait()
+    assert (seen, [message["data"] for message in broker.take(queue)]) == ([0, 1, 2], [3, 4])
+
+
+def test_a_throw_fails_its_message_and_skips_the_rest_of_the_partition(sdk, broker, queue):
+    seen = []
+
+    def handler(message, call):
+        seen.append(message.data)
+        if message.data == 2:
+            raise Throw("declined")
+
+    broker.configure(queue, retryLimit=1, retryDelay=0)
+    broker.push(queue, [1, 2, 3])
+    sdk.consume(queue, handler)
+    eventually(lambda: 3 in seen and not broker.waiting(queue))
+    assert (seen, broker.dead_payloads(queue)) == ([1, 2, 2, 3], [2])
+
+
+def test_a_later_ack_does_not_complete_a_message_that_went_to_on_error(sdk, broker, proxy, queue):
+    handled, errors = [], []
+
+    def handler(message, call):
+        if message.data == 2 and not errors:
+            raise Throw("the bank is away")
+        handled.append(message.data)
+        call.send("ack", client=sdk.name, message=message.id, status="completed")
+
+    broker.push(queue, [1, 2, 3])
+    sdk.consume(queue, handler, on_error=lambda message, call: errors.append(message.data))
+    eventually(lambda: proxy.count("pop") >= 2)
+    assert (handled, errors) == ([1], [2])
+    broker.expire_leases(queue)
+    eventually(lambda: not broker.waiting(queue))
+    assert handled == [1, 2, 3]
+
+
+@pytest.mark.parametrize("status", [404, 502])
+def test_a_consumer_waits_out_an_outage(sdk, broker, proxy, queue, status):
+    seen = []
+    proxy.rule = on_first(is_pop, lambda request: foreign(status), count=4)
+    broker.push(queue, [1])
+    sdk.consume(queue, lambda message, call: seen.append(message.data), limit=1).run.wait()
+    assert seen == [1]
+
+
+def test_a_stopped_consumer_takes_no_later_message(sdk, broker, proxy, queue):
+    """With commitOnDelivery, a pop that stayed behind would lose the message."""
+    broker.configure(queue)
+    consumer = sdk.consume(queue, lambda message, call: None, commitOnDelivery=True)
+    eventually(lambda: proxy.open_pops() and broker.groups(queue))
+    consumer.stop()
+    # Shorter than a long poll, which would end by itself.
+    eventually(lambda: not proxy.open_pops(), deadline_s=15)
+    broker.push(queue, ["later"])
+    assert [message["data"] for message in eventually(lambda: broker.take(queue))] == ["later"]
+
+
+def test_a_handler_can_close_its_client(sdk, broker, queue):
+    broker.push(queue, [1, 2])
+    sdk.consume(queue, lambda message, call: call.send("close", client=sdk.name)).run.wait()
+    assert [message["data"] for message in broker.take(queue)] == [2]
