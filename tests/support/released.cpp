@@ -6,6 +6,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <iostream>
 
 #include <unistd.h>
 
@@ -32,7 +33,8 @@ void run(const std::string& command) {
 }
 
 [[noreturn]] void exit_skipped(const std::string& reason) {
-  WARN("skipped: " << reason);
+  // On one line, which config/scripts/run-ctest reports.
+  std::cout << "skipped: " << reason << '\n';
   constexpr int skipped_status = 77;
   std::exit(skipped_status);
 }

@@ -14,3 +14,7 @@ if(NOT QUEEN_SANITIZE)
   set_tests_properties(clang_tidy PROPERTIES LABELS lint RUN_SERIAL ON COST -1
     SKIP_RETURN_CODE 77 TIMEOUT 3600)
 endif()
+
+add_test(NAME run_ctest COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+  ${CMAKE_CURRENT_SOURCE_DIR}/run_ctest_test.py)
+set_tests_properties(run_ctest PROPERTIES LABELS unit)

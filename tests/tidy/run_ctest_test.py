@@ -1,0 +1,45 @@
+"""config/scripts/run-ctest, on a build directory of three trivial suites."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+RUN_CTEST = Path(__file__).parent / "../../config/scripts/run-ctest"
+SUITES = """
+add_test(passes true)
+add_test(fails false)
+add_test(skips sh -c "echo 'skipped: needs a moon'; exit 77")
+set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
+"""
+
+
+@pytest.fixture
+def run(tmp_path):
+    (tmp_path / "CTestTestfile.cmake").write_text(SUITES)
+
+    def run_suites(pattern, fail_on_skip):
+        environment = {"PATH": os.environ["PATH"], "QUEEN_FAIL_ON_SKIP": fail_on_skip}
+        command = [RUN_CTEST, tmp_path, "-R", pattern]
+        return subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True)
+
+    return run_suites
+
+
+def test_a_skipped_suite_is_named_with_its_reason_before_the_summary(run):
+    output = run("passes|skips", "").stdout
+    assert "Skipped suites:\n  skips: needs a moon\n\n100% tests passed" in output
+
+
+@pytest.mark.parametrize(
+    "pattern, fail_on_skip, succeeds",
+    [
+        ("passes", "1", True),
+        ("passes|skips", "", True),
+        ("passes|skips", "1", False),
+        ("fails|skips", "", False),
+    ],
+)
+def test_a_skip_fails_the_run_only_on_request(run, pattern, fail_on_skip, succeeds):
+    assert (run(pattern, fail_on_skip).returncode == 0) == succeeds
