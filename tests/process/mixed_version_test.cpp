@@ -1,8 +1,11 @@
 // Clusters in which a released version runs beside this build. Without the
-// released binary, ctest reports this file as skipped.
+// released binaries, ctest reports this file as skipped.
 
+#include "persistence/format_level.hpp"
 #include "tests/process/load.hpp"
 #include "tests/support/released.hpp"
+#include "tests/support/script.hpp"
+#include "tests/support/source_dir.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -14,92 +17,160 @@ using namespace queen::test;
 
 namespace {
 
-const char* first_release = "3afc830";
+struct release {
+  std::string commit;
+  int level = 0; // the highest that it supports
+};
 
-api_response raise(broker& node) {
-  return node.connect().call_with_retry("POST", "/api/v1/admin/format",
-                                        R"({"level":2})");
+std::vector<release> releases() {
+  return {{"3afc830", 1}, {"ae4b688", 6}, {"81fff62", 7}};
 }
 
-int level_of(broker& node) {
+constexpr int built_level = queen::newest_level;
+
+api_response raise_level(broker& node, int level) {
+  return node.connect().call_with_retry("POST", "/api/v1/admin/format",
+                                        R"({"level":)" + std::to_string(level) +
+                                          "}");
+}
+
+int reported_level(broker& node) {
   return node.connect()
     .get("/health")
     .json()["raft"]["clusterVersion"]
     .GetInt();
 }
 
-std::string first_line(const broker& node) {
+int stored_level(const broker& node) {
   std::ifstream in{node.directory() + "/data/FORMAT"};
-  std::string line;
-  std::getline(in, line);
-  return line;
+  std::string product;
+  int level = 0;
+  in >> product >> level;
+  return level;
+}
+
+/// Retries until every member has announced that it supports the level.
+void raise_everywhere(cluster& nodes, int level) {
+  api_response raised;
+  bool accepted = eventually([&] {
+    raised = raise_level(nodes.node(2), level);
+    return raised.status == 200;
+  });
+  INFO(raised.body);
+  REQUIRE(accepted);
+  for (int id = 1; id <= nodes.size(); ++id) {
+    CHECK(eventually([&] { return reported_level(nodes.node(id)) == level; }));
+    CHECK(stored_level(nodes.node(id)) == level);
+  }
+}
+
+/// Runs the script's cases that need at most `level`. Successive requests go to
+/// different nodes, and each round starts at another one.
+void use_features(cluster& nodes, const wire_script& script, int level,
+                  int round) {
+  INFO("round " << round);
+  int turn = round;
+  for (auto& feature : script.cases) {
+    if (std::stoi(feature.name) > level)
+      continue;
+    captured_values captured{{"round", "r" + std::to_string(round)}};
+    for (auto& step : feature.exchanges) {
+      int id = turn++ % nodes.size() + 1;
+      auto response = nodes.node(id).connect().call_with_retry(
+        step.method, substitute(step.path, captured),
+        substitute(step.body, captured), step.headers);
+      INFO("line " << step.line << ", node " << id << ": " << response.body);
+      REQUIRE(response.status == step.status);
+      REQUIRE(difference(substitute(step.expected, captured), response.body,
+                         captured) == "");
+    }
+  }
 }
 
 } // namespace
 
 TEST_CASE("a cluster's level can be raised only when every node supports it") {
-  auto released = released_program(first_release);
+  auto old = GENERATE(from_range(releases()));
+  INFO("release " << old.commit);
+  auto released = released_program(old.commit);
   cluster nodes{3, {}, broker::built_program(), [&](int id, broker& node) {
                   if (id == 3)
                     node.run(released);
                 }};
   for (int id : {1, 2}) {
-    auto rejected = raise(nodes.node(id));
+    auto rejected = raise_level(nodes.node(id), old.level + 1);
     INFO(rejected.body);
     CHECK(rejected.status == 409);
     CHECK(rejected.json()["code"] == "cluster_version");
   }
-  CHECK(first_line(nodes.node(1)) == "queen 1");
+  CHECK(stored_level(nodes.node(1)) <= old.level);
   nodes.node(3).terminate();
   nodes.node(3).run(broker::built_program());
   nodes.node(3).start();
-  api_response raised;
-  CHECK(eventually([&] {
-    raised = raise(nodes.node(2));
-    return raised.status == 200;
-  }));
-  INFO(raised.body);
-  for (int id = 1; id <= 3; ++id) {
-    CHECK(eventually([&] { return level_of(nodes.node(id)) == 2; }));
-    CHECK(first_line(nodes.node(id)) == "queen 2");
-  }
+  raise_everywhere(nodes, old.level + 1);
   // The old release refuses to start and changes nothing.
   nodes.node(3).terminate();
   nodes.node(3).run(released);
   auto [status, output] = nodes.node(3).start_expecting_failure();
   INFO(output);
   CHECK(status != 0);
-  CHECK(output.find("newer version") != std::string::npos);
-  CHECK(first_line(nodes.node(3)) == "queen 2");
+  auto advice = old.level == 1 ? "newer version" : "Start queend";
+  CHECK(output.find(advice) != std::string::npos);
+  CHECK(stored_level(nodes.node(3)) == old.level + 1);
   nodes.node(3).run(broker::built_program());
   nodes.node(3).start();
-  CHECK(level_of(nodes.node(3)) == 2);
+  CHECK(reported_level(nodes.node(3)) == old.level + 1);
 }
 
 TEST_CASE("a cluster of a release is upgraded node by node while it serves") {
-  auto program = released_program(first_release);
-  cluster nodes{3, {}, program};
+  auto old = GENERATE(from_range(releases()));
+  INFO("release " << old.commit);
+  auto released = released_program(old.commit);
+  auto script = read_script(source_dir() + "/tests/compatibility/upgrade.txt");
+  // The first release has no levels, and rejects the script's encryption key.
+  auto old_settings =
+    old.level > 1 ? script.environment : broker::environment{};
+  cluster nodes{3, old_settings, released};
+  if (old.level > 1)
+    raise_everywhere(nodes, old.level);
   ledger writes;
   {
     load clients{nodes, writes, 60};
+    int round = 0;
+    // The level stays while any node runs the release, so it can be rolled
+    // back.
     auto restart = [&](int id, const std::string& binary) {
+      use_features(nodes, script, old.level, round++);
       wait_for_acknowledgements(writes, 200);
+      for (int member = 1; member <= nodes.size(); ++member)
+        CHECK(stored_level(nodes.node(member)) == old.level);
       auto& node = nodes.node(id);
       CHECK(node.terminate() == 0);
+      auto settings = node.settings();
+      for (auto& [name, value] : script.environment) {
+        if (binary != released)
+          settings[name] = value;
+        else if (!old_settings.contains(name))
+          settings.erase(name);
+      }
+      node.change(settings);
       node.run(binary);
       node.start();
     };
     auto first = nodes.wait_for_leader();
     restart(first % 3 + 1, broker::built_program());
     restart(first, broker::built_program());
-    // The format level was not raised, so a rollback is possible.
-    restart(first, program);
+    restart(first, released);
     restart((first + 1) % 3 + 1, broker::built_program());
     restart(first, broker::built_program());
+    raise_everywhere(nodes, built_level);
+    use_features(nodes, script, built_level, round);
     wait_for_acknowledgements(writes, 200);
     clients.stop();
     WARN("slowest request during the upgrade: " << clients.slowest() << " ms");
-    if (sanitizer_memory == 1) // sanitizers slow down every request
+    // Sanitizers slow down every request. The bound depends on the machine, so
+    // only one upgrade checks it.
+    if (sanitizer_memory == 1 && old.level == 1)
       CHECK(clients.slowest() < 2000);
   }
   CHECK(writes.unknown() == 0);
