@@ -148,7 +148,8 @@ result<void> log::write_batch(std::span<const log_append> records,
       note(r);
   }
   auto start = position_ - begun_block_.size();
-  ENSURE(start % unbuffered_block == 0);
+  // Of the durable bytes, only those in `begun_block_` are written again.
+  ENSURE(start % unbuffered_block == 0 && start >= segment_header_bytes);
   auto size = buffer_.size() - lead;
   auto whole = size - size % unbuffered_block;
   begun_block_.assign(buffer_, lead + whole);

@@ -3,6 +3,7 @@
 #include "config/ensure.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::persistence {
 
@@ -68,6 +69,8 @@ public:
 
   result<uint64_t> size() override { return uint64_t{what_->now.size()}; }
 
+  void on_renamed(const std::string& path) override { path_ = path; }
+
 private:
   simulated_disk& disk_;
   std::shared_ptr<inode> what_;
@@ -115,6 +118,20 @@ result<void> simulated_disk::rename(const std::string& from,
     return error{errc::io_failed, "rename " + from + ": no such file"};
   if (auto may = step("rename", from); !may)
     return may;
+  if (there->second->directory) {
+    // Durable at once, with whatever is durable below it.
+    const auto moved = [&](const std::string& path) {
+      return path == from || path.starts_with(from + "/")
+               ? to + path.substr(from.size())
+               : path;
+    };
+    for (auto* all : {&now_, &durable_})
+      for (const auto& [path, node] : std::exchange(*all, {}))
+        all->emplace(moved(path), node);
+    for (auto& change : unsynced_names_)
+      change.path = moved(change.path);
+    return {};
+  }
   auto what = there->second;
   now_.erase(there);
   now_[to] = what;

@@ -16,9 +16,9 @@ const std::string first_segment = "/log/" + segment_name(1);
 
 std::unique_ptr<persistence::log> open_log(disk& storage) {
   static uint64_t boots = 0;
-  auto opened =
-    persistence::log::open(storage, "/log", {32768, 2, ++boots},
-                           [](log_append) { return result<void>{}; });
+  auto opened = persistence::log::open(
+    storage, "/log", {.segment_bytes = 32768, .incarnation_seed = ++boots},
+    [](log_append) { return result<void>{}; });
   REQUIRE(opened);
   return std::move(*opened);
 }

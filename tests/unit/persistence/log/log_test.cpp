@@ -16,7 +16,7 @@ using namespace queen::persistence;
 namespace {
 
 constexpr const char* directory = "/log";
-const log_options small{32768, 2, 7};
+const log_options small{.segment_bytes = 32768};
 
 log_append entry(uint32_t group, uint64_t index, std::string text) {
   log_append out;
@@ -332,6 +332,108 @@ TEST_CASE("a log that finds no file for its next segment can go on later") {
   REQUIRE(again.log);
   CHECK(again.records.back() ==
         text_of(entry(1, last, std::string(9000, 'y'))));
+}
+
+namespace {
+
+/// Has a size, of which the log's files and `other_bytes` are in use.
+struct bounded_disk : simulated_disk {
+  explicit bounded_disk(uint64_t size) : total(size) {}
+
+  result<disk_space> space(const std::string&) override {
+    uint64_t used = other_bytes;
+    for (const auto& name : files(""))
+      used += bytes(std::string{directory} + "/" + name)->size();
+    return disk_space{used, total - std::min(total, used)};
+  }
+  std::vector<std::string> files(std::string_view prefix) {
+    auto names = *list(directory);
+    std::erase_if(names, [&](auto& name) { return !name.starts_with(prefix); });
+    return names;
+  }
+
+  uint64_t total;
+  uint64_t other_bytes = 0;
+};
+
+log_options with_limit(uint64_t segment_bytes) {
+  log_options options;
+  options.segment_bytes = segment_bytes;
+  options.disk_high_percent = 80;
+  return options;
+}
+
+} // namespace
+
+TEST_CASE("above the disk limit, spares are removed and none is made") {
+  constexpr uint64_t segment = 32768;
+  bounded_disk disk{100 * segment};
+  auto log = open(disk, directory, with_limit(segment)).log;
+  uint64_t last = 0;
+  auto grow_to = [&](uint64_t segments) {
+    while (log->segments() < segments)
+      REQUIRE(append(*log, entry(1, ++last, std::string(9000, 'x'))));
+  };
+  grow_to(3);
+  REQUIRE(log->release(1, last - 1));
+  REQUIRE(disk.files("spare-").size() == 2);
+
+  disk.other_bytes = 90 * segment;
+  log->adjust_reserve();
+  CHECK(disk.files("spare-").empty());
+  CHECK_FALSE(log->wants_spare());
+  grow_to(3);
+  REQUIRE(log->release(1, last - 1));
+  REQUIRE(log->prepare_spare());
+  CHECK(disk.files("").size() == 1);
+
+  disk.other_bytes = 0;
+  log->adjust_reserve();
+  REQUIRE(log->prepare_spare());
+  CHECK(disk.files("spare-").size() == 1);
+  CHECK(open(disk).records.size() == 1);
+}
+
+TEST_CASE("no spare is made that would take the disk to its limit") {
+  constexpr uint64_t segment = 32768;
+  bounded_disk disk{100 * segment};
+  disk.other_bytes = GENERATE(77, 78) * segment;
+  auto log = open(disk, directory, with_limit(segment)).log;
+  REQUIRE(log->prepare_spare());
+  CHECK(disk.files("spare-").size() ==
+        (disk.other_bytes == 77 * segment ? 1 : 0));
+}
+
+TEST_CASE("without space for a whole segment, the log takes small ones") {
+  bounded_disk disk{70 << 20};
+  auto log = open(disk, directory, with_limit(64 << 20)).log;
+  CHECK(log->bytes() == 4 << 20);
+  for (uint64_t index = 1; index <= 2; ++index)
+    REQUIRE(append(*log, entry(1, index, std::string(3 << 20, 'x'))));
+  CHECK(log->bytes() == 8 << 20);
+  CHECK(open(disk).records.size() == 2);
+}
+
+TEST_CASE("the spares of a closed log are removed, and nothing else") {
+  bounded_disk disk{1 << 30};
+  CHECK(persistence::log::remove_spares(disk, directory));
+  auto log = open(disk).log;
+  REQUIRE(append(*log, entry(1, 1, "one")));
+  REQUIRE(log->prepare_spare());
+  REQUIRE(disk.create("/log/notes", buffering::system));
+  log.reset();
+  disk.set_full(true);
+  REQUIRE(persistence::log::remove_spares(disk, directory));
+  CHECK(disk.files("") == std::vector<std::string>{"notes", segment_name(1)});
+}
+
+TEST_CASE("a failed write names the segment, not the file's former name") {
+  simulated_disk disk;
+  auto log = open(disk).log;
+  disk.fail_from(disk.operations());
+  const auto failed = append(*log, entry(1, 1, "one"));
+  REQUIRE_FALSE(failed);
+  CHECK_THAT(failed.reason().detail, Catch::Contains(segment_name(1)));
 }
 
 TEST_CASE("a crash at any operation loses nothing that was acknowledged") {

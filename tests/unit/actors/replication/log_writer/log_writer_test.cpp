@@ -27,8 +27,9 @@ persistence::log_append entry(uint64_t index) {
 // A log with a writer on it, in steps.
 struct written_log {
   persistence::simulated_disk disk;
-  result<std::unique_ptr<persistence::log>> log = persistence::log::open(
-    disk, "/log", {32768, 2, 7, false}, [](auto) { return result<void>{}; });
+  result<std::unique_ptr<persistence::log>> log =
+    persistence::log::open(disk, "/log", {.segment_bytes = 32768},
+                           [](auto) { return result<void>{}; });
   caf::actor_system_config config;
   caf::actor_system system{
     config.set("scheduler.policy", caf::atom("testing"))};
@@ -96,7 +97,7 @@ TEST_CASE("records wait while there is no file for them, and none is lost") {
   one.steps.run();
   CHECK(durable == 2);
   std::vector<uint64_t> found;
-  REQUIRE(persistence::log::open(one.disk, "/log", {32768, 2, 9, false},
+  REQUIRE(persistence::log::open(one.disk, "/log", {.segment_bytes = 32768},
                                  [&](const persistence::log_append& a) {
                                    found.push_back(a.index);
                                    return result<void>{};
