@@ -38,8 +38,9 @@ groups:
     annotations:
       summary: "{{ $labels.instance }}: disk limit reached; pushes are rejected"
       description: >-
-        Disk usage is above QUEEN_RAFT_DISK_HIGH_PCT. Writes that add data get status 507; acks and
-        deletions still work. Free space, delete unused queues, or enable retention.
+        Disk usage is above QUEEN_RAFT_DISK_HIGH_PCT. On this node, writes that add data get status 507;
+        acks and deletions still work. It hands its leaderships to a node with space, but keeps storing what
+        that node accepts. Enlarge the disk, delete unused queues, or enable retention.
 
   - alert: QueenDiskSoonFull
     expr: >-
@@ -143,7 +144,8 @@ groups:
       summary: "{{ $labels.instance }}: p99 log fsync latency is {{ $value | humanizeDuration }}"
       description: >-
         Every write waits for an fsync on a majority of the nodes. An SSD takes 1 to 10 ms; clients notice
-        100 ms. The disk may be failing, shared, or throttled by the provider.
+        100 ms. The disk may be failing, shared, or throttled by the provider. While queen_raft_disk_slow
+        is 1, the node hands its leaderships to a faster one.
 
   - alert: QueenClusterClockOffset
     expr: max by (job, group) (abs(queen_cluster_clock_offset_seconds)) > 1
