@@ -97,8 +97,6 @@ test("the loss of the quorum is reported above the page, which recovers by itsel
 
 test("leadership is transferred from the cluster page", async () => {
   await waitUntilLeader(nodes[0]);
-  const membership = () => nodes[0].get("api/v1/raft/members");
-  const initialTerm = (await membership()).term;
   await navigate(page, "#/cluster");
   await refreshUntil(page, nodeRow(/^Node 2.*follower/));
   await (await refreshUntil(page, nodeRow(/^Node 1.*leader/))).click();
@@ -108,11 +106,9 @@ test("leadership is transferred from the cluster page", async () => {
     confirm: "Transfer leadership",
     outcome: "Leadership transfer started.",
   });
-  // The preferred leader takes over again after some seconds, two terms later.
-  await eventually(async () => {
-    const { leaderId, term } = await membership();
-    assert.ok(leaderId === 2 || term >= initialTerm + 2);
-  });
+  await waitUntilLeader(nodes[1]);
+  // The transfer stands for a minute, and the next tests need node 1 to lead.
+  await eventually(() => nodes[1].post("api/v1/admin/groups/0/transfer", { to: 1 }));
 });
 
 test("a backup is made from the page while the cluster is under load", async () => {
