@@ -3,6 +3,7 @@
 #pragma once
 
 #include "config/error.hpp"
+#include "persistence/store/background_errors.hpp"
 #include "persistence/store/blob_collection.hpp"
 #include "persistence/store/shared_resources.hpp"
 #include "persistence/store/space_reclaimer.hpp"
@@ -18,7 +19,8 @@ namespace queen::persistence {
 class rocks_database {
 public:
   rocks_database(std::unique_ptr<rocksdb::DB> db, std::string directory,
-                 std::shared_ptr<blob_collector> blobs);
+                 std::shared_ptr<blob_collector> blobs,
+                 std::shared_ptr<background_errors> errors);
   ~rocks_database();
   rocks_database(const rocks_database&) = delete;
   rocks_database& operator=(const rocks_database&) = delete;
@@ -26,27 +28,39 @@ public:
   rocksdb::DB* operator->() const { return db_.get(); }
   rocksdb::DB* get() const { return db_.get(); }
   void reclaim(const erased_range& erased) { reclaimer_.request(erased); }
-  void replaced() { replaced_ = true; }
+  /// Only for a store whose successor is durable and has opened, or a trial.
+  void discard_on_close() { discarded_ = true; }
+  background_errors& errors() const { return *errors_; }
 
   /// The error names the directory and, where RocksDB knows it, the file:
-  /// damaged when one is missing or fails its checksum, else io_failed.
+  /// damaged when one is missing or fails its checksum, recovery_needed when
+  /// intact files are not those of a store, else io_failed.
   result<void> outcome(const rocksdb::Status& status) const {
     return status.ok() ? result<void>{} : failure(status);
   }
+  /// The error of a read in [lower, upper) that RocksDB did not report. Reads
+  /// the tables of that range to name the file.
+  error unreported_failure(std::string_view lower,
+                           std::string_view upper) const;
 
 private:
   error failure(const rocksdb::Status& status) const;
+  bool is_live(const std::string& table_name) const;
 
   std::unique_ptr<rocksdb::DB> db_;
   const std::string directory_;
   const std::shared_ptr<blob_collector> blobs_;
+  const std::shared_ptr<background_errors> errors_;
   space_reclaimer reclaimer_{*db_};
-  std::atomic<bool> replaced_{false};
+  std::atomic<bool> discarded_{false};
 };
+
+enum class compactions : uint8_t { enabled, disabled };
 
 /// Errors: as open_rocks_store.
 result<std::shared_ptr<rocks_database>>
 open_rocks_database(const std::string& directory,
-                    const shared_resources& shared);
+                    const shared_resources& shared,
+                    compactions mode = compactions::enabled);
 
 } // namespace queen::persistence

@@ -1,5 +1,7 @@
 #include "persistence/store/rocks_keys.hpp"
 
+#include "persistence/store/rocks_read_check.hpp"
+
 #include <rocksdb/utilities/debug.h>
 
 namespace queen::persistence {
@@ -45,9 +47,10 @@ std::optional<std::vector<stored_key>> list_rocks_keys(rocksdb::DB& db,
   for (bool bounded = true; keys.size() < limit;) {
     const size_t count = bounded ? limit - keys.size() : 1;
     const auto last = bounded ? rocksdb::Slice{upper} : rocksdb::Slice{};
+    const rocks_read_check reads;
     const auto status =
       rocksdb::GetAllKeyVersions(&db, from, last, count, &versions);
-    if (!status.ok() || (!bounded && versions.empty()))
+    if (!status.ok() || reads.failed() || (!bounded && versions.empty()))
       return std::nullopt;
     for (const auto& version : versions) {
       if (!upper.empty() && version.user_key >= upper)

@@ -1,5 +1,6 @@
 #include "persistence/store/rocks_manifest.hpp"
 
+#include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
 
 #include <fmt/format.h>
@@ -20,6 +21,9 @@ constexpr size_t manifest_block_bytes = 32 << 10;
 constexpr size_t manifest_header_bytes = 7;
 constexpr size_t manifest_type_offset = 6;
 constexpr uint32_t manifest_checksum_mask = 0xa282ead8;
+constexpr char manifest_type_max = 4; // the last fragment of a record
+// A disk writes this much atomically.
+constexpr size_t manifest_sector_bytes = 512;
 
 uint32_t little_endian_number(std::string_view bytes) {
   uint32_t value = 0;
@@ -43,9 +47,26 @@ bool is_intact_record(std::string_view record, size_t length) {
          little_endian_number(record.substr(0, 4));
 }
 
-/// A record that extends past the end of the file is a torn write, unless it is
-/// intact with one bit less in its length.
-bool is_torn_record(std::string_view record, size_t length) {
+size_t payload_bytes(std::string_view record) {
+  return little_endian_number(record.substr(4, 2));
+}
+
+bool is_blank(std::string_view bytes) {
+  return bytes.find_first_not_of('\0') == bytes.npos;
+}
+
+/// From `position` to the end of its block.
+std::string_view rest_of_block(std::string_view manifest, size_t position) {
+  return manifest.substr(position, manifest_block_bytes -
+                                     position % manifest_block_bytes);
+}
+
+/// Whether the file ends inside `record`. It does not if the record is intact
+/// with one bit less in its length.
+bool is_short_record(std::string_view record) {
+  if (record.size() < manifest_header_bytes)
+    return true;
+  const auto length = payload_bytes(record);
   if (manifest_header_bytes + length <= record.size())
     return false;
   for (size_t bit = 1; bit <= length; bit <<= 1)
@@ -54,51 +75,100 @@ bool is_torn_record(std::string_view record, size_t length) {
   return true;
 }
 
-/// The position of the first corrupt record.
-std::optional<size_t> find_corrupt_record(std::string_view manifest) {
-  for (size_t block = 0; block < manifest.size();
-       block += manifest_block_bytes) {
-    auto rest = manifest.substr(block, manifest_block_bytes);
-    const auto block_end = block + rest.size();
-    while (rest.size() >= manifest_header_bytes) {
-      const size_t length = little_endian_number(rest.substr(4, 2));
-      if (length == 0 && rest[manifest_type_offset] == 0)
-        break; // allocated, but not written before a power loss
-      if (is_intact_record(rest, length))
-        rest.remove_prefix(manifest_header_bytes + length);
-      else if (block_end == manifest.size() && is_torn_record(rest, length))
-        break;
-      else
-        return block_end - rest.size();
-    }
+bool starts_with_record(std::string_view bytes) {
+  return bytes.size() >= manifest_header_bytes &&
+         bytes[manifest_type_offset] > 0 &&
+         bytes[manifest_type_offset] <= manifest_type_max &&
+         is_intact_record(bytes, payload_bytes(bytes));
+}
+
+/// Classifies the bad record at `position`.
+manifest_tail::kind classify_tail(std::string_view manifest, size_t position) {
+  const auto tail = manifest.substr(position);
+  if (is_blank(tail) ||
+      (rest_of_block(manifest, position).size() == tail.size() &&
+       is_short_record(tail)))
+    return manifest_tail::kind::unfinished;
+  auto next = position + 1;
+  while (next < manifest.size() &&
+         !starts_with_record(rest_of_block(manifest, next)))
+    ++next;
+  if (next == manifest.size())
+    return manifest_tail::kind::torn;
+  // One write may hold several records, and lose any of its sectors.
+  for (auto from = position; from < next;) {
+    const auto bytes = manifest_sector_bytes - from % manifest_sector_bytes;
+    if (is_blank(manifest.substr(from, bytes)))
+      return manifest_tail::kind::torn;
+    from += bytes;
   }
-  return std::nullopt;
+  return manifest_tail::kind::corrupt;
 }
 
 } // namespace
 
-result<void> check_rocks_manifest(const std::string& directory) {
+std::optional<manifest_tail> find_manifest_tail(std::string_view manifest) {
+  for (size_t position = 0; position < manifest.size();) {
+    const auto rest = rest_of_block(manifest, position);
+    if (const auto space =
+          manifest_block_bytes - position % manifest_block_bytes;
+        space < manifest_header_bytes)
+      position += space; // padding
+    else if (starts_with_record(rest))
+      position += manifest_header_bytes + payload_bytes(rest);
+    else
+      return manifest_tail{classify_tail(manifest, position), position};
+  }
+  return std::nullopt;
+}
+
+result<std::optional<manifest_tail>>
+read_manifest_tail(const std::string& directory) {
+  const std::optional<manifest_tail> none;
   if (std::error_code failed;
       !std::filesystem::exists(directory, failed) && !failed)
-    return {}; // a new store
+    return none; // a new store
   posix_disk files;
   const auto current = TRY(read_file(files, directory, "CURRENT"));
   if (!current || !current->starts_with("MANIFEST-"))
-    return {};
+    return none;
   const auto name = current->substr(0, current->find('\n'));
-  const auto path = directory + "/" + name;
   const auto manifest = read_file(files, directory, name);
-  if (std::error_code failed; !std::filesystem::exists(path, failed) && !failed)
-    return {}; // an open store may have just replaced it
+  if (std::error_code failed;
+      !std::filesystem::exists(directory + "/" + name, failed) && !failed)
+    return none; // an open store may have just replaced it
   if (!manifest)
     return manifest.reason();
-  if (!*manifest)
-    return {};
-  if (const auto position = find_corrupt_record(**manifest))
-    return error{errc::damaged,
-                 fmt::format("{} at byte {}: a record fails its checksum", path,
-                             *position)};
+  auto tail = *manifest ? find_manifest_tail(**manifest) : none;
+  if (tail)
+    tail->file_name = name;
+  return tail;
+}
+
+std::string describe(const std::string& directory, const manifest_tail& tail) {
+  return fmt::format(
+    "{}/{} at byte {}: a record {}", directory, tail.file_name, tail.position,
+    tail.type == manifest_tail::kind::unfinished ? "is incomplete"
+                                                 : "fails its checksum");
+}
+
+result<void> check_rocks_manifest(const std::string& directory) {
+  const auto tail = TRY(read_manifest_tail(directory));
+  if (tail && tail->type != manifest_tail::kind::unfinished)
+    return error{errc::damaged, describe(directory, *tail)};
   return {};
+}
+
+result<void> cut_manifest(const std::string& directory,
+                          const manifest_tail& tail) {
+  ENSURE(tail.type != manifest_tail::kind::corrupt);
+  const auto path = directory + "/" + tail.file_name;
+  std::error_code failed;
+  std::filesystem::resize_file(path, tail.position, failed);
+  if (failed)
+    return error{errc::io_failed, "truncate " + path + ": " + failed.message()};
+  const auto manifest = TRY(posix_disk{}.open(path, buffering::system));
+  return manifest->sync();
 }
 
 } // namespace queen::persistence

@@ -1,6 +1,7 @@
 #include "persistence/store/rocks_options.hpp"
 
 #include "persistence/store/rocks_files.hpp"
+#include "persistence/store/rocks_read_check.hpp"
 #include "persistence/store/space_reclaimer.hpp"
 
 #include <rocksdb/convenience.h>
@@ -97,6 +98,7 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.create_if_missing = true;
   options.env = rocks_files();
   options.paranoid_checks = true;
+  options.statistics = rocks_read_counters();
   // A checksum of the whole table file: verify() finds a flip in any byte of
   // it, those between the blocks too.
   options.file_checksum_gen_factory =

@@ -7,16 +7,18 @@
 #include "persistence/store/rocks_database.hpp"
 #include "persistence/store/rocks_keys.hpp"
 #include "persistence/store/rocks_manifest.hpp"
+#include "persistence/store/rocks_read_check.hpp"
 #include "persistence/store/rocks_scrub.hpp"
+#include "persistence/store/rocks_trial.hpp"
+#include "persistence/store/store_generations.hpp"
 
 #include <rocksdb/db.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/write_batch.h>
 
-#include <charconv>
 #include <filesystem>
-#include <map>
+#include <future>
 #include <mutex>
 #include <system_error>
 
@@ -69,27 +71,42 @@ public:
     options.iterate_lower_bound = &lower_slice_;
     if (!upper_.empty())
       options.iterate_upper_bound = &upper_slice_;
-    iterator_.reset((*of_)->NewIterator(options));
+    checked([&] { iterator_.reset((*of_)->NewIterator(options)); });
   }
 
-  void seek(std::string_view key) override { iterator_->Seek(slice(key)); }
-  void seek_for_prev(std::string_view key) override {
-    iterator_->SeekForPrev(slice(key));
+  void seek(std::string_view key) override {
+    checked([&] { iterator_->Seek(slice(key)); });
   }
-  void next() override { iterator_->Next(); }
-  void prev() override { iterator_->Prev(); }
+  void seek_for_prev(std::string_view key) override {
+    checked([&] { iterator_->SeekForPrev(slice(key)); });
+  }
+  void next() override {
+    checked([&] { iterator_->Next(); });
+  }
+  void prev() override {
+    checked([&] { iterator_->Prev(); });
+  }
   bool valid() const override {
     read_cancellation::check();
-    if (iterator_->Valid())
+    if (iterator_->Valid() && !read_failed_)
       return true;
     if (const auto status = iterator_->status(); !status.ok())
       owner_.fail_read(of_->outcome(status).reason());
+    if (read_failed_)
+      owner_.fail_read(of_->unreported_failure(lower_, upper_));
     return false;
   }
   std::string_view key() const override { return view(iterator_->key()); }
   std::string_view value() const override { return view(iterator_->value()); }
 
 private:
+  template <class Step>
+  void checked(Step step) {
+    const rocks_read_check reads;
+    step();
+    read_failed_ = read_failed_ || reads.failed();
+  }
+
   const store& owner_;
   const std::shared_ptr<const rocks_database> of_; // outlives the iterator
   // The iterator keeps pointers to the slices, the slices to the strings.
@@ -98,37 +115,33 @@ private:
   const rocksdb::Slice lower_slice_;
   const rocksdb::Slice upper_slice_;
   std::unique_ptr<rocksdb::Iterator> iterator_;
+  bool read_failed_ = false;
 };
-
-/// The directories of one store, by how often it had been replaced.
-std::map<uint64_t, std::string> generations_of(const std::string& name) {
-  std::map<uint64_t, std::string> found;
-  const auto begin = fs::path{name}.filename().string() + ".";
-  std::error_code failed;
-  if (fs::exists(name, failed))
-    found.emplace(0, name);
-  for (const auto& entry :
-       fs::directory_iterator{fs::absolute(name).parent_path(), failed}) {
-    const auto other = entry.path().filename().string();
-    uint64_t number = 0;
-    const auto* last = other.data() + other.size();
-    if (other.starts_with(begin))
-      if (const auto [end, why] =
-            std::from_chars(other.data() + begin.size(), last, number);
-          why == std::errc{} && end == last)
-        found.emplace(number, name + "." + std::to_string(number));
-  }
-  return found;
-}
 
 class rocks_store final : public store, public range_sizes, public scrubbable {
 public:
-  rocks_store(std::shared_ptr<rocks_database> now, std::string name,
-              uint64_t generation, shared_resources shared)
-    : name_(std::move(name)), shared_(std::move(shared)),
-      generation_(generation), now_(std::move(now)) {
+  /// With a `tail`, the database is a trial.
+  rocks_store(std::shared_ptr<rocks_database> now,
+              store_generations generations, std::optional<manifest_tail> tail,
+              shared_resources shared)
+    : shared_(std::move(shared)), generations_(std::move(generations)),
+      tail_(std::move(tail)), now_(std::move(now)) {
     write_options_.disableWAL = true;
   }
+
+  ~rocks_store() override {
+    // A report may replace the database, and the next one may fail too.
+    for (;;) {
+      now()->errors().set_handler(nullptr);
+      std::vector<std::future<void>> running; // awaited after the unlock
+      const std::lock_guard lock{guard_};
+      running.swap(reports_);
+      if (running.empty())
+        break;
+    }
+  }
+  rocks_store(const rocks_store&) = delete;
+  rocks_store& operator=(const rocks_store&) = delete;
 
   uint64_t estimate(std::string_view lower,
                     std::string_view upper) const override {
@@ -147,6 +160,7 @@ public:
   }
 
   result<void> write(write_batch& batch) override {
+    ENSURE(!tail_); // a trial would lose the write
     // Or each comparison of two keys is counted, for whom nobody asks.
     rocksdb::SetPerfLevel(rocksdb::kDisable);
     // Every batch comes from new_batch(), so the kind is known.
@@ -213,6 +227,26 @@ public:
     return reported(db->outcome((*db)->Flush(options)));
   }
 
+  result<std::optional<std::string>>
+  confirm_recovery(bool log_covers) override {
+    std::optional<std::string> notice;
+    if (tail_) {
+      const auto directory = generations_.newest();
+      const auto fault = describe(directory, *tail_);
+      // The log releases entries only once the store's write is durable, so it
+      // still has those of a write that never finished.
+      if (!log_covers && tail_->type != manifest_tail::kind::unfinished)
+        return error{errc::damaged, fault + ", and the log may no longer "
+                                            "contain the entries before it"};
+      TRY(cut_manifest(directory, *tail_));
+      use(TRY(open_rocks_database(directory, shared_)));
+      tail_.reset();
+      notice = "a torn write was cut, and is replayed from the log: " + fault;
+    }
+    generations_.remove_replaced();
+    return notice;
+  }
+
   result<void> verify() override {
     const auto db = now();
     TRY(reported(check_rocks_manifest((*db)->GetName())));
@@ -228,8 +262,9 @@ public:
   }
 
   void on_read_failure(read_failure_handler handler) override {
-    on_corruption_ = handler;
+    on_failure_ = handler;
     store::on_read_failure(std::move(handler));
+    watch_background(now());
   }
 
   result<void> checkpoint(const std::string& directory) override {
@@ -249,7 +284,8 @@ public:
     std::error_code failed;
     if (!fs::exists(fs::path{directory} / "CURRENT", failed))
       return error{errc::io_failed, directory + ": no snapshot found"};
-    const auto next = name_ + "." + std::to_string(generation_ + 1);
+    ENSURE(!tail_);
+    const auto next = generations_.next();
     // This rename is the change: the next open takes the highest number.
     TRY(move(directory, next));
     auto opened = open_rocks_database(next, shared_);
@@ -257,10 +293,8 @@ public:
       TRY(move(next, directory));
       return opened.reason();
     }
-    ++generation_;
-    now()->replaced();
-    const std::lock_guard lock{guard_};
-    now_.swap(*opened);
+    generations_.advance();
+    use(std::move(*opened));
     return {};
   }
 
@@ -279,9 +313,36 @@ public:
 private:
   /// Corruption that a compaction read shows as an error of the next write.
   result<void> reported(result<void> outcome) const {
-    if (!outcome && outcome.reason().code == errc::damaged && on_corruption_)
-      on_corruption_(outcome.reason());
+    if (!outcome && outcome.reason().code == errc::damaged && on_failure_)
+      on_failure_(outcome.reason());
     return outcome;
+  }
+
+  /// Switches to `next`. The previous database goes with its last reader.
+  void use(std::shared_ptr<rocks_database> next) {
+    const auto previous = now();
+    previous->errors().set_handler(nullptr);
+    previous->discard_on_close();
+    {
+      const std::lock_guard lock{guard_};
+      now_ = next;
+    }
+    watch_background(next);
+  }
+
+  /// The handler gets a thread of its own, because it may close the database,
+  /// which waits for RocksDB's threads.
+  void watch_background(const std::shared_ptr<rocks_database>& db) {
+    if (!on_failure_)
+      return;
+    db->errors().set_handler([this, failed = std::weak_ptr{db}](
+                               const rocksdb::Status& status) {
+      const std::lock_guard lock{guard_};
+      reports_.push_back(std::async(std::launch::async, [this, failed, status] {
+        if (const auto live = now(); live == failed.lock())
+          on_failure_(live->outcome(status).reason());
+      }));
+    });
   }
 
   std::shared_ptr<rocks_database> now() const {
@@ -297,36 +358,41 @@ private:
     return {};
   }
 
-  const std::string name_;
   const shared_resources shared_;
-  read_failure_handler on_corruption_;
+  read_failure_handler on_failure_;
   rocksdb::WriteOptions write_options_;
-  uint64_t generation_; // the writer's
+  store_generations generations_;     // the writer's
+  std::optional<manifest_tail> tail_; // until the recovery is confirmed
   mutable std::mutex guard_;
   std::shared_ptr<rocks_database> now_;
+  std::vector<std::future<void>> reports_; // at most one for each database
 };
 
 } // namespace
 
-result<std::unique_ptr<store>>
-open_rocks_store(const std::string& directory, const shared_resources& shared) {
-  auto generations = generations_of(directory);
-  if (generations.empty())
-    generations.emplace(0, directory);
-  const auto [generation, newest] = *generations.rbegin();
+result<std::unique_ptr<store>> open_rocks_store(const std::string& directory,
+                                                const shared_resources& shared,
+                                                store_recovery recovery) {
+  auto generations = TRY(store_generations::find(directory));
+  const auto newest = generations.newest();
   // Also makes durable that the newest took its place, before the one that it
   // replaced goes.
   if (auto made = posix_disk{}.make_directory(newest); !made)
     return error{errc::io_failed,
                  "store " + directory + ": " + made.reason().detail};
-  auto opened = TRY(open_rocks_database(newest, shared));
-  // Replaced stores whose last reader did not live to remove them.
-  generations.erase(generation);
-  std::error_code failed;
-  for (const auto& [number, old] : generations)
-    fs::remove_all(old, failed);
+  std::optional<manifest_tail> tail;
+  if (recovery == store_recovery::from_log) {
+    TRY(remove_trial(newest));
+    tail = TRY(read_manifest_tail(newest));
+    if (tail && tail->type == manifest_tail::kind::corrupt)
+      return error{errc::damaged, describe(newest, *tail)};
+  }
+  auto opened = TRY(tail ? open_trial(newest, *tail, shared)
+                         : open_rocks_database(newest, shared));
+  if (recovery == store_recovery::none)
+    generations.remove_replaced();
   return std::unique_ptr<store>{std::make_unique<rocks_store>(
-    std::move(opened), directory, generation, shared)};
+    std::move(opened), std::move(generations), std::move(tail), shared)};
 }
 
 } // namespace queen::persistence

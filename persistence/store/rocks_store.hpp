@@ -18,12 +18,22 @@
 
 namespace queen::persistence {
 
+/// What can make up for writes that a store has lost.
+enum class store_recovery : uint8_t {
+  none,
+  /// The caller replays the Raft log, and then calls `confirm_recovery`. Until
+  /// then, a torn write and replaced stores stay on the disk.
+  from_log
+};
+
 /// Opens the store in `directory`, creating both when they do not exist.
 /// Closing it (the destructor) flushes what was written.
 /// Errors: damaged when a file of the store is missing or fails its checksum;
-/// io_failed when the file system refuses. Both name the directory and, where
+/// recovery_needed when the directory holds something else than a store;
+/// io_failed when the file system refuses. All name the directory and, where
 /// RocksDB knows it, the file.
-result<std::unique_ptr<store>> open_rocks_store(const std::string& directory,
-                                                const shared_resources& shared);
+result<std::unique_ptr<store>>
+open_rocks_store(const std::string& directory, const shared_resources& shared,
+                 store_recovery recovery = store_recovery::none);
 
 } // namespace queen::persistence
