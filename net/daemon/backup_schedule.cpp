@@ -61,34 +61,40 @@ domain::time_us backup_schedule::next_after(domain::time_us time) const {
   return cron_.next(time, absl::UTCTimeZone()).value_or(INT64_MAX);
 }
 
-domain::time_us backup_schedule::last_success(const catalog& backups,
+bool backup_schedule::owns(const persistence::catalog_entry& backup,
+                           const std::string& cluster,
+                           const persistence::backup_records& records) const {
+  return time_in(backup.name) && backup.owner && backup.owner->node == node_ &&
+         !is_foreign(backup, cluster, records);
+}
+
+domain::time_us backup_schedule::last_success(const catalog& own,
                                               domain::time_us now) const {
   domain::time_us newest = 0;
-  for (const auto& backup : backups)
+  for (const auto& backup : own)
     if (auto time = time_in(backup.name);
         time && *time <= now && backup.manifest)
       newest = std::max(newest, *time);
   return newest;
 }
 
-std::vector<std::string>
-backup_schedule::expired(const catalog& backups,
-                         const std::string& newest) const {
-  std::vector<std::string> complete, out;
-  for (const auto& backup : backups) {
-    if (backup.name == newest || !time_in(backup.name))
-      continue;
-    if (backup.manifest)
-      complete.push_back(backup.name);
-    else if (backup.manifest.reason().code == errc::damaged)
-      out.push_back(backup.name); // any other error may hide a good backup
-  }
-  // Names sort by time. `newest` is kept whatever the other names say, because
-  // the clock may once have been ahead.
-  std::sort(complete.begin(), complete.end());
-  complete.resize(complete.size() - std::min(complete.size(), keep_ - 1));
-  out.insert(out.end(), complete.begin(), complete.end());
-  return out;
+backup_schedule::catalog backup_schedule::expired(
+  const catalog& own, const std::string& newest,
+  const std::function<bool(const persistence::catalog_entry&)>& is_intact)
+  const {
+  // `newest` is kept whatever the other names say, because the clock may once
+  // have been ahead.
+  catalog older;
+  for (const auto& backup : own)
+    if (backup.name != newest && backup.manifest)
+      older.push_back(backup);
+  if (older.size() < keep_)
+    return {};
+  std::sort(older.begin(), older.end(), // names sort by time
+            [](const auto& a, const auto& b) { return a.name < b.name; });
+  for (size_t kept = 1; kept < keep_ && !older.empty(); older.pop_back())
+    kept += is_intact(older.back()) ? 1 : 0;
+  return older;
 }
 
 int64_t backup_schedule::retry_delay_us(unsigned failures) {

@@ -2,11 +2,13 @@
 
 #include "actors/node/backup/backup_actor.hpp"
 #include "persistence/backup/location.hpp"
+#include "persistence/directory_format.hpp"
 #include "persistence/disk/posix_reader.hpp"
 
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::net {
 
@@ -27,55 +29,101 @@ backup_scheduler::backup_scheduler(backup_schedule schedule,
                                    std::shared_ptr<maintenance_status> status)
   : schedule_(std::move(schedule)), data_directory_(settings.directory),
     disk_high_percent_(static_cast<unsigned>(settings.disk_high_percent)),
-    disk_(disk), status_(std::move(status)) {
-  const auto now = status_->now();
-  const auto created = disk_.make_directory(schedule_.directory());
-  const auto backups =
-    created ? persistence::list_backups(disk_, schedule_.directory())
-            : created.reason();
+    status_(std::move(status)), folder_(schedule_, disk, data_directory_),
+    next_attempt_(schedule_.next_after(status_->now())) {
+  const auto read = read_directory(disk);
   // An unusable backup disk must not keep the node from serving.
-  if (!backups)
-    spdlog::warn("QUEEN_BACKUP_DIR: {}", backups.reason().detail);
-  const auto last = backups ? schedule_.last_success(*backups, now) : 0;
-  next_attempt_ = schedule_.next_after(last != 0 ? last : now);
+  if (!read)
+    spdlog::warn("QUEEN_BACKUP_DIR: {}", read.reason().detail);
   status_->update_backups([&](backup_status& state) {
-    state.last_success = last;
     state.due = next_attempt_;
-    if (!backups)
-      state.last_error = backups.reason().detail;
+    if (!read)
+      state.last_error = read.reason().detail;
+  });
+}
+
+result<void> backup_scheduler::read_directory(persistence::disk& disk) {
+  persistence::directory_format format{disk, data_directory_};
+  TRY(format.load());
+  auto removed = folder_.remove_incomplete(format.cluster());
+  const auto& backups = boot_catalog_.emplace(TRY(folder_.list()));
+  resume_after(TRY(folder_.own(backups, format.cluster())));
+  return removed;
+}
+
+// Only a node that has caught up knows its cluster and the end of its history.
+result<void> backup_scheduler::review_boot_catalog(const actors::node& node) {
+  const auto backups = std::exchange(boot_catalog_, std::nullopt)
+                         .value_or(backup_folder::catalog{});
+  if (backups.empty())
+    return {};
+  const auto cluster = TRY(actors::cluster_name(*node.rows(0)));
+  std::vector<uint64_t> applied;
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    applied.push_back(node.status(group).applied.load());
+  TRY(folder_.keep_lost_history(backups, cluster, applied));
+  resume_after(TRY(folder_.own(backups, cluster)));
+  return folder_.report_foreign(backups, cluster);
+}
+
+void backup_scheduler::resume_after(const backup_folder::catalog& own) {
+  const auto last = schedule_.last_success(own, status_->now());
+  if (last != 0)
+    next_attempt_ = std::min(next_attempt_, schedule_.next_after(last));
+  status_->update_backups([&](backup_status& state) {
+    state.last_success = std::max(state.last_success, last);
+    state.due = next_attempt_;
   });
 }
 
 void backup_scheduler::poll(actors::node& node) {
+  if (running_)
+    return;
+  if (const auto reviewed = review_boot_catalog(node); !reviewed)
+    spdlog::warn("QUEEN_BACKUP_DIR: {}", reviewed.reason().detail);
   const auto now = status_->now();
-  if (running_ || now < next_attempt_)
+  if (now < next_attempt_)
     return;
   running_ = true;
-  const auto name = schedule_.name_at(now);
+  claimed_.clear();
   actors::backup_request request;
-  request.destination = path_of(name);
-  request.check_directory = [data =
-                               data_directory_](const std::string& target) {
-    return persistence::check_backup_directory(target, data);
+  request.destination = schedule_.directory();
+  request.prepare = [self = shared_from_this(), store = node.rows(0), now] {
+    return self->prepare(*store, now);
   };
   request.free_space = [percent =
                           disk_high_percent_](const std::string& target) {
     return persistence::free_space_below(target, percent);
   };
-  request.on_done = [self = shared_from_this(), name,
+  request.on_done = [self = shared_from_this(),
                      now](const result<actors::backup_report>& outcome) {
     if (outcome)
-      self->on_success(name, now);
+      self->on_complete(now);
     else
-      self->on_failure(name, outcome.reason());
+      self->on_failure(outcome.reason());
     self->running_ = false;
   };
   node.back_up(std::move(request));
 }
 
-void backup_scheduler::on_success(const std::string& name,
-                                  domain::time_us started) {
-  const auto pruned = prune(name);
+result<std::string>
+backup_scheduler::prepare(const persistence::store& first_store,
+                          domain::time_us started) {
+  TRY(persistence::check_backup_directory(schedule_.directory(),
+                                          data_directory_));
+  const auto cluster = TRY(actors::cluster_name(first_store));
+  // The remains may be why the new backup would not fit.
+  if (const auto removed = folder_.remove_incomplete(cluster); !removed)
+    spdlog::warn("cannot remove an incomplete backup: {}",
+                 removed.reason().detail);
+  claimed_ = TRY(folder_.claim(started, cluster));
+  return folder_.path_of(claimed_);
+}
+
+void backup_scheduler::on_complete(domain::time_us started) {
+  const auto pruned = folder_.prune(claimed_);
+  if (!pruned && pruned.reason().code == errc::damaged)
+    return on_failure(pruned.reason());
   if (!pruned)
     spdlog::warn("cannot remove an expired backup: {}", pruned.reason().detail);
   consecutive_failures_ = 0;
@@ -88,11 +136,9 @@ void backup_scheduler::on_success(const std::string& name,
   });
 }
 
-void backup_scheduler::on_failure(const std::string& name,
-                                  const error& failure) {
-  // These two leave no directory of this run behind.
-  if (failure.code != errc::overloaded && failure.code != errc::backup_exists)
-    (void)disk_.remove_directory(path_of(name));
+void backup_scheduler::on_failure(const error& failure) {
+  if (!claimed_.empty())
+    folder_.release(claimed_);
   const auto now = status_->now();
   next_attempt_ =
     std::min(now + backup_schedule::retry_delay_us(++consecutive_failures_),
@@ -105,20 +151,6 @@ void backup_scheduler::on_failure(const std::string& name,
     ++state.failures;
     state.last_error = failure.detail;
   });
-}
-
-result<void> backup_scheduler::prune(const std::string& newest) {
-  const auto backups =
-    TRY(persistence::list_backups(disk_, schedule_.directory()));
-  for (const auto& name : schedule_.expired(backups, newest)) {
-    TRY(persistence::remove_backup(disk_, path_of(name)));
-    spdlog::info("backup: removed {}", path_of(name));
-  }
-  return {};
-}
-
-std::string backup_scheduler::path_of(const std::string& name) const {
-  return schedule_.directory() + "/" + name;
 }
 
 } // namespace queen::net

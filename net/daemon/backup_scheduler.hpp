@@ -4,7 +4,7 @@
 #pragma once
 
 #include "actors/node/node.hpp"
-#include "net/daemon/backup_schedule.hpp"
+#include "net/daemon/backup_folder.hpp"
 #include "net/metrics/maintenance_status.hpp"
 
 #include <atomic>
@@ -20,27 +20,32 @@ result<std::string> check_backup_location(const backup_schedule& schedule,
 class backup_scheduler : public std::enable_shared_from_this<backup_scheduler> {
 public:
   /// Reads the backup directory, so that a run that was missed while the node
-  /// was down is due at once.
+  /// was down is due at once, and removes this node's incomplete backups.
   backup_scheduler(backup_schedule schedule, const config::settings& settings,
                    persistence::disk& disk,
                    std::shared_ptr<maintenance_status> status);
 
-  /// Starts a backup if one is due.
+  /// Starts a backup if one is due. Call only while the node is caught up.
   void poll(actors::node& node);
 
 private:
-  void on_success(const std::string& name, domain::time_us started);
-  void on_failure(const std::string& name, const error& failure);
-  result<void> prune(const std::string& newest);
-  std::string path_of(const std::string& name) const;
+  result<void> read_directory(persistence::disk& disk);
+  result<void> review_boot_catalog(const actors::node& node);
+  void resume_after(const backup_folder::catalog& own);
+  result<std::string> prepare(const persistence::store& first_store,
+                              domain::time_us started);
+  void on_complete(domain::time_us started);
+  void on_failure(const error& failure);
 
   const backup_schedule schedule_;
   const std::string data_directory_;
   const unsigned disk_high_percent_;
-  persistence::disk& disk_;
   const std::shared_ptr<maintenance_status> status_;
   // While this is set, the fields below belong to the backup's thread.
   std::atomic<bool> running_{false};
+  backup_folder folder_;
+  std::optional<backup_folder::catalog> boot_catalog_; // until the first poll
+  std::string claimed_; // the name of the running backup, once it has one
   domain::time_us next_attempt_ = 0;
   unsigned consecutive_failures_ = 0;
 };

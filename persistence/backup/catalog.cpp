@@ -32,8 +32,11 @@ list_recursively(disk& storage, const std::string& backup, size_t groups) {
   return entries;
 }
 
+enum class verification : uint8_t { sizes, checksums };
+
 result<void> verify_file(disk& storage, const std::string& path,
-                         const backup_manifest::file& expected) {
+                         const backup_manifest::file& expected,
+                         verification depth) {
   const auto opened = TRY(storage.open(path));
   const auto size = TRY(opened->size());
   if (size != expected.bytes)
@@ -41,6 +44,8 @@ result<void> verify_file(disk& storage, const std::string& path,
       errc::damaged,
       fmt::format("{} is corrupt: it has {} bytes, but the manifest lists {}",
                   path, size, expected.bytes)};
+  if (depth == verification::sizes)
+    return {};
   sha256 sum;
   std::string chunk;
   for (uint64_t position = 0; position < size; position += chunk.size()) {
@@ -56,14 +61,62 @@ result<void> verify_file(disk& storage, const std::string& path,
   return {};
 }
 
+result<void> verify_files(disk& storage, const std::string& backup,
+                          const backup_manifest& manifest, verification depth) {
+  const auto entries =
+    TRY(list_recursively(storage, backup, manifest.groups.size()));
+  if (const auto listed = check_entries(manifest, entries); !listed)
+    return error{listed.reason().code,
+                 "the backup " + backup +
+                   " does not match its manifest: " + listed.reason().detail};
+  for (size_t number = 0; number < manifest.groups.size(); ++number)
+    for (const auto& expected : manifest.groups[number].files)
+      TRY(verify_file(storage,
+                      fmt::format("{}/{}/{}", backup, backup_directory(number),
+                                  expected.name),
+                      expected, depth));
+  return {};
+}
+
+/// Empty unless `backup` is marked as incomplete, and has no manifest.
+std::optional<backup_owner> owner_of_incomplete(disk& storage,
+                                                const std::string& backup) {
+  const auto entries = storage.list(backup);
+  if (!entries || has_entry(*entries, backup_manifest::file_name))
+    return std::nullopt;
+  const auto text =
+    read_file(storage, backup, backup_manifest::incomplete_name);
+  if (!text || !*text)
+    return std::nullopt;
+  const auto mark = decode_incomplete_manifest(**text);
+  if (!mark)
+    return std::nullopt;
+  return backup_owner{mark->cluster, mark->node};
+}
+
 } // namespace
+
+result<void> begin_backup(disk& storage, const std::string& backup,
+                          const backup_manifest& manifest) {
+  return replace_file(storage, backup, backup_manifest::incomplete_name,
+                      encode(manifest));
+}
+
+result<void> complete_backup(disk& storage, const std::string& backup,
+                             const backup_manifest& manifest) {
+  TRY(replace_file(storage, backup, backup_manifest::incomplete_name,
+                   encode(manifest)));
+  TRY(storage.rename(backup + "/" + backup_manifest::incomplete_name,
+                     backup + "/" + backup_manifest::file_name));
+  return storage.sync_directory(backup);
+}
 
 result<backup_manifest> read_manifest(disk& storage,
                                       const std::string& backup) {
   const auto content =
     TRY(read_file(storage, backup, backup_manifest::file_name));
   if (!content)
-    return error{errc::damaged,
+    return error{errc::recovery_needed,
                  backup + " has no MANIFEST.json: it is not a backup, or the "
                           "backup did not finish"};
   auto manifest = decode_manifest(*content);
@@ -75,18 +128,12 @@ result<backup_manifest> read_manifest(disk& storage,
 
 result<void> verify_backup(disk& storage, const std::string& backup,
                            const backup_manifest& manifest) {
-  const auto entries =
-    TRY(list_recursively(storage, backup, manifest.groups.size()));
-  if (auto mismatch = describe_mismatch(manifest, entries); !mismatch.empty())
-    return error{errc::damaged, "the backup " + backup +
-                                  " does not match its manifest: " + mismatch};
-  for (size_t number = 0; number < manifest.groups.size(); ++number)
-    for (const auto& expected : manifest.groups[number].files)
-      TRY(verify_file(storage,
-                      fmt::format("{}/{}/{}", backup, backup_directory(number),
-                                  expected.name),
-                      expected));
-  return {};
+  return verify_files(storage, backup, manifest, verification::checksums);
+}
+
+result<void> verify_backup_sizes(disk& storage, const std::string& backup,
+                                 const backup_manifest& manifest) {
+  return verify_files(storage, backup, manifest, verification::sizes);
 }
 
 uint64_t total_bytes(const backup_manifest& manifest) {
@@ -95,6 +142,16 @@ uint64_t total_bytes(const backup_manifest& manifest) {
     for (const auto& listed : group.files)
       bytes += listed.bytes;
   return bytes;
+}
+
+catalog_entry read_catalog_entry(disk& storage, const std::string& backup,
+                                 std::string name) {
+  catalog_entry entry{std::move(name), read_manifest(storage, backup)};
+  if (entry.manifest)
+    entry.owner = backup_owner{entry.manifest->cluster, entry.manifest->node};
+  else
+    entry.owner = owner_of_incomplete(storage, backup);
+  return entry;
 }
 
 result<std::vector<catalog_entry>> list_backups(disk& storage,
@@ -106,18 +163,37 @@ result<std::vector<catalog_entry>> list_backups(disk& storage,
     // Plain files and the private directories of others cannot be listed.
     const auto entries = storage.list(path);
     if (entries && (has_entry(*entries, backup_manifest::file_name) ||
+                    has_entry(*entries, backup_manifest::incomplete_name) ||
                     has_entry(*entries, backup_directory(0))))
-      out.push_back({name, read_manifest(storage, path)});
+      out.push_back(read_catalog_entry(storage, path, name));
   }
   return out;
 }
 
-result<void> remove_backup(disk& storage, const std::string& backup) {
+result<void> clear_backup(disk& storage, const std::string& backup) {
+  const auto prefix = backup + "/";
+  const auto mark = prefix + backup_manifest::incomplete_name;
   const auto entries = TRY(storage.list(backup));
   if (has_entry(entries, backup_manifest::file_name)) {
-    TRY(storage.remove(backup + "/" + backup_manifest::file_name));
+    TRY(storage.rename(prefix + backup_manifest::file_name, mark));
     TRY(storage.sync_directory(backup));
   }
+  // From the last to the first, so that the numbers stay consecutive.
+  size_t groups = 0;
+  while (has_entry(entries, backup_directory(groups)))
+    ++groups;
+  while (groups > 0)
+    TRY(storage.remove_directory(prefix + backup_directory(--groups)));
+  TRY(storage.sync_directory(backup));
+  const auto rest = TRY(storage.list(backup));
+  for (const auto& name : rest)
+    if (name.starts_with(backup_manifest::incomplete_name))
+      TRY(storage.remove(prefix + name));
+  return {};
+}
+
+result<void> remove_backup(disk& storage, const std::string& backup) {
+  TRY(clear_backup(storage, backup));
   return storage.remove_directory(backup);
 }
 

@@ -30,6 +30,12 @@ error damaged(std::string_view reason) {
           fmt::format("{}: {}", backup_manifest::file_name, reason)};
 }
 
+error invalid_manifest() {
+  return {errc::recovery_needed,
+          fmt::format("{}: a field is missing or invalid",
+                      backup_manifest::file_name)};
+}
+
 /// File names become paths, so a crafted manifest must not escape the backup.
 bool is_plain(std::string_view name) {
   return !name.empty() && name.front() != '.' &&
@@ -65,6 +71,7 @@ public:
       good_ = good_ && nested.good_;
     }
   }
+  bool has(const char* name) const { return find(name) != nullptr; }
   bool good() const { return good_; }
 
 private:
@@ -117,6 +124,8 @@ std::string encode(const backup_manifest& manifest) {
   text("reader", version_reading(manifest.level));
   number("node", manifest.node);
   text("at", manifest.created_at);
+  if (!manifest.cluster.empty())
+    text("cluster", manifest.cluster);
   writer.Key("groups");
   writer.StartArray();
   for (size_t g = 0; g < manifest.groups.size(); ++g) {
@@ -144,6 +153,13 @@ std::string encode(const backup_manifest& manifest) {
 }
 
 result<backup_manifest> decode_manifest(std::string_view text) {
+  auto manifest = TRY(decode_incomplete_manifest(text));
+  if (manifest.groups.empty())
+    return invalid_manifest();
+  return manifest;
+}
+
+result<backup_manifest> decode_incomplete_manifest(std::string_view text) {
   auto checksum_at = text.rfind(checksum_prefix);
   if (checksum_at == text.npos)
     return damaged("the checksum at its end is missing");
@@ -168,6 +184,8 @@ result<backup_manifest> decode_manifest(std::string_view text) {
   out.version = fields.text("queen");
   out.node = fields.number("node");
   out.created_at = fields.text("at");
+  if (fields.has("cluster"))
+    out.cluster = fields.text("cluster");
   bool plain = true;
   fields.list("groups", [&](reader& group_fields) {
     auto& group = out.groups.emplace_back();
@@ -180,13 +198,13 @@ result<backup_manifest> decode_manifest(std::string_view text) {
       plain = plain && is_plain(group.files.back().name);
     });
   });
-  if (!fields.good() || !plain || out.groups.empty() || out.level < first_level)
-    return damaged("a field is missing or invalid");
+  if (!fields.good() || !plain || out.level < first_level)
+    return invalid_manifest();
   return out;
 }
 
-std::string describe_mismatch(const backup_manifest& manifest,
-                              const std::vector<std::string>& entries) {
+result<void> check_entries(const backup_manifest& manifest,
+                           const std::vector<std::string>& entries) {
   std::set<std::string> expected{backup_manifest::file_name};
   for (size_t g = 0; g < manifest.groups.size(); ++g) {
     expected.insert(backup_directory(g));
@@ -205,7 +223,9 @@ std::string describe_mismatch(const backup_manifest& manifest,
   if (!unexpected.empty())
     out += (out.empty() ? "" : "; ") + std::string{"not in its manifest: "} +
            list_of(unexpected);
-  return out;
+  if (out.empty())
+    return {};
+  return error{missing.empty() ? errc::recovery_needed : errc::damaged, out};
 }
 
 } // namespace queen::persistence

@@ -10,10 +10,14 @@
 //     "level": 4,           the format level that a reader must know
 //     "reader": "0.4.0",    the oldest version that does
 //     "node": 1, "at": "2026-07-31T11:02:44Z",
+//     "cluster": "...",     absent if it had no id, and before 0.9.0
 //     "groups": [
 //       { "group": 0, "index": 78, "files": [
 //           { "name": "CURRENT", "bytes": 16, "sha256": "..." } ] } ],
 //     "sha256": "..." }     of the text before this member
+//
+// Until a backup is complete, and while it is being removed, the file is named
+// INCOMPLETE.json and may list no groups. It then says whose the remains are.
 
 #pragma once
 
@@ -29,6 +33,7 @@ namespace queen::persistence {
 
 struct backup_manifest {
   static constexpr const char* file_name = "MANIFEST.json";
+  static constexpr const char* incomplete_name = "INCOMPLETE.json";
 
   struct file {
     std::string name; // without a directory
@@ -49,6 +54,7 @@ struct backup_manifest {
   uint64_t node = 0;
   std::string created_at;
   std::vector<group> groups; // by number
+  std::string cluster = {};
 
   bool operator==(const backup_manifest&) const = default;
 };
@@ -57,12 +63,16 @@ struct backup_manifest {
 std::string backup_directory(size_t group);
 
 std::string encode(const backup_manifest& manifest);
-/// Errors: damaged; format_newer, which names the version needed.
+/// Errors: damaged; recovery_needed if an intact file is not a manifest;
+/// format_newer, which names the version needed.
 result<backup_manifest> decode_manifest(std::string_view text);
+/// The same for INCOMPLETE.json.
+result<backup_manifest> decode_incomplete_manifest(std::string_view text);
 
-/// Describes missing and unexpected files; empty if there are none. `entries`
-/// lists every file and directory of the backup by relative path.
-std::string describe_mismatch(const backup_manifest& manifest,
-                              const std::vector<std::string>& entries);
+/// `entries` lists every file and directory of the backup by relative path.
+/// Errors, which name the files: damaged if some are missing, recovery_needed
+/// if some were only added.
+result<void> check_entries(const backup_manifest& manifest,
+                           const std::vector<std::string>& entries);
 
 } // namespace queen::persistence

@@ -114,8 +114,6 @@ TEST_CASE("an open /metrics does not expose a closed /metrics/prometheus") {
 TEST_CASE("scheduled backups are taken and pruned, and can be restored") {
   scheduled_node source;
   fs::create_directories(source.directory() + "/manual/group-0");
-  const std::string interrupted = "queen-20200101T000000Z-node1";
-  fs::create_directories(source.directory() + "/" + interrupted + "/group-0");
   source.node.start();
   CHECK(source.status("lastSuccessAt").empty());
   REQUIRE(source.node.connect()
@@ -123,7 +121,6 @@ TEST_CASE("scheduled backups are taken and pruned, and can be restored") {
             .status == 201);
   source.await_next_backup();
   REQUIRE(source.entries().size() == 2);
-  CHECK_FALSE(source.entries().contains(interrupted));
   const auto first = *source.entries().rbegin();
   source.await_next_backup();
   CHECK(source.entries().contains(first));

@@ -1,5 +1,6 @@
 #include "actors/node/backup/backup_actor.hpp"
 
+#include "actors/node/backup/backup_space.hpp"
 #include "actors/node/backup/read_point.hpp"
 #include "actors/node/backup/store_copier.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
@@ -77,6 +78,9 @@ private:
   result<void> finish();
   void send_command(uint64_t index);
   void complete(result<backup_report> outcome);
+  result<persistence::disk_space> data_space() const {
+    return wiring_.disk->space(wiring_.snapshots_directory);
+  }
   int64_t now_us() const { return wiring_.env->steady_us(); }
   std::string directory_of(size_t index) const {
     return request_.destination + "/" + persistence::backup_directory(index);
@@ -88,7 +92,7 @@ private:
   const int64_t started_us_;
   phase phase_ = phase::begin;
   bool owns_directory_ = false; // it was empty, so a failure may clear it
-  unsigned used_percent_ = 0;   // of the data disk, at the start
+  persistence::disk_space space_at_checkpoint_; // of the data disk
   std::vector<group> groups_;
   size_t current_ = 0; // the group being checkpointed or copied
   std::unique_ptr<store_copier> copier_;
@@ -126,6 +130,8 @@ result<void> backup_impl::step() {
 }
 
 result<void> backup_impl::begin() {
+  if (request_.prepare)
+    request_.destination = TRY(request_.prepare());
   if (request_.check_directory)
     TRY(request_.check_directory(request_.destination));
   TRY(wiring_.disk->make_directory(request_.destination));
@@ -135,8 +141,10 @@ result<void> backup_impl::begin() {
     return error{errc::backup_exists, request_.destination + " is not empty: " +
                                         entries.front() + " is in it"};
   owns_directory_ = true;
-  auto used = TRY(wiring_.disk->used_percent(wiring_.snapshots_directory));
-  used_percent_ = used;
+  manifest_.version = wiring_.version;
+  manifest_.node = wiring_.self;
+  manifest_.cluster = TRY(cluster_name(*wiring_.groups[0].store));
+  TRY(begin_backup(*wiring_.disk, request_.destination, manifest_));
   groups_.resize(wiring_.groups.size());
   for (size_t index = 0; index < groups_.size(); ++index)
     send_command(index);
@@ -198,14 +206,23 @@ result<void> backup_impl::checkpoint() {
   if (current_ == groups_.size()) {
     current_ = 0;
     phase_ = phase::copy;
+    space_at_checkpoint_ = TRY(data_space());
     return check_free_space();
   }
+  auto& store = *wiring_.groups[current_].store;
+  const auto space = TRY(data_space());
+  if (!has_space_to_flush(space, store.size().memtable_bytes))
+    return error{
+      errc::storage_full,
+      "the data disk has no space for the flush that a backup needs"};
   auto& checkpoint = groups_[current_].checkpoint;
   // No node has id 0, and every boot removes leftover directories of this form.
   checkpoint = std::make_unique<store_checkpoint>(
     *wiring_.disk, wiring_.snapshots_directory +
                      outgoing_name(0, static_cast<uint32_t>(current_)));
-  TRY(checkpoint->create(*wiring_.groups[current_].store, wiring_.open_store));
+  TRY(checkpoint->create(store, wiring_.open_store));
+  if (current_ == 0) // a new cluster may have got its id only now
+    manifest_.cluster = checkpoint->cluster();
   manifest_.level = std::max(manifest_.level, checkpoint->level());
   report_.bytes += checkpoint->bytes();
   ++current_;
@@ -226,9 +243,9 @@ result<void> backup_impl::check_free_space() {
 }
 
 result<void> backup_impl::copy() {
-  // Checkpoints keep files alive that the store has already deleted.
-  auto used = TRY(wiring_.disk->used_percent(wiring_.snapshots_directory));
-  if (used >= wiring_.disk_full_percent && used > used_percent_)
+  const auto space = TRY(data_space());
+  if (!may_keep_checkpoints(space_at_checkpoint_, space,
+                            wiring_.disk_full_percent))
     return error{errc::storage_full,
                  "the data disk filled up during the backup"};
   auto& checkpoint = *groups_[current_].checkpoint;
@@ -252,13 +269,9 @@ result<void> backup_impl::copy() {
 }
 
 result<void> backup_impl::finish() {
-  manifest_.version = wiring_.version;
-  manifest_.node = wiring_.self;
   manifest_.created_at = domain::to_iso(wiring_.env->wall_us());
   TRY(wiring_.disk->sync_directory(request_.destination));
-  TRY(persistence::replace_file(*wiring_.disk, request_.destination,
-                                persistence::backup_manifest::file_name,
-                                encode(manifest_)));
+  TRY(complete_backup(*wiring_.disk, request_.destination, manifest_));
   report_.took_us = now_us() - started_us_;
   complete(std::move(report_));
   return {};
@@ -278,12 +291,8 @@ void backup_impl::complete(result<backup_report> outcome) {
   } else {
     // Without a manifest the files are useless, and they would block the next
     // backup into this directory.
-    if (auto entries = wiring_.disk->list(request_.destination);
-        entries && owns_directory_)
-      for (auto& name : *entries)
-        if (name != persistence::lost_and_found)
-          std::ignore =
-            wiring_.disk->remove_directory(request_.destination + "/" + name);
+    if (owns_directory_)
+      std::ignore = clear_backup(*wiring_.disk, request_.destination);
     wiring_.notice(fmt::format("backup: failed in {}: {}", request_.destination,
                                outcome.reason().detail));
   }

@@ -28,6 +28,9 @@ struct backup_report {
 
 struct backup_request {
   std::string destination; // must be new or empty
+  /// Optional. Runs first, while no other backup can, and returns the
+  /// destination. May block.
+  std::function<result<std::string>()> prepare;
   /// Whether a backup may be written there, and how many bytes are free. Null
   /// means no restriction. Both may block.
   std::function<result<void>(const std::string& destination)> check_directory;

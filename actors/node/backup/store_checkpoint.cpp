@@ -1,10 +1,26 @@
 #include "actors/node/backup/store_checkpoint.hpp"
 
 #include "actors/replication/applier/applier_state.hpp"
+#include "actors/replication/snapshot/snapshot_names.hpp"
+#include "config/ensure.hpp"
 
 #include <numeric>
 
 namespace queen::actors {
+
+result<std::string> cluster_name(const persistence::store& store) {
+  const auto id =
+    TRY(persistence::catch_read_failure([&] { return cluster_of(store); }));
+  return id.nil() ? std::string{} : to_string(id);
+}
+
+store_checkpoint::store_checkpoint(persistence::disk& disk,
+                                   std::string directory)
+  : disk_(disk), directory_(std::move(directory)) {
+  const auto name = directory_.substr(directory_.rfind('/') + 1);
+  ENSURE(is_snapshot_name(name) &&
+         directory_.ends_with(snapshots_directory + name));
+}
 
 store_checkpoint::~store_checkpoint() {
   // If this fails, the next boot removes it.
@@ -21,15 +37,14 @@ result<void> store_checkpoint::create(persistence::store& source,
                                       const store_opener& open) {
   TRY(disk_.remove_directory(directory_));
   TRY(source.checkpoint(directory_));
-  {
-    // The store has moved on, so read the applied index from the checkpoint.
-    auto opened = TRY(open(directory_));
-    // A backup of corrupt files would fail only when it is needed.
-    TRY(opened->verify());
-    applier_state state{*opened};
-    TRY(state.load());
-    index_ = state.applied_index();
-    level_ = state.level();
+  if (auto inspected =
+        persistence::catch_read_failure([&] { return inspect(open); });
+      !inspected) {
+    // The checkpoint shares its files with the store. If they are corrupt,
+    // this reports it to the store's failure handler.
+    if (inspected.reason().code == errc::damaged)
+      TRY(source.verify());
+    return inspected;
   }
   auto names = TRY(disk_.list(directory_));
   for (auto& name : names) {
@@ -37,6 +52,19 @@ result<void> store_checkpoint::create(persistence::store& source,
     auto size = TRY(opened->size());
     files_.push_back({std::move(name), size});
   }
+  return {};
+}
+
+// The store has moved on, so the applied index is read from the checkpoint.
+result<void> store_checkpoint::inspect(const store_opener& open) {
+  auto opened = TRY(open(directory_));
+  // A backup of corrupt files would fail only when it is needed.
+  TRY(opened->verify());
+  applier_state state{*opened};
+  TRY(state.load());
+  index_ = state.applied_index();
+  level_ = state.level();
+  cluster_ = TRY(cluster_name(*opened));
   return {};
 }
 

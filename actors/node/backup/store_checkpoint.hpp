@@ -8,10 +8,14 @@
 
 namespace queen::actors {
 
+/// The cluster id in the store of group 0, as a backup names it; empty if there
+/// is none. Errors: io_failed, damaged.
+result<std::string> cluster_name(const persistence::store& store);
+
 class store_checkpoint {
 public:
-  store_checkpoint(persistence::disk& disk, std::string directory)
-    : disk_(disk), directory_(std::move(directory)) {}
+  /// `directory` has a snapshot's name, and anything in it is removed.
+  store_checkpoint(persistence::disk& disk, std::string directory);
   ~store_checkpoint();
   store_checkpoint(const store_checkpoint&) = delete;
   store_checkpoint& operator=(const store_checkpoint&) = delete;
@@ -22,14 +26,18 @@ public:
   const std::string& directory() const { return directory_; }
   raft::index_t index() const { return index_; } // of its last entry
   format_level level() const { return level_; }
+  const std::string& cluster() const { return cluster_; }
   const std::vector<snapshot_file>& files() const { return files_; }
   uint64_t bytes() const;
 
 private:
+  result<void> inspect(const store_opener& open);
+
   persistence::disk& disk_;
   const std::string directory_;
   raft::index_t index_ = 0;
   format_level level_ = first_level;
+  std::string cluster_;
   std::vector<snapshot_file> files_;
 };
 

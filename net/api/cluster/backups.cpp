@@ -6,8 +6,8 @@
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/node_metrics.hpp"
-#include "persistence/backup/catalog.hpp"
 #include "persistence/backup/location.hpp"
+#include "persistence/backup/ownership.hpp"
 #include "persistence/disk/posix_reader.hpp"
 
 #include <spdlog/spdlog.h>
@@ -108,10 +108,26 @@ parsed<node_task> parse_backup(const request_context& request) {
 
 namespace {
 
-void write_catalog(json_writer& out,
-                   const std::vector<persistence::catalog_entry>& backups) {
+struct backup_listing {
+  std::vector<persistence::catalog_entry> backups;
+  std::string cluster;
+  persistence::backup_records records;
+};
+
+result<backup_listing> read_backup_listing(const node_services& services,
+                                           const std::string& directory) {
+  backup_listing out;
+  out.backups = TRY(persistence::list_backups(services.disk, directory));
+  out.cluster = TRY(actors::cluster_name(*services.node.rows(0)));
+  out.records = TRY(persistence::load_backup_records(
+    services.disk, services.settings.directory));
+  return out;
+}
+
+void write_catalog(json_writer& out, const backup_listing& listing) {
   out.key("backups").begin_array();
-  for (const auto& [name, manifest] : backups) {
+  for (const auto& backup : listing.backups) {
+    const auto& [name, manifest, owner] = backup;
     out.begin_object().text("name", name).boolean("complete", bool{manifest});
     if (manifest)
       out.text("at", manifest->created_at)
@@ -120,7 +136,10 @@ void write_catalog(json_writer& out,
         .number("bytes", total_bytes(*manifest));
     else
       out.text("error", manifest.reason().detail);
-    out.end_object();
+    if (owner && !owner->cluster.empty())
+      out.text("cluster", owner->cluster);
+    out.boolean("foreign", is_foreign(backup, listing.cluster, listing.records))
+      .end_object();
   }
   out.end_array();
 }
@@ -132,9 +151,9 @@ http_response render_schedule(const node_services& services) {
   const auto directory =
     scheduled ? std::filesystem::absolute(settings.backup_directory).string()
               : "";
-  std::vector<persistence::catalog_entry> backups;
+  backup_listing backups;
   if (scheduled) {
-    auto listed = persistence::list_backups(services.disk, directory);
+    auto listed = read_backup_listing(services, directory);
     if (!listed)
       return render_error(listed.reason());
     backups = std::move(*listed);
@@ -198,7 +217,9 @@ constexpr route backups_routes[] = {
        node?: int
        version?: text
        bytes?: int
-       error?: text}]})"}},
+       error?: text
+       cluster?: text
+       foreign: bool "of another or an unknown cluster or history; never pruned"}]})"}},
 };
 
 } // namespace

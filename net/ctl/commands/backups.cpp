@@ -23,6 +23,8 @@ const columns backup_columns{{"NAME", "name"},
                              {"NODE", "node"},
                              {"SIZE", "bytes", column::bytes},
                              {"VERSION", "version", column::text, true},
+                             {"CLUSTER", "cluster", column::text, true},
+                             {"FOREIGN", "foreign"},
                              {"ERROR", "error", column::prose}};
 
 template <class Value>
@@ -35,14 +37,19 @@ Value value_or_fail(result<Value> outcome) {
 /// A row as the broker lists it.
 std::string backup_row(const persistence::catalog_entry& backup) {
   const auto name = client::quoted(backup.name);
+  const auto cluster =
+    backup.owner && !backup.owner->cluster.empty()
+      ? R"(,"cluster":)" + client::quoted(backup.owner->cluster)
+      : "";
   if (!backup.manifest)
-    return fmt::format(R"({{"name":{},"complete":false,"error":{}}})", name,
-                       client::quoted(backup.manifest.reason().detail));
+    return fmt::format(R"({{"name":{},"complete":false,"error":{}{}}})", name,
+                       client::quoted(backup.manifest.reason().detail),
+                       cluster);
   const auto& manifest = *backup.manifest;
   return fmt::format(
-    R"({{"name":{},"complete":true,"at":{},"node":{},"version":{},"bytes":{}}})",
+    R"({{"name":{},"complete":true,"at":{},"node":{},"version":{},"bytes":{}{}}})",
     name, client::quoted(manifest.created_at), manifest.node,
-    client::quoted(manifest.version), total_bytes(manifest));
+    client::quoted(manifest.version), total_bytes(manifest), cluster);
 }
 
 json parse_own_json(const std::string& text) {

@@ -29,12 +29,25 @@ std::string name(int number, int node = 1) {
          std::to_string(node);
 }
 
-persistence::catalog_entry complete(std::string backup) {
-  return {std::move(backup), persistence::backup_manifest{}};
+persistence::catalog_entry complete(std::string backup,
+                                    const std::string& cluster = "ours",
+                                    uint64_t node = 1) {
+  return {std::move(backup), persistence::backup_manifest{},
+          persistence::backup_owner{cluster, node}};
 }
 
 persistence::catalog_entry failing(std::string backup, errc code) {
   return {std::move(backup), error{code, ""}};
+}
+
+names expired(uint64_t keep, const backup_schedule::catalog& own,
+              const std::string& newest, const std::string& corrupt = "") {
+  names out;
+  const auto schedule = **schedule_of("@daily", keep);
+  for (const auto& backup : schedule.expired(
+         own, newest, [&](const auto& kept) { return kept.name != corrupt; }))
+    out.push_back(backup.name);
+  return out;
 }
 
 } // namespace
@@ -56,25 +69,29 @@ TEST_CASE("an invalid backup schedule names its setting") {
   CHECK_FALSE(*backup_schedule::from_settings({}, 1));
 }
 
-TEST_CASE("only complete backups count towards the number to keep") {
-  const backup_schedule::catalog backups{complete(name(1)), complete(name(2)),
-                                         failing(name(3), errc::damaged),
-                                         complete(name(4))};
-  CHECK((*schedule_of("@daily", 3))->expired(backups, name(4)) ==
-        names{name(3)});
-  CHECK((*schedule_of("@daily", 2))->expired(backups, name(4)) ==
-        names{name(3), name(1)});
+TEST_CASE("only complete, intact backups count towards the number to keep") {
+  const backup_schedule::catalog backups{
+    complete(name(1)), complete(name(2)),
+    failing(name(3), errc::recovery_needed), complete(name(4))};
+  CHECK(expired(3, backups, name(4)).empty());
+  CHECK(expired(2, backups, name(4)) == names{name(1)});
+  CHECK(expired(2, backups, name(4), name(2)).empty());
+  CHECK(expired(2, backups, name(4), name(1)) == names{name(1)});
+  CHECK(expired(1, backups, name(4)) == names{name(1), name(2)});
 }
 
-TEST_CASE("foreign, manual and unreadable backups never expire") {
-  const backup_schedule::catalog backups{complete("monday"),
-                                         complete(name(1, 2)),
-                                         complete(name(1, 11)),
-                                         complete(name(1) + ".keep"),
-                                         failing(name(2), errc::io_failed),
-                                         failing(name(3), errc::format_newer),
-                                         complete(name(4))};
-  CHECK((*schedule_of("@daily", 1))->expired(backups, name(4)).empty());
+TEST_CASE("a node owns no foreign, manual or unreadable backup") {
+  const auto schedule = **schedule_of("@daily");
+  CHECK(schedule.owns(complete(name(1)), "ours", {}));
+  for (const auto& backup :
+       {complete("monday"), complete(name(1, 2)), complete(name(1, 11)),
+        complete(name(1) + ".keep"), complete(name(1), "theirs"),
+        complete(name(1), ""), complete(name(1), "ours", 2),
+        failing(name(2), errc::io_failed), failing(name(2), errc::damaged),
+        failing(name(3), errc::format_newer)}) {
+    INFO(backup.name);
+    CHECK_FALSE(schedule.owns(backup, "ours", {}));
+  }
 }
 
 TEST_CASE(
@@ -83,7 +100,7 @@ TEST_CASE(
   const backup_schedule::catalog backups{
     complete(name(2)), failing(name(3), errc::damaged), complete(name(9))};
   CHECK(schedule.last_success(backups, day(4)) == day(2));
-  CHECK(schedule.expired(backups, name(2)) == names{name(3), name(9)});
+  CHECK(expired(1, backups, name(2)) == names{name(9)});
 }
 
 TEST_CASE("the delay after a failed backup doubles from a minute to an hour") {

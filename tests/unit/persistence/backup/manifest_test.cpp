@@ -21,6 +21,12 @@ backup_manifest sample() {
   return out;
 }
 
+std::string describe_mismatch(const backup_manifest& manifest,
+                              const std::vector<std::string>& entries) {
+  const auto checked = check_entries(manifest, entries);
+  return checked ? "" : checked.reason().detail;
+}
+
 } // namespace
 
 TEST_CASE("SHA-256 can be computed incrementally") {
@@ -34,9 +40,11 @@ TEST_CASE("SHA-256 can be computed incrementally") {
 }
 
 TEST_CASE("a manifest survives a round trip") {
-  auto read = decode_manifest(encode(sample()));
+  auto written = sample();
+  written.cluster = GENERATE("", "019fb7d2-6c00-7000-8000-000000000001");
+  auto read = decode_manifest(encode(written));
   REQUIRE(read);
-  CHECK(*read == sample());
+  CHECK(*read == written);
 }
 
 TEST_CASE("a manifest with one wrong byte is rejected") {

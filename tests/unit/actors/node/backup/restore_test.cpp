@@ -144,11 +144,11 @@ TEST_CASE("restored versions increase even if the clock is behind") {
 
 TEST_CASE("a modified backup is rejected with the name of the file") {
   machine host{{key_at(57)}};
-  auto rejected = [&](const std::string& name) {
+  auto rejected = [&](const std::string& name, errc code = errc::damaged) {
     auto restored = host.restore();
     REQUIRE_FALSE(restored);
     INFO(restored.reason().detail);
-    CHECK(restored.reason().code == errc::damaged);
+    CHECK(restored.reason().code == code);
     CHECK(restored.reason().detail.find(name) != std::string::npos);
     CHECK(host.data().empty());
   };
@@ -171,7 +171,7 @@ TEST_CASE("a modified backup is rejected with the name of the file") {
   }
   SECTION("a file was added") {
     REQUIRE(host.disk.create("/backup/notes", persistence::buffering::system));
-    rejected("not in its manifest: notes");
+    rejected("not in its manifest: notes", errc::recovery_needed);
   }
   SECTION("the manifest is corrupt") {
     host.disk.bytes("/backup/MANIFEST.json")->at(20) ^= 1;
@@ -179,7 +179,7 @@ TEST_CASE("a modified backup is rejected with the name of the file") {
   }
   SECTION("there is no manifest") {
     REQUIRE(host.disk.remove("/backup/MANIFEST.json"));
-    rejected("/backup has no MANIFEST.json");
+    rejected("/backup has no MANIFEST.json", errc::recovery_needed);
   }
 }
 

@@ -1,0 +1,61 @@
+// The directory of a node's scheduled backups, which other nodes and clusters
+// may share. Removes only what provably belongs to this node. All functions
+// block, and only one may run at a time. `cluster` is this node's cluster id,
+// and empty if it has none.
+
+#pragma once
+
+#include "net/daemon/backup_schedule.hpp"
+
+namespace queen::net {
+
+class backup_folder {
+public:
+  using catalog = backup_schedule::catalog;
+
+  backup_folder(backup_schedule schedule, persistence::disk& disk,
+                std::string data_directory)
+    : schedule_(std::move(schedule)), disk_(disk),
+      data_directory_(std::move(data_directory)) {}
+
+  /// Creates the directory if necessary.
+  result<catalog> list() const;
+  /// This node's scheduled backups among `backups`.
+  result<catalog> own(const catalog& backups, const std::string& cluster) const;
+
+  /// Keeps for good this node's backups that are ahead of `applied`: its data
+  /// was rolled back, and they may be the only copy of what it lost.
+  result<void> keep_lost_history(const catalog& backups,
+                                 const std::string& cluster,
+                                 const std::vector<uint64_t>& applied);
+  /// Logs the backups that have this node's names, but are never removed.
+  result<void> report_foreign(const catalog& backups,
+                              const std::string& cluster) const;
+
+  /// No backup of this node may be running.
+  result<void> remove_incomplete(const std::string& cluster);
+  /// Creates the directory of a new backup and returns its name: that of
+  /// `time`, or of the next second whose name is free.
+  result<std::string> claim(domain::time_us time, const std::string& cluster);
+  /// Removes a claimed directory if it is empty.
+  void release(const std::string& name);
+  /// Removes the expired backups, now that `newest` is complete. Errors:
+  /// damaged if `newest` does not read back intact; io_failed.
+  result<void> prune(const std::string& newest);
+
+  std::string path_of(const std::string& name) const;
+
+private:
+  result<void> remove(const persistence::catalog_entry& backup,
+                      const std::string& cluster);
+  result<persistence::backup_records> load_records() const;
+  /// Writes nothing if `change` changes nothing.
+  result<void> update_records(
+    const std::function<void(persistence::backup_records&)>& change);
+
+  const backup_schedule schedule_;
+  persistence::disk& disk_;
+  const std::string data_directory_;
+};
+
+} // namespace queen::net

@@ -1,0 +1,42 @@
+// Decides which backups continue this node's history, and may therefore be
+// removed by it. Most backups say so themselves, by naming their cluster. The
+// exceptions are recorded in the file BACKUPS of the data directory:
+//
+//   wrote queen-20260730T023000Z-node1   before the cluster had an id
+//   keep queen-20260731T023000Z-node1    has entries that this node has lost
+
+#pragma once
+
+#include "persistence/backup/catalog.hpp"
+
+#include <set>
+
+namespace queen::persistence {
+
+struct backup_records {
+  static constexpr const char* file_name = "BACKUPS";
+
+  std::set<std::string> written = {};
+  std::set<std::string> kept = {};
+
+  bool operator==(const backup_records&) const = default;
+};
+
+/// Empty without the file. Errors: io_failed, recovery_needed.
+result<backup_records> load_backup_records(disk& storage,
+                                           const std::string& data_directory);
+/// Errors: io_failed.
+result<void> save_backup_records(disk& storage,
+                                 const std::string& data_directory,
+                                 const backup_records& records);
+
+/// Whether a backup belongs to another cluster or to a lost history of this
+/// one, or cannot prove that it does not. `cluster` is empty without an id.
+bool is_foreign(const catalog_entry& backup, const std::string& cluster,
+                const backup_records& records);
+
+/// Whether a backup has an entry beyond `applied`, the index of each group.
+bool is_ahead(const backup_manifest& manifest,
+              const std::vector<uint64_t>& applied);
+
+} // namespace queen::persistence
