@@ -18,6 +18,7 @@ from .queues import Queue
 from .runtime.base import Asyncio, Blocking
 from .transport.retry import Retry429
 from .worker.events import WorkerEvent
+from .worker.health import WorkerHealth
 from .worker.options import Backoff, State
 from .worker.step import AsyncStep, Step
 from .worker.worker import Worker
@@ -63,4 +64,5 @@ __all__ = [
     "TransactionError",
     "Worker",
     "WorkerEvent",
+    "WorkerHealth",
 ]

@@ -2,7 +2,7 @@
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 from .errors import Aborted
 
@@ -50,3 +50,17 @@ class AbortSignal:
         finally:
             with self._mutex:
                 self._listeners.remove(listener)
+
+
+@contextmanager
+def any_of(*signals: AbortSignal) -> Iterator[AbortSignal]:
+    """Yields a signal that aborts when one of the signals does, until the block ends."""
+    combined = AbortSignal()
+
+    def abort() -> None:
+        combined.abort(next(each.reason for each in signals if each.reason is not None))
+
+    with ExitStack() as stack:
+        for signal in signals:
+            stack.enter_context(signal.listening(abort))
+        yield combined

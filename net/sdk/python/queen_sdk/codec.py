@@ -88,9 +88,17 @@ def present(fields: Mapping[str, Any]) -> JsonObject:
     return {name: value for name, value in fields.items() if value is not None}
 
 
+def _to_decimal(text: str) -> Decimal | float:
+    try:
+        return Decimal(text)
+    except ArithmeticError:
+        # One exponent beyond Decimal's range must not make a whole response unreadable.
+        return float(text)
+
+
 def decode(body: bytes, decimals: bool = False) -> Any:
     """Decodes JSON. With `decimals`, fractions become `Decimal` instead of `float`."""
-    parse_float = Decimal if decimals else None
+    parse_float = _to_decimal if decimals else None
     try:
         return json.loads(body, parse_float=parse_float)
     except ValueError:

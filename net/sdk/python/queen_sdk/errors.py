@@ -1,10 +1,14 @@
 """The exceptions that the SDK raises, and those that a handler raises to choose its ack."""
 
+import re
 from typing import Any
 
 from .durations import Duration, to_millis
 
 MAX_RETRY_DELAY_MS = 7 * 24 * 3600 * 1000
+_MAX_CAUSES = 8
+_MAX_ERROR_BYTES = 16_384
+_ERROR_CODE = re.compile(r"[a-z_]+")
 
 
 class QueenError(Exception):
@@ -19,8 +23,12 @@ class NetworkError(QueenError):
     """No response arrived, so the broker may or may not have executed the request."""
 
 
+class NotSent(NetworkError):
+    """The attempt failed before any part of the request had been sent."""
+
+
 class HttpError(QueenError):
-    """The broker answered with an error status."""
+    """An error status, or a response that is not the broker's (`from_broker` is then false)."""
 
     def __init__(self, status: int, body: Any, retry_after_seconds: float | None = None) -> None:
         fields = body if isinstance(body, dict) else {}
@@ -32,6 +40,10 @@ class HttpError(QueenError):
         self.reason: str | None = fields.get("reason")
         self.result = body
         self.retry_after_seconds = retry_after_seconds
+        # Brokers before 0.8.0 omit the code on some routes, and send only the reason.
+        self.from_broker = status >= 400 and any(
+            isinstance(name, str) and _ERROR_CODE.fullmatch(name) for name in (code, self.reason)
+        )
 
 
 class TransactionError(QueenError):
@@ -66,8 +78,39 @@ class NonRetryable(Exception):
 class RetryAfter(Exception):
     """Raise this in a worker's handler to get the message again later, spending no retry."""
 
-    def __init__(self, delay: Duration) -> None:
-        super().__init__(f"retry after {delay}")
+    def __init__(self, delay: Duration, reason: str | None = None) -> None:
+        super().__init__(f"retry after {delay}: {reason}" if reason else f"retry after {delay}")
+        self.reason = reason
         self.delay_ms = to_millis(delay, "delay")
         if self.delay_ms > MAX_RETRY_DELAY_MS:
             raise ValueError(f"delay must be at most 7d, not {delay}")
+
+
+def _text_of(error: BaseException) -> str:
+    try:
+        return str(error)
+    except Exception:
+        return "<unprintable>"
+
+
+def _cause_of(error: BaseException) -> BaseException | None:
+    if isinstance(error, BaseExceptionGroup):
+        first: BaseException = error.exceptions[0]
+        return first
+    return error.__cause__ if error.__suppress_context__ else error.__context__
+
+
+def describe_error(error: BaseException, with_type: bool = True) -> str:
+    """The text of an error and of its causes, short enough for an ack."""
+    text = _text_of(error)
+    parts = [f"{type(error).__name__}: {text}" if with_type or not text else text]
+    seen = [error]
+    while len(seen) <= _MAX_CAUSES and (cause := _cause_of(seen[-1])) is not None:
+        if any(cause is earlier for earlier in seen):
+            break
+        seen.append(cause)
+        text = _text_of(cause)
+        if not text or text not in parts[-1]:
+            parts.append(f"{type(cause).__name__}: {text}")
+    encoded = ": caused by: ".join(parts).encode(errors="replace")
+    return encoded[:_MAX_ERROR_BYTES].decode(errors="ignore")

@@ -5,9 +5,9 @@ import threading
 import time
 from collections.abc import Callable
 
-from . import codec, wire
-from .abort import AbortSignal
-from .errors import QueenError
+from . import codec, forks, wire
+from .abort import AbortSignal, any_of
+from .runtime.base import Runtime
 from .runtime.blocking import run_to_end
 from .transport.retry import SINGLE_ATTEMPT
 from .transport.transport import Request, Transport
@@ -20,14 +20,28 @@ class Lease:
     id: str
     seconds: int
     interval_seconds: float
+    # When the pop was sent. The broker granted the lease at some time after that.
+    requested_at: float
     # The keeper asks this before each renewal, on its own thread.
     should_renew: Callable[[], bool] = lambda: True
     lost: AbortSignal = dataclasses.field(default_factory=AbortSignal)
 
     def __post_init__(self) -> None:
         now = time.monotonic()
-        self.expires_at = now + self.seconds
-        self.renew_at = now + self.interval_seconds
+        self.confirmed = AbortSignal()
+        if now - self.requested_at <= self.seconds / 3:
+            self.confirmed.abort()
+            self.expires_at = self.requested_at + self.seconds
+            self.renew_at = self.requested_at + self.interval_seconds
+        else:
+            # The response may have lain unread while the process or its event loop was blocked.
+            self.expires_at, self.renew_at = now + self.seconds, now
+
+    async def await_confirmation(self, runtime: Runtime, stop: AbortSignal) -> None:
+        """Waits until a lease of unknown age has been renewed or lost."""
+        if not self.confirmed.aborted:
+            with any_of(self.confirmed, self.lost, stop) as settled:
+                await runtime.sleep(self.seconds, settled)
 
 
 class Keeper:
@@ -35,6 +49,11 @@ class Keeper:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
+        self.after_fork()
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """A forked child renews none of its parent's leases."""
         self._changed = threading.Condition()
         self._leases: set[Lease] = set()
         self._running = False
@@ -86,14 +105,16 @@ class Keeper:
             wire.path("lease", lease.id, "extend"),
             codec.encode({"seconds": lease.seconds}),
             timeout_seconds=lease.seconds / 3 / len(self._transport.endpoints.urls),
+            expects=b'"success"',
         )
         try:
             response = run_to_end(self._transport.send(request, SINGLE_ATTEMPT))
             if not codec.decode(response.body)["success"]:
                 return False
-        except (QueenError, ValueError) as error:
+        except Exception as error:
             self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
             return True
         lease.expires_at = started + lease.seconds
         lease.renew_at = started + lease.interval_seconds
+        lease.confirmed.abort()
         return True

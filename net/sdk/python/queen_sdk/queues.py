@@ -1,10 +1,10 @@
-"""Queue definitions: a name, a payload type and the options that a worker applies."""
+"""Queue definitions: a name, a payload type and the queue's options."""
 
 import dataclasses
 from collections.abc import Callable, Mapping
 from typing import Any, Generic, TypeVar
 
-from . import codec
+from . import codec, round_trip
 from .errors import PayloadError
 
 T = TypeVar("T")
@@ -32,10 +32,20 @@ def queue_options(options: Mapping[str, Any]) -> codec.JsonObject:
     return {camel_case(name): value for name, value in options.items()}
 
 
+def _validate_model(schema: Any, value: Any) -> Any:
+    try:
+        return schema.model_validate(value)
+    except ValueError:
+        pass
+    # A strict model accepts text for a date or a UUID only from JSON, which rounds decimals.
+    return schema.model_validate_json(codec.encode(value))
+
+
 def _parser(schema: Any) -> Any:
-    for method in ("model_validate", "parse_obj"):
-        if hasattr(schema, method):
-            return getattr(schema, method)
+    if hasattr(schema, "model_validate"):
+        return lambda value: _validate_model(schema, value)
+    if hasattr(schema, "parse_obj"):
+        return schema.parse_obj
     if dataclasses.is_dataclass(schema):
         return lambda fields: schema(**fields)
     return schema
@@ -67,11 +77,10 @@ class Queue(Generic[T]):
             raise PayloadError(f"invalid payload for queue {self.name!r}: {error}") from error
 
     def encode(self, data: T, decimals: bool = False) -> bytes:
-        """Encodes a payload, and checks that a consumer will be able to parse it."""
-        encoded = codec.encode(data)
-        if self._parse is not None:
-            self.parse(codec.decode(encoded, decimals))
-        return encoded
+        """Encodes a payload, and checks that a consumer will get it back unchanged."""
+        if self._parse is None:
+            return round_trip.encode_plain(data)
+        return round_trip.encode_for_schema(data, self.parse, decimals)
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

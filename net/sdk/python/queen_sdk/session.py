@@ -1,22 +1,32 @@
 """What all objects of one client share."""
 
+import dataclasses
 import logging
 import threading
-from collections.abc import Callable, Iterator, Mapping
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import datetime
 from typing import Any, Protocol
 from urllib.parse import quote, urlencode
 
-from . import codec, signals
+from . import codec, exits, forks, signals
+from .callbacks import Callbacks
+from .definitions import Definitions, Send
 from .durations import to_datetime
 from .errors import HttpError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
-from .runtime.base import Bound, M
+from .queues import Queue
+from .runtime.base import Bound, Event, M
+from .runtime.turns import Turns
 from .tracing import Tracing
+from .transport.retry import RetryPolicy
 from .transport.transport import Request, Transport
+
+# How long a signal that does not end the process waits for buffers, which keep what is left.
+_SIGNAL_FLUSH_SECONDS = 5
 
 # Set while a worker's handler runs. The function says whether that handler is still running.
 handler_running: ContextVar[Callable[[], bool] | None] = ContextVar("handler", default=None)
@@ -61,6 +71,16 @@ class Resource(Protocol):
         """Waits until the remaining work is done."""
 
 
+class Flushable(Resource, Protocol):
+    """A buffer."""
+
+    def __len__(self) -> int:
+        ...
+
+    async def flush(self, seconds: float | None = None) -> None:
+        """Waits until what is buffered now has been sent, or the time has passed."""
+
+
 class Session:
     """A client's transport, lease keeper and open resources."""
 
@@ -74,12 +94,24 @@ class Session:
         self.decimals = decimals
         self.handle_signals = handle_signals
         self.tracing = Tracing()
+        self.callbacks = Callbacks(self.runtime, self.logger)
+        self.definitions = Definitions(self.logger)
+        self.turns = Turns(self.runtime)
         self.closed = False
+        self.after_fork()
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """A forked child starts without resources, so its exit leaves its parent's alone."""
         # Closed in this order, since workers may still use buffers and locks while they stop.
         self.activities: set[Resource] = set()
-        self.buffers: set[Resource] = set()
+        self.buffers: set[Flushable] = set()
         self.locks: set[Resource] = set()
+        # By queue name, for as long as a push is in progress.
+        self.push_batchers: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
         self._foreground: list[object] = []
+        self._signalled = False
+        self._deferred_close: Event | None = None
 
     def decode(self, body: bytes) -> Any:
         """Decodes JSON with this client's number type."""
@@ -90,10 +122,10 @@ class Session:
         if self.closed:
             raise QueenError("the client is closed", "closed")
 
-    async def request(self, request: Request) -> Any:
-        """Sends a request with the client's retry policy and decodes the response."""
+    async def request(self, request: Request, policy: RetryPolicy | None = None) -> Any:
+        """Sends a request, by default with the client's retry policy, and decodes the response."""
         self.check_open()
-        response = await self.transport.send(request)
+        response = await self.transport.send(request, policy)
         result = self.decode(response.body) if response.body else None
         if isinstance(result, dict):
             for warning in result.get("warnings") or ():
@@ -117,19 +149,35 @@ class Session:
         return await self.request(Request(method, path, encoded))
 
     async def write_once(self, path: str, body: bytes) -> Any:
-        """Sends a write under an idempotency key, if the cluster's format level allows one."""
+        """Sends a write that applies once, however often it is retried."""
         reject_inside_handler()
+        return await self.send_keyed(keyed_write(path, body))
+
+    async def send_keyed(self, request: Request, policy: RetryPolicy | None = None) -> Any:
+        """Sends a `keyed_write`, without its key if the cluster's format level allows none."""
         try:
-            return await self.request(Request("POST", path, body, {"Idempotency-Key": uuid7()}))
+            return await self.request(request, policy)
         except HttpError as error:
             if error.code != "cluster_version":
                 raise
-        return await self.request(Request("POST", path, body))
+        return await self.request(dataclasses.replace(request, headers={}), policy)
 
-    def track(self, group: set[Resource], resource: Resource) -> None:
+    async def ensure_queue(self, queue: Queue[Any], send: Send | None = None) -> None:
+        """Creates a missing queue as defined. Writes that begin meanwhile keep their order."""
+        if self.definitions.is_pending(queue):
+            self.check_open()
+            turn = await self.turns.take([queue.name])
+            try:
+                await self.definitions.ensure(queue, send or self.transport.send)
+            finally:
+                self.turns.release(turn)
+
+    def track(self, group: set[Any], resource: Resource) -> None:
         """Registers a resource for `close()`. Signals matter only once there is one."""
         self.check_open()
         group.add(resource)
+        if not self.runtime.awaits:
+            exits.close_at_exit(self)
         if self.handle_signals:
             signals.register(self)
 
@@ -145,43 +193,94 @@ class Session:
             if on_main_thread:
                 self._foreground.pop()
 
+    async def finish_foreground(self) -> None:
+        """Completes the shutdown that ended `run()` or `consume()`, since the program may exit."""
+        if self._deferred_close is not None and self.callbacks.caller is None:
+            await self._deferred_close.wait()
+        elif self._signalled:
+            await self._flush_briefly()
+
+    def has_work(self) -> bool:
+        """See `signals.Participant`."""
+        unfinished = self.activities or self.locks or any(map(len, list(self.buffers)))
+        return bool(unfinished) and self.runtime.active
+
     def stop_foreground_work(self) -> bool:
         """See `signals.Participant`."""
-        waiting = bool(self._foreground)
+        waiting, self._signalled = bool(self._foreground), True
         for activity in list(self.activities):
             activity.begin_close()
         return waiting
 
-    def close_and_wait(self) -> None:
+    def drain_and_wait(self, process_ends: bool) -> None:
         """See `signals.Participant`."""
         done = threading.Event()
 
-        async def close() -> None:
+        async def drain() -> None:
             try:
-                await self.close()
+                if process_ends:
+                    await _finish(self.activities, self.buffers, self.locks)
+                else:
+                    await _finish(self.activities)
+                    await self._flush_briefly()
             finally:
                 done.set()
 
-        self.runtime.call_soon(lambda: self.runtime.spawn(close()))
-        done.wait()
+        self.runtime.call_soon(lambda: self.runtime.spawn(drain()))
+        while not done.wait(1) and self.runtime.active:
+            pass
+
+    async def _flush_briefly(self) -> None:
+        for buffer in list(self.buffers):
+            await buffer.flush(_SIGNAL_FLUSH_SECONDS)
 
     async def close(self) -> None:
-        """Finishes every resource even if some fail, and then raises the first error."""
-        errors = []
-        for group in (self.activities, self.buffers, self.locks):
-            resources = list(group)
-            for resource in resources:
-                resource.begin_close()
-            for resource in resources:
-                try:
-                    await resource.finish_close()
-                except QueenError as error:
-                    errors.append(error)
+        """Finishes every resource even if some fail, and then raises the first error.
+
+        In a handler or a callback it only begins, because it would wait for its own caller.
+        """
+        if self.callbacks.caller is not None:
+            for activity in list(self.activities):
+                activity.begin_close()
+            if self._deferred_close is None:
+                self._deferred_close = self.runtime.event()
+                self.runtime.spawn(self._close_in_background(self._deferred_close))
+            return
+        errors = await _finish(self.activities, self.buffers, self.locks)
         self.closed = True
         signals.unregister(self)
         await self.runtime.close()
+        await self.transport.background.close()
         if errors:
             raise errors[0]
+
+    async def _close_in_background(self, done: Event) -> None:
+        try:
+            await self.close()
+        except QueenError as error:
+            self.logger.error("the client did not close cleanly: %s", error)
+        finally:
+            done.set()
+
+
+def keyed_write(path: str, body: bytes, affinity: str = "", expects: bytes = b"") -> Request:
+    """A write under a fresh idempotency key."""
+    headers = {"Idempotency-Key": uuid7()}
+    return Request("POST", path, body, headers, affinity=affinity, expects=expects)
+
+
+async def _finish(*groups: Iterable[Resource]) -> list[QueenError]:
+    errors = []
+    for group in groups:
+        resources = list(group)
+        for resource in resources:
+            resource.begin_close()
+        for resource in resources:
+            try:
+                await resource.finish_close()
+            except QueenError as error:
+                errors.append(error)
+    return errors
 
 
 class SessionBound(Bound[M]):

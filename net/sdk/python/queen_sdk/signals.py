@@ -6,61 +6,87 @@ import threading
 from types import FrameType
 from typing import Any, Protocol
 
+_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+
 
 class Participant(Protocol):
-    """A client, as the signal handler sees it. The methods run on a helper thread."""
+    """A client, as the signal handler sees it."""
+
+    def has_work(self) -> bool:
+        """Whether ending the process now would lose something. It must take no lock."""
 
     def stop_foreground_work(self) -> bool:
-        """Stops workers and consumers if the program is waiting for one; else returns False."""
+        """Stops workers and consumers, and says whether the main thread is waiting for one."""
 
-    def close_and_wait(self) -> None:
-        """Closes the client and returns when that is done."""
+    def drain_and_wait(self, process_ends: bool) -> None:
+        """Returns when workers, consumers and buffers have finished. The client stays usable."""
 
 
-class _Handler:
+_participants: list[Participant] = []
+
+
+class _Hook:
+    """One installation of the handler.
+
+    Only the main thread can remove it, and other libraries may keep calling it from their own
+    handlers. Whenever it has nothing to finish, it therefore acts as the handler that it replaced.
+    """
+
     def __init__(self) -> None:
-        self.participants: list[Participant] = []
-        self._previous: dict[int, Any] = {}
+        self._pid = os.getpid()
         self._received = False
-        self._closed = False
+        self._spent = False
+        self._previous: dict[int, Any] = {n: signal.getsignal(n) for n in _SIGNALS}
+        for number in _SIGNALS:
+            signal.signal(number, self._handle)
 
-    def install(self) -> None:
-        if not self._previous:
-            self._received = self._closed = False
-            for number in (signal.SIGTERM, signal.SIGINT):
-                self._previous[number] = signal.signal(number, self._handle) or signal.SIG_DFL
-
-    def restore(self) -> None:
-        while self._previous:
-            number, previous = self._previous.popitem()
+    def remove(self) -> None:
+        self._spent = True
+        for number, previous in self._previous.items():
             if signal.getsignal(number) == self._handle:
-                signal.signal(number, previous)
+                signal.signal(number, previous or signal.SIG_DFL)
 
     def _handle(self, number: int, frame: FrameType | None) -> None:
-        if self._closed or not self.participants:
-            self.restore()
-            signal.raise_signal(number)
-        elif self._received:
-            signal.signal(number, signal.SIG_DFL)
-            signal.raise_signal(number)
-        else:
+        active = not self._spent and self._pid == os.getpid()
+        if active and self._received:
+            _die(number)
+        elif active and (busy := [each for each in _participants if each.has_work()]):
             # The interrupted main thread may hold any lock, so the work happens elsewhere.
             self._received = True
-            threading.Thread(target=self._shut_down, args=(number,), daemon=True).start()
+            threading.Thread(target=self._shut_down, args=(number, busy), daemon=True).start()
+        else:
+            if _hook is self:
+                _uninstall()
+            previous = self._previous[number]
+            if callable(previous):
+                previous(number, frame)
+            elif previous != signal.SIG_IGN:
+                _die(number)
 
-    def _shut_down(self, number: int) -> None:
-        participants = list(self.participants)
+    def _shut_down(self, number: int, participants: list[Participant]) -> None:
         if any([participant.stop_foreground_work() for participant in participants]):
             return  # run() or consume() returns, and the program ends by itself.
         try:
             for participant in participants:
-                participant.close_and_wait()
+                participant.drain_and_wait(self._previous[number] in (signal.SIG_DFL, None))
         finally:
-            self._closed = True
+            self._spent = True
             os.kill(os.getpid(), number)
 
 
-_handler = _Handler()
+_hook: _Hook | None = None
+
+
+def _die(number: int) -> None:
+    signal.signal(number, signal.SIG_DFL)
+    signal.raise_signal(number)
+
+
+def _uninstall() -> None:
+    global _hook
+    if _hook is not None:
+        _hook.remove()
+    _hook = None
 
 
 def _on_main_thread() -> bool:
@@ -69,15 +95,39 @@ def _on_main_thread() -> bool:
 
 def register(participant: Participant) -> None:
     """Includes a client in graceful shutdown. Only the main thread can install the handler."""
-    if participant not in _handler.participants:
-        _handler.participants.append(participant)
-    if _on_main_thread():
-        _handler.install()
+    global _hook
+    if participant not in _participants:
+        _participants.append(participant)
+    if _hook is None and _on_main_thread():
+        _hook = _Hook()
 
 
 def unregister(participant: Participant) -> None:
     """Removes a client, and restores the previous handlers after the last one."""
-    if participant in _handler.participants:
-        _handler.participants.remove(participant)
-    if not _handler.participants and _on_main_thread():
-        _handler.restore()
+    if participant in _participants:
+        _participants.remove(participant)
+    if not _participants and _on_main_thread():
+        _uninstall()
+
+
+# Python forgets a handled signal that reaches a child during the fork. The signals are therefore
+# blocked until the child has its previous handlers back.
+_forking = threading.local()
+
+
+def _before_fork() -> None:
+    _forking.mask = None if _hook is None else signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
+
+
+def _unblock() -> None:
+    if (mask := getattr(_forking, "mask", None)) is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+
+def _reset_child() -> None:
+    _participants.clear()
+    _uninstall()
+    _unblock()
+
+
+os.register_at_fork(before=_before_fork, after_in_parent=_unblock, after_in_child=_reset_child)

@@ -1,12 +1,44 @@
 """OpenTelemetry propagation and consumer spans. Without the package, nothing is traced."""
 
 import importlib
+import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any
 
 from .message import Message
 from .wire import Headers
+
+# The broker's default limits for the headers of one message.
+_MAX_HEADERS = 64
+_MAX_HEADER_BYTES = 8192
+_HEADER_NAME = re.compile(r"(?!queen-)[a-z0-9._-]{1,64}")
+
+
+def _fits(headers: Headers) -> bool:
+    size = sum(len(f"{name}{value}".encode(errors="replace")) for name, value in headers.items())
+    return len(headers) <= _MAX_HEADERS and size <= _MAX_HEADER_BYTES
+
+
+def merge_headers(automatic: Headers, explicit: Headers) -> dict[str, str]:
+    """Adds as much trace context as the broker accepts, since tracing must not fail a push."""
+    context = {
+        name.lower(): value
+        for name, value in automatic.items()
+        if _HEADER_NAME.fullmatch(name.lower()) and isinstance(value, str)
+    }
+    for least_important in ("baggage", "tracestate", ""):
+        if context and _fits(merged := {**context, **explicit}):
+            return merged
+        context.pop(least_important, None)
+    return dict(explicit)
+
+
+class _Carrier(dict[str, str]):
+    """A message's headers, which a propagator may look up in its own spelling."""
+
+    def get(self, name: str, default: Any = None) -> Any:
+        return super().get(name.lower(), default)
 
 
 class Span:
@@ -16,7 +48,7 @@ class Span:
         """Makes the span and the message's baggage current for a block."""
         return nullcontext()
 
-    def end(self, outcome: str, error: str | None = None) -> None:
+    def end(self, outcome: str, error: str | None = None, cause: object = None) -> None:
         """Ends the span once the outcome of the commit is known."""
 
 
@@ -38,9 +70,10 @@ class _RecordingSpan(Span):
         finally:
             self._api.context.detach(token)
 
-    def end(self, outcome: str, error: str | None = None) -> None:
+    def end(self, outcome: str, error: str | None = None, cause: object = None) -> None:
         self._span.set_attribute("queen.outcome", outcome)
         if error is not None:
+            self._span.set_attribute("error.type", type(cause).__name__ if cause else "_OTHER")
             self._span.set_status(self._api.trace.Status(self._api.trace.StatusCode.ERROR, error))
         self._span.end()
 
@@ -63,19 +96,21 @@ class Tracing:
         carrier: dict[str, str] = {}
         if self._api is not None:
             self._api.propagate.inject(carrier)
-        return {**carrier, **(headers or {})} or None
+        return merge_headers(carrier, headers or {}) or None
 
     def consumer_span(self, message: Message[Any]) -> Span:
         """Starts a span that continues the trace in the message's headers."""
         if self._api is None:
             return NO_SPAN
-        parent = self._api.propagate.extract(message.headers)
+        parent = self._api.propagate.extract(_Carrier(message.headers))
         span = self._tracer.start_span(
             f"process {message.queue}",
             context=parent,
             kind=self._api.trace.SpanKind.CONSUMER,
             attributes={
                 "messaging.system": "queen",
+                "messaging.operation.name": "process",
+                "messaging.operation.type": "process",
                 "messaging.destination.name": message.queue,
                 "messaging.destination.partition.id": message.partition,
                 "messaging.consumer.group.name": message.consumer_group,

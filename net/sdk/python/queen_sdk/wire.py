@@ -5,6 +5,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypeAlias
 from urllib.parse import quote
+from uuid import UUID
 
 from . import codec
 from .codec import JsonObject
@@ -18,9 +19,16 @@ Where: TypeAlias = str | list[JsonObject]
 _NAMESPACE = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}")
 
 
+def to_name(value: object, what: str) -> str:
+    """Converts a name to text. Anything else, such as a missing id, would merge unrelated names."""
+    if isinstance(value, bool) or not isinstance(value, str | int | UUID):
+        raise TypeError(f"{what} must be a string, an integer or a UUID, not {value!r}")
+    return str(value)
+
+
 def path(*segments: str | int) -> str:
     """Builds an API path, percent-encoding every segment."""
-    return "/api/v1/" + "/".join(quote(str(segment), safe="") for segment in segments)
+    return "/api/v1/" + "/".join(quote(to_name(each, "a name"), safe="") for each in segments)
 
 
 def check_namespace(ns: str) -> str:
@@ -60,10 +68,15 @@ def timer(fields: JsonObject, payload: bytes) -> bytes:
 
 
 def transaction(
-    operations: list[bytes], kv: list[bytes], timers: list[bytes], leases: list[str]
+    operations: list[bytes],
+    kv: list[bytes],
+    timers: list[bytes],
+    leases: list[str],
+    strict: bool = False,
 ) -> bytes:
     """Builds a transaction's body from encoded operations."""
-    return b'{"operations":%b,"kv":%b,"timers":%b,"requiredLeases":%b}' % (
+    return b'{%b"operations":%b,"kv":%b,"timers":%b,"requiredLeases":%b}' % (
+        b'"strict":true,' if strict else b"",
         codec.array(operations),
         codec.array(kv),
         codec.array(timers),

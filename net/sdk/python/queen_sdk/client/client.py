@@ -1,10 +1,9 @@
 """`Queen` and `AsyncQueen`."""
 
-import atexit
 import dataclasses
 import logging
+import os
 import ssl
-import weakref
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Literal, TypeVar, overload
@@ -15,13 +14,14 @@ from ..keeper import Keeper
 from ..message import Message
 from ..queues import Queue, as_queue
 from ..runtime.base import Asyncio, Blocking, M, Runtime, operation
-from ..runtime.blocking import BlockingRuntime, run_to_end
+from ..runtime.blocking import BlockingRuntime
 from ..session import Session, SessionBound, with_query
 from ..transport.endpoints import Endpoints, Strategy
 from ..transport.retry import Retry429, RetryPolicy
+from ..transport.tokens import TokenSource
 from ..transport.transport import Transport
 from ..worker.events import WorkerEvent
-from ..worker.options import Backoff, State, WorkerOptions
+from ..worker.options import Backoff, Retry, State, WorkerOptions
 from ..worker.step import StepContext
 from ..worker.worker import Worker
 from . import acks
@@ -35,16 +35,6 @@ from .transaction import Transaction
 
 T = TypeVar("T")
 S = TypeVar("S")
-
-_blocking_sessions: "weakref.WeakSet[Session]" = weakref.WeakSet()
-
-
-@atexit.register
-def _close_blocking_sessions() -> None:
-    # Buffers and workers run on daemon threads, which would otherwise die with their work.
-    for session in list(_blocking_sessions):
-        if not session.closed:
-            run_to_end(session.close())
 
 
 class Client(SessionBound[M]):
@@ -62,7 +52,8 @@ class Client(SessionBound[M]):
         enable_failover: bool = True,
         health_retry_after_millis: int = 5000,
         handle_signals: bool = True,
-        bearer_token: str | Callable[[], str] | None = None,
+        bearer_token: str | Callable[..., str] | None = None,
+        bearer_token_file: str | os.PathLike[str] | None = None,
         headers: Mapping[str, str] | None = None,
         host_header: str | None = None,
         ssl_context: ssl.SSLContext | None = None,
@@ -83,13 +74,12 @@ class Client(SessionBound[M]):
             RetryPolicy(retry_attempts, retry_delay_millis, 60_000, retry_429),
             timeout_millis / 1000,
             {**(headers or {}), **({"Host": host_header} if host_header else {})},
-            bearer_token,
+            TokenSource(bearer_token, bearer_token_file),
             logger or logging.getLogger("queen_sdk"),
+            BlockingRuntime(ssl_context),
         )
         keeper = Keeper(dataclasses.replace(transport, runtime=BlockingRuntime(ssl_context)))
         super().__init__(Session(transport, keeper, decimals, handle_signals))
-        if isinstance(self._runtime, BlockingRuntime):
-            _blocking_sessions.add(self._session)
         self.kv: Kv[M] = Kv(self._session)
         self.locks: Locks[M] = Locks(self._session)
         self.admin: Admin[M] = Admin(self._session)
@@ -106,19 +96,25 @@ class Client(SessionBound[M]):
         group: str,
         state: State[S] | None = None,
         from_: Literal["all", "new"] | Instant = "all",
-        concurrency: int = 8,
-        batch: int = 50,
+        concurrency: int = 32,
+        batch: int | None = None,
         lease: Duration = "30s",
         timeout: Duration = "5m",
         grace: Duration = "25s",
         backoff: Backoff | Literal["queue"] | None = None,
         where: wire.Where | None = None,
         on_event: Callable[[WorkerEvent], object] | None = None,
+        retry: Retry = "limit",
+        on_dead_letter: Callable[[Message[Any], BaseException, StepContext[M, S]], object]
+        | None = None,
     ) -> Callable[[Callable[[Message[T], StepContext[M, S]], Awaitable[None] | None]], Worker[M]]:
         """Decorates a handler. Whatever the handler stages commits once, with the ack.
 
         `backoff="queue"` leaves retry delays to the queue. That is the default if the queue has a
         `retry_delay` and is unordered or has a `retry_backoff` above 1; otherwise `Backoff()` is.
+
+        With `retry="forever"`, only `NonRetryable` dead-letters a message. What `on_dead_letter`
+        stages commits with the ack that dead-letters one.
         """
         if not (backoff in (None, "queue") or isinstance(backoff, Backoff)):
             raise TypeError(f'backoff must be a Backoff or "queue", not {backoff!r}')
@@ -136,6 +132,8 @@ class Client(SessionBound[M]):
             where=where,
             on_event=on_event,
             uses_queue_backoff=None if backoff is None else backoff == "queue",
+            retry=retry,
+            on_dead_letter=on_dead_letter,
         )
         return lambda handler: Worker(self._session, options, handler)
 
@@ -217,9 +215,10 @@ class Client(SessionBound[M]):
     async def flush_all_buffers(self) -> None:
         """Sends all buffered pushes and waits for them."""
         for buffer in list(self._buffers.values()):
-            buffer.begin_close()
+            buffer.begin_flush()
         for buffer in list(self._buffers.values()):
-            await buffer.finish_close()
+            await buffer.flush()
+            buffer.raise_unreported()
 
     def get_buffer_stats(self) -> BufferStats:
         """Counts what is buffered."""

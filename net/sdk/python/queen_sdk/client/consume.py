@@ -9,7 +9,7 @@ from typing import Any
 
 from .. import wire
 from ..abort import AbortSignal
-from ..errors import Aborted, QueenError
+from ..errors import Aborted, QueenError, describe_error
 from ..keeper import Lease
 from ..message import Message
 from ..runtime.base import Event
@@ -33,7 +33,7 @@ class ConsumeOptions:
     renew_lease: bool
     renew_every_millis: int | None
     on_success: Callable[[Any], object] | None
-    on_error: Callable[[Any, Exception], object] | None
+    on_error: Callable[[Any, Any], object] | None
 
 
 def unsettled(messages: Sequence[Message[Any]]) -> list[list[Message[Any]]]:
@@ -66,7 +66,7 @@ class Consumer:
         self._options = options
         self._stop = AbortSignal()
         self._done = [self._runtime.event() for _ in range(options.concurrency)]
-        self._errors: list[Exception] = []
+        self._errors: list[BaseException] = []
         self._lease_seconds: dict[str, int] = {}
 
     def begin_close(self) -> None:
@@ -90,15 +90,18 @@ class Consumer:
                 self.begin_close()
                 await self.finish_close()
                 self._session.activities.discard(self)
+        await self._session.finish_foreground()
         if self._errors:
             raise self._errors[0]
 
     async def _guarded_loop(self, done: Event) -> None:
         try:
             await self._loop()
-        except Exception as error:
-            self._errors.append(error)
+        except BaseException as error:
             self.begin_close()
+            if self._runtime.interrupts(error):
+                raise
+            self._errors.append(error)
         finally:
             done.set()
 
@@ -110,6 +113,7 @@ class Consumer:
             if self._options.idle_millis is not None:
                 idle_ms = (time.monotonic() - idle_since) * 1000
                 max_wait_ms = max(1, math.ceil(self._options.idle_millis - idle_ms))
+            requested_at = time.monotonic()
             try:
                 messages = (await self._source.pop(self._stop, max_wait_ms)).messages
             except Aborted:
@@ -121,23 +125,27 @@ class Consumer:
                 await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
                 continue
             if messages:
-                allowance -= await self._process_under_lease(messages, allowance)
+                allowance -= await self._process_under_lease(messages, allowance, requested_at)
                 idle_since = time.monotonic()
             elif (time.monotonic() - idle_since) * 1000 >= (self._options.idle_millis or math.inf):
                 return
             elif not self._source.parameters["wait"]:
                 await self._runtime.sleep(_PAUSE_AFTER_EMPTY_POP_SECONDS, self._stop)
 
-    async def _process_under_lease(self, messages: Sequence[Message[Any]], allowance: float) -> int:
+    async def _process_under_lease(
+        self, messages: Sequence[Message[Any]], allowance: float, requested_at: float
+    ) -> int:
         first = messages[0]
         if not self._options.renew_lease or first.lease_id is None:
             return await self._process(messages, allowance)
         seconds = await self._lease_length(first)
         every_ms = self._options.renew_every_millis
-        lease = Lease(first.lease_id, seconds, every_ms / 1000 if every_ms else seconds / 3)
+        interval = every_ms / 1000 if every_ms else seconds / 3
+        lease = Lease(first.lease_id, seconds, interval, requested_at)
         self._session.keeper.hold(lease)
         try:
-            return await self._process(messages, allowance)
+            await lease.await_confirmation(self._runtime, self._stop)
+            return 0 if lease.lost.aborted else await self._process(messages, allowance)
         finally:
             self._session.keeper.drop(lease)
 
@@ -180,18 +188,24 @@ class Consumer:
         return len(started)
 
     async def _handle(self, argument: Any, messages: list[Message[Any]]) -> bool:
-        options = self._options
+        options, callbacks = self._options, self._session.callbacks
         try:
-            await self._runtime.call(self._handler, argument)
-        except Exception as error:
+            await callbacks.call(self, self._handler, argument)
+        except BaseException as error:
+            if self._runtime.interrupts(error):
+                raise
             if options.on_error is not None:
-                await self._runtime.call(options.on_error, argument, error)
+                await callbacks.call(self, options.on_error, argument, error)
             else:
                 self._session.logger.warning("the handler failed", exc_info=error)
-                await self._ack(sum(unsettled(messages), []), "failed", str(error))
+                text = describe_error(error, with_type=False)
+                await self._ack(sum(unsettled(messages), []), "failed", text)
+            if isinstance(error, SystemExit):
+                self._errors.append(error)
+                self.begin_close()
             return False
         if options.on_success is not None:
-            await self._runtime.call(options.on_success, argument)
+            await callbacks.call(self, options.on_success, argument)
         elif options.auto_ack and options.on_error is None:
             return await self._ack(sum(unsettled(messages), []), "completed")
         return True

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 from .. import codec, wire
 from ..codec import JsonObject
 from ..durations import Duration, Instant, expiry_fields
+from ..round_trip import encode_plain
 from ..runtime.base import M, operation
 from ..session import SessionBound
 
@@ -62,7 +63,7 @@ class Kv(SessionBound[M]):
         if op["op"] == "check":
             response = await self._session.query(wire.path("kv"), body)
         else:
-            response = await self._session.write_once(wire.path("kv"), codec.encode(body))
+            response = await self._session.write_once(wire.path("kv"), encode_plain(body))
         if response.get("reason") == "kv_precondition":
             return KvWrite(
                 False, response["value"], response["version"], response["kvReason"], True

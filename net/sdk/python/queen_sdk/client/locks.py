@@ -1,5 +1,6 @@
 """Locks and semaphores."""
 
+import math
 import random
 import time
 from collections.abc import Callable, Sequence
@@ -7,7 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
-from .. import codec, wire
+from .. import codec, forks, wire
 from ..abort import AbortSignal
 from ..durations import Duration, to_millis, to_whole_seconds
 from ..errors import QueenError
@@ -22,6 +23,12 @@ async def _send(session: Session, operations: Sequence[codec.JsonObject]) -> Any
     if all(op.get("op") == "get" for op in operations):
         return (await session.query(wire.path("locks"), body))["results"]
     return (await session.write_once(wire.path("locks"), codec.encode(body)))["results"]
+
+
+def _deadline(wait: bool | Duration) -> float:
+    if isinstance(wait, bool):
+        return math.inf if wait else 0
+    return time.monotonic() + to_millis(wait, "wait") / 1000
 
 
 class Locks(SessionBound[M]):
@@ -86,6 +93,7 @@ class Lock(SessionBound[M]):
         super().__init__(session)
         self.name = name
         self.owner = owner or uuid7()
+        self._owner_is_generated = not owner
         self._limit = limit
         self._ttl_seconds = to_whole_seconds(ttl, "ttl")
         self._interval = self._ttl_seconds / 3
@@ -96,6 +104,12 @@ class Lock(SessionBound[M]):
         self._auto_renew = auto_renew
         self._permit: Permit | None = None
         self._on_lost: list[Callable[[], object]] = []
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """A forked child is another owner, or the broker would grant it its parent's permit."""
+        if self._owner_is_generated:
+            self.owner = uuid7()
 
     def _current(self) -> Permit:
         if self._permit is None or not self._permit.held:
@@ -147,6 +161,7 @@ class Lock(SessionBound[M]):
 
     def on_lost(self, callback: Callable[[], object]) -> "Lock[M]":
         """Registers a callback for a permit that ends without `release`."""
+        self._session.callbacks.check("on_lost", callback)
         self._on_lost.append(callback)
         return self
 
@@ -155,7 +170,7 @@ class Lock(SessionBound[M]):
         self, *, wait: bool | Duration = False, signal: AbortSignal | None = None
     ) -> bool:
         """Takes the lock. `wait` keeps trying: for a duration, or until `signal` aborts."""
-        return await self._acquire(wait, signal)
+        return await self._acquire(_deadline(wait), signal) is not None
 
     @operation
     async def renew(self) -> bool:
@@ -175,48 +190,65 @@ class Lock(SessionBound[M]):
         wait: bool | Duration = False,
         signal: AbortSignal | None = None,
     ) -> LockRun:
-        """Calls `function` while holding the lock, if the lock can be acquired."""
-        if not await self._acquire(wait, signal):
-            return LockRun(False)
+        """Calls `function` while holding the lock. It also excludes other runs on this object."""
+        deadline, permit = _deadline(wait), None
+        remaining = None if deadline == math.inf else max(0, deadline - time.monotonic())
+        turn = await self._session.turns.take([(self, "run")], signal, remaining)
         try:
+            if turn is None or (permit := await self._acquire(deadline, signal)) is None:
+                return LockRun(False)
             return LockRun(True, await self._runtime.call(function))
         finally:
-            await self.finish_close()
+            try:
+                await self._release(permit)
+            finally:
+                self._session.turns.release(turn)
 
     def begin_close(self) -> None:
         """Part of the client's shutdown; a lock has nothing to stop early."""
 
     async def finish_close(self) -> None:
-        """Part of the client's shutdown. A lock that cannot be released expires by itself."""
+        """Part of the client's shutdown."""
+        await self._release(self._permit)
+
+    async def _release(self, permit: Permit | None) -> None:
+        """A permit that cannot be released expires by itself."""
         try:
-            if self._permit is not None:
-                await self._permit.release()
+            if permit is not None:
+                await permit.release()
         except QueenError as error:
             self._session.logger.warning("could not release the lock %s: %s", self.name, error)
 
-    async def _acquire(self, wait: bool | Duration, signal: AbortSignal | None) -> bool:
-        if isinstance(wait, bool):
-            deadline = float("inf") if wait else 0
-        else:
-            deadline = time.monotonic() + to_millis(wait, "wait") / 1000
-        op = {"op": "acquire", "name": self.name, "owner": self.owner, "limit": self._limit}
+    async def _acquire(self, deadline: float, signal: AbortSignal | None) -> Permit | None:
         pause = 0.1
-        while not self.held and not (signal and signal.aborted):
-            started = time.monotonic()
-            grant = (await _send(self._session, [{**op, "ttlSeconds": self._ttl_seconds}]))[0]
-            if grant["acquired"]:
-                permit = Permit(self._session, grant, self._ttl_seconds, started)
-                # Older brokers do not extend a permit that its owner acquires again.
-                if "expiresAt" in grant or not grant.get("already") or await permit.renew():
-                    self._permit = permit
-                    self._session.track(self._session.locks, self)
-                    self._runtime.spawn(self._watch(permit))
-                    return True
-            if (remaining := deadline - time.monotonic()) <= 0:
+        # Concurrent requests of one owner would get one token twice, as two permits.
+        while turn := await self._session.turns.take([(self, "acquire")], signal):
+            try:
+                if not self.held and not (signal and signal.aborted):
+                    await self._request_permit()
+            finally:
+                self._session.turns.release(turn)
+            if (permit := self._permit) is not None and permit.held:
+                return permit
+            if (remaining := deadline - time.monotonic()) <= 0 or (signal and signal.aborted):
                 break
             await self._runtime.sleep(min(remaining, random.uniform(0.1, pause)), signal)
             pause = min(2 * pause, 1)
-        return self.held
+        return None
+
+    async def _request_permit(self) -> None:
+        if self._permit is not None:
+            self._permit.ended.abort("lock_lost")  # It must not release its successor.
+        op = {"op": "acquire", "name": self.name, "owner": self.owner, "limit": self._limit}
+        started = time.monotonic()
+        grant = (await _send(self._session, [{**op, "ttlSeconds": self._ttl_seconds}]))[0]
+        if grant["acquired"]:
+            permit = Permit(self._session, grant, self._ttl_seconds, started)
+            # Older brokers do not extend a permit that its owner acquires again.
+            if "expiresAt" in grant or not grant.get("already") or await permit.renew():
+                self._permit = permit
+                self._session.track(self._session.locks, self)
+                self._runtime.spawn(self._watch(permit))
 
     async def _watch(self, permit: Permit) -> None:
         while permit.held:
@@ -233,4 +265,4 @@ class Lock(SessionBound[M]):
             self._session.locks.discard(self)
         if permit.ended.reason == "lock_lost":
             for callback in self._on_lost:
-                await self._runtime.call(callback)
+                await self._session.callbacks.call_logged("on_lost", self, callback)

@@ -4,7 +4,7 @@ import threading
 import time
 from typing import Any
 
-from .. import codec, wire
+from .. import codec, forks, wire
 from ..abort import AbortSignal
 from ..ids import uuid7
 from ..runtime.base import Event
@@ -26,6 +26,13 @@ class Permit:
         self._ttl_seconds = ttl_seconds
         self._mutex = threading.Lock()
         self._in_flight: Event | None = None
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """The permit stays with the parent. A forked child neither holds nor releases it."""
+        self._mutex, self._in_flight = threading.Lock(), None
+        self.ended = AbortSignal()
+        self.ended.abort("lock_lost")
 
     @property
     def held(self) -> bool:
@@ -73,6 +80,7 @@ class Permit:
             codec.encode({"operations": [{"op": op, **identity, **fields}]}),
             {"Idempotency-Key": uuid7()},
             timeout_seconds=self._ttl_seconds / 3 / len(transport.endpoints.urls),
+            expects=b'"results"',
         )
         policy = RetryPolicy(5, 50, 1000, deadline_seconds=self.valid_until - started)
         result = codec.decode((await transport.send(request, policy)).body)["results"][0]

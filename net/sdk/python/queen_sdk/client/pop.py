@@ -74,6 +74,7 @@ def pop_request(
         headers=worker_header() if named else {},
         affinity=queue or "",
         long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
+        expects=b'"partitions"' if parameters.get("explain") else b'"messages"',
     )
 
 

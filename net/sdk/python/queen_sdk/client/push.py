@@ -1,17 +1,24 @@
 """Encodes and sends pushes."""
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+import functools
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
 from .. import codec, wire
-from ..errors import PushError
+from ..errors import HttpError, PushError
 from ..ids import uuid7
 from ..queues import Queue
-from ..session import Session
+from ..runtime.batcher import Batcher, Pacing
+from ..session import Session, keyed_write
+from ..transport.retry import RetryPolicy, is_queue_full, is_refused
 from ..transport.transport import Request
 
 T = TypeVar("T")
+
+_MAX_MERGED_ITEMS = 1000
+_MAX_MERGED_BYTES = 1 << 20
+_PACING = Pacing(in_flight=2, patience_seconds=0.1)
 
 
 @dataclass(frozen=True)
@@ -71,7 +78,9 @@ def encode_items(
         transaction_id = item.transaction_id or uuid7()
         fields = {
             "queue": queue.name,
-            "partition": partition if item.partition is None else str(item.partition),
+            "partition": partition
+            if item.partition is None
+            else wire.to_name(item.partition, "a partition"),
             "transactionId": transaction_id,
             "traceId": item.trace_id,
             "headers": session.tracing.inject(item.headers),
@@ -82,11 +91,18 @@ def encode_items(
     return encoded
 
 
-async def send_items(session: Session, affinity: str, items: list[EncodedItem]) -> list[PushResult]:
-    """Pushes items, and raises `PushError` if the broker rejects any."""
+def push_request(queue: str, items: Sequence[EncodedItem]) -> Request:
+    """A push that stores its items once, even on a queue without deduplication."""
     body = b'{"items":%b}' % codec.array(item.body for item in items)
-    rows = await session.request(Request("POST", wire.path("push"), body, affinity=affinity))
-    results = [
+    return keyed_write(wire.path("push"), body, queue, b'"status"' if items else b"")
+
+
+async def send_push(
+    session: Session, request: Request, items: Sequence[EncodedItem], policy: RetryPolicy
+) -> list[PushResult]:
+    """Sends a `push_request`, and returns one result per item."""
+    rows = await session.send_keyed(request, policy)
+    return [
         PushResult(
             row["status"],
             item.transaction_id,
@@ -94,8 +110,56 @@ async def send_items(session: Session, affinity: str, items: list[EncodedItem]) 
             row.get("offset"),
             row.get("error"),
         )
-        for item, row in zip(items, rows)
+        for item, row in zip(items, rows, strict=True)
     ]
+
+
+def count_mergeable(calls: Sequence[Sequence[EncodedItem]]) -> int:
+    """How many of the first calls can share a request without a change in their results."""
+    ids: set[str] = set()
+    items = size_bytes = 0
+    for count, call in enumerate(calls):
+        own_ids = {item.transaction_id for item in call}
+        items += len(call)
+        size_bytes += sum(len(item.body) for item in call)
+        if items > _MAX_MERGED_ITEMS or size_bytes > _MAX_MERGED_BYTES or ids & own_ids:
+            return max(count, 1)
+        ids |= own_ids
+    return len(calls)
+
+
+async def _send_merged(
+    session: Session, queue: str, calls: Sequence[Sequence[EncodedItem]]
+) -> list[list[PushResult] | None]:
+    """Returns each call's results, or None if it must be sent alone to learn its own verdict."""
+    items = [item for call in calls for item in call]
+    request, policy = push_request(queue, items), session.transport.policy
+    if len(calls) == 1:
+        return [await send_push(session, request, items, policy)]
+    try:
+        results = await send_push(session, request, items, replace(policy, waits_for_room=False))
+    except HttpError as error:
+        if not (is_queue_full(error) or is_refused(error, 400, 403, 413)):
+            raise
+        if not request.attempts.in_doubt:
+            return [None] * len(calls)
+        results = await send_push(session, request, items, policy)
+    remaining = iter(results)
+    return [[next(remaining) for _ in call] for call in calls]
+
+
+async def send_items(session: Session, queue: str, items: list[EncodedItem]) -> list[PushResult]:
+    """Pushes items, together with concurrent calls. Raises `PushError` if any is rejected."""
+    results: list[PushResult] | None = None
+    if items and session.transport.tokens.shared:
+        if (batcher := session.push_batchers.get(queue)) is None:
+            send = functools.partial(_send_merged, session, queue)
+            batcher = Batcher(session.runtime, _PACING, count_mergeable, send)
+            session.push_batchers[queue] = batcher
+        results = await batcher.submit(items)
+    if results is None:
+        request = push_request(queue, items)
+        results = await send_push(session, request, items, session.transport.policy)
     if errors := [result.error for result in results if result.status == "error"]:
         raise PushError(f"{len(errors)} of {len(results)} items rejected: {errors[0]}", results)
     return results

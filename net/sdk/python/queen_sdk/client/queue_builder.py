@@ -18,18 +18,6 @@ from .push import Items, PushResult, encode_items, send_items
 T = TypeVar("T")
 B = TypeVar("B", bound="QueueBuilder[Any, Any]")
 
-_CREATE_DEFAULTS = {
-    "leaseTime": 300,
-    "retryLimit": 3,
-    "encryptionEnabled": False,
-    "priority": 0,
-    "delayedProcessing": 0,
-    "windowBuffer": 0,
-    "maxSize": 0,
-    "retentionSeconds": 0,
-    "completedRetentionSeconds": 0,
-}
-
 
 class QueueBuilder(SessionBound[M], Generic[M, T]):
     """A mutable builder. Its setters return the builder itself."""
@@ -55,7 +43,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
 
     def partition(self: B, name: wire.Partition) -> B:
         """Selects a partition. A pop reads `Default` as "any partition"."""
-        self._partition = str(name)
+        self._partition = wire.to_name(name, "a partition")
         return self
 
     def namespace(self: B, name: str) -> B:
@@ -128,6 +116,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         size = 4 * message_count if max_size is None else max_size
         if not 1 <= message_count <= size:
             raise ValueError("message_count must be at least 1 and at most max_size")
+        self._session.callbacks.check("on_buffer_error", on_buffer_error)
         self._buffer = BufferOptions(
             message_count, time_millis, size, retry_delay_millis, on_buffer_error
         )
@@ -146,12 +135,9 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
 
     @operation
     async def create(self, *, on_error: Callable[[QueenError], object] | None = None) -> Any:
-        """Creates or reconfigures the queue, and returns the broker's response."""
+        """Creates the queue, or changes the options that are named and keeps all others."""
         labels = {label: self._parameters.get(label) for label in ("namespace", "task")}
-        named = {**self._queue.options, **self._config}
-        options = {**_CREATE_DEFAULTS, **named}
-        if named.get("unordered") and "completedRetentionSeconds" not in named:
-            del options["completedRetentionSeconds"]  # The broker has a default for jobs.
+        options = {**self._queue.options, **self._config}
         body = {"queue": self._queue.name, **codec.present(labels), "options": options}
         return await self._manage("POST", wire.path("configure"), body, on_error)
 
@@ -159,7 +145,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     async def delete(self, *, on_error: Callable[[QueenError], object] | None = None) -> Any:
         """Deletes the queue with its messages, groups, timers and dead letters."""
         path = wire.path("resources", "queues", self._queue.name)
-        return await self._manage("DELETE", path, None, on_error)
+        try:
+            return await self._manage("DELETE", path, None, on_error)
+        finally:
+            self._session.definitions.existing.discard(self._queue.name)
 
     @operation
     async def push(
@@ -178,14 +167,17 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
             if on_success or on_duplicate or on_error:
                 raise ValueError("a buffered push takes no callbacks; use on_buffer_error")
             if name not in self._buffers:
-                self._buffers.setdefault(name, Buffer(self._session, name, self._buffer))
+                self._buffers.setdefault(name, Buffer(self._session, self._queue, self._buffer))
             buffer = self._buffers[name]
             buffer.options = self._buffer
+            if self._queue.options:
+                buffer.queue = self._queue
             self._session.track(self._session.buffers, buffer)
             for item in encoded:
                 await buffer.add(item)
             return [PushResult("buffered", item.transaction_id) for item in encoded]
         try:
+            await self._session.ensure_queue(self._queue)
             results = await send_items(self._session, name, encoded)
         except QueenError as error:
             if on_error is None:
@@ -203,7 +195,8 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     async def flush_buffer(self) -> None:
         """Sends this queue's buffered pushes and waits for them."""
         if (buffer := self._buffers.get(self._queue.name)) is not None:
-            await buffer.finish_close()
+            await buffer.flush()
+            buffer.raise_unreported()
 
     def _source(self) -> PopSource[M, T]:
         sizes = {} if self._parameters["autopilot"] else {"batch": 1, "partitions": 1}
@@ -252,6 +245,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         reject_inside_handler()
         if concurrency < 1 or (idle_millis is not None and idle_millis < 1):
             raise ValueError("concurrency and idle_millis must be at least 1")
+        for name, function in dict(
+            handler=handler, on_success=on_success, on_error=on_error
+        ).items():
+            self._session.callbacks.check(name, function)
         options = ConsumeOptions(
             each,
             concurrency,
@@ -300,7 +297,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         common = {"queue": self._queue.name, "maxBytes": max_bytes}
         entries = [
             {**common, "partition": name, "offset": starts.get(name, 0)}
-            for name in map(str, partitions)
+            for name in (wire.to_name(each, "a partition") for each in partitions)
         ]
         result = await self._session.query(wire.path("fetch"), {"entries": entries})
         return {entry["partition"]: entry for entry in result["entries"]}

@@ -4,9 +4,11 @@ from typing import Any, Generic, TypeVar
 
 from .. import codec, wire
 from ..durations import Duration, to_millis
+from ..errors import HttpError
 from ..queues import Queue
+from ..recurrence import LACKS_ENSURE, already_scheduled
 from ..runtime.base import M, operation
-from ..session import Session, SessionBound, with_query
+from ..session import Session, SessionBound, reject_inside_handler, with_query
 
 T = TypeVar("T")
 B = TypeVar("B", bound="TimerFields[Any]")
@@ -27,11 +29,11 @@ class TimerFields(Generic[T]):
 
     def key(self: B, key: str) -> B:
         """Names the timer. Scheduling an existing key replaces that timer."""
-        return self._set("timerKey", key)
+        return self._set("timerKey", wire.to_name(key, "a timer's key"))
 
     def partition(self: B, name: wire.Partition) -> B:
         """Chooses the message's partition."""
-        return self._set("partition", str(name))
+        return self._set("partition", wire.to_name(name, "a partition"))
 
     def delay(self: B, delay: Duration) -> B:
         """Sets the time until delivery."""
@@ -40,6 +42,14 @@ class TimerFields(Generic[T]):
     def delay_ms(self: B, millis: int) -> B:
         """Sets the time until delivery in milliseconds."""
         return self._set("delayMs", millis)
+
+    def every(self: B, period: Duration) -> B:
+        """Repeats the timer at a fixed interval."""
+        return self._set("every", to_millis(period, "every"))
+
+    def cron(self: B, expression: str, time_zone: str | None = None) -> B:
+        """Repeats the timer on a calendar, by default in UTC."""
+        return self._set("cron", expression)._set("timeZone", time_zone)
 
     def headers(self: B, headers: wire.Headers) -> B:
         """Sets the message's headers."""
@@ -57,12 +67,12 @@ class TimerFields(Generic[T]):
             raise ValueError("the timer needs a key: call key() first")
         return str(self._fields["timerKey"])
 
-    def _schedule_op(self) -> bytes:
+    def _schedule_op(self, op: str = "schedule") -> bytes:
         if self._payload is None:
             raise ValueError(f"the timer {self._key()!r} needs a payload: call payload() first")
         headers = self._session.tracing.inject(self._fields.get("headers"))
-        fields = {**self._fields, "op": "schedule", "timerKey": self._key(), "headers": headers}
-        return wire.timer(fields, self._payload)
+        fields = {**self._fields, "op": op, "timerKey": self._key(), "headers": headers}
+        return wire.timer(codec.present(fields), self._payload)
 
     def _cancel_op(self) -> bytes:
         fields = {"op": "cancel", "queue": self._queue.name, "timerKey": self._key()}
@@ -85,10 +95,30 @@ class Timer(TimerFields[T], SessionBound[M], Generic[M, T]):
         response = await self._session.write_once(wire.path("timers"), b'{"operations":[%b]}' % op)
         return response["results"][0]
 
+    async def _declare(self, op: str) -> Any:
+        encoded = self._schedule_op(op)
+        reject_inside_handler()
+        await self._session.ensure_queue(self._queue)
+        return await self._send(encoded)
+
     @operation
     async def schedule(self) -> Any:
         """Schedules the timer; `status` is `scheduled` or `rescheduled`."""
-        return await self._send(self._schedule_op())
+        return await self._declare("schedule")
+
+    @operation
+    async def ensure(self) -> Any:
+        """Like `schedule`, but a timer with the same rule keeps its next run (`kept`)."""
+        try:
+            return await self._declare("ensure")
+        except HttpError as error:
+            if not {error.code, error.reason} & LACKS_ENSURE:
+                raise
+        stored = await self._session.get(wire.path("timers", self._queue.name, self._key()))
+        if already_scheduled(self._fields, self._payload or b"", stored):
+            identity = {name: stored[name] for name in ("queue", "timerKey", "txn", "deliverAt")}
+            return {"ok": True, "status": "kept", **identity}
+        return await self._declare("schedule")
 
     @operation
     async def cancel(self) -> Any:

@@ -10,8 +10,9 @@ from ..durations import Duration, Instant, expiry_fields
 from ..errors import HttpError, TransactionError
 from ..message import Message
 from ..queues import Queue, as_queue
+from ..round_trip import encode_plain
 from ..runtime.base import M, operation
-from ..session import Session, SessionBound
+from ..session import Session, SessionBound, keyed_write, reject_inside_handler
 from ..transport.retry import is_queue_full
 from .acks import AckItem, Status, build_acks
 from .kv import Number, kv_op
@@ -49,6 +50,13 @@ class Transaction(SessionBound[M]):
         self._results_before_kv = 0
         self._kv: list[bytes | Permit] = []
         self._timers: list[bytes] = []
+        self._queues: list[Queue[Any]] = []
+        self._strict = False
+
+    def strict(self) -> "Transaction[M]":
+        """Rolls back with `rejected_ack` if an ack moves no cursor, so a repeat applies nothing."""
+        self._strict = True
+        return self
 
     def ack(
         self,
@@ -122,6 +130,9 @@ class Transaction(SessionBound[M]):
         """Commits. Rollbacks other than `kv_precondition` raise `TransactionError`."""
         if not (self._operations or self._kv or self._timers):
             raise ValueError("the transaction is empty")
+        reject_inside_handler()
+        for queue in self._queues:
+            await self._session.ensure_queue(queue)
         while True:
             kv = [op.grant["guard"] if isinstance(op, Permit) else op for op in self._kv]
             result = await self._send([x if isinstance(x, bytes) else codec.encode(x) for x in kv])
@@ -146,9 +157,10 @@ class Transaction(SessionBound[M]):
 
     async def _send(self, kv: list[bytes]) -> Any:
         leases = [message.lease_id for message, _ in self._acks if message.lease_id]
-        body = wire.transaction(self._operations, kv, self._timers, leases)
+        body = wire.transaction(self._operations, kv, self._timers, leases, self._strict)
+        request = keyed_write(wire.path("transaction"), body, expects=b'"success"')
         try:
-            return await self._session.write_once(wire.path("transaction"), body)
+            return await self._session.send_keyed(request)
         except HttpError as error:
             if error.reason and (error.status in (400, 413) or is_queue_full(error)):
                 raise TransactionError(error.result) from error
@@ -165,7 +177,7 @@ class TransactionQueue(Generic[M, T]):
 
     def partition(self, name: wire.Partition) -> "TransactionQueue[M, T]":
         """Selects the partition."""
-        self._partition = str(name)
+        self._partition = wire.to_name(name, "a partition")
         return self
 
     def push(self, items: Items[T]) -> Transaction[M]:
@@ -175,6 +187,7 @@ class TransactionQueue(Generic[M, T]):
             bodies = codec.array(item.body for item in encoded)
             transaction._operations.append(b'{"type":"push","items":%b}' % bodies)
             transaction._results_before_kv += len(encoded)
+            transaction._queues.append(self._queue)
         return transaction
 
 
@@ -193,6 +206,7 @@ class TransactionTimer(TimerFields[T], Generic[M, T]):
     def schedule(self) -> Transaction[M]:
         """Adds the timer."""
         self._transaction._timers.append(self._schedule_op())
+        self._transaction._queues.append(self._queue)
         return self._transaction
 
     def cancel(self) -> Transaction[M]:
@@ -208,7 +222,7 @@ class TransactionKv(Generic[M]):
         self._transaction = transaction
 
     def _add(self, op: JsonObject) -> Transaction[M]:
-        self._transaction._kv.append(codec.encode(op))
+        self._transaction._kv.append(encode_plain(op))
         return self._transaction
 
     def get(self, ns: str, key: str) -> Transaction[M]:

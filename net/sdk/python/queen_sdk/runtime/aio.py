@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import inspect
+import socket
 import ssl
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
@@ -11,9 +12,27 @@ from typing import Any
 import aiohttp
 from yarl import URL
 
+from .. import forks
 from ..abort import AbortSignal
-from ..errors import NetworkError
+from ..errors import NetworkError, NotSent
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, Runtime
+from .base import reset_on_close
+
+# While a long poll is sent, the connector records its socket here.
+_poll_sockets: contextvars.ContextVar[list[Any] | None]
+_poll_sockets = contextvars.ContextVar("poll_sockets", default=None)
+
+# A forked child shares its parent's selector, so finalizing these would break the parent.
+_inherited: list[object] = []
+
+
+class _Connector(aiohttp.TCPConnector):
+    async def connect(self, *arguments: Any, **options: Any) -> Any:
+        connection = await super().connect(*arguments, **options)
+        if (sockets := _poll_sockets.get()) is not None and connection.transport is not None:
+            sockets.append(connection.transport.get_extra_info("socket"))
+            reset_on_close(sockets[-1], True)
+        return connection
 
 
 def _call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
@@ -66,11 +85,29 @@ def _resolver(future: asyncio.Future[None]) -> Callable[[], None]:
 class AsyncioRuntime(Runtime):
     """Suspends the calling task. It belongs to the event loop that first uses it."""
 
+    awaits = True
+
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
         self._session: aiohttp.ClientSession | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._tasks: set[asyncio.Task[None]] = set()
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """A forked child needs an event loop and connections of its own."""
+        _inherited.append((self._session, self._loop, self._tasks))
+        self._session, self._loop, self._tasks = None, None, set()
+
+    @property
+    def active(self) -> bool:
+        return self._loop is not None and self._loop.is_running()
+
+    def interrupts(self, error: BaseException) -> bool:
+        if isinstance(error, asyncio.CancelledError):
+            task = asyncio.current_task()
+            return task is not None and task.cancelling() > 0
+        return isinstance(error, KeyboardInterrupt)
 
     def finish(self, coroutine: Coro[Any]) -> Any:
         return coroutine
@@ -79,7 +116,7 @@ class AsyncioRuntime(Runtime):
         self._loop = loop = asyncio.get_running_loop()
         if self._session is None:
             self._session = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(limit=0),
+                connector=_Connector(limit=0),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(total=None),
             )
@@ -93,6 +130,8 @@ class AsyncioRuntime(Runtime):
             _call_on(loop, shorten_deadline)
 
         tls: dict[str, Any] = {"ssl": self._ssl_context} if self._ssl_context else {}
+        sockets: list[Any] = []
+        _poll_sockets.set(sockets if request.long_poll else None)
         try:
             async with deadline:
                 with signal.listening(on_abort) if signal else nullcontext():
@@ -105,8 +144,16 @@ class AsyncioRuntime(Runtime):
                         **tls,
                     ) as response:
                         body = await response.read()
+            while sockets:
+                reset_on_close(sockets.pop(), False)
         except (OSError, aiohttp.ClientError) as error:
-            raise NetworkError(f"{request.url}: {type(error).__name__}: {error}") from error
+            kind = NotSent if isinstance(error, aiohttp.ClientConnectorError) else NetworkError
+            raise kind(f"{request.url}: {type(error).__name__}: {error}") from error
+        finally:
+            for abandoned in sockets:
+                # Closing is not enough while a forked child has a copy of the socket.
+                with suppress(OSError, AttributeError):
+                    abandoned.shutdown(socket.SHUT_RDWR)
         headers = {name.lower(): value for name, value in response.headers.items()}
         return HttpResponse(response.status, headers, body)
 

@@ -7,9 +7,11 @@ with `threading.Lock`, and never awaits while it holds one.
 """
 
 import functools
+import socket
+import struct
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Mapping
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from typing import cast, overload
@@ -47,6 +49,14 @@ class HttpRequest:
     headers: Mapping[str, str]
     body: bytes | None
     timeout_seconds: float
+    # The broker holds the request open, and must notice at once if the client gives it up.
+    long_poll: bool = False
+
+
+def reset_on_close(connection: Any, enabled: bool) -> None:
+    """Makes closing a socket send a reset, also when the process dies."""
+    with suppress(OSError, AttributeError):  # The peer has closed the connection already.
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", enabled, 0))
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +86,18 @@ class Event(Protocol):
 
 class Runtime(ABC):
     """Sends requests, waits and runs tasks."""
+
+    # Whether user code may return an awaitable.
+    awaits: bool
+
+    @property
+    def active(self) -> bool:
+        """Whether tasks that are spawned now would run."""
+        return True
+
+    @abstractmethod
+    def interrupts(self, error: BaseException) -> bool:
+        """Whether an exception from user code is the program's demand to end the current task."""
 
     @abstractmethod
     def finish(self, coroutine: Coro[Any]) -> Any:
@@ -117,6 +139,9 @@ class Bound(Generic[M]):
 
     _runtime: Runtime
 
+    def _finish(self, coroutine: Coro[Any]) -> Any:
+        return self._runtime.finish(coroutine)
+
 
 class Operation(Protocol[P, R_co]):
     """The type of an `@operation` method."""
@@ -135,6 +160,6 @@ def operation(method: Callable[Concatenate[Any, P], Coro[R]]) -> Operation[P, R]
 
     @functools.wraps(method)
     def published(self: Bound[Any], /, *args: Any, **kwargs: Any) -> Any:
-        return self._runtime.finish(method(self, *args, **kwargs))
+        return self._finish(method(self, *args, **kwargs))
 
     return cast("Operation[P, R]", published)

@@ -4,7 +4,6 @@ import contextvars
 import http.client
 import inspect
 import logging
-import os
 import queue
 import select
 import socket
@@ -12,15 +11,19 @@ import ssl
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlsplit
 
+from .. import forks
 from ..abort import AbortSignal
-from ..errors import NetworkError
+from ..errors import NetworkError, NotSent
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
+from .base import reset_on_close
 
 _IDLE_THREAD_SECONDS = 5
 _SIGNAL_CHECK_SECONDS = 0.25
+# Nothing can interrupt a connect, so it must not take as long as a long poll.
+_MAX_CONNECT_SECONDS = 10
 
 
 def run_to_end(coroutine: Coro[R]) -> R:
@@ -109,19 +112,23 @@ def _interruptible(connection: http.client.HTTPConnection, signal: AbortSignal) 
 class BlockingRuntime(Runtime):
     """Blocks the calling thread. Keeps one connection per concurrent request."""
 
+    awaits = False
+
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
-        self._reset()
+        self.after_fork()
+        forks.watch(self)
 
-    def _reset(self) -> None:
-        self._pid = os.getpid()
+    def after_fork(self) -> None:
+        """A forked child must not share its parent's connections."""
         self._threads = _ThreadPool()
         self._idle: dict[str, list[http.client.HTTPConnection]] = {}
 
     def finish(self, coroutine: Coro[Any]) -> Any:
-        if self._pid != os.getpid():
-            self._reset()  # A forked child must not share its parent's connections.
         return run_to_end(coroutine)
+
+    def interrupts(self, error: BaseException) -> bool:
+        return False  # Tasks have threads of their own, which get no signals.
 
     def _connection(self, url: str) -> http.client.HTTPConnection:
         with suppress(IndexError):
@@ -135,24 +142,28 @@ class BlockingRuntime(Runtime):
 
     async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
         connection = self._connection(request.url)
-        reusable = False
+        reusable = connected = False
         try:
-            connection.timeout = request.timeout_seconds
             if connection.sock is None:
+                connection.timeout = min(request.timeout_seconds, _MAX_CONNECT_SECONDS)
                 connection.connect()
-            else:
-                connection.sock.settimeout(request.timeout_seconds)
+            connected = True
+            cast(socket.socket, connection.sock).settimeout(request.timeout_seconds)
+            if request.long_poll:
+                reset_on_close(connection.sock, True)
             with _interruptible(connection, signal) if signal else nullcontext():
                 target = urlsplit(request.url).path + request.target
                 connection.request(request.method, target, request.body, request.headers)
                 response = connection.getresponse()
                 body = response.read()
+            if request.long_poll:
+                reset_on_close(connection.sock, False)
             reusable = not response.will_close and not (signal and signal.aborted)
         except (OSError, http.client.HTTPException) as error:
-            raise NetworkError(f"{request.url}: {error!r}") from error
+            raise (NetworkError if connected else NotSent)(f"{request.url}: {error!r}") from error
         finally:
             if reusable:
-                self._idle[request.url].append(connection)
+                self._idle.setdefault(request.url, []).append(connection)
             else:
                 connection.close()
         headers = {name.lower(): value for name, value in response.getheaders()}

@@ -14,6 +14,7 @@ from ..durations import Duration, to_millis
 from ..errors import QueenError
 from ..queues import Queue, as_queue
 from ..runtime.blocking import run_to_end
+from ..worker.suspects import suspect_gate
 from ..worker.worker import Worker, running_workers
 from .process import BrokerProcess
 from .proxy import FaultProxy
@@ -37,6 +38,7 @@ class Broker:
         self._clients = [self._admin]
         self._answers_to_lose = threading.Semaphore(0)
         self._leases_to_lose = threading.Semaphore(0)
+        suspect_gate.manual_clocks.add(self)
         try:
             self._wait_until_healthy()
         except BaseException:
@@ -57,6 +59,7 @@ class Broker:
             for client in reversed(self._clients):
                 client.close()
         finally:
+            suspect_gate.manual_clocks.discard(self)
             self._proxy.close()
             self._process.remove()
 
@@ -161,6 +164,21 @@ class Broker:
         query = {**worker.options.subscription(), "explain": True}
         return self._get(wire.path("pop", "queue", worker.options.queue.name), query)["partitions"]
 
+    def _find_deliverable(self, worker: Worker[Any]) -> str | None:
+        rows = self._explain(worker)
+        if any(row["state"] == "rate limit" for row in rows):
+            # A pop takes its tokens before its lease is stored, and `explain` then shows its
+            # partitions as rate-limited. Only the flow's own view counts that lease already.
+            group, queue = worker.options.group, worker.options.queue.name
+            if self._admin.admin.get_flow(group, queue)["leased"]:
+                return "a pop is in progress"
+            rows = self._explain(worker) + rows  # A pop that got nothing has returned its tokens.
+        for row in rows:
+            # A concurrency limit implies a lease, which may not be stored yet either.
+            if row["state"] in ("ready", "leased", "concurrency limit"):
+                return f"partition {row['partition']!r} is {row['state']}"
+        return None
+
     def _find_work(self) -> str | None:
         before = {worker: worker.status for worker in self._workers()}
         for worker, status in before.items():
@@ -170,9 +188,8 @@ class Broker:
                 return f"{name} has not polled yet"
             if status.busy_partitions:
                 return f"{name} is handling the partitions {status.busy_partitions}"
-            for row in self._explain(worker):
-                if row["state"] in ("ready", "leased"):
-                    return f"partition {row['partition']!r} is {row['state']} for {name}"
+            if work := self._find_deliverable(worker):
+                return f"{work} for {name}"
         # A worker that ran meanwhile may have pushed to a queue that was already checked.
         if before != {worker: worker.status for worker in self._workers()}:
             return "the workers keep receiving messages"

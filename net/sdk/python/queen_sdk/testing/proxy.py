@@ -8,11 +8,12 @@ from contextlib import suppress
 
 _CONTENT_LENGTH = re.compile(rb"(?im)^content-length: *(\d+)")
 _COMMITS = (b"POST /api/v1/transaction", b"POST /api/v1/steps")
+_STEPS = (b'{"steps":', b'{"strict":true,"steps":')
 
 
 def _without_next(body: bytes) -> bytes:
     """The manual clock would never expire the lease of a batch in a dropped response."""
-    is_steps = body.startswith(b'{"steps":') and b'],"next":{"queue":' in body
+    is_steps = body.startswith(_STEPS) and b'],"next":{"queue":' in body
     return body[: body.rindex(b'],"next":{"queue":')] + b"]}" if is_steps else body
 
 

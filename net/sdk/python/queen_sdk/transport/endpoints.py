@@ -10,10 +10,10 @@ Strategy: TypeAlias = Literal["affinity", "session", "round-robin"]
 
 
 class Endpoints:
-    """The nodes' URLs and their recent failures. Any thread may use it."""
+    """The nodes' URLs and which of them are down. Any thread may use it."""
 
     def __init__(
-        self, urls: Sequence[str], strategy: Strategy, failover: bool, penalty_seconds: float
+        self, urls: Sequence[str], strategy: Strategy, failover: bool, probe_seconds: float
     ) -> None:
         if not urls:
             raise ValueError("give at least one URL, such as 'http://127.0.0.1:6632'")
@@ -26,13 +26,14 @@ class Endpoints:
         self.urls = [url.rstrip("/") for url in urls]
         self._strategy = strategy
         self._failover = failover
-        self._penalty_seconds = penalty_seconds
+        self._probe_seconds = probe_seconds
         self._turns = itertools.count()
         self._session = 0
-        self._avoid_until: dict[str, float] = {}
+        # When each node that is down is probed next.
+        self._down: dict[str, float] = {}
 
-    def candidates(self, affinity: str, now: float) -> list[str]:
-        """Returns the URLs to try, with those that failed recently at the end."""
+    def candidates(self, affinity: str) -> list[str]:
+        """Returns the URLs to try, with those that are down at the end."""
         if self._strategy == "round-robin":
             first = next(self._turns) % len(self.urls)
         elif self._strategy == "affinity" and affinity:
@@ -42,14 +43,22 @@ class Endpoints:
         if not self._failover:
             return [self.urls[first]]
         rotated = self.urls[first:] + self.urls[:first]
-        return sorted(rotated, key=lambda url: self._avoid_until.get(url, now) > now)
+        return sorted(rotated, key=lambda url: url in self._down)
+
+    def take_due_probes(self, now: float) -> list[str]:
+        """Returns the nodes to probe now. Time alone brings no node back."""
+        due = [url for url, probe_at in self._down.copy().items() if probe_at <= now]
+        for url in due:
+            self._down[url] = now + self._probe_seconds
+        return due
 
     def record_failure(self, url: str, now: float) -> None:
-        """Avoids a node for a while, and moves the session away from it."""
-        self._avoid_until[url] = now + self._penalty_seconds
-        if self._failover and url == self.urls[self._session]:
-            self._session = (self._session + 1) % len(self.urls)
+        """Marks a node as down, and moves the session away from it."""
+        if self._failover and len(self.urls) > 1:
+            self._down.setdefault(url, now + self._probe_seconds)
+            if url == self.urls[self._session]:
+                self._session = (self._session + 1) % len(self.urls)
 
     def record_success(self, url: str) -> None:
-        """Ends a node's penalty."""
-        self._avoid_until.pop(url, None)
+        """Marks a node as up."""
+        self._down.pop(url, None)

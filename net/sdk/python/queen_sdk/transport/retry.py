@@ -3,7 +3,7 @@
 import math
 from dataclasses import dataclass
 
-from ..errors import HttpError, QueenError
+from ..errors import HttpError, NotSent, QueenError
 
 
 @dataclass(frozen=True)
@@ -69,10 +69,26 @@ def is_queue_full(error: QueenError) -> bool:
 
 
 def is_transient(error: QueenError) -> bool:
-    """Whether the same request may succeed later."""
-    return not isinstance(error, HttpError) or error.status >= 500 or error.status in (408, 429)
+    """Whether the same request may succeed later. Only the broker's own rejection is final."""
+    if not isinstance(error, HttpError):
+        return True
+    if error.status == 413:
+        return False
+    return not error.from_broker or error.status >= 500 or error.status in (408, 429)
+
+
+def is_refused(error: BaseException, *statuses: int) -> bool:
+    """Whether the error is a final rejection with one of the statuses."""
+    return isinstance(error, HttpError) and error.status in statuses and not is_transient(error)
+
+
+def may_have_executed(error: QueenError) -> bool:
+    """Whether an attempt that ended with this error may have written, or may still write."""
+    if isinstance(error, HttpError) and error.from_broker:
+        return error.status >= 500 and error.code not in ("storage_full", "keys_unavailable")
+    return is_transient(error) and not isinstance(error, NotSent)
 
 
 def is_misconfiguration(error: QueenError) -> bool:
     """Whether only an operator can make requests of this kind succeed."""
-    return has_status(error, 401, 403) or error.code == "cluster_version"
+    return is_refused(error, 401, 403) or error.code == "cluster_version"

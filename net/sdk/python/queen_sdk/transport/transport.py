@@ -12,9 +12,19 @@ from ..abort import AbortSignal
 from ..errors import HttpError, NetworkError, QueenError
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .endpoints import Endpoints
-from .retry import RetryPolicy, has_status, is_transient
+from .retry import RetryPolicy, has_status, is_transient, may_have_executed
+from .tokens import TokenSource
 
 _MAX_REMEMBERED_WARNINGS = 1000
+_MAX_PROBE_SECONDS = 2
+
+
+@dataclass(slots=True)
+class Attempts:
+    """What sending a request has revealed so far."""
+
+    # An attempt may have executed or may still execute, so a later rejection proves nothing.
+    in_doubt: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +38,11 @@ class Request:
     affinity: str = ""
     timeout_seconds: float | None = None
     long_poll_seconds: float = 0
+    # Text that every successful response of the route contains, and a proxy's own JSON does not.
+    expects: bytes = b""
+    # A field that older brokers may ignore without a warning.
+    optional_field: str = ""
+    attempts: Attempts = field(default_factory=Attempts)
 
 
 @dataclass(frozen=True)
@@ -39,8 +54,10 @@ class Transport:
     policy: RetryPolicy
     timeout_seconds: float
     headers: Mapping[str, str]
-    bearer_token: str | Callable[[], str] | None
+    tokens: TokenSource
     logger: logging.Logger
+    # Runs health probes on threads that keep neither a request nor the process waiting.
+    background: Runtime
     _warned: set[str] = field(default_factory=set)
 
     async def send(
@@ -72,19 +89,23 @@ class Transport:
 
     async def _try_nodes(self, request: Request, signal: AbortSignal | None) -> HttpResponse:
         errors: list[QueenError] = []
-        for url in self.endpoints.candidates(request.affinity, time.monotonic()):
+        for url in self.endpoints.take_due_probes(time.monotonic()):
+            self.background.spawn(self._probe(url))
+        for url in self.endpoints.candidates(request.affinity):
             if signal:
                 signal.raise_if_aborted()
             try:
                 response = await self._exchange(url, request, signal)
-                if response.status == 401 and callable(self.bearer_token):
-                    response = await self._exchange(url, request, signal)
-                if response.status >= 300:
+                if response.status == 401 and self.tokens.refreshable:
+                    response = await self._exchange(url, request, signal, refresh_token=True)
+                if not _is_success(response, request):
                     raise _http_error(response)
             except (HttpError, NetworkError) as error:
+                request.attempts.in_doubt |= may_have_executed(error)
                 if signal:
                     signal.raise_if_aborted()
                 if not is_transient(error) or has_status(error, 429, 507):
+                    self.endpoints.record_success(url)
                     raise
                 self.endpoints.record_failure(url, time.monotonic())
                 errors.append(error)
@@ -96,10 +117,20 @@ class Transport:
         # A response says more than a network error, and may carry Retry-After.
         raise max(errors, key=lambda error: isinstance(error, HttpError))
 
+    async def _probe(self, url: str) -> None:
+        timeout = min(self.timeout_seconds, _MAX_PROBE_SECONDS)
+        probe = HttpRequest(url, "GET", "/health", {**self.headers}, None, timeout)
+        try:
+            response = await self.background.send(probe, None)
+        except NetworkError:
+            return
+        if response.status == 200 and response.body.startswith(b"{"):
+            self.endpoints.record_success(url)
+
     def _warn_ignored(self, ignored: str, request: Request) -> None:
         """Logs each ignored field once, since a busy worker would repeat it with every commit."""
         names = {name.strip() for name in re.sub(r"\[\d+\]", "[]", ignored).split(",")}
-        if not names <= self._warned:
+        if not names - {request.optional_field} <= self._warned:
             if len(self._warned) >= _MAX_REMEMBERED_WARNINGS:
                 self._warned.clear()
             self._warned.update(names)
@@ -107,20 +138,33 @@ class Transport:
             self.logger.warning("the broker ignored %s in %s", ignored, route)
 
     async def _exchange(
-        self, url: str, request: Request, signal: AbortSignal | None
+        self, url: str, request: Request, signal: AbortSignal | None, refresh_token: bool = False
     ) -> HttpResponse:
         headers = {**self.headers, **request.headers}
         if request.body is not None:
             headers["Content-Type"] = "application/json"
-        if self.bearer_token is not None:
-            try:
-                token = self.bearer_token() if callable(self.bearer_token) else self.bearer_token
-            except Exception as error:
-                raise NetworkError(f"the bearer_token function failed: {error!r}") from error
+        timeout = request.timeout_seconds or self.timeout_seconds
+        token = await self.tokens.get(self.runtime, refresh_token, timeout, signal)
+        if token is not None:
             headers["Authorization"] = f"Bearer {token}"
-        timeout = (request.timeout_seconds or self.timeout_seconds) + request.long_poll_seconds
-        attempt = HttpRequest(url, request.method, request.target, headers, request.body, timeout)
+        attempt = HttpRequest(
+            url,
+            request.method,
+            request.target,
+            headers,
+            request.body,
+            timeout + request.long_poll_seconds,
+            long_poll=request.long_poll_seconds > 0,
+        )
         return await self.runtime.send(attempt, signal)
+
+
+def _is_success(response: HttpResponse, request: Request) -> bool:
+    if response.status == 204:
+        return True
+    body = response.body.strip()
+    is_json = body[:1] + body[-1:] in (b"{}", b"[]")
+    return response.status < 300 and is_json and request.expects in body
 
 
 def _http_error(response: HttpResponse) -> HttpError:

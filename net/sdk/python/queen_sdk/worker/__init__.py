@@ -1,5 +1,6 @@
 """The worker, whose handlers' effects commit exactly once with the ack.
 
-`effects`, `outcomes`, `ledger` and `plan` make the decisions, without I/O or clocks. `runner`
-calls the handler, `partition` commits its steps, and `worker` polls and owns the lifecycle.
+`effects`, `outcomes`, `failures`, `ledger`, `plan` and `read_ahead` make the decisions, without I/O
+or clocks. `poller` leases batches, `runner` calls the handler, `partition` commits its steps, and
+`worker` owns the lifecycle. `reader` and `committer` merge the requests of all partitions.
 """

@@ -1,173 +1,237 @@
 """Sends commits, and combines those of partitions that become ready together."""
 
-import threading
-from collections.abc import Callable
-from contextlib import suppress
-from dataclasses import dataclass
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import TypeAlias
 
 from .. import codec, wire
-from ..abort import AbortSignal
 from ..codec import JsonObject
 from ..errors import HttpError, QueenError
-from ..ids import uuid7
-from ..message import Message
-from ..runtime.base import Event
-from ..transport.retry import COMMIT, is_queue_full
-from ..transport.transport import Request
+from ..runtime.base import Event, HttpResponse
+from ..runtime.batcher import Batcher, Pacing
+from ..session import keyed_write
+from ..transport.retry import COMMIT, is_queue_full, is_refused
+from ..transport.transport import Attempts, Request
 from .context import WorkerContext
-from .effects import Effects
-from .ledger import FinishedStep
-from .next_pop import NextPop, batch_of, steps_body
-from .outcomes import HANDED_BACK
-from .plan import Committed, Plan, can_share, plan_commit, read_results, transaction_body
+from .effects import MAX_BYTES
+from .next_pop import Handover, NextPop, keyed_step, steps_body
+from .outcomes import NO_ROOM
+from .plan import Committed, Plan, Rejection, SharedTransaction
+from .plan import read_rejection, read_results, transaction_body
 
-# How long a commit waits behind another one for company before it is sent regardless.
-_SHARE_WAIT_SECONDS = 0.01
+_PACING = Pacing(in_flight=1, patience_seconds=0.05, quiet_seconds=0.002)
+_MAX_PLANS_PER_REQUEST = 256
+_MAX_KEYS_PER_REQUEST = 4096
+_MAX_RESENDS_WITHOUT_VERDICT = 10
+_PROBE_STRICT_AGAIN_SECONDS = 60
+
+# The reason of a rejection after which the same steps can be planned again, without claims.
+CLAIMS_DENIED = "claims_denied"
 
 
-@dataclass(eq=False)
-class _Ticket:
+class _Resend(Enum):
+    """Nothing was written, and the plan must be sent again to get a verdict of its own."""
+
+    IN_OWN_TRANSACTION = auto()
+    IN_OWN_REQUEST = auto()
+
+
+_Verdict: TypeAlias = Committed | Rejection | _Resend | QueenError
+
+
+@dataclass(eq=False, slots=True)
+class _Entry:
     plan: Plan
-    wake: Event
     # Present if the plan completes its partition's batch; it is set when the run has ended.
-    run_ended: Event | None
-    settled: bool = False
-    # None after settling means that the shared transaction was rejected.
-    result: Committed | QueenError | None = None
+    run_ended: Event | None = None
+    shares: bool = False
+    verdict: _Verdict = _Resend.IN_OWN_REQUEST
+
+
+@dataclass(eq=False, slots=True)
+class _Step:
+    """One transaction of a request."""
+
+    entries: list[_Entry]
+    shared: SharedTransaction = field(default_factory=SharedTransaction)
+    lacks_room: bool = False
+
+    @property
+    def plans(self) -> list[Plan]:
+        return [entry.plan for entry in self.entries]
+
+    def settle_all(self, verdict: _Verdict) -> None:
+        for entry in self.entries:
+            entry.verdict = verdict
+
+    def settle(self, response: JsonObject, in_doubt: bool) -> None:
+        self.lacks_room = response.get("reason") in NO_ROOM
+        if response["success"]:
+            for entry, result in zip(self.entries, read_results(self.plans, response)):
+                entry.verdict = result
+        elif in_doubt:
+            self.settle_all(Rejection(response["reason"], response["error"], in_doubt=True))
+        elif len(self.entries) == 1:
+            self.settle_all(read_rejection(self.entries[0].plan, response))
+        else:
+            self.settle_all(_Resend.IN_OWN_TRANSACTION)
+
+
+def _count_for_request(entries: Sequence[_Entry]) -> int:
+    keys = size_bytes = 0
+    for count, entry in enumerate(entries):
+        keys += len(entry.plan.kv)
+        size_bytes += entry.plan.size_bytes
+        if (
+            count == _MAX_PLANS_PER_REQUEST
+            or keys > _MAX_KEYS_PER_REQUEST
+            or size_bytes > MAX_BYTES
+        ):
+            return max(count, 1)
+    return len(entries)
+
+
+def _pack(entries: Sequence[_Entry]) -> list[_Step]:
+    """Uses few transactions, since each costs the broker more than its operations do."""
+    steps: list[_Step] = []
+    open_steps: list[_Step] = []
+    for entry in entries:
+        candidates = reversed(open_steps) if entry.shares else ()
+        if step := next((each for each in candidates if each.shared.try_add(entry.plan)), None):
+            step.entries.append(entry)
+            continue
+        steps.append(_Step([entry]))
+        if entry.shares and steps[-1].shared.try_add(entry.plan):
+            open_steps.append(steps[-1])
+    return steps
 
 
 class Committer:
-    """Group commit: whoever sends next takes along the plans that have queued up."""
+    """Group commit: one request carries the plans that have queued up, and leases the next batch.
+
+    A transaction keeps its bytes and its key until it has a verdict.
+    """
 
     def __init__(
         self,
         context: WorkerContext,
-        give_up: AbortSignal,
-        next_pop: Callable[[list[Event]], NextPop | None],
+        next_pop: Callable[[int], NextPop | None],
+        busy_slots: Callable[[], int],
     ) -> None:
-        self._next_pop = next_pop
         self._context = context
-        self._give_up = give_up
-        self._mutex = threading.Lock()
-        self._waiting: list[_Ticket] = []
-        self._in_flight = 0
-
-    async def commit(self, plan: Plan, run_ended: Event | None = None) -> Committed | JsonObject:
-        """Returns the commit or the broker's rejection. Raises if the outcome is unknown."""
-        ticket = _Ticket(plan, self._context.runtime.event(), run_ended)
-        with self._mutex:
-            self._waiting.append(ticket)
-            must_wait = self._in_flight > 0
-        if must_wait:
-            await ticket.wake.wait(_SHARE_WAIT_SECONDS)
-        if group := self._take_group(ticket):
-            response = await self._send_group(group)
-            if len(group) == 1 and response is not None and not response["success"]:
-                return response
-        while True:
-            ticket.wake.clear()
-            if ticket.settled:
-                break
-            await ticket.wake.wait()
-        if isinstance(ticket.result, QueenError):
-            raise ticket.result
-        if ticket.result is not None:
-            return ticket.result
-        return await self.commit_alone(plan)
-
-    async def commit_alone(self, plan: Plan) -> Committed | JsonObject:
-        """Like `commit`, for a plan that is likely to roll back any transaction it shares."""
-        response = await self._send([plan])
-        return read_results([plan], response["results"])[0] if response["success"] else response
-
-    def _take_group(self, leader: _Ticket) -> list[_Ticket]:
-        with self._mutex:
-            if leader not in self._waiting:
-                return []
-            group = [leader]
-            for other in self._waiting:
-                if other is not leader and can_share([each.plan for each in group], other.plan):
-                    group.append(other)
-            self._waiting = [other for other in self._waiting if other not in group]
-            self._in_flight += 1
-            return group
-
-    async def _send_group(self, group: list[_Ticket]) -> JsonObject | None:
-        plans = [ticket.plan for ticket in group]
-        results: list[Committed | QueenError | None]
-        results = [QueenError("the shared commit was interrupted")] * len(group)
-        try:
-            short = await self._send_with_next(group)
-            response = short or await self._send(plans)
-            if short and short["success"]:
-                # These runs end here, so they need no versions.
-                results = [Committed({}, dead_lettered=False)] * len(group)
-            elif response["success"]:
-                results = list(read_results(plans, response["results"]))
-            else:
-                results = [None] * len(group)
-            return response
-        except QueenError as error:
-            results = [error] * len(group)
-            return None
-        finally:
-            for ticket, result in zip(group, results):
-                ticket.result, ticket.settled = result, True
-                ticket.wake.set()
-            with self._mutex:
-                self._in_flight -= 1
-                if self._waiting:
-                    self._waiting[0].wake.set()
-
-    async def _send_with_next(self, group: list[_Ticket]) -> JsonObject | None:
-        """Commits plans that all complete their batches, and leases the next batch with them.
-
-        Returns None if the commit must be sent as a plain transaction instead.
-        """
-        runs_ended = [ticket.run_ended for ticket in group if ticket.run_ended]
-        pop = self._next_pop(runs_ended) if len(runs_ended) == len(group) else None
-        if pop is None:
-            return None
-        plans = [ticket.plan for ticket in group]
-        body = steps_body(transaction_body(plans), pop)
-        request = Request("POST", wire.path("steps"), body, pop.headers, affinity=plans[0].queue)
-        try:
-            response = await self._context.send(request, COMMIT, self._give_up)
-        except HttpError as error:
-            if error.status not in (400, 404, 409, 413):
-                raise
-            return None
-        decoded = self._context.session.decode(response.body)
-        result: JsonObject = decoded["results"][0]
-        if result.get("reason") in ("queue_full", "storage_full"):
-            # The slots may now stay busy for a long time, so the batch must not wait for them.
-            await self._hand_back(batch_of(decoded))
-        else:
-            pop.deliver(response.body, decoded)
-        return None if result.get("reason") in ("retry", "storage_full") else result
-
-    async def _hand_back(self, batch: JsonObject) -> None:
-        heads = {raw["partitionId"]: raw for raw in reversed(batch["messages"])}
-        messages = [Message(raw, self._context.options.queue) for raw in heads.values()]
-        plans = [plan_commit([FinishedStep(x, 0, HANDED_BACK)], Effects(), {}) for x in messages]
-        if plans:
-            with suppress(QueenError):  # The lease then expires.
-                await self._send(plans)
-
-    async def _send(self, plans: list[Plan]) -> JsonObject:
-        request = Request(
-            "POST",
-            wire.path("transaction"),
-            transaction_body(plans),
-            {"Idempotency-Key": uuid7()},
-            affinity=plans[0].queue,
+        self._next_pop = next_pop
+        self._strict_from = 0.0
+        self._batcher: Batcher[_Entry, _Verdict] = Batcher(
+            context.runtime, _PACING, _count_for_request, self._send, busy_slots
         )
+
+    async def commit(
+        self, plan: Plan, run_ended: Event | None = None, likely_rejected: bool = False
+    ) -> Committed | Rejection:
+        """Returns the commit or the broker's rejection. Raises if the outcome is unknown."""
+        shares = plan.completes and not likely_rejected
+        verdict = await self._batcher.submit(_Entry(plan, run_ended, shares))
+        if verdict is _Resend.IN_OWN_TRANSACTION:
+            verdict = await self._batcher.submit(_Entry(plan))
+        while isinstance(verdict, _Resend):
+            [verdict] = await self._send([_Entry(plan)])
+        if isinstance(verdict, QueenError):
+            raise verdict
+        return verdict
+
+    async def _send(self, entries: Sequence[_Entry]) -> list[_Verdict]:
+        steps = _pack(entries)
+        if self._context.broker_has_steps:
+            await self._send_steps(steps)
+        else:
+            for step in steps:
+                await self._send_transaction(step)
+        return [entry.verdict for entry in entries]
+
+    async def _send_transaction(self, step: _Step) -> None:
+        context = self._context
+        body, queue = transaction_body(step.plans), context.options.queue.name
+        request = keyed_write(wire.path("transaction"), body, queue, b'"success"')
         try:
-            response = await self._context.send(request, COMMIT, self._give_up)
-        except HttpError as error:
-            if error.status not in (400, 409, 413) and not is_queue_full(error):
-                raise
-            reason = error.reason or error.code or "bad_request"
-            return {"success": False, "reason": reason, "error": str(error)}
-        result: JsonObject = codec.decode(response.body)
-        return result
+            response = await context.send(request, COMMIT, context.give_up)
+        except QueenError as error:
+            self._settle_failed([step], error, request.attempts, alone=len(step.entries) == 1)
+        else:
+            step.settle(codec.decode(response.body), request.attempts.in_doubt)
+
+    async def _send_steps(self, steps: list[_Step]) -> None:
+        entries = [entry for step in steps for entry in step.entries]
+        freed = sum(entry.run_ended is not None for entry in entries)
+        pop = self._next_pop(freed) if freed else None
+        pending = {step: keyed_step(transaction_body(step.plans)) for step in steps}
+        attempts = Attempts()
+        for _ in range(_MAX_RESENDS_WITHOUT_VERDICT):
+            try:
+                response = await self._post_steps(list(pending.values()), pop, attempts)
+            except QueenError as error:
+                if error.code in ("no_such_route", "cluster_version"):
+                    self._context.note_steps_refused()
+                alone = len(entries) == 1 and pop is None and self._context.broker_has_steps
+                return self._settle_failed(list(pending), error, attempts, alone)
+            decoded = self._context.session.decode(response.body)
+            for step, result in zip(list(pending), decoded["results"], strict=True):
+                if result.get("reason") != "retry":
+                    step.settle(result, attempts.in_doubt)
+                    del pending[step]
+            if pop is not None:
+                pop.deliver(response.body, decoded, _handover(steps))
+            if not pending:
+                return
+            pop = None
+        for step in pending:
+            step.settle_all(Rejection("retry", "the step got no verdict", in_doubt=True))
+
+    async def _post_steps(
+        self, steps: list[bytes], pop: NextPop | None, attempts: Attempts
+    ) -> HttpResponse:
+        context = self._context
+        while True:
+            strict = time.monotonic() >= self._strict_from
+            request = Request(
+                "POST",
+                wire.path("steps"),
+                steps_body(steps, pop, strict),
+                pop.headers if pop else {},
+                affinity=context.options.queue.name,
+                expects=b'"results"',
+                optional_field="strict",
+                attempts=attempts,
+            )
+            try:
+                return await context.send(request, COMMIT, context.give_up)
+            except HttpError as error:
+                if not (strict and error.code == "cluster_version"):
+                    raise
+            self._strict_from = time.monotonic() + _PROBE_STRICT_AGAIN_SECONDS
+
+    def _settle_failed(
+        self, steps: list[_Step], error: QueenError, attempts: Attempts, alone: bool
+    ) -> None:
+        """Settles the steps of a request that failed as a whole."""
+        verdict: _Verdict = error
+        denied = is_refused(error, 403) and any(p.checks_claims for s in steps for p in s.plans)
+        refused = is_refused(error, 400, 404, 409, 413) or is_queue_full(error)
+        if isinstance(error, HttpError) and (denied or refused):
+            reason = CLAIMS_DENIED if denied else error.reason or error.code or "too_large"
+            if alone or denied or attempts.in_doubt:
+                verdict = Rejection(reason, str(error), in_doubt=attempts.in_doubt)
+            else:
+                verdict = _Resend.IN_OWN_REQUEST
+        for step in steps:
+            step.settle_all(verdict)
+
+
+def _handover(steps: Sequence[_Step]) -> Handover:
+    handover = Handover([], [])
+    for entry in (entry for step in steps if not step.lacks_room for entry in step.entries):
+        if entry.run_ended is not None:
+            committed = isinstance(entry.verdict, Committed)
+            (handover.committed if committed else handover.rolled_back).append(entry.run_ended)
+    return handover

@@ -2,23 +2,24 @@
 
 import functools
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Any
 
-from .. import codec
 from ..codec import JsonObject
 from ..errors import QueenError
 from ..keeper import Lease
 from ..message import Message
 from ..runtime.base import Event
-from .committer import Committer
 from .context import WorkerContext
 from .effects import Key
-from .ensure import EnsureFallback
 from .ledger import Row
-from .next_pop import batch_of
+from .next_pop import Handover, batch_of
+from .outcomes import HANDED_BACK, Outcome
 from .partition import PartitionRun
+from .services import Services
 from .slots import Slots
+from .suspects import suspect_gate
 
 
 def decode_partitions(context: WorkerContext, batch: JsonObject) -> dict[str, list[Message[Any]]]:
@@ -29,8 +30,28 @@ def decode_partitions(context: WorkerContext, batch: JsonObject) -> dict[str, li
     return partitions
 
 
-def _row_of(state: JsonObject) -> Row:
-    return Row(codec.encode(state["value"]) if state["found"] else None, state["version"])
+@dataclass(frozen=True, slots=True)
+class LeasedBatch:
+    """The response to a pop. `handover` is set if the pop came with a commit."""
+
+    body: bytes
+    partitions: dict[str, list[Message[Any]]]
+    state: list[JsonObject] | None
+    requested_at: float
+    handover: Handover | None = None
+
+
+@dataclass(slots=True)
+class _Admission:
+    """A partition's run, and the conditions under which it starts."""
+
+    run: PartitionRun
+    release_slot: Callable[[], None]
+    # The run whose slot this one takes over. It continues because its commit rolled back.
+    predecessor: Event | None = None
+    refusal: Outcome | None = None
+    suspect: bool = False
+    rows: dict[Key, Row] = field(default_factory=dict)
 
 
 class Delivery:
@@ -39,77 +60,110 @@ class Delivery:
     def __init__(
         self,
         context: WorkerContext,
-        committer: Committer,
-        ensure: EnsureFallback,
+        services: Services,
         slots: Slots,
-        body: bytes,
-        partitions: dict[str, list[Message[Any]]],
+        batch: LeasedBatch,
         check_event_loop: Callable[[], None],
     ) -> None:
         self._context = context
-        self._body = body
-        self._partitions = partitions
+        self._services = services
+        self._batch = batch
         self._check_event_loop = check_event_loop
-        lease_id = next(iter(partitions.values()))[0].lease_id
+        lease_id = next(iter(batch.partitions.values()))[0].lease_id
         assert lease_id is not None
         seconds = context.options.lease_seconds
-        self._lease = Lease(lease_id, seconds, seconds / 3, self._should_renew)
-        self._runs = {}
-        for name in partitions:
-            slot = slots.take(name)
-            run = PartitionRun(context, committer, ensure, self._lease, slot)
-            self._runs[name] = run, slot.hold()
+        self._lease = Lease(lease_id, seconds, seconds / 3, batch.requested_at, self._should_renew)
+        self._admissions = {
+            name: self._admit(index, name, slots) for index, name in enumerate(batch.partitions)
+        }
         context.session.keeper.hold(self._lease)
+
+    def _admit(self, index: int, name: str, slots: Slots) -> _Admission:
+        context, handover, slot = self._context, self._batch.handover, slots.take(name)
+        run = PartitionRun(context, self._services, self._lease, slot)
+        admission = _Admission(run, slot.hold())
+        if handover and (beyond := index - len(handover.committed)) >= 0:
+            if beyond < len(handover.rolled_back):
+                admission.predecessor = handover.rolled_back[beyond]
+            else:
+                admission.refusal = HANDED_BACK
+        first = self._batch.partitions[name][0]
+        if first.raw.get("afterExpiry") and context.traits.delivery_limit and not admission.refusal:
+            admission.suspect = True
+            if not suspect_gate.admit(run):
+                admission.refusal = suspect_gate.refusal
+        return admission
 
     def _should_renew(self) -> bool:
         self._check_event_loop()
         now = time.monotonic()
-        return not any(run.overdue(now) for run, _ in self._runs.values())
+        return not any(each.run.overdue(now) for each in self._admissions.values())
 
-    async def run(self, state: list[JsonObject] | None, predecessors: Sequence[Event]) -> None:
-        """Returns when every partition has made its last commit.
-
-        `state` is what came with the batch. A batch that was leased with a commit waits for the
-        runs of that commit, `predecessors`, because they continue if it rolls back.
-        """
+    async def run(self) -> None:
+        """Returns when every partition has made its last commit."""
+        context, handover = self._context, self._batch.handover
         try:
-            await self._context.confirm_traits(self._partitions)
-            rows = await self._load_state(state)
-            for ended in predecessors:
+            await self._lease.await_confirmation(context.runtime, context.stopping)
+            await context.confirm_traits(self._admissions)
+            for key, row in (await self._load_state()).items():
+                if key[1] in self._admissions:
+                    self._admissions[key[1]].rows[key] = row
+            for ended in handover.committed if handover else ():
                 await ended.wait()
-            first, *others = self._partitions
+            first, *others = self._admissions
             for name in others:
-                self._context.runtime.spawn(self._run_partition(name, rows))
-            await self._run_partition(first, rows)
-            for run, _ in self._runs.values():
-                await run.ended.wait()
+                context.runtime.spawn(self._run_partition(name))
+            await self._run_partition(first)
+            for admission in self._admissions.values():
+                await admission.run.ended.wait()
         finally:
-            self._context.session.keeper.drop(self._lease)
+            context.session.keeper.drop(self._lease)
+            for admission in self._admissions.values():
+                if admission.suspect:
+                    suspect_gate.leave(admission.run)
 
-    async def _load_state(self, included: list[JsonObject] | None) -> dict[Key, Row]:
-        state = self._context.options.state
-        if state is not None and included is not None:
+    async def _load_state(self) -> dict[Key, Row]:
+        state, included = self._context.options.state, self._batch.state
+        if state is None:
+            return {}
+        if included is not None:
             return {(state.ns, row["key"]): _row_of(row) for row in included}
         try:
-            if state is not None:
-                keys = list(self._partitions)
-                return await self._context.read_rows(state.ns, keys, self._context.stopping)
+            keys = [(state.ns, name) for name in self._admissions]
+            return await self._services.reader.read(keys, self._context.stopping)
         except QueenError:
-            pass  # Each partition then reads its own row, so the error affects only its cause.
-        return {}
+            return {}  # Each partition then reads its own row, so the error affects only its cause.
 
     def _decode_again(self, name: str) -> list[Message[Any]]:
-        batch = batch_of(self._context.session.decode(self._body))
-        return decode_partitions(self._context, batch)[name]
+        batch = batch_of(self._context.session.decode(self._batch.body))
+        queue = self._context.options.queue
+        return [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
 
-    async def _run_partition(self, name: str, rows: dict[Key, Row]) -> None:
-        run, release_slot = self._runs[name]
-        own_rows = {key: row for key, row in rows.items() if key[1] == name}
+    async def _await_isolation(self) -> None:
+        changed = self._context.runtime.event()
+        with suspect_gate.listening(changed.set):
+            while (delay := suspect_gate.start_delay()) > 0:
+                await changed.wait(delay)
+                changed.clear()
+
+    async def _run_partition(self, name: str) -> None:
+        admission = self._admissions[name]
         try:
+            if admission.predecessor and not admission.refusal:
+                await admission.predecessor.wait()
+            if admission.suspect and not admission.refusal:
+                await self._await_isolation()
             decode_again = functools.partial(self._decode_again, name)
-            await run.run(self._partitions[name], own_rows, decode_again)
+            messages = self._batch.partitions[name]
+            await admission.run.run(messages, admission.rows, decode_again, admission.refusal)
         except Exception as error:
             self._context.fail(error)
         finally:
-            release_slot()
-            run.ended.set()
+            if admission.suspect:
+                suspect_gate.leave(admission.run)
+            admission.release_slot()
+            admission.run.ended.set()
+
+
+def _row_of(state: JsonObject) -> Row:
+    return Row.stored(state["value"], state["version"]) if state["found"] else Row(None, 0)

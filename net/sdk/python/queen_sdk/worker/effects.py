@@ -8,6 +8,8 @@ from .. import codec
 from ..client.kv import Number
 from ..client.permit import Permit
 from ..codec import JsonObject
+from ..queues import Queue
+from ..recurrence import timer_rule
 
 MAX_KV_OPERATIONS = 64
 MAX_TIMERS = 256
@@ -15,6 +17,8 @@ MAX_BYTES = 4 << 20
 _OPERATION_OVERHEAD_BYTES = 128
 
 Key: TypeAlias = tuple[str, str]
+
+ONCE_NAMESPACE = "queen-once"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +64,6 @@ class TimerOp:
     def rule(self) -> tuple[Any, ...]:
         """What `ensure` compares to decide whether the next run is kept."""
         return timer_rule(self.fields)
-
-
-def timer_rule(fields: JsonObject) -> tuple[Any, ...]:
-    """The recurrence of a staged or stored timer."""
-    return fields.get("every"), fields.get("cron"), fields.get("timeZone") or "UTC"
 
 
 class CannotCollapse(ValueError):
@@ -132,6 +131,8 @@ class Effects:
     writes: dict[Key, Write] = field(default_factory=dict)
     timers: dict[Key, TimerOp] = field(default_factory=dict)
     guards: set[Permit] = field(default_factory=set)
+    # Destinations that may still have to be created as they are defined.
+    queues: set[Queue[Any]] = field(default_factory=set)
 
     def then(self, later: "Effects") -> "Effects":
         """Returns these effects followed by `later`. Raises `CannotCollapse`."""
@@ -141,9 +142,12 @@ class Effects:
         for key, timer in later.timers.items():
             timers[key] = collapse_timers(timers.get(key), timer)
         reads = self.reads | (later.reads - self.writes.keys())
-        return Effects(
-            self.pushes + later.pushes, reads, writes, timers, self.guards | later.guards
-        )
+        guards, queues = self.guards | later.guards, self.queues | later.queues
+        return Effects(self.pushes + later.pushes, reads, writes, timers, guards, queues)
+
+    def claimable_writes(self) -> list[Key]:
+        """The written keys that a step of another partition may have to itself."""
+        return [key for key in self.writes if key[0] != ONCE_NAMESPACE]
 
     def kv_operations(self) -> int:
         """Counts the KV operations of the commit. A put or delete carries its own check."""

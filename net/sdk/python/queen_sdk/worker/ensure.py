@@ -1,27 +1,16 @@
 """Emulates the timer operation `ensure` on brokers and format levels that lack it."""
 
-import base64
 import dataclasses
 import time
 
 from .. import codec, wire
-from ..codec import JsonObject
+from ..recurrence import LACKS_ENSURE, already_scheduled
 from ..transport.retry import COMMIT
 from ..transport.transport import Request
 from .context import WorkerContext
-from .effects import Effects, TimerOp, timer_rule
+from .effects import Effects
 
 _PROBE_AGAIN_SECONDS = 300
-
-
-def already_scheduled(timer: TimerOp, stored: JsonObject) -> bool:
-    """Whether the stored timer has the staged rule, partition and payload."""
-    return (
-        stored["found"] is True
-        and timer_rule(stored) == timer.rule
-        and stored["partition"] == timer.fields["partition"]
-        and codec.decode(base64.b64decode(stored["payload"])) == codec.decode(timer.payload or b"")
-    )
 
 
 class EnsureFallback:
@@ -31,9 +20,9 @@ class EnsureFallback:
         self._context = context
         self._active_until = 0.0
 
-    def learn(self, sent: Effects, rejection: JsonObject) -> bool:
+    def learn(self, sent: Effects, reason: str) -> bool:
         """Returns True if the commit may have been rejected for using `ensure`."""
-        if rejection["reason"] not in ("timers_bad_op", "cluster_version"):
+        if reason not in LACKS_ENSURE:
             return False
         if not any(timer.op == "ensure" for timer in sent.timers.values()):
             return False
@@ -47,9 +36,10 @@ class EnsureFallback:
         timers = {}
         for key, timer in effects.timers.items():
             if timer.op == "ensure":
-                request = Request("GET", wire.path("timers", *key))
+                request = Request("GET", wire.path("timers", *key), expects=b'"found"')
                 response = await self._context.send(request, COMMIT, self._context.grace_over)
-                if already_scheduled(timer, codec.decode(response.body)):
+                stored = codec.decode(response.body)
+                if already_scheduled(timer.fields, timer.payload or b"", stored):
                     continue
                 timer = dataclasses.replace(timer, op="schedule")
             timers[key] = timer

@@ -4,6 +4,7 @@ import logging
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
+from ..errors import RetryAfter
 from ..message import Message
 
 EventKind: TypeAlias = Literal[
@@ -30,6 +31,7 @@ class WorkerEvent:
 def log_event(logger: logging.Logger, event: WorkerEvent) -> None:
     """The default `on_event`. The record carries the event as `queen_event`."""
     details = [repr(event.message) if event.message else None, event.error]
+    expected = isinstance(event.exception, RetryAfter)
     logger.log(
         logging.ERROR if event.kind == "dead_lettered" else logging.WARNING,
         "%s (queue %s, group %s): %s",
@@ -37,6 +39,6 @@ def log_event(logger: logging.Logger, event: WorkerEvent) -> None:
         event.queue,
         event.group,
         ": ".join(filter(None, details)),
-        exc_info=event.exception if event.message else None,
+        exc_info=event.exception if event.message and not expected else None,
         extra={"queen_event": event},
     )

@@ -4,12 +4,17 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
+from .. import codec
+from ..errors import PayloadError
 from ..message import Message
 from ..tracing import NO_SPAN, Span
 from .effects import CannotCollapse, Delete, Effects, Key, Put, exceeded_limit
 from .outcomes import Outcome
 
 LINGER_SECONDS = 0.05
+
+# Stands for a stored value that has no exact form in Python, such as 1e999.
+UNREADABLE = b"?"
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,6 +23,14 @@ class Row:
 
     value: bytes | None
     version: int
+
+    @staticmethod
+    def stored(value: Any, version: int) -> "Row":
+        """Never raises, so a bad value fails only the messages that read it."""
+        try:
+            return Row(codec.encode(value), version)
+        except PayloadError:
+            return Row(UNREADABLE, version)
 
 
 @dataclass(slots=True)
@@ -50,7 +63,8 @@ class Batch:
         except CannotCollapse:
             return False
         size_bytes = self.size_bytes + step.effects.size_bytes()
-        if exceeded_limit(effects.kv_operations(), len(effects.timers), size_bytes):
+        with_claim_checks = effects.kv_operations() + len(effects.claimable_writes())
+        if exceeded_limit(with_claim_checks, len(effects.timers), size_bytes):
             return False
         self.steps.append(step)
         self.effects, self.size_bytes = effects, size_bytes
@@ -66,6 +80,10 @@ class Ledger:
         self.values = {key: row.value for key, row in rows.items()}
         self.versions = {key: row.version for key, row in rows.items()}
 
+    def rows(self) -> dict[Key, Row]:
+        """The cached keys. They are the stored rows if no uncommitted step has a write."""
+        return {key: Row(value, self.versions[key]) for key, value in self.values.items()}
+
     def remember(self, key: Key, row: Row) -> None:
         """Caches a row. The first of two concurrent reads wins, so a step sees one value."""
         if key not in self.values:
@@ -73,6 +91,8 @@ class Ledger:
 
     def add(self, step: FinishedStep, now: float, seal: bool) -> None:
         """Records a finished step. With `seal`, its batch is due at once."""
+        if step.outcome.needs_compensation:
+            self.seal()  # The earlier steps commit first.
         if not (self.batches and self.batches[-1].try_add(step)):
             self.seal()
             self.batches.append(Batch(step, now + LINGER_SECONDS))

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeAlias, TypeVar, get_args
 
 from .. import codec, wire
 from ..durations import Duration, Instant, expiry_fields, to_millis
@@ -13,6 +13,12 @@ from ..transport.retry import backoff_ms
 from .events import WorkerEvent
 
 S = TypeVar("S")
+
+Retry: TypeAlias = Literal["limit", "forever"]
+
+_MESSAGES_PER_PARTITION = 50
+_MAX_MESSAGES_PER_POP = 1000
+_MAX_PARTITIONS_PER_POP = 64
 
 
 class State(Generic[S]):
@@ -59,7 +65,7 @@ class WorkerOptions:
     state: State[Any] | None
     start: Instant
     concurrency: int
-    batch: int
+    batch: int | None
     lease_seconds: int
     timeout_seconds: float
     grace_seconds: float
@@ -68,14 +74,29 @@ class WorkerOptions:
     on_event: Callable[[WorkerEvent], object] | None
     # None: only if the queue has a backoff of its own.
     uses_queue_backoff: bool | None = None
+    retry: Retry = "limit"
+    on_dead_letter: Callable[..., object] | None = None
 
     def __post_init__(self) -> None:
         if not self.group:
             raise ValueError("group must not be empty")
-        if self.concurrency < 1 or self.batch < 1 or self.timeout_seconds <= 0:
+        if self.retry not in get_args(Retry):
+            raise ValueError(f'retry must be "limit" or "forever", not {self.retry!r}')
+        empty_batch = self.batch is not None and self.batch < 1
+        if self.concurrency < 1 or empty_batch or self.timeout_seconds <= 0:
             raise ValueError("concurrency, batch and timeout must be greater than zero")
 
     def subscription(self) -> codec.JsonObject:
         """The pop parameters that define the consumer group."""
         start = "subscriptionFrom" if isinstance(self.start, datetime) else "subscriptionMode"
         return {"consumerGroup": self.group, start: self.start, "where": self.where}
+
+
+def pop_sizes(batch: int | None, slots: int, unordered: bool, has_steps: bool) -> codec.JsonObject:
+    """The size parameters of a pop for free slots. Without `batch`, each slot gets a full one."""
+    partitions = min(slots, _MAX_PARTITIONS_PER_POP)
+    if batch is None and has_steps and not unordered:
+        total = min(_MAX_MESSAGES_PER_POP, _MESSAGES_PER_PARTITION * partitions)
+        return {"batch": total, "partitions": partitions, "perPartition": _MESSAGES_PER_PARTITION}
+    default = _MAX_PARTITIONS_PER_POP if unordered else _MESSAGES_PER_PARTITION
+    return {"batch": batch or default, "partitions": partitions}

@@ -3,11 +3,8 @@
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from ..errors import NonRetryable, RetryAfter
+from ..errors import NonRetryable, RetryAfter, describe_error
 from ..wire import AckStatus
-
-MAX_CONFLICTS = 10
-_MAX_ERROR_CHARACTERS = 4096
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,37 +15,25 @@ class Outcome:
     error: str | None = None
     delay_ms: int | None = None
     exception: BaseException | None = None
+    # The ack must wait for `on_dead_letter`, whose effects commit with it.
+    needs_compensation: bool = False
 
 
 COMPLETED = Outcome("completed")
 HANDED_BACK = Outcome("retry")
 
 
-def outcome_of(exception: BaseException, backoff_ms: int | None) -> Outcome:
-    """Maps what a handler raised to its ack."""
+def outcome_of(exception: BaseException) -> Outcome:
+    """Maps what a handler raised to its ack, before the worker's `FailurePolicy` applies."""
     if isinstance(exception, RetryAfter):
-        return Outcome("retry", str(exception), exception.delay_ms)
-    text = f"{type(exception).__name__}: {exception}"[:_MAX_ERROR_CHARACTERS]
+        return Outcome("retry", describe_error(exception, False), exception.delay_ms, exception)
     if isinstance(exception, NonRetryable):
-        return Outcome("dlq", str(exception)[:_MAX_ERROR_CHARACTERS] or text, None, exception)
-    return Outcome("failed", text, backoff_ms, exception)
-
-
-def failure_count(
-    position_in_batch: int, delivery_attempt: int, retry_count: int | None = None
-) -> int:
-    """Which failure of a message this is.
-
-    Without the broker's `retry_count` it is an estimate: deliveries are counted per batch, and a
-    message that has failed heads its next batch, so any other is failing for the first time.
-    """
-    if retry_count is not None:
-        return retry_count + 1
-    return delivery_attempt if position_in_batch == 0 else 1
+        return Outcome("dlq", describe_error(exception, False), None, exception)
+    return Outcome("failed", describe_error(exception), None, exception)
 
 
 class Reaction(Enum):
-    """What to do about a transaction that was rejected, and so wrote nothing."""
+    """What to do about a transaction that was rejected."""
 
     DROP_LEASE = auto()
     RERUN = auto()
@@ -58,16 +43,23 @@ class Reaction(Enum):
     DEAD_LETTER = auto()
 
 
-def react(reason: str, version_conflict: bool, steps: int, conflicts_in_a_row: int) -> Reaction:
-    """Decides from the broker's reason. `conflicts_in_a_row` includes this rejection."""
+# A step that is rejected for one of these reasons can commit unchanged once there is room.
+NO_ROOM = frozenset({"queue_full", "storage_full"})
+
+
+def react(reason: str, conflict: bool, steps: int, in_doubt: bool) -> Reaction:
+    """Decides from the broker's reason. `in_doubt` says that an earlier attempt may yet commit."""
+    if in_doubt:
+        # Only ending the lease fences that attempt. Under a new key, both could apply.
+        return Reaction.HAND_BACK
     if reason == "rejected_ack":
         return Reaction.DROP_LEASE
-    if version_conflict:
-        return Reaction.RERUN if conflicts_in_a_row < MAX_CONFLICTS else Reaction.FAIL
+    if conflict:
+        return Reaction.RERUN
     if steps > 1:
         return Reaction.SPLIT
-    if reason == "queue_full":
+    if reason in NO_ROOM:
         return Reaction.HAND_BACK
     # A lost lock, a counter at its bound or a broker fault may pass. A malformed step will not.
-    transient = reason in ("kv_precondition", "internal", "duplicate")
+    transient = reason in ("kv_precondition", "internal", "duplicate", "bad_option")
     return Reaction.FAIL if transient else Reaction.DEAD_LETTER

@@ -1,23 +1,32 @@
 """Turns a batch into the operations of a transaction, and reads the response."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from .. import codec, wire
 from ..client.permit import Permit
 from ..codec import JsonObject
-from .effects import Delete, Effects, Incr, Key, Put, TimerOp, exceeded_limit
+from .effects import MAX_KV_OPERATIONS, Delete, Effects, Incr, Key, Put, TimerOp, exceeded_limit
 from .ledger import FinishedStep
+
+CLAIMS_NAMESPACE = "queen-claims"
+_MAX_KEY_BYTES = 512
+
+
+def claim_name(key: Key) -> JsonObject:
+    """The row that reserves a key for one step. All SDKs use this format."""
+    name = "/".join(key).encode(errors="replace")[:_MAX_KEY_BYTES].decode(errors="ignore")
+    return {"ns": CLAIMS_NAMESPACE, "key": name}
 
 
 @dataclass(frozen=True, slots=True)
 class KvOp:
-    """One KV operation. `permit` is set for a lock's guard."""
+    """One KV operation. `permit` is set for a lock's guard, `unclaimed` for a claim's check."""
 
     fields: JsonObject
     value: bytes | None = None
     permit: Permit | None = None
+    unclaimed: Key | None = None
 
     @property
     def key(self) -> Key:
@@ -25,9 +34,11 @@ class KvOp:
         return self.fields["ns"], self.fields["key"]
 
     @property
-    def checks_version(self) -> bool:
-        """Whether losing this operation means that a step read a stale value."""
-        return self.permit is None and "expect" in self.fields
+    def contended_key(self) -> Key | None:
+        """The key that another step has changed or claimed, if this operation loses."""
+        if self.permit is None and "expect" in self.fields:
+            return self.unclaimed or self.key
+        return None
 
     def encode(self) -> bytes:
         """The operation as JSON."""
@@ -47,13 +58,12 @@ class Plan:
     kv: list[KvOp]
     timers: dict[Key, bytes]
     size_bytes: int
+    completes: bool
 
-    def failed_kv(self, rejection: JsonObject) -> KvOp | None:
-        """The operation that lost, if this plan was sent alone and a precondition failed."""
-        if rejection["reason"] != "kv_precondition":
-            return None
-        index: int = rejection["failedIndex"] - len(self.acks) - len(self.pushes)
-        return self.kv[index]
+    @property
+    def checks_claims(self) -> bool:
+        """Whether the plan needs access to the namespace of claims."""
+        return any(op.unclaimed for op in self.kv)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +72,38 @@ class Committed:
 
     versions: dict[Key, int]
     dead_lettered: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Rejection:
+    """A commit that wrote nothing. `failed` is the KV operation that lost, if one did."""
+
+    reason: str
+    error: str
+    failed: KvOp | None = None
+    kv_reason: str | None = None
+    # An earlier attempt of the same commit had no known outcome, and may still arrive.
+    in_doubt: bool = False
+
+    @property
+    def contended_key(self) -> Key | None:
+        """The key of a conflict with another step."""
+        return self.failed.contended_key if self.failed else None
+
+    def describe(self) -> str:
+        """The error text for an ack."""
+        if self.failed is None:
+            return f"{self.reason}: {self.error}"
+        if self.failed.permit:
+            return f"the lock {self.failed.permit.grant['name']!r} was lost"
+        if self.contended_key:
+            return f"version conflict on {'/'.join(self.contended_key)}"
+        return f"incr of {'/'.join(self.failed.key)} was rejected: {self.kv_reason}"
+
+
+def claim_check(key: Key) -> KvOp:
+    """Rolls a commit back while another step has claimed the key."""
+    return KvOp({"op": "check", **claim_name(key), "expect": 0, "required": True}, unclaimed=key)
 
 
 def _kv_operations(effects: Effects, versions: Mapping[Key, int]) -> list[KvOp]:
@@ -96,35 +138,51 @@ def _encode_ack(step: FinishedStep) -> bytes:
 
 
 def plan_commit(
-    steps: Sequence[FinishedStep], effects: Effects, versions: Mapping[Key, int]
+    steps: Sequence[FinishedStep],
+    effects: Effects,
+    versions: Mapping[Key, int],
+    unclaimed: Iterable[Key] = (),
 ) -> Plan:
     """Plans a batch. An ack commits the cursor, so only the last success needs one."""
     acked = steps[-1:] if steps[-1].outcome.status == "completed" else steps[-2:]
     message = steps[0].message
     assert message.lease_id is not None
+    kv = _kv_operations(effects, versions)
+    checks = {check.key: check for check in map(claim_check, unclaimed)}
+    kv += list(checks.values())[: max(0, MAX_KV_OPERATIONS - len(kv))]
     return Plan(
         message.queue,
         message.lease_id,
         [_encode_ack(step) for step in acked],
         effects.pushes,
-        _kv_operations(effects, versions),
+        kv,
         {key: _encode_timer(timer) for key, timer in effects.timers.items()},
         effects.size_bytes(),
+        steps[-1].outcome.status == "completed",
     )
 
 
-def can_share(plans: Sequence[Plan], other: Plan) -> bool:
-    """Whether `other` shares no key or timer with the plans, and fits beside them."""
-    keys = {op.key for op in other.kv}
-    for plan in plans:
-        if any(op.key in keys for op in plan.kv) or not other.timers.keys().isdisjoint(plan.timers):
+class SharedTransaction:
+    """Plans that have no key or timer in common, and fit into one transaction together."""
+
+    def __init__(self) -> None:
+        self._keys: set[Key] = set()
+        self._timers: set[Key] = set()
+        self._kv_operations = self._size_bytes = 0
+
+    def try_add(self, plan: Plan) -> bool:
+        """Adds a plan if it can share the transaction."""
+        operations = self._kv_operations + len(plan.kv)
+        size_bytes = self._size_bytes + plan.size_bytes
+        if exceeded_limit(operations, len(self._timers) + len(plan.timers), size_bytes):
             return False
-    together = [*plans, other]
-    return not exceeded_limit(
-        sum(len(plan.kv) for plan in together),
-        sum(len(plan.timers) for plan in together),
-        sum(plan.size_bytes for plan in together),
-    )
+        keys = {op.key for op in plan.kv}
+        if not (self._keys.isdisjoint(keys) and self._timers.isdisjoint(plan.timers)):
+            return False
+        self._keys |= keys
+        self._timers.update(plan.timers)
+        self._kv_operations, self._size_bytes = operations, size_bytes
+        return True
 
 
 def transaction_body(plans: Sequence[Plan]) -> bytes:
@@ -140,13 +198,13 @@ def transaction_body(plans: Sequence[Plan]) -> bytes:
     )
 
 
-def read_results(plans: Sequence[Plan], results: Sequence[Any]) -> list[Committed]:
-    """Distributes the results of a committed transaction to its plans."""
-    acks = iter(results)
+def read_results(plans: Sequence[Plan], response: JsonObject) -> list[Committed]:
+    """Distributes a full or short response. Only a plan that is sent alone can dead-letter."""
+    results = response["results"]
+    dead_lettered = bool(response.get("deadLettered")) or any(row.get("dlq") for row in results)
     kv = (result for result in results if result["type"] == "kv")
     committed = []
     for plan in plans:
-        dead_lettered = [next(acks)["dlq"] for _ in plan.acks][-1]
         versions = {
             op.key: 0 if op.fields["op"] == "delete" else result["version"]
             for op, result in zip(plan.kv, kv)
@@ -154,3 +212,11 @@ def read_results(plans: Sequence[Plan], results: Sequence[Any]) -> list[Committe
         }
         committed.append(Committed(versions, dead_lettered))
     return committed
+
+
+def read_rejection(plan: Plan, response: JsonObject) -> Rejection:
+    """Reads the rollback of a plan that had its transaction to itself."""
+    failed = None
+    if response["reason"] == "kv_precondition":
+        failed = plan.kv[response["failedIndex"] - len(plan.acks) - len(plan.pushes)]
+    return Rejection(response["reason"], response["error"], failed, response.get("kvReason"))

@@ -1,39 +1,32 @@
 """Pops messages into a worker's free slots."""
 
+import random
 import time
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable
 from typing import Any
 
 from .. import codec, wire
-from ..abort import AbortSignal
 from ..client.pop import pop_request, worker_header
-from ..errors import Aborted, QueenError
+from ..errors import Aborted, HttpError, QueenError
 from ..message import Message
 from ..runtime.base import Event
-from ..transport.retry import UNTIL_ABORTED, has_status, is_misconfiguration
+from ..transport.retry import SINGLE_ATTEMPT, UNTIL_ABORTED, is_misconfiguration, is_refused
 from ..transport.transport import Request
+from .claims import Claims
 from .committer import Committer
 from .context import WorkerContext
-from .delivery import Delivery, decode_partitions
+from .delivery import Delivery, LeasedBatch, decode_partitions
 from .ensure import EnsureFallback
-from .next_pop import NextPop, batch_of
+from .next_pop import Handover, NextPop, batch_of
+from .options import pop_sizes
+from .queue_setup import QueueSetup
+from .reader import Reader
+from .services import Services
 from .slots import Slots
-from .traits import QueueTraits
+from .suspects import suspect_gate
 
 _LONG_POLL_MS = 20_000
-_MAX_PARTITIONS_PER_POP = 64
-_PAUSE_AFTER_ERROR_SECONDS = 1.0
 _BLOCKED_SECONDS = 0.5
-
-
-def queue_warnings(options: codec.JsonObject) -> list[str]:
-    """Names the queue options that put a worker's messages at risk."""
-    warnings = []
-    if options["deliveryLimit"] == 0:
-        warnings.append("delivery_limit is 0: a message that kills its worker returns forever")
-    if not (options["deadLetterQueue"] or options["dlqAfterMaxRetries"]):
-        warnings.append("dead letters are off: a message that keeps failing is dropped")
-    return warnings
 
 
 def has_repeated_id(messages: list[Message[Any]]) -> bool:
@@ -44,99 +37,105 @@ def has_repeated_id(messages: list[Message[Any]]) -> bool:
 class Poller:
     """Configures the queue, then polls until the worker stops."""
 
-    def __init__(self, context: WorkerContext, give_up: AbortSignal) -> None:
+    def __init__(self, context: WorkerContext) -> None:
         self.slots = Slots(context.runtime.event())
         self.subscribed = False
         # One event per delivery that has not made its last commit.
         self.deliveries: set[Event] = set()
         self._context = context
-        self._committer = Committer(context, give_up, self._next_pop)
-        self._ensure = EnsureFallback(context)
+        self._setup = QueueSetup(context)
+        self._services = Services(
+            Reader(context, self._busy_slots),
+            Committer(context, self._next_pop, self._busy_slots),
+            Claims(context),
+            EnsureFallback(context),
+        )
         self._batch = context.options.batch
-        self._broker_has_steps = False
         self._ping_pending = False
+
+    def _busy_slots(self) -> int:
+        return min(len(self.slots.occupied), self._context.options.concurrency)
 
     async def run(self) -> None:
         """Survives every outage, and raises only for faults of configuration."""
-        context = self._context
-        configured = False
-        with context.stopping.listening(self.slots.changed.set):
+        context, wake = self._context, self.slots.changed.set
+        failures = 0
+        with context.stopping.listening(wake), suspect_gate.listening(wake):
             while not context.stopping.aborted:
                 try:
-                    if not configured:
-                        await self._configure()
-                        configured = True
+                    await self._setup.apply_if_due()
                     await self._poll()
+                    failures = 0
                 except Aborted:
                     return
                 except (QueenError, ValueError) as error:
-                    if isinstance(error, QueenError) and (
-                        has_status(error, 400) or is_misconfiguration(error)
-                    ):
+                    cause = error if isinstance(error, QueenError) else QueenError(str(error))
+                    if is_refused(cause, 400) or is_misconfiguration(cause):
                         raise
                     context.report_connection(error)
-                    await context.runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, context.stopping)
-
-    async def _configure(self) -> None:
-        context, queue = self._context, self._context.options.queue
-        body = codec.encode({"queue": queue.name, "mode": "merge", "options": queue.options})
-        request = Request("POST", wire.path("configure"), body)
-        result = codec.decode((await context.send(request, UNTIL_ABORTED, context.stopping)).body)
-        context.traits = QueueTraits.from_options(result["options"])
-        for warning in [*queue_warnings(result["options"]), *(result.get("warnings") or ())]:
-            context.session.logger.warning("queue %s: %s", queue.name, warning)
+                    failures += 1
+                    delay = UNTIL_ABORTED.delay_seconds(cause, failures, 0, random.random())
+                    await context.runtime.sleep(delay or 0, context.stopping)
 
     def _pop_parameters(self, slots: int) -> codec.JsonObject:
-        options = self._context.options
+        context, options = self._context, self._context.options
         return {
             **options.subscription(),
-            "batch": self._batch,
-            "partitions": min(slots, _MAX_PARTITIONS_PER_POP),
+            **pop_sizes(self._batch, slots, context.traits.unordered, context.broker_has_steps),
             "leaseSeconds": options.lease_seconds,
-            "state": options.state.ns if options.state and self._broker_has_steps else None,
+            "state": options.state.ns if options.state and context.broker_has_steps else None,
         }
 
-    def _next_pop(self, runs_ended: list[Event]) -> NextPop | None:
+    def _next_pop(self, slots: int) -> NextPop | None:
         """A pop for the slots that a commit frees. It is dispatched before they become free."""
-        context = self._context
-        if not self._broker_has_steps or context.stopping.aborted:
+        context, requested_at = self._context, time.monotonic()
+        if context.stopping.aborted or suspect_gate.pause_seconds():
             return None
 
-        def deliver(body: bytes, response: codec.JsonObject) -> None:
+        def deliver(body: bytes, response: codec.JsonObject, handover: Handover) -> None:
             batch = batch_of(response)
-            self._start(body, batch, decode_partitions(context, batch), runs_ended)
+            partitions = decode_partitions(context, batch)
+            self._start(LeasedBatch(body, partitions, batch.get("state"), requested_at, handover))
 
-        parameters = {"queue": context.options.queue.name, **self._pop_parameters(len(runs_ended))}
+        parameters = {"queue": context.options.queue.name, **self._pop_parameters(slots)}
         return NextPop(parameters, worker_header(), deliver)
 
     async def _poll(self) -> None:
         context, options = self._context, self._context.options
         self.slots.changed.clear()
-        free = options.concurrency - len(self.slots.occupied)
-        if free <= 0:
+        free, pause = options.concurrency - len(self.slots.occupied), suspect_gate.pause_seconds()
+        if free <= 0 or pause:
             if not context.stopping.aborted:
-                await self.slots.changed.wait()
+                await self.slots.changed.wait(pause or None)
             return
         parameters = {
             **self._pop_parameters(free),
-            # The first pop creates the group, and `start()` waits for that.
-            "wait": self.subscribed,
+            # `start()` waits for the first pop, and `health()` for the first after an outage.
+            "wait": self.subscribed and context.vitals.connected,
             "timeout": _LONG_POLL_MS,
         }
         request = pop_request(options.queue.name, None, parameters, named=True)
-        body = (await context.send(request, UNTIL_ABORTED, context.stopping)).body
-        if body:
-            await self._dispatch(body)
+        needs_steps = parameters["state"] is not None or "perPartition" in parameters
+        requested_at = time.monotonic()
+        with suspect_gate.popping():
+            try:
+                body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
+            except HttpError as error:
+                if not (error.code == "cluster_version" and needs_steps):
+                    raise
+                context.note_steps_refused()
+                return
+            if body:
+                await self._dispatch(body, requested_at)
         self.subscribed = True
         context.contacted.set()
 
-    async def _dispatch(self, body: bytes) -> None:
+    async def _dispatch(self, body: bytes, requested_at: float) -> None:
         context = self._context
         batch = context.session.decode(body)
         partitions = decode_partitions(context, batch)
         if partitions:
-            # `retryCount`, `state` and the steps route came with the same format level.
-            self._broker_has_steps = "retryCount" in batch["messages"][0]
+            context.note_delivery(batch["messages"][0])
         for name in [name for name, each in partitions.items() if has_repeated_id(each)]:
             # Any ack could complete unprocessed messages, so the lease is left to expire.
             lease_id = partitions.pop(name)[0].lease_id
@@ -148,31 +147,15 @@ class Poller:
                 name,
                 context.options.queue.name,
             )
-        self._start(body, batch, partitions, ())
+        self._start(LeasedBatch(body, partitions, batch.get("state"), requested_at))
 
-    def _start(
-        self,
-        body: bytes,
-        batch: codec.JsonObject,
-        partitions: dict[str, list[Message[Any]]],
-        predecessors: Sequence[Event],
-    ) -> None:
+    def _start(self, batch: LeasedBatch) -> None:
         context = self._context
-        if partitions:
-            delivery = Delivery(
-                context,
-                self._committer,
-                self._ensure,
-                self.slots,
-                body,
-                partitions,
-                self._check_event_loop,
-            )
+        if batch.partitions:
+            delivery = Delivery(context, self._services, self.slots, batch, self._check_event_loop)
             done = context.runtime.event()
             self.deliveries.add(done)
-            context.runtime.spawn(
-                self._deliver(delivery.run(batch.get("state"), predecessors), done)
-            )
+            context.runtime.spawn(self._deliver(delivery.run(), done))
 
     async def _expire_soon(self, lease_id: str) -> None:
         request = Request("POST", wire.path("lease", lease_id, "extend"), b'{"seconds":1}')

@@ -2,23 +2,41 @@
 
 import threading
 import time
-from asyncio import CancelledError
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
-from .. import codec
 from ..abort import AbortSignal
 from ..errors import PayloadError, QueenError
 from ..message import Message
+from ..queues import Queue
+from ..round_trip import encode_state
 from ..runtime.base import Event
 from ..session import handler_running
-from ..tracing import NO_SPAN, Span
-from ..transport.retry import has_status, is_misconfiguration
+from ..tracing import NO_SPAN
+from ..transport.retry import is_misconfiguration, is_refused
 from .context import WorkerContext
-from .effects import MAX_KV_OPERATIONS, Delete, Effects, Key, Put, Write, exceeded_limit
+from .effects import MAX_KV_OPERATIONS, ONCE_NAMESPACE, Delete, Effects, Key, Put, Write
+from .effects import exceeded_limit
 from .ledger import FinishedStep, Ledger, Row
 from .outcomes import COMPLETED, HANDED_BACK, Outcome, outcome_of
+from .read_ahead import ReadAhead
+from .reader import Reader
 from .step import Staging, StepContext
+
+
+@dataclass(frozen=True, slots=True)
+class Pass:
+    """The messages from `start` to before `end`, and the rows that are known already."""
+
+    messages: Sequence[Message[Any]]
+    start: int
+    end: int
+    rows: dict[Key, Row]
+    # Steps before this position commit one by one.
+    singly_until: int = 0
+    # Makes the pass call `on_dead_letter` for this step's message, in place of the handler.
+    failure: FinishedStep | None = None
 
 
 class Runner:
@@ -29,28 +47,25 @@ class Runner:
     """
 
     def __init__(
-        self,
-        context: WorkerContext,
-        messages: Sequence[Message[Any]],
-        start: int,
-        singly_until: int,
-        rows: dict[Key, Row],
-        wake_committer: Event,
+        self, context: WorkerContext, reader: Reader, work: Pass, wake_committer: Event
     ) -> None:
         self.mutex = threading.Lock()
-        self.ledger = Ledger(rows)
+        self.work = work
+        self.ledger = Ledger(work.rows)
         self.signal = AbortSignal()
         # When the running handler times out, or None between handlers.
         self.deadline: float | None = None
+        self.longest_handler_seconds = 0.0
         self.exited = False
         self._context = context
-        self._messages = messages
-        self._start = self._position = start
-        self._singly_until = singly_until
+        self._reader = reader
+        self._position = work.start
         self._wake_committer = wake_committer
         self._progress = context.runtime.event()
         self._closed = False
         self._span = NO_SPAN
+        self._read_ahead = ReadAhead()
+        self._reads_in_flight = 0
 
     def notify_progress(self) -> None:
         """Wakes the runner after the ledger has shrunk."""
@@ -83,32 +98,36 @@ class Runner:
 
     async def run(self, on_exit: Callable[[], None]) -> None:
         """Runs until the messages end, one does not complete, or the runner is closed."""
-        position = self._start
+        position = self.work.start
         try:
             while staging := await self._begin_step():
-                self._end_step(await self._execute(position, staging), staging)
+                self._end_step(await self._execute(self.work.messages[position], staging), staging)
                 position += 1
         except Exception as error:
             self._context.fail(error)
-            self.interrupt("shutdown")
         finally:
+            if not self._closed:
+                self.interrupt("shutdown")  # Every way out must give the committer an outcome.
             self.exited, self.deadline = True, None
             self._wake_committer.set()
             on_exit()
 
     def _timed_out(self) -> Outcome:
-        delay_ms = self._context.backoff_ms(self._messages[self._position], self._position)
-        seconds = self._context.options.timeout_seconds
-        return Outcome("failed", f"timeout: the handler ran for over {seconds:g}s", delay_ms)
+        if self._reads_in_flight and not self._context.vitals.connected:
+            return HANDED_BACK  # The handler was waiting out an outage.
+        text = f"timeout: the handler ran for over {self._context.options.timeout_seconds:g}s"
+        return Outcome("failed", text, None, QueenError(text, "timeout"))
 
     def _record(self, outcome: Outcome, effects: Effects) -> None:
-        message = self._messages[self._position]
-        step = FinishedStep(message, self._position, outcome, effects, self._span)
+        work, position = self.work, self._position
+        message, failure = work.messages[position], work.failure.outcome if work.failure else None
+        outcome = self._context.final_outcome(outcome, message, position, failure)
+        step = FinishedStep(message, position, outcome, effects, self._span)
         self._span = NO_SPAN
         self._position += 1
-        self._closed = outcome.status != "completed" or self._position == len(self._messages)
+        self._closed = outcome.status != "completed" or self._position == work.end
         was_empty = not self.ledger.batches
-        seal = self._closed or self._position <= self._singly_until
+        seal = self._closed or self._position <= work.singly_until
         self.ledger.add(step, time.monotonic(), seal)
         if was_empty or self.ledger.batches[0].sealed:
             self._wake_committer.set()
@@ -137,13 +156,13 @@ class Runner:
             outcome, effects = COMPLETED, Effects()
         elif outcome is not COMPLETED:
             # A failure that was decided on stale values must be rerun like a success.
-            effects = Effects(reads=effects.reads)
-            if len(effects.reads) > MAX_KV_OPERATIONS:
-                effects = Effects()
+            effects = _with_reads(Effects(), effects.reads)
         elif limit := exceeded_limit(
             effects.kv_operations(), len(effects.timers), effects.size_bytes()
         ):
             outcome, effects = Outcome("dlq", f"the step has {limit}"), Effects()
+        if self.work.failure:
+            effects = _with_reads(effects, self.work.failure.effects.reads & self.work.rows.keys())
         with self.mutex:
             self.deadline = None
             if not self._closed:
@@ -151,35 +170,50 @@ class Runner:
             unrecorded, self._span = self._span, NO_SPAN
         unrecorded.end("discarded")
 
-    async def _execute(self, position: int, staging: Staging) -> Outcome:
-        message = self._messages[position]
-        span = self._span = self._context.session.tracing.consumer_span(message)
+    async def _execute(self, message: Message[Any], staging: Staging) -> Outcome:
+        started = time.monotonic()
         try:
-            return await self._call_handler(message, staging, span)
-        except (Exception, CancelledError, SystemExit) as error:
-            return outcome_of(error, self._context.backoff_ms(message, position))
+            with self._context.vitals.handling():
+                return await self._call_handler(message, staging)
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
+                raise
+            return outcome_of(error)
         finally:
             staging.running = False
+            elapsed = time.monotonic() - started
+            self.longest_handler_seconds = max(self.longest_handler_seconds, elapsed)
 
-    async def _call_handler(self, message: Message[Any], staging: Staging, span: Span) -> Outcome:
+    def _callee(self, message: Message[Any]) -> tuple[Callable[..., Any], tuple[Any, ...]]:
+        """The function of this pass, and its arguments before `step`."""
+        failure, hook = self.work.failure, self._context.options.on_dead_letter
+        if failure is None or hook is None:
+            message.data  # Raises if the payload does not match the schema.
+            return self._context.handler, (message,)
+        error = failure.outcome.exception or QueenError(failure.outcome.error or "", "rejected")
+        return hook, (Message(message.raw, Queue(message.queue)), error)
+
+    async def _call_handler(self, message: Message[Any], staging: Staging) -> Outcome:
         context, state = self._context, self._context.options.state
+        span = self._span = context.session.tracing.consumer_span(message)
         step: StepContext[Any, Any] = StepContext(context, staging, message)
         try:
-            message.data
+            function, arguments = self._callee(message)
             if state:
                 loaded = await staging.read((state.ns, message.partition)) or state.initial
                 step.state = context.session.decode(loaded)
         except QueenError as error:
-            if isinstance(error, PayloadError) or has_status(error, 400, 413):
+            if isinstance(error, PayloadError) or is_refused(error, 400, 413):
                 return Outcome("dlq", str(error), None, error)
             return Outcome("retry", f"could not load the state: {error}", 1000, error)
         token = handler_running.set(lambda: staging.running)
         try:
             with span.activate():
-                await context.runtime.call(context.handler, message, step)
+                await context.session.callbacks.call(context, function, *arguments, step)
         finally:
             handler_running.reset(token)
-        if state and (changed := codec.encode(step.state)) != loaded:
+        staging.check_awaited()
+        if state and (changed := encode_state(step.state, context.session.decimals)) != loaded:
             write: Write = Delete() if step.state is None else Put(changed, state.expiry)
             staging.write((state.ns, message.partition), write)
         elif not state and hasattr(step, "state"):
@@ -189,9 +223,13 @@ class Runner:
     async def _read(self, key: Key, staging: Staging) -> bytes | None:
         while True:
             with self.mutex:
+                if row := self._read_ahead.take(key, time.monotonic()):
+                    self.ledger.remember(key, row)
                 if key in self.ledger.values:
                     return self.ledger.values[key]
                 if self._closed or not self.ledger.has_uncommitted_write(key):
+                    guessed = self._guess(key)
+                    self._reads_in_flight += 1
                     break
                 # An earlier step incremented the key, so its value is known only after a commit.
                 self.ledger.seal()
@@ -199,12 +237,28 @@ class Runner:
             self._wake_committer.set()
             await self._progress.wait()
         try:
-            rows = await self._context.read_rows(key[0], [key[1]], self.signal)
+            rows = await self._reader.read([key], self.signal, guessed)
         except QueenError as error:
             if is_misconfiguration(error):
                 self._context.fail(error)
             raise
+        finally:
+            with self.mutex:
+                self._reads_in_flight -= 1
         with self.mutex:
             staging.check_running()
-            self.ledger.remember(key, rows[key])
+            self.ledger.remember(key, rows.pop(key))
+            self._read_ahead.store(rows, time.monotonic())
             return self.ledger.values[key]
+
+    def _guess(self, key: Key) -> list[Key]:
+        if key[0] != ONCE_NAMESPACE or self._closed:
+            return []
+        current, *later = (each.raw for each in self.work.messages[self._position : self.work.end])
+        return self._read_ahead.guess(key, current, later)
+
+
+def _with_reads(effects: Effects, reads: set[Key]) -> Effects:
+    """Adds version checks, if the transaction can hold them."""
+    checked = replace(effects, reads=effects.reads | reads)
+    return checked if checked.kv_operations() <= MAX_KV_OPERATIONS else effects

@@ -1,5 +1,6 @@
 """The `step` argument of a handler."""
 
+import inspect
 import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -12,19 +13,19 @@ from ..abort import AbortSignal
 from ..client.kv import Number
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
-from ..errors import QueenError
+from ..errors import PayloadError, QueenError
 from ..message import Message
 from ..queues import Queue, as_queue
-from ..runtime.base import Asyncio, Blocking, Bound, M, operation
+from ..round_trip import encode_plain
+from ..runtime.base import Asyncio, Blocking, Bound, Coro, M, operation
 from ..session import handler_running
 from .context import WorkerContext
-from .effects import Delete, Effects, Incr, Key, Put, TimerOp, Write
+from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, Write
 from .effects import collapse_timers, collapse_writes, incremented
+from .ledger import UNREADABLE
 
 T = TypeVar("T")
 S = TypeVar("S")
-
-ONCE_NAMESPACE = "queen-once"
 
 
 def once_key(group: str, key: str) -> Key:
@@ -43,6 +44,21 @@ class Staging:
         self.running = True
         self.duplicate = False
         self._read = read
+        self._operations: list[Coro[Any]] = []
+
+    def track(self, operation: Coro[Any]) -> Coro[Any]:
+        """Remembers an operation that the handler must await."""
+        self._operations.append(operation)
+        return operation
+
+    def check_awaited(self) -> None:
+        """Raises if the handler went on without a result, taking a coroutine for `True`."""
+        for each in self._operations:
+            if (state := inspect.getcoroutinestate(each)) != inspect.CORO_CLOSED:
+                name = "once" if each.__name__ == "once" else f"kv.{each.__name__}"
+                if state == inspect.CORO_CREATED:
+                    each.close()
+                raise TypeError(f"step.{name}() was not awaited; AsyncQueen needs `await`")
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""
@@ -58,6 +74,8 @@ class Staging:
         if write is None or isinstance(write, Incr):
             value = await self._read(key, self)
             self.effects.reads.add(key)
+            if value == UNREADABLE:
+                raise PayloadError(f"the value of {'/'.join(key)} has no exact form in Python")
             write = self.effects.writes.get(key)
         if isinstance(write, Incr):
             return incremented(value, write)
@@ -76,7 +94,14 @@ class Staging:
         self.effects.timers[key] = collapse_timers(self.effects.timers.get(key), timer)
 
 
-class StepKv(Bound[M]):
+class _StepBound(Bound[M]):
+    _staging: Staging
+
+    def _finish(self, coroutine: Coro[Any]) -> Any:
+        return self._runtime.finish(self._staging.track(coroutine))
+
+
+class StepKv(_StepBound[M]):
     """Keys other than the partition's state. What is read is checked by version at commit."""
 
     def __init__(self, context: WorkerContext, staging: Staging, state_key: Key | None) -> None:
@@ -86,6 +111,7 @@ class StepKv(Bound[M]):
         self._state_key = state_key
 
     def _key(self, ns: str, key: str) -> Key:
+        key = wire.to_name(key, "a key")
         if (ns, key) == self._state_key:
             raise ValueError(f"{ns}/{key} is this partition's state; use step.state")
         return wire.check_namespace(ns), key
@@ -100,7 +126,7 @@ class StepKv(Bound[M]):
         self, ns: str, key: str, value: Any, *, ttl: Duration | None = None, forever: bool = False
     ) -> None:
         """Stages a write."""
-        write = Put(codec.encode(value), expiry_fields(ttl, forever=forever))
+        write = Put(encode_plain(value), expiry_fields(ttl, forever=forever))
         self._staging.write(self._key(ns, key), write)
 
     def delete(self, ns: str, key: str) -> None:
@@ -126,7 +152,7 @@ class StepKv(Bound[M]):
         self._staging.write(self._key(ns, key), write)
 
 
-class StepContext(Bound[M], Generic[M, S]):
+class StepContext(_StepBound[M], Generic[M, S]):
     """Stages what commits with the message's ack. Annotate it as `Step` or `AsyncStep`."""
 
     # The partition's state, if the worker has one. Assigning None deletes the row.
@@ -160,11 +186,14 @@ class StepContext(Bound[M], Generic[M, S]):
         return self._staging.signal.event
 
     def _destination(
-        self, queue: str, partition: wire.Partition | None, headers: wire.Headers | None
+        self, queue: Queue[Any], partition: wire.Partition | None, headers: wire.Headers | None
     ) -> codec.JsonObject:
+        if self._session.definitions.is_pending(queue):
+            self._staging.effects.queues.add(queue)
         if partition is None:
             partition = self._traits.output_partition(self._message)
-        fields: codec.JsonObject = {"queue": queue, "partition": str(partition)}
+        name = wire.to_name(partition, "a partition")
+        fields: codec.JsonObject = {"queue": queue.name, "partition": name}
         if traced := self._session.tracing.inject(headers):
             fields["headers"] = traced
         return fields
@@ -180,7 +209,7 @@ class StepContext(Bound[M], Generic[M, S]):
         """Stages a message, by default for the partition that the input was pushed to."""
         self._staging.check_running()
         target = as_queue(queue)
-        fields = self._destination(target.name, partition, headers)
+        fields = self._destination(target, partition, headers)
         payload = target.encode(data, self._session.decimals)
         self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
 
@@ -200,14 +229,14 @@ class StepContext(Bound[M], Generic[M, S]):
         """Stages a timer. A one-time timer replaces its key; a recurring one keeps its next run."""
         if (delay, every, cron) == (None, None, None) or None not in (every, cron):
             raise ValueError("a timer needs delay, every or cron, and not both every and cron")
-        target = as_queue(queue)
+        target, key = as_queue(queue), wire.to_name(key, "a timer's key")
         timing: codec.JsonObject = {
             "delayMs": None if delay is None else to_millis(delay, "delay"),
             "every": None if every is None else to_millis(every, "every"),
             "cron": cron,
             "timeZone": time_zone,
         }
-        fields = {**self._destination(target.name, partition, headers), "timerKey": key, **timing}
+        fields = {**self._destination(target, partition, headers), "timerKey": key, **timing}
         codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
         op = "schedule" if every is None and cron is None else "ensure"
         payload = target.encode(data, self._session.decimals)
@@ -215,7 +244,7 @@ class StepContext(Bound[M], Generic[M, S]):
 
     def cancel(self, queue: Queue[Any] | str, key: str) -> None:
         """Stages the removal of a timer."""
-        name = as_queue(queue).name
+        name, key = as_queue(queue).name, wire.to_name(key, "a timer's key")
         self._staging.set_timer((name, key), TimerOp("cancel", {"queue": name, "timerKey": key}))
 
     @operation
@@ -225,7 +254,9 @@ class StepContext(Bound[M], Generic[M, S]):
         If the marker exists, this returns False and the message is acked with nothing staged.
         """
         expiry = expiry_fields(ttl, forever=forever)
-        marker = once_key(self._group, str(key))
+        if not (name := wire.to_name(key, "the key of once()")):
+            raise ValueError("the key of once() must not be empty")
+        marker = once_key(self._group, name)
         if marker not in self._staging.effects.writes:
             if await self._staging.read(marker) is not None:
                 self._staging.duplicate = True

@@ -4,22 +4,47 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..codec import JsonObject
+from ..errors import MAX_RETRY_DELAY_MS
 from ..message import Message
 
 
 @dataclass(frozen=True, slots=True)
 class QueueTraits:
-    """`has_backoff` says that the queue has retry delays which a worker need not replace."""
+    """The defaults are those of a queue that was created without options."""
 
     unordered: bool = False
-    has_backoff: bool = False
+    retry_limit: int = 3
+    delivery_limit: int = 0
+    retry_delay_ms: int = 0
+    retry_backoff: float = 1
+    retry_delay_max_ms: int = MAX_RETRY_DELAY_MS
+    retry_jitter: float = 0
 
     @staticmethod
     def from_options(options: JsonObject) -> "QueueTraits":
         """Reads a queue's options. An older broker lacks some of them."""
-        unordered = options.get("unordered", False)
-        grows = options.get("retryBackoff", 1) > 1
-        return QueueTraits(unordered, options["retryDelay"] > 0 and (unordered or grows))
+        return QueueTraits(
+            options.get("unordered", False),
+            options.get("retryLimit", 3),
+            options.get("deliveryLimit", 0),
+            options["retryDelay"],
+            options.get("retryBackoff", 1),
+            options.get("retryDelayMax", MAX_RETRY_DELAY_MS),
+            options.get("retryJitter", 0),
+        )
+
+    @property
+    def has_backoff(self) -> bool:
+        """Whether the queue has retry delays which a worker need not replace."""
+        return self.retry_delay_ms > 0 and (self.unordered or self.retry_backoff > 1)
+
+    def delay_ms(self, failure: int, random: float) -> int:
+        """The delay that the queue would choose after a failure, counted from 1."""
+        try:
+            grown = self.retry_delay_ms * float(self.retry_backoff) ** (failure - 1)
+        except OverflowError:
+            grown = self.retry_delay_max_ms
+        return round(min(grown, self.retry_delay_max_ms) * (1 - self.retry_jitter * random))
 
     def output_partition(self, message: Message[Any]) -> str:
         """The default partition of a step's outputs.

@@ -1,17 +1,16 @@
 """A worker's lifecycle: start, run and graceful stop."""
 
-import inspect
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ..abort import AbortSignal
+from .. import forks
 from ..errors import QueenError
 from ..runtime.base import M, operation
-from ..runtime.blocking import BlockingRuntime
 from ..session import Session, SessionBound, inside_handler
 from .context import WorkerContext
+from .health import WorkerHealth, WorkerState
 from .options import WorkerOptions
 from .poller import Poller
 
@@ -38,22 +37,41 @@ class Worker(SessionBound[M]):
         self, session: Session, options: WorkerOptions, handler: Callable[..., Any]
     ) -> None:
         super().__init__(session)
-        if isinstance(self._runtime, BlockingRuntime) and inspect.iscoroutinefunction(handler):
-            raise TypeError("an async handler needs AsyncQueen")
-        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
-            raise TypeError("a handler must not be a generator")
+        session.callbacks.check("handler", handler)
+        session.callbacks.check("on_event", options.on_event)
+        session.callbacks.check("on_dead_letter", options.on_dead_letter)
         self.options = options
         self._context = WorkerContext(session, options, handler)
-        self._give_up = AbortSignal()
-        self._poller = Poller(self._context, self._give_up)
+        self._poller = Poller(self._context)
         self._started = False
         self._stopped = self._runtime.event()
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """A worker that has been started goes on in the parent, and is stopped in the child."""
+        if self._started:
+            running_workers.discard(self)
+            self._context = WorkerContext(self._session, self.options, self._context.handler)
+            self._context.fail(QueenError("the worker was started before the fork", "forked"))
+            self._poller = Poller(self._context)
+            self._stopped = self._runtime.event()
+            self._stopped.set()
 
     @property
     def status(self) -> WorkerStatus:
         """What the worker is doing now."""
         slots = self._poller.slots
         return WorkerStatus(self._poller.subscribed, slots.partitions(), slots.taken_total)
+
+    def health(self) -> WorkerHealth:
+        """Whether polling works and the slots make progress. It does no I/O, on any thread."""
+        state: WorkerState = "running" if self._poller.subscribed else "starting"
+        if self._stopped.is_set():
+            state = "stopped"
+        elif self._context.stopping.aborted:
+            state = "stopping"
+        slots, busy = self.options.concurrency, len(self._poller.slots.occupied)
+        return self._context.vitals.snapshot(state, slots, busy, self.options.timeout_seconds)
 
     @operation
     async def start(self) -> None:
@@ -73,13 +91,15 @@ class Worker(SessionBound[M]):
             finally:
                 self.begin_close()
                 await self._stopped.wait()
+        await self._session.finish_foreground()
         self._raise_fatal_error()
 
     @operation
     async def stop(self) -> None:
-        """Lets running handlers commit and hands back the rest. In a handler it does not wait."""
+        """Lets running handlers commit and hands back the rest. In a callback it does not wait."""
         self.begin_close()
-        await self.finish_close()
+        if self._session.callbacks.caller is None and not inside_handler():
+            await self.finish_close()
 
     def begin_close(self) -> None:
         """Asks the worker to stop, without waiting. Any thread may call this."""
@@ -87,7 +107,7 @@ class Worker(SessionBound[M]):
 
     async def finish_close(self) -> None:
         """Part of the client's shutdown; applications call `stop`."""
-        if self._started and not inside_handler():
+        if self._started:
             await self._stopped.wait()
 
     def _raise_fatal_error(self) -> None:
@@ -114,7 +134,7 @@ class Worker(SessionBound[M]):
             self._context.grace_over.abort("shutdown")
             await self._drain(_HAND_BACK_SECONDS)
         finally:
-            self._give_up.abort("shutdown")
+            self._context.give_up.abort("shutdown")
             running_workers.discard(self)
             self._session.activities.discard(self)
             self._context.contacted.set()

@@ -1,0 +1,105 @@
+"""Encodes application values, and refuses those that a reader would get back changed."""
+
+import dataclasses
+import re
+from collections.abc import Callable, Iterator, Mapping
+from datetime import date, time
+from typing import Any
+from uuid import UUID
+
+from . import codec
+from .errors import PayloadError
+
+# What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
+# neither, and need no closer look.
+_MAYBE_LOSSY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":|"\*{10}"')
+
+
+def _members(value: Any) -> Mapping[Any, Any] | None:
+    """The parts of a container, a dataclass or a Pydantic model."""
+    if isinstance(value, Mapping):
+        return value
+    if isinstance(value, list | tuple):
+        return dict(enumerate(value))
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if hasattr(value, "model_dump") or hasattr(value, "__fields__"):
+        return {**vars(value), **(getattr(value, "__pydantic_extra__", None) or {})}
+    return None
+
+
+def _parts(value: Any) -> Iterator[Any]:
+    pending = [value]
+    while pending:
+        yield (part := pending.pop())
+        pending.extend((_members(part) or {}).values())
+
+
+def encode_plain(value: Any) -> bytes:
+    """Encodes a value for a reader without a schema. Dates, tuples and models follow JSON."""
+    encoded = codec.encode(value)
+    for part in _parts(value) if _MAYBE_LOSSY.search(encoded) else ():
+        if hasattr(part, "get_secret_value"):
+            raise PayloadError(f"a {type(part).__name__} would be stored as asterisks")
+        for key in part if isinstance(part, Mapping) else ():
+            if not isinstance(key, str):
+                raise PayloadError(f"the key {key!r} would come back as a string; use str(key)")
+    return encoded
+
+
+def find_change(
+    sent: Any, received: Any, exempt: Callable[[Any], bool] = lambda value: False
+) -> str | None:
+    """Describes a part of `sent` that `received` does not equal, without showing its content."""
+    pending = [("the value", sent, received)]
+    while pending:
+        path, before, after = pending.pop()
+        if before == after or exempt(before):
+            continue
+        parts, received_parts = _members(before), _members(after)
+        same_kind = all(isinstance(each, Mapping) for each in (before, after))
+        if not same_kind and type(before) is not type(after):
+            return f"{path} ({type(before).__name__}) would come back as {type(after).__name__}"
+        if parts is None or received_parts is None or parts.keys() != received_parts.keys():
+            return f"{path} would come back changed"
+        pending += [(f"{path}[{key!r}]", part, received_parts[key]) for key, part in parts.items()]
+    return None
+
+
+def encode_state(value: Any, decimals: bool) -> bytes:
+    """Encodes a value that a later step continues with. Dates and UUIDs become strings."""
+    encoded = encode_plain(value)
+    received = codec.decode(encoded, decimals)
+    if change := find_change(value, received, lambda part: isinstance(part, date | time | UUID)):
+        raise PayloadError(f"{change}; state must consist of dicts, lists, strings and numbers")
+    return encoded
+
+
+def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -> bytes:
+    """Encodes a payload, and checks that the consumer's `parse` restores it."""
+    try:
+        return _encode_checked(value, value, parse, decimals)
+    except PayloadError:
+        if not hasattr(value, "model_dump"):
+            raise
+    # This form keeps `Json` fields as text, but omits computed ones, which others may read.
+    dumped = value.model_dump(mode="json", by_alias=True, round_trip=True)
+    return _encode_checked(value, dumped, parse, decimals)
+
+
+def _encode_checked(value: Any, dumped: Any, parse: Callable[[Any], Any], decimals: bool) -> bytes:
+    encoded = codec.encode(dumped)
+    parsed = parse(codec.decode(encoded, decimals))
+    if parsed == value:
+        return encoded
+    if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
+        if change := find_change(value, parsed):
+            raise PayloadError(f"{change} from the queue's schema")
+        return encoded
+    # The value is the schema's input, not its result.
+    try:
+        return encode_plain(value)
+    except PayloadError:
+        if find_change(parse(value), parsed):
+            raise
+    return encoded

@@ -1,0 +1,79 @@
+"""What `Worker.health` reports."""
+
+import threading
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Literal, TypeAlias
+
+from .events import EventKind
+
+WorkerState: TypeAlias = Literal["starting", "running", "stopping", "stopped"]
+
+
+@dataclass(frozen=True)
+class WorkerHealth:
+    """A snapshot for a liveness probe. The last four fields count messages since the start."""
+
+    # The worker is running, reaches the broker, and has a slot that is not stuck.
+    healthy: bool
+    state: WorkerState
+    connected: bool
+    slots: int
+    busy: int
+    # Handlers in progress, and those of them that have outlived `timeout`.
+    running: int
+    stuck: int
+    oldest_handler_millis: int | None
+    committed: int
+    retried: int
+    dead_lettered: int
+    leases_lost: int
+
+
+class Vitals:
+    """The counters behind `WorkerHealth`. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self.connected = True
+        self._mutex = threading.Lock()
+        self._counts: Counter[EventKind] = Counter()
+        self._started_at: dict[object, float] = {}
+
+    def count(self, kind: EventKind, messages: int) -> None:
+        """Records an event."""
+        with self._mutex:
+            self._counts[kind] += messages
+
+    @contextmanager
+    def handling(self) -> Iterator[None]:
+        """Records that a handler is running."""
+        call = object()
+        self._started_at[call] = time.monotonic()
+        try:
+            yield
+        finally:
+            del self._started_at[call]
+
+    def snapshot(
+        self, state: WorkerState, slots: int, busy: int, timeout_seconds: float
+    ) -> WorkerHealth:
+        """Takes no lock, so a signal handler may call it."""
+        starts, now = self._started_at.copy().values(), time.monotonic()
+        stuck = sum(now - started > timeout_seconds for started in starts)
+        return WorkerHealth(
+            healthy=state == "running" and self.connected and stuck < slots,
+            state=state,
+            connected=self.connected,
+            slots=slots,
+            busy=min(busy, slots),
+            running=len(starts),
+            stuck=stuck,
+            oldest_handler_millis=round((now - min(starts)) * 1000) if starts else None,
+            committed=self._counts["committed"],
+            retried=self._counts["retried"],
+            dead_lettered=self._counts["dead_lettered"],
+            leases_lost=self._counts["lease_lost"],
+        )
