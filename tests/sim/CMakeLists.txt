@@ -38,6 +38,7 @@ if(NOT QUEEN_SANITIZE)
 endif()
 queen_test(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp
   LIBS sim_world LABELS sim)
+queen_test(sim_disasters SOURCES disaster_test.cpp LIBS sim_world LABELS sim)
 queen_test(sim_proportion SOURCES proportion_test.cpp LIBS sim_world
   LABELS sim)
 

@@ -1,5 +1,6 @@
 #include "tests/sim/machine.hpp"
 
+#include "actors/node/backup/restore.hpp"
 #include "actors/replication/applier/applier_actor.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
@@ -75,7 +76,15 @@ machine::~machine() {
 
 result<std::unique_ptr<persistence::store>>
 machine::open_store(const std::string& directory) {
-  auto opened = persistence::open_memory_store(volume_, directory);
+  using store_state = disk_contents::store_state;
+  const error corrupt{errc::damaged, directory + ": checksum mismatch"};
+  const auto state = contents().state_of(directory);
+  if (state == store_state::fails_to_open)
+    return corrupt;
+  auto key = directory;
+  if (options_.repairs && directory.starts_with("node/group-"))
+    key = TRY(contents().store_key(directory, chance_()));
+  auto opened = persistence::open_memory_store(volume_, key);
   if (!opened)
     return opened;
   // "node/group-2"
@@ -100,6 +109,8 @@ machine::open_store(const std::string& directory) {
                                     begin.front());
   };
   who.touched = &rows_touched_;
+  if (state == store_state::fails_verification)
+    who.verify_error = corrupt;
   who.read_error = [this] { return next_read_error(); };
   return std::unique_ptr<persistence::store>(new watched_store(
     std::make_unique<persistence::write_behind>(
@@ -187,12 +198,16 @@ void machine::boot() {
   };
   // Until it has caught up, it is as little help as an emptied member.
   parts.notice = [this](const std::string& text) {
-    whole_ = whole_ && !text.starts_with("the end of the log is torn");
+    const bool torn = text.starts_with("the end of the log is torn");
+    whole_ = whole_ && !torn;
+    lost_tail_ |= torn;
   };
-  if (options_.members.size() > 1)
+  if (options_.members.size() > 1 || options_.repairs)
     parts.link_to = [this](raft::node_id to, const raft::member& member) {
       return system_->spawn(link, this, to, member.raft);
     };
+  if (options_.repairs)
+    return boot_repairing(std::move(settings), std::move(parts));
   // People try other settings, and start a second process now and then.
   bool tries_more = chance_() % 4 == 0;
   if (tries_more && spoiled.path.empty() && disk_.bytes("node/FORMAT")) {
@@ -228,6 +243,62 @@ void machine::boot() {
   around_.fell(options_.id, why);
 }
 
+void machine::boot_repairing(actors::node_settings settings,
+                             actors::node_parts parts) {
+  whole_ = false;
+  settings.recover_members = recover_;
+  settings.verify_stores = chance_() % 2 == 0;
+  parts.warn = [this](const std::string& text) { warnings_.insert(text); };
+  parts.fatal = [this](const error& why) {
+    if (dying_)
+      return;
+    warnings_.insert(why.detail);
+    around_.fell(options_.id, why.code == errc::internal ? why.detail : "");
+  };
+  parts.store_failed = [this](const error& why) {
+    repair_->on_storage_failure(why);
+  };
+  repair_ = std::make_unique<repairing_process>(settings, parts, parts.fatal);
+  const auto resumed = repair_->resume();
+  if (!resumed)
+    return;
+  auto node = actors::node::boot(*system_, *resumed, parts);
+  if (!node)
+    return repair_->on_storage_failure(node.reason());
+  node_ = std::move(*node);
+  edge_ = edge::make(around_, *node_, view_of_disk_);
+  edge_->tick(steady_us());
+}
+
+void machine::scrub() {
+  const auto store =
+    "node/group-" + std::to_string(chance_() % options_.groups);
+  if (chance_() % 8 == 0 &&
+      contents().state_of(store) != disk_contents::store_state::intact)
+    repair_->on_storage_failure({errc::damaged, store + ": checksum mismatch"});
+}
+
+result<void> machine::restore(persistence::disk& source,
+                              const std::string& backup) {
+  actors::restore_wiring wiring;
+  wiring.env = this;
+  wiring.source = &source;
+  wiring.target = &view_of_disk_;
+  wiring.log.segment_bytes = segment_bytes;
+  wiring.open_store = [this](const std::string& directory) {
+    return open_store(directory);
+  };
+  const auto restored = actors::restore(wiring, backup, "node");
+  disk_.crash(chance_());
+  return restored ? result<void>{} : restored.reason();
+}
+
+std::set<std::string> machine::take_warnings() {
+  if (listening())
+    warnings_.insert(repair_->report());
+  return std::exchange(warnings_, {});
+}
+
 void machine::must_refuse(const actors::node_settings& settings,
                           const actors::node_parts& parts,
                           const std::string& why) {
@@ -261,6 +332,7 @@ void machine::kill() {
       scheduler_->run_once();
     node_.reset();
   }
+  repair_.reset();
   if (auto left = actors(); left != 0)
     around_.fell(options_.id, std::to_string(left) + " actors outlive it");
   system_->await_actors_before_shutdown(false);
@@ -523,10 +595,15 @@ void machine::heal() {
 }
 
 void machine::arrived(raft::node_id from, actors::peer_message what) {
-  node_->on_peer_message(from, std::move(what));
+  if (listening())
+    repair_->on_message(what, steady_us());
+  else
+    node_->on_peer_message(from, std::move(what));
 }
 
 void machine::heard(raft::node_id from, const std::string& announced) {
+  if (listening())
+    return repair_->on_announcement(from, announced);
   announcements_.emplace_back(from, announced);
   if (!paused())
     read_announcements();
@@ -538,7 +615,8 @@ void machine::read_announcements() {
 }
 
 void machine::connected(raft::node_id with) {
-  node_->on_peer_connected(with);
+  if (up())
+    node_->on_peer_connected(with);
 }
 
 void machine::disconnected(raft::node_id with) {
@@ -546,6 +624,13 @@ void machine::disconnected(raft::node_id with) {
 }
 
 void machine::tick() {
+  if (listening())
+    return;
+  if (repair_) {
+    if (node_->caught_up())
+      repair_->finish();
+    scrub();
+  }
   // One thread has all lanes, or several share them.
   if (lanes_)
     lanes_->single_threaded = chance_() % 2 == 0;
@@ -554,11 +639,7 @@ void machine::tick() {
     node_->tick();
     edge_->tick(steady_us());
   }
-  if (whole_)
-    return;
-  whole_ = true;
-  for (uint32_t group = 0; group < options_.groups; ++group)
-    whole_ &= node_->status(group).caught_up.load();
+  whole_ = whole_ || node_->caught_up();
 }
 
 } // namespace queen::sim

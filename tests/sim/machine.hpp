@@ -11,9 +11,11 @@
 #include "tests/sim/checkers/history.hpp"
 #include "tests/sim/clock.hpp"
 #include "tests/sim/committed_log.hpp"
+#include "tests/sim/disk_contents.hpp"
 #include "tests/sim/edge.hpp"
 #include "tests/sim/faulty_disk.hpp"
 #include "tests/sim/names.hpp"
+#include "tests/sim/repairing_process.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/surroundings.hpp"
 #include "tests/support/memory_store.hpp"
@@ -44,6 +46,8 @@ public:
     /// Its log keeps what its store has, to be compared with another one's.
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see group_limits; 0: the default
+    /// Its data may decay for good. It repairs itself, or stops and says why.
+    bool repairs = false;
   };
   machine(surroundings& around, options what);
   ~machine() override;
@@ -54,6 +58,9 @@ public:
   /// It has a process, which may still fail to boot.
   bool running() const { return system_ != nullptr; }
   bool up() const { return node_ != nullptr; }
+  /// Its node has not booted, because it looks for a source for a repair.
+  bool listening() const { return repair_ && repair_->listening(); }
+  bool reachable() const { return up() || listening(); }
   /// Null while it is down.
   actors::node* node() { return node_.get(); }
   caf::actor_system& system() { return *system_; }
@@ -91,6 +98,8 @@ public:
   void connected(raft::node_id with);
   void disconnected(raft::node_id with);
   std::string announce() const {
+    if (listening())
+      return repair_->announce();
     return options_.released ? "" : node_->announce();
   }
   /// A paused process reads it when it goes on.
@@ -151,6 +160,23 @@ public:
   /// All of that ends, but the wall clock stays where it is.
   void heal();
 
+  // -- for an operator, with `repairs`
+  // -------------------------------------------
+  /// It does not boot while it is switched off.
+  void switch_off(bool off) { off_ = off; }
+  bool switched_off() const { return off_; }
+  /// QUEEN_RAFT_RECOVER, from the next boot on.
+  void set_recover(bool recover) { recover_ = recover; }
+  /// Restores a backup into its empty directory. It must be down.
+  result<void> restore(persistence::disk& source, const std::string& backup);
+  disk_contents contents() { return {disk_, *volume_}; }
+  persistence::simulated_disk& disk() { return disk_; }
+  /// It has cut a torn write from its log.
+  bool lost_tail() const { return lost_tail_; }
+  void forget_lost_tail() { lost_tail_ = false; }
+  /// The warnings and errors that it has logged since the last call.
+  std::set<std::string> take_warnings();
+
   // -- for checks -------------------------------------------------------------
   /// What the leader of a group takes for the time, as far as this node knows.
   int64_t time_of(uint32_t group) {
@@ -189,6 +215,8 @@ private:
        std::string address);
   result<std::unique_ptr<persistence::store>>
   open_store(const std::string& directory);
+  void boot_repairing(actors::node_settings settings, actors::node_parts parts);
+  void scrub();
   bool meant_to_fall(const error& why) const;
   /// A boot with these settings must be refused, in words that have `why`.
   void must_refuse(const actors::node_settings& settings,
@@ -231,6 +259,8 @@ private:
   caf::scheduler::test_coordinator* scheduler_ = nullptr;
   std::unique_ptr<actors::node> node_;
   std::shared_ptr<edge> edge_;
+  std::unique_ptr<repairing_process> repair_;
+  std::set<std::string> warnings_;
   std::vector<waiting> waiting_;
   caf::resumable* served_ = nullptr; // its wait for the disk is over
   // The entries that each applier has received and not yet written.
@@ -241,6 +271,7 @@ private:
   bool in_turn_ = false; // of an actor
   bool read_failed_ = false, reported_failure_ = false;
   bool stopping_ = false;
+  bool off_ = false, recover_ = false, lost_tail_ = false;
   bool whole_ = false;
   bool foreign_ = false;
   bool may_refuse_ = false; // its data is not of this cluster

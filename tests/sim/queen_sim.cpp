@@ -1,6 +1,7 @@
 // The simulator as a tool: runs seeds, and repeats, traces and shrinks the one
 // that fails. docs/testing.md has its manual.
 
+#include "tests/sim/disaster.hpp"
 #include "tests/sim/run.hpp"
 #include "tests/sim/workloads/workload.hpp"
 
@@ -22,6 +23,7 @@ constexpr const char* usage =
 
   --seed N            one run (1)
   --seeds A..B        all of these, and a summary
+  --disasters         go beyond the fault model; the seed decides everything
   --nodes N           1 to 7; without it, as the seed says
   --workload W,...    which clients; without it, as the seed says:
                       %W
@@ -102,7 +104,7 @@ struct arguments {
   uint64_t steps = 20'000'000;
   std::string trace;
   sabotage broken = sabotage::none;
-  bool shrink = false, first_only = false;
+  bool shrink = false, first_only = false, disasters = false;
   std::string faults = "all";
 };
 
@@ -110,6 +112,10 @@ arguments parse(const std::vector<std::string>& words) {
   arguments out;
   for (size_t i = 0; i < words.size(); ++i) {
     auto& name = words[i];
+    if (name == "--disasters") {
+      out.disasters = true;
+      continue;
+    }
     if (name == "--shrink" || name == "--first") {
       (name == "--first" ? out.first_only : out.shrink) = true;
       continue;
@@ -160,6 +166,44 @@ void tell(const plan& what, const report& got, const arguments& given) {
             << given.faults << std::endl; // seen at once in a long run
 }
 
+report run_beyond_fault_model(uint64_t seed, std::ostream* trace) {
+  auto got = run_disaster(seed, trace);
+  if (got.wrong.empty())
+    return got;
+  std::cout << "seed " << seed << ": beyond the fault model\n";
+  for (auto& wrong : got.wrong)
+    std::cout << "  WRONG at " << wrong << "\n";
+  std::cout << "  repeat: queen_sim --disasters --seed " << seed << std::endl;
+  return got;
+}
+
+report run_within_fault_model(uint64_t seed, const arguments& given,
+                              std::ostream* trace) {
+  auto what = draw_plan(seed, given.from);
+  what.steps_max = given.steps;
+  what.broken = given.broken;
+  auto got = run(what, trace);
+  if (given.first == given.last) {
+    std::cout << text_of(what) << "\n  " << got.calls << " calls, trace "
+              << std::hex << got.trace << std::dec << ", actors at rest:";
+    for (auto count : got.actors)
+      std::cout << ' ' << count;
+    std::cout << "\n";
+  }
+  if (got.wrong.empty())
+    return got;
+  tell(what, got, given);
+  if (given.shrink) {
+    what = shrink(what, [](const plan& less) {
+      std::cerr << "still fails: " << less.faults.size() << " faults, "
+                << less.workloads.size() << " workloads, " << less.calls
+                << " calls, " << less.nodes << " nodes\n";
+    });
+    tell(what, run(what), given);
+  }
+  return got;
+}
+
 uint64_t running = 0;
 
 // An ENSURE that fails ends the process, and so does a wrong address: say at
@@ -189,31 +233,14 @@ int main(int count, char** words) {
   int64_t virtual_us = 0;
   for (auto seed = given.first; seed <= given.last; ++seed) {
     running = seed;
-    auto what = draw_plan(seed, given.from);
-    what.steps_max = given.steps;
-    what.broken = given.broken;
-    auto got = run(what, trace.is_open() ? &trace : nullptr);
+    auto* lines = trace.is_open() ? &trace : nullptr;
+    auto got = given.disasters ? run_beyond_fault_model(seed, lines)
+                               : run_within_fault_model(seed, given, lines);
     steps += got.steps;
     virtual_us += got.virtual_us;
-    if (given.first == given.last) {
-      std::cout << text_of(what) << "\n  " << got.calls << " calls, trace "
-                << std::hex << got.trace << std::dec << ", actors at rest:";
-      for (auto count : got.actors)
-        std::cout << ' ' << count;
-      std::cout << "\n";
-    }
     if (got.wrong.empty())
       continue;
     ++failed;
-    tell(what, got, given);
-    if (given.shrink) {
-      what = shrink(what, [](const plan& less) {
-        std::cerr << "still fails: " << less.faults.size() << " faults, "
-                  << less.workloads.size() << " workloads, " << less.calls
-                  << " calls, " << less.nodes << " nodes\n";
-      });
-      tell(what, run(what), given);
-    }
     if (given.first_only)
       break;
   }

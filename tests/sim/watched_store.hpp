@@ -24,6 +24,7 @@ public:
     std::function<void(std::string_view begin, size_t rows)> erased_range;
     /// Asked before each read; an error makes it fail.
     std::function<std::optional<error>()> read_error;
+    std::optional<error> verify_error;
     uint64_t* touched = nullptr; // rows, so far
   };
   watched_store(std::unique_ptr<persistence::store> inner, watchers who);
@@ -41,7 +42,9 @@ public:
   bool needs_drain() const override { return inner_->needs_drain(); }
   result<void> drain() override { return inner_->drain(); }
   result<void> flush() override;
-  result<void> verify() override { return inner_->verify(); }
+  result<void> verify() override {
+    return who_.verify_error ? *who_.verify_error : inner_->verify();
+  }
   result<void> checkpoint(const std::string& directory) override {
     return inner_->checkpoint(directory);
   }

@@ -26,12 +26,12 @@ world::world(options what)
   };
   ends.arrived = [this](raft::node_id from, raft::node_id to,
                         actors::peer_message peer_message) {
-    if (auto& m = at_node(to); m.up())
+    if (auto& m = at_node(to); m.reachable())
       m.arrived(from, std::move(peer_message));
   };
   ends.connected = [this](raft::node_id here, raft::node_id with) {
     auto &m = at_node(here), &other = at_node(with);
-    if (!m.up() || !other.up())
+    if (!m.reachable() || !other.reachable())
       return;
     m.connected(with);
     m.heard(with, other.announce());
@@ -55,10 +55,13 @@ world::world(options what)
     its.released = options_.released >> id & 1;
     its.checkpoint_bytes = options_.checkpoint_bytes;
     its.candidates_max = options_.candidates_max;
+    its.repairs = options_.beyond_fault_model;
     auto made = std::make_unique<machine>(around, its);
     order_.push_back(made.get());
     machines_.emplace(id, std::move(made));
   }
+  if (options_.beyond_fault_model)
+    return; // the scenario decides which machines start
   if (options_.begins == beginning::grown)
     begin_with_one();
   for (auto m : order_)

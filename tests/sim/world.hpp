@@ -56,6 +56,8 @@ public:
     /// What followers need stays, however fast clients write: see machine.
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see machine
+    /// Histories may end and fork, so only clients judge: see disaster.hpp.
+    bool beyond_fault_model = false;
   };
   explicit world(options what);
   ~world() override;
@@ -69,6 +71,8 @@ public:
   sleeping sleep(int64_t us);
   uint64_t random_below(uint64_t bound) { return clients_chance_() % bound; }
   domain::uuid fresh_uuid();
+  /// Adds a line to the trace.
+  void tell(const std::string& line);
   /// Something cannot be: the run has failed.
   void complain(std::string what);
 
@@ -95,6 +99,9 @@ public:
   void wipe(raft::node_id who, int64_t down_us);
   /// The same, and the last write to its log is corrupt.
   void corrupt_tail(raft::node_id who, uint64_t which, int64_t down_us);
+  /// It loses its power and stays off, or it starts again.
+  void switch_off(raft::node_id who);
+  void switch_on(raft::node_id who);
   /// Unless no majority of right wall clocks would be left.
   void jump_wall_clock(raft::node_id who, int64_t by_us);
   void set_wall_clocks_right();
@@ -201,11 +208,11 @@ private:
   int64_t client_wire();
   void boot(raft::node_id who);
   void keep_ticking(raft::node_id who, uint64_t life, uint64_t ticks = 1);
+  bool is_watched(raft::node_id who);
   bool others_whole(raft::node_id who) const;
   void check_clocks(machine& of);
   bool advance();
   void note(uint64_t what);
-  void tell(const std::string& line);
 
   options options_;
   std::mt19937_64 order_chance_, clients_chance_, wires_chance_;

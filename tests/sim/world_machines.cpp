@@ -40,13 +40,17 @@ bool needs_more_than(const actors::peer_message& message, uint8_t level) {
 
 } // namespace
 
+bool world::is_watched(raft::node_id machine_id) {
+  return !options_.beyond_fault_model && !at_node(machine_id).foreign();
+}
+
 void world::post(raft::node_id from, raft::node_id to,
                  const std::string& address, actors::peer_message message) {
   // Without an address, a response goes back over the incoming connection.
   if (!address.empty() && address != address_of(to))
     return; // no node, or another one, is at that address
   // A node with foreign data may send it, but no node may accept it.
-  if (!at_node(from).foreign())
+  if (is_watched(from))
     for (auto& wrong : watch_->posted(from, message))
       complain(std::move(wrong));
   if (at_node(to).released() && needs_more_than(message, 1))
@@ -58,14 +62,14 @@ void world::post(raft::node_id from, raft::node_id to,
 
 void world::applied(raft::node_id where, uint32_t group, uint64_t index,
                     uint64_t digest) {
-  if (!at_node(where).foreign())
+  if (is_watched(where))
     for (auto& wrong : watch_->applied(where, group, index, digest))
       complain(std::move(wrong));
 }
 
 void world::committed(raft::node_id where, uint32_t group,
                       const committed_record& record) {
-  if (!at_node(where).foreign())
+  if (is_watched(where))
     for (auto& wrong : log_.add(group, record))
       complain(std::move(wrong));
 }
@@ -126,6 +130,16 @@ void world::crash(raft::node_id machine_id, int64_t down_us) {
     });
 }
 
+void world::switch_off(raft::node_id machine_id) {
+  at_node(machine_id).switch_off(true);
+  crash(machine_id, never);
+}
+
+void world::switch_on(raft::node_id machine_id) {
+  at_node(machine_id).switch_off(false);
+  boot(machine_id);
+}
+
 // A disk is never replaced while another node lacks data, because a majority
 // could then be lost.
 void world::wipe(raft::node_id machine_id, int64_t down_us) {
@@ -175,7 +189,8 @@ void world::set_wall_clocks_right() {
 // checks that it is never early.
 void world::check_clocks(machine& of) {
   if (wall_clock_jumped_ || options_.released != 0 ||
-      options_.broken != sabotage::none || of.paused())
+      options_.broken != sabotage::none || options_.beyond_fault_model ||
+      of.paused())
     return;
   for (uint32_t g = 0; g < options_.groups; ++g)
     if (leader_of(g) == &of &&
@@ -292,11 +307,11 @@ machine* world::leader_of(uint32_t group) const {
 
 void world::boot(raft::node_id machine_id) {
   auto& m = at_node(machine_id);
-  if (m.running())
+  if (m.running() || m.switched_off())
     return;
   tell("n" + std::to_string(machine_id) + " boots");
   m.boot();
-  if (!m.up())
+  if (!m.reachable())
     return;
   network_->joined(machine_id);
   keep_ticking(machine_id, m.life());
@@ -306,14 +321,14 @@ void world::keep_ticking(raft::node_id machine_id, uint64_t life,
                          uint64_t ticks) {
   at(now_ + edge::tick_us, [this, machine_id, life, ticks] {
     auto& m = at_node(machine_id);
-    if (!m.up() || m.life() != life)
+    if (!m.reachable() || m.life() != life)
       return;
     m.tick();
     check_clocks(m);
     if (ticks % ticks_between_beats == 0 && !m.paused())
       network_->beat(machine_id,
                      [this, machine_id, announced = m.announce()](auto to) {
-                       if (at_node(to).up())
+                       if (at_node(to).reachable())
                          at_node(to).heard(machine_id, announced);
                      });
     keep_ticking(machine_id, life, ticks + 1);
