@@ -97,8 +97,9 @@ ONLY_IN = {
             client_option.decimals""",
         "`run` blocks; a promise or a std::jthread does the same in the other languages.": """
             worker.start""",
-        "They serve the client's shutdown and the test broker. `health` is for applications.": """
-            worker. begin_close finish_close options status lock. begin_close finish_close""",
+        "They serve the client itself and the test broker; applications use `health`.": """
+            worker. after_fork begin_close finish_close options status
+            lock. after_fork begin_close finish_close""",
     },
     "cpp": {
         "It stands in for the routes and options that have no typed form in C++.": """
@@ -151,6 +152,12 @@ RUNTIME_LIMITS = {
         "cpp": "A partition uses one connection, so a read waits for the partition's commit. "
         "That time does not count against the handler's timeout.",
     },
+    "ensure at level 6": {
+        "cpp": "Below format level 7 the C++ worker does not emulate `ensure`.",
+    },
+    "queenctl work": dict.fromkeys(
+        ["typescript", "blocking", "asyncio"], "The command is built on the C++ worker."
+    ),
     "fork": {
         "typescript": "Node cannot fork without executing a new program.",
         "cpp": "The child of a multithreaded C++ program may only execute a new program.",

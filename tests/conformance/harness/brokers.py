@@ -25,7 +25,9 @@ class ManualBroker(processes.Broker):
         self._tls, self.client_options = None, {}
         if secured:
             settings.update(self._secure(started.folder))
-        super().__init__(started, QUEEN_CLOCK="manual", **settings)
+        # Scenarios move the clock by hours between two attempts of a request.
+        settings.update(QUEEN_CLOCK="manual", QUEEN_IDEMPOTENCY_WINDOW_S="2592000")
+        super().__init__(started, **settings)
         if secured:
             self.url = self.url.replace("http:", "https:")
         self.wait_until_healthy()

@@ -1,11 +1,22 @@
 """Three nodes on the system clock, with crashes."""
 
+import contextlib
 import itertools
 
 from harness.proxy import is_commit, lose_response
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
 from processes import Cluster
+
+
+def despite_elections(probe):
+    """A busy machine can cause an election at any time, and a request then gets a 503."""
+
+    def attempt():
+        with contextlib.suppress(AssertionError):
+            return probe()
+
+    return eventually(attempt, 5 * DEADLINE_S)
 
 
 def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(
@@ -29,7 +40,9 @@ def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(
     cluster, commits = Cluster(processes), itertools.count()
     leader = cluster.leader()
     for index in range(partitions):
-        leader.push(queue, list(range(each)), f"p{index}")
+        place = {"queue": queue, "partition": f"p{index}"}
+        items = [{**place, "payload": n, "transactionId": str(n)} for n in range(each)]
+        despite_elections(lambda: leader.api("push", {"items": items}))
     proxies = [new_proxy(node) for node in cluster.nodes]
     for proxy in proxies:
         proxy.rule = lose_some
@@ -44,5 +57,6 @@ def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(
     start_worker()
     leader = cluster.leader()
     for index in range(partitions):
-        eventually(lambda: leader.value(queue, f"p{index}") == each, 5 * DEADLINE_S)
-        assert leader.payloads(out, f"p{index}") == [[n, n + 1] for n in range(each)]
+        despite_elections(lambda: leader.value(queue, f"p{index}") == each)
+        outputs = despite_elections(lambda: leader.payloads(out, f"p{index}"))
+        assert outputs == [[n, n + 1] for n in range(each)]

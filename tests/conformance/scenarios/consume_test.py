@@ -3,7 +3,7 @@
 import pytest
 from harness.driver import Throw
 from harness.proxy import foreign, is_pop, on_first
-from harness.waiting import eventually
+from harness.waiting import DEADLINE_S, eventually
 
 pytestmark = pytest.mark.feature("queue.consume")
 
@@ -64,7 +64,7 @@ def test_a_stopped_consumer_takes_no_later_message(sdk, broker, proxy, queue):
     eventually(lambda: proxy.open_pops() and broker.groups(queue))
     consumer.stop()
     # Shorter than a long poll, which would end by itself.
-    eventually(lambda: not proxy.open_pops(), deadline_s=15)
+    eventually(lambda: not proxy.open_pops(), deadline_s=min(15, DEADLINE_S))
     broker.push(queue, ["later"])
     assert [message["data"] for message in eventually(lambda: broker.take(queue))] == ["later"]
 

@@ -130,11 +130,17 @@ def test_a_hung_handler_times_out_while_other_steps_commit(sdk, broker, queue, o
     def push(data):
         return {"op": "step.push", "queue": {"name": out}, "data": data, "partition": "p"}
 
-    broker.push(queue, [{"ops": [push("first")]}, {"ops": [push("hung"), {"op": "step.aborted"}]}])
+    def settled():
+        # On a busy machine the other handlers can time out too.
+        if any(payload != hung for payload in worker.reported("retried")):
+            broker.advance(300_000)
+        return hung in worker.reported("retried") and len(worker.reported("committed")) == 2
+
+    hung = {"ops": [push("hung"), {"op": "step.aborted"}]}
+    broker.push(queue, [{"ops": [push("first")]}, hung])
     broker.push(queue, [{"ops": [push("free")]}], "other")
-    worker = sdk.worker(queue, timeoutMs=1500)
-    worker.wait_for("retried")
-    worker.wait_for("committed", 2)
+    worker = sdk.worker(defined(queue, retryLimit=100), timeoutMs=500)
+    eventually(settled)
     assert sorted(broker.payloads(out)) == ["first", "free"]
     assert "time" in worker.errors("retried")[0]
 

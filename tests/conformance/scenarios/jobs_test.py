@@ -12,10 +12,6 @@ def fail_if_bad(message, step):
         raise Throw("broken")
 
 
-def wait_until_subscribed(broker, queue):
-    eventually(lambda: broker.groups(queue))
-
-
 @pytest.mark.parametrize("batch", [1, 50])
 def test_jobs_of_one_producer_partition_fill_every_slot_and_no_more(
     sdk, broker, queue, gate, batch
@@ -101,7 +97,7 @@ def test_outputs_of_a_job_go_to_the_partition_that_its_producer_named(
     if becomes_unordered == "before the start":
         broker.configure(queue, unordered=True)
     worker = sdk.worker(queue, handler)
-    wait_until_subscribed(broker, queue)
+    eventually(lambda: worker.health()["state"] == "running")
     broker.configure(queue, unordered=True)
     broker.push(queue, ["replayed"], "acme/eu", transactionId="invoice/7")
     worker.wait_for("dead_lettered")

@@ -1,6 +1,10 @@
 """Workers behind a network and a load balancer that fail."""
 
+import os
+
 import pytest
+from endpoints import Endpoint
+from harness.brokers import GROUP
 from harness.proxy import DROP, foreign, is_commit, is_pop, lose_response, on_first
 from harness.sdk import defined
 from harness.waiting import eventually
@@ -90,6 +94,26 @@ def test_a_long_outage_of_reads_spends_no_retry(sdk, broker, proxy, queue, out):
     worker = sdk.worker(source, lambda message, step: step.push(out, step.once(queue)))
     eventually(lambda: worker.kinds() - {"connection"})
     assert (broker.payloads(out), broker.dead_letters(queue)) == ([True], [])
+
+
+@pytest.mark.feature("queenctl work")
+def test_an_outage_of_its_endpoint_spends_no_retry_of_queenctl_work(processes, plain_broker, queue):
+    def respond(request):
+        return 502 if len(endpoint.requests) <= 2 else 200, b"", {}
+
+    def drained():
+        if "retry delay" in plain_broker.states(queue):
+            plain_broker.advance(1000)
+        return not plain_broker.waiting(queue)
+
+    plain_broker.configure(queue, retryLimit=0)
+    plain_broker.push_spread(queue, range(4), partitions=4)
+    with Endpoint(respond) as endpoint:
+        options = ["--url", endpoint.url, "--cg", GROUP, "--from-mode", "all", "--concurrency", "1"]
+        command = [os.environ["QUEENCTL"], "work", queue, *options]
+        processes.start(*command, QUEEN_SERVER=plain_broker.url)
+        eventually(drained)
+    assert plain_broker.dead_letters(queue) == []
 
 
 def test_a_delayed_commit_in_the_middle_of_a_batch_applies_once(

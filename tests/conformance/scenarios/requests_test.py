@@ -57,7 +57,6 @@ def test_jobs_share_their_commits_also_if_they_share_a_key_or_fail(sdk, broker, 
     worker.wait_for("committed", 576)
     worker.wait_for("dead_lettered", 64)
     assert (broker.value(queue, "done"), worker.reported("retried")) == (576, [])
-    print(len(proxy.requests), "requests")
     assert sum(map(is_commit, proxy.requests)) + proxy.count("pop") <= 640 / 4
 
 

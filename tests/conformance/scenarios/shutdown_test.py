@@ -3,7 +3,7 @@
 import pytest
 from harness.proxy import foreign
 from harness.sdk import defined
-from harness.waiting import eventually
+from harness.waiting import DEADLINE_S, eventually
 
 
 def pending(broker, queue):
@@ -39,7 +39,7 @@ def test_after_grace_a_handler_is_aborted_and_spends_no_retry(sdk, broker, queue
     worker.stop()
     assert (eventually(lambda: reasons), broker.value(queue, "p")) == (["shutdown"], 1)
     eventually(lambda: pending(broker, queue) == [("ready", 2)])
-    handed_back = [(message["data"], message["retryCount"]) for message in broker.take(queue)]
+    handed_back = [(m["data"], m["retryCount"]) for m in eventually(lambda: broker.take(queue))]
     assert handed_back == [("hangs", 0), ("last", 0)]
 
 
@@ -68,7 +68,7 @@ def test_a_stopped_worker_leaves_no_waiting_pop(connect, broker, proxy, queue, e
     else:
         assert worker.terminate() == 0
     # Shorter than a long poll, which would end by itself.
-    eventually(lambda: not proxy.open_pops(), deadline_s=15)
+    eventually(lambda: not proxy.open_pops(), deadline_s=min(15, DEADLINE_S))
     broker.push(queue, ["later"])
     assert [message["data"] for message in eventually(lambda: broker.take(queue))] == ["later"]
 

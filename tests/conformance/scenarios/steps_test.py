@@ -186,7 +186,9 @@ def test_a_payload_near_the_nesting_limit_is_handled(sdk, broker, queue, out):
     assert broker.payloads(out) == [deep]
 
 
-@pytest.fixture(params=["current", "held at 6"])
+@pytest.fixture(
+    params=["current", pytest.param("held at 6", marks=pytest.mark.feature("ensure at level 6"))]
+)
 def either_level(request, broker, processes):
     if request.param == "current":
         return broker
