@@ -1,4 +1,4 @@
-# The data, wire scripts and OpenAPI document of release ae4b688, against this build.
+# The data, wire scripts and OpenAPI documents of the frozen releases, against this build.
 add_test(NAME compatibility COMMAND /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR}/compatibility_test.py)
 set_tests_properties(compatibility PROPERTIES LABELS wire TIMEOUT 900

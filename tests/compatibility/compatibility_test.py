@@ -1,20 +1,22 @@
-"""This build against what release ae4b688 stored, answered and documented."""
+"""This build against what each frozen release stored, returned and documented."""
 
 import json
 import os
-import shutil
-from pathlib import Path
 
 import pytest
 
 from broker import Broker
 from corrections import SCHEMA_CORRECTIONS, uncorrected
 from openapi_changes import breaking_changes
-from record_data import ask
+from record_data import ask, questions
+from releases import RELEASES, ROOT
 from wire_script import check, differences, read_script, send
 
-RELEASE = Path(__file__).parent / "ae4b688"
-SCRIPTS = sorted(path.name for path in (RELEASE / "wire").iterdir())
+SCRIPTS = [
+    str(path.relative_to(ROOT))
+    for release in RELEASES
+    for path in sorted((ROOT / release / "wire").iterdir())
+]
 
 
 @pytest.fixture
@@ -24,7 +26,7 @@ def queend():
 
 @pytest.mark.parametrize("script", SCRIPTS)
 def test_the_wire_scripts_of_the_release_still_hold(queend, script, tmp_path):
-    settings, exchanges = read_script(RELEASE / "wire" / script)
+    settings, exchanges = read_script(ROOT / script)
     found, values = [], {}
     with Broker(queend, tmp_path, settings) as broker:
         for exchange in exchanges:
@@ -35,24 +37,33 @@ def test_the_wire_scripts_of_the_release_still_hold(queend, script, tmp_path):
     assert not problems, "\n".join(problems)
 
 
+def test_no_wire_script_is_stored_twice():
+    paths = [ROOT / script for script in SCRIPTS] + sorted(ROOT.glob("../golden/v1/wire/*"))
+    first = {}
+    assert [path for path in paths if first.setdefault(path.read_bytes(), path) != path] == []
+
+
 @pytest.mark.parametrize("ending", ["stopped", "killed"])
-def test_data_of_the_release_gives_the_responses_of_the_release(queend, ending, tmp_path):
-    if not shutil.which("zstd"):
-        pytest.skip("zstd is not installed")
-    values, *recorded = map(json.loads, (RELEASE / f"{ending}.jsonl").read_text().splitlines())
-    responses = ask(queend, RELEASE, tmp_path, ending, values)
+@pytest.mark.parametrize("release", RELEASES)
+def test_data_of_the_release_gives_the_responses_of_the_release(queend, release, ending, tmp_path):
+    lines = (ROOT / release / f"{ending}.jsonl").read_text().splitlines()
+    values, *recorded = map(json.loads, lines)
+    responses = ask(queend, release, tmp_path, ending, values)
     found = []
-    for (line, status, body), actual in zip(recorded, responses, strict=True):
-        found += [(line, *each) for each in differences(status, actual[1], {}, "status")]
-        found += [(line, *each) for each in differences(body, actual[2], {})]
-    problems = uncorrected("questions.txt", found)
+    rows = zip(questions(release), recorded, responses, strict=True)
+    for (script, _), (line, status, body), actual in rows:
+        position = line if script.parent.name == release else f"{script.parent.name}:{line}"
+        found += [(position, *each) for each in differences(status, actual[1], {}, "status")]
+        found += [(position, *each) for each in differences(body, actual[2], {})]
+    problems = uncorrected(f"{release}/questions.txt", found)
     assert not problems, "\n".join(problems)
 
 
-def test_the_openapi_document_keeps_everything_of_the_release():
-    released = json.loads((RELEASE / "openapi.json").read_text())
-    current = json.loads((RELEASE / "../../../docs/openapi.json").read_text())
-    assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_openapi_document_keeps_everything_of_the_release(release):
+    released = json.loads((ROOT / release / "openapi.json").read_text())
+    current = json.loads((ROOT / "../../docs/openapi.json").read_text())
+    assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS.get(release, [])
 
 
 @pytest.mark.parametrize(

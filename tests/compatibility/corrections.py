@@ -1,4 +1,4 @@
-"""The responses of release ae4b688 that were wrong, and that later builds give differently.
+"""The responses of releases that were wrong, and that later builds give differently.
 
 Each entry exempts the locations that begin with `location` in one response. The current wire
 scripts pin the corrected result. An entry needs a line in the upgrade notes.
@@ -9,52 +9,55 @@ from typing import NamedTuple
 
 class Correction(NamedTuple):
     script: str
-    line: int  # of the request
+    line: int | str  # of the request; "release:line" for a question of an earlier release
     location: str
     reason: str
 
 
 LAG = "Lag includes the partitions that a group has never read."
 CORRECTIONS = [
-    Correction("groups.txt", 17, "body[0].totalLag", LAG),
-    Correction("groups.txt", 17, "body[0].partitionsWithLag", LAG),
-    Correction("groups.txt", 20, "body.o.partitions", LAG),
-    Correction("groups.txt", 27, "body.o.partitions", LAG),
-    Correction("groups.txt", 30, "body[0].totalLag", LAG),
-    Correction("groups.txt", 38, "body", LAG),
-    Correction("questions.txt", 25, "body.shop.orders.partitions", LAG),
+    Correction("ae4b688/wire/groups.txt", 17, "body[0].totalLag", LAG),
+    Correction("ae4b688/wire/groups.txt", 17, "body[0].partitionsWithLag", LAG),
+    Correction("ae4b688/wire/groups.txt", 20, "body.o.partitions", LAG),
+    Correction("ae4b688/wire/groups.txt", 27, "body.o.partitions", LAG),
+    Correction("ae4b688/wire/groups.txt", 30, "body[0].totalLag", LAG),
+    Correction("ae4b688/wire/groups.txt", 38, "body", LAG),
+    Correction("ae4b688/questions.txt", 25, "body.shop.orders.partitions", LAG),
     Correction(
-        "http.txt",
+        "ae4b688/wire/http.txt",
         69,
         "status",
         "A loopback node without tokens rejects an Origin with an unlisted host name.",
     ),
     Correction(
-        "needs.txt",
+        "ae4b688/wire/needs.txt",
         5,
         "body.checks",
         "The count includes the rules queue-full and queue-filling.",
     ),
     Correction(
-        "push_pop_ack.txt",
+        "ae4b688/wire/push_pop_ack.txt",
         249,
         "body.messages[0].offset",
         "Dead letters on a new cluster have their offset.",
     ),
     Correction(
-        "transaction_verdicts.txt",
+        "ae4b688/wire/transaction_verdicts.txt",
         107,
         "body.success",
         "Every lease in requiredLeases must be live.",
     ),
 ]
 
-# Where the release's OpenAPI document did not describe what the release sent.
-SCHEMA_CORRECTIONS = [
-    # A partition has no creation time once retention has erased its first message.
-    "//api/v1/resources/queues/{queue}/get/responses/200/content/application/json/schema"
-    "/properties/partitions/items/properties/createdAt/type was 'string' and is ['string', 'null']",
-]
+# Where a release's OpenAPI document did not describe what the release sent.
+SCHEMA_CORRECTIONS = {
+    "ae4b688": [
+        # A partition has no creation time once retention has erased its first message.
+        "//api/v1/resources/queues/{queue}/get/responses/200/content/application/json/schema"
+        "/properties/partitions/items/properties/createdAt/type"
+        " was 'string' and is ['string', 'null']",
+    ],
+}
 
 
 def uncorrected(script, found):

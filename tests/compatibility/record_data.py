@@ -1,9 +1,10 @@
-"""Records a release's data directories and responses: record_data.py QUEEND FOLDER
+"""Records a release's data directories and responses: record_data.py QUEEND RELEASE
 
-FOLDER/fill.txt writes one of everything, after the level-1 script of tests/golden. The node is
-stopped for one archive and killed for the other. FOLDER/questions.txt is then sent to the release
-on each archive, and the responses are stored beside it. The manual clock is first moved decades
-ahead, so that a later start resumes at the same time and nothing in the data has expired.
+The level-1 script of tests/golden and the fill.txt of this and each earlier release write one of
+everything. The node is stopped for one archive and killed for the other. Their questions.txt are
+then sent to the release on each archive, and the responses are stored beside it. The manual clock
+is first moved decades ahead, so that a later start resumes at the same time and nothing in the
+data has expired.
 """
 
 import json
@@ -13,16 +14,26 @@ import tempfile
 from pathlib import Path
 
 from broker import Broker
+from releases import ROOT, scripts_of
 from wire_script import check, read_script, send
 
-LEVEL_1_SCRIPT = Path(__file__).parent / "../golden/v1/data/fill.txt"
+LEVEL_1_SCRIPT = ROOT / "../golden/v1/data/fill.txt"
 TEN_YEARS_MS = 315360000000
 
 
-def fill(program, folder, directory, ending):
+def questions(release):
+    """Returns (script, exchange) for each request to the release's data."""
+    scripts = scripts_of(release, "questions.txt")
+    return [(script, exchange) for script in scripts for exchange in read_script(script)[1]]
+
+
+def fill(program, release, directory, ending):
     """Returns the values that the scripts captured."""
     values = {}
-    settings, exchanges = read_script(folder / "fill.txt")
+    own, *earlier = scripts_of(release, "fill.txt")
+    settings, exchanges = read_script(own)
+    # The last request of each script checks the format level of its own release.
+    exchanges += [exchange for script in earlier for exchange in read_script(script)[1][:-1]]
     with Broker(program, directory, settings) as broker:
         for _ in range(4):
             broker.call("POST", "/api/v1/admin/clock", json.dumps({"advanceMs": TEN_YEARS_MS}))
@@ -34,8 +45,9 @@ def fill(program, folder, directory, ending):
     return values
 
 
-def ask(program, folder, directory, ending, values):
+def ask(program, release, directory, ending, values):
     """Unpacks an archive and returns (line, status, body) for each question."""
+    folder = ROOT / release
     archive = folder / f"{ending}.tar.zst"
     subprocess.run(["tar", "--zstd", "-xf", archive, "-C", directory], check=True)
     settings, values, responses = read_script(folder / "fill.txt")[0], dict(values), []
@@ -43,7 +55,7 @@ def ask(program, folder, directory, ending, values):
     with Broker(program, directory, settings):
         pass
     with Broker(program, directory, settings) as broker:
-        for exchange in read_script(folder / "questions.txt")[1]:
+        for _, exchange in questions(release):
             response = send(broker, exchange, values)
             responses.append([exchange.line, response.status, json.loads(response.body or "null")])
     return responses
@@ -58,9 +70,10 @@ def stable_part(first, second):
     return first if first == second else "<any>"
 
 
-def record(program, folder, ending):
+def record(program, release, ending):
+    folder = ROOT / release
     with tempfile.TemporaryDirectory() as directory:
-        values = fill(program, folder, Path(directory), ending)
+        values = fill(program, release, Path(directory), ending)
         archive = folder / f"{ending}.tar.zst"
         subprocess.run(
             ["tar", "-I", "zstd -19", "-cSf", archive, "-C", directory, "data"], check=True
@@ -68,7 +81,7 @@ def record(program, folder, ending):
     runs = []
     for _ in range(2):
         with tempfile.TemporaryDirectory() as directory:
-            runs.append(ask(program, folder, Path(directory), ending, values))
+            runs.append(ask(program, release, Path(directory), ending, values))
     lines = [values, *stable_part(*runs)]
     (folder / f"{ending}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
@@ -77,4 +90,4 @@ if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     for each in ("stopped", "killed"):
-        record(sys.argv[1], Path(sys.argv[2]), each)
+        record(sys.argv[1], sys.argv[2], each)

@@ -7,22 +7,36 @@
 
 #include <catch2/catch.hpp>
 
-#include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <map>
 
 using namespace queen::test;
 
 namespace {
 
+/// A script is stored once, with the first release that had it. One of the same
+/// name in a later directory replaces it.
+constexpr const char* script_directories[] = {
+  "/tests/compatibility/ae4b688/wire",
+  "/tests/compatibility/81fff62/wire",
+  "/tests/golden/v1/wire",
+};
+
 /// All scripts, or the one that QUEEN_TEST_SCRIPT names.
 std::vector<std::string> scripts() {
+  std::map<std::string, std::string> paths;
+  for (auto directory : script_directories)
+    for (auto& entry :
+         std::filesystem::directory_iterator{source_dir() + directory})
+      if (entry.path().extension() == ".txt")
+        paths[entry.path().filename().string()] = entry.path().string();
   if (const char* name = std::getenv("QUEEN_TEST_SCRIPT"))
-    return {std::string{QUEEN_WIRE_SCRIPTS} + "/" + name};
+    return {paths.at(name)};
   std::vector<std::string> out;
-  for (auto& entry : std::filesystem::directory_iterator{QUEEN_WIRE_SCRIPTS})
-    out.push_back(entry.path().string());
-  std::sort(out.begin(), out.end());
+  out.reserve(paths.size());
+  for (auto& [name, path] : paths)
+    out.push_back(path);
   return out;
 }
 
