@@ -15,7 +15,7 @@ export const emails = defineQueue<Email>('emails', {
   retryDelayMax: 10_000,
 })
 
-/** Call this before the first push, which would otherwise create an ordered queue. */
+/** Applies the definition's options, also to a queue that exists. */
 export const createEmails = (queen: Queen) => queen.queue(emails).create()
 
 /** A repeated `id` is dropped as a duplicate within the dedup window. */

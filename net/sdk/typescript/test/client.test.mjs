@@ -19,7 +19,7 @@ for (const [mode, settings] of Object.entries({
       return reader(queue)
     }
 
-    test('create sends the defaults, starts when awaited, and reports errors to onError', async () => {
+    test('create starts when awaited, and reports errors to onError', async () => {
       const creation = queen
         .queue('a/b c')
         .namespace('shop')
@@ -74,6 +74,7 @@ for (const [mode, settings] of Object.entries({
       await assert.rejects(bad(), { status: 400 })
       assert.equal((await bad().onError(() => {}))[0].status, 'error')
       await assert.rejects(queen.queue('push').push({ n: NaN }), /NaN/)
+      assert.throws(() => queen.queue('push').push({ type: 'paid', data: 1 }), /"type".*Wrap/)
       await assert.rejects(queen.queue(defineQueue('push', { schema: z.string() })).push(1), {
         code: 'INVALID_PAYLOAD',
       })
@@ -250,6 +251,13 @@ for (const [mode, settings] of Object.entries({
       assert.throws(() => queen.transaction().kv.getPrefix('tx', 'a'), /getPrefix/)
     })
 
+    test('listAll with an empty prefix pages through the whole namespace', async () => {
+      for (const key of 'abc') await queen.kv.put('all', key, key, { forever: true })
+      const values = []
+      for await (const { value } of queen.kv.listAll('all', '', { limit: 2 })) values.push(value)
+      assert.deepEqual(values, ['a', 'b', 'c'])
+    })
+
     test('KV calls return losses as results', async () => {
       const { kv } = queen
       const { version } = await kv.put('kv', 'a/1?', null, { ttl: '1h' })
@@ -374,13 +382,14 @@ for (const [mode, settings] of Object.entries({
     test('close stops consumers, flushes buffers and releases locks', async () => {
       const listeners = process.listenerCount('SIGTERM')
       const client = broker.client().enableGracefulShutdown()
-      assert.equal(process.listenerCount('SIGTERM'), listeners + 1)
+      assert.equal(process.listenerCount('SIGTERM'), listeners)
       const consuming = client
         .queue('nothing')
         .consume(() => {})
         .then()
       await client.queue('closing').buffer({ timeMillis: 600_000 }).push(1)
       await client.lock('closing', { ttl: '1h' }).acquire()
+      assert.equal(process.listenerCount('SIGTERM'), listeners + 1)
       await Promise.all([client.close(), consuming])
       assert.equal((await broker.messages('closing')).length, 1)
       assert.equal((await queen.locks.get('closing')).held, false)

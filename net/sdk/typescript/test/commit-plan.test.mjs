@@ -51,6 +51,14 @@ test('a part ends before a limit or a write that cannot collapse', () => {
   )
 })
 
+test('claim checks count towards the limit of a batch, but never make a single step too large', () => {
+  const writes = (count) => Object.fromEntries(range(count).map((n) => [`ns/${n}`, put('1')]))
+  const plan = (steps) => planPart(steps, unread, () => true)
+  assert.equal(plan(range(100).map((n) => step(n, { [`ns/${n}`]: put('1') }))).steps.length, 32)
+  assert.equal(plan([step('a', writes(60))]).claimChecks.length, 4)
+  assert.deepEqual(plan([step('a', { 'ns/read': undefined, ...writes(1) })]).claimChecks, ['ns/0'])
+})
+
 test('only parts without a common key share a transaction', () => {
   const entries = ['a', 'b', 'a'].map((key) => ({
     part: planPart([step(key, { [`ns/${key}`]: incr(1) })], unread),

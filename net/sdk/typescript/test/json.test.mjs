@@ -20,6 +20,39 @@ test('non-finite numbers and undefined are rejected', () => {
     assert.throws(() => encode(value), /cannot be sent/)
 })
 
+test('values that JSON would lose are rejected, and the others follow plain JSON', () => {
+  const circular = {}
+  circular.self = circular
+  const lossy = [
+    new Set([1]),
+    new Map(),
+    new Uint8Array(1),
+    new Error('x'),
+    /x/,
+    () => 1,
+    Symbol(),
+    circular,
+  ]
+  for (const value of lossy)
+    assert.throws(() => encode({ list: [{ value }] }), /cannot be sent.*\(at "(value|self)"\)/)
+  class Money {
+    cents = 5
+  }
+  const plain = [new Date(0), Buffer.from('a'), { a: undefined }, new Money(), new URL('http://a/')]
+  assert.equal(encode(plain), JSON.stringify(plain))
+})
+
+test('a bigint stays an integer when the application defines BigInt.prototype.toJSON', (t) => {
+  BigInt.prototype.toJSON = function () {
+    return this.toString()
+  }
+  t.after(() => delete BigInt.prototype.toJSON)
+  assert.deepEqual(
+    [encode(-5n), encode({ wei: [10n ** 18n] })],
+    ['-5', '{"wei":[1000000000000000000]}'],
+  )
+})
+
 test('duplicate keys and deep nesting do not fail a response with a big integer', () => {
   assert.deepEqual(decode('{"a":1,"a":9007199254740993}', true), { a: 9007199254740993n })
   const deep = '['.repeat(100_000) + ']'.repeat(100_000)

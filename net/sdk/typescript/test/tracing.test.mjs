@@ -2,7 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
-import { W3CTraceContextPropagator } from '@opentelemetry/core'
+import {
+  CompositePropagator,
+  W3CBaggagePropagator,
+  W3CTraceContextPropagator,
+} from '@opentelemetry/core'
 import {
   BasicTracerProvider,
   InMemorySpanExporter,
@@ -10,13 +14,15 @@ import {
 } from '@opentelemetry/sdk-trace-base'
 import { testBroker } from './support/helpers.mjs'
 
+const exporter = new InMemorySpanExporter()
+trace.setGlobalTracerProvider(
+  new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+)
+context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+const propagators = [new W3CTraceContextPropagator(), new W3CBaggagePropagator()]
+propagation.setGlobalPropagator(new CompositePropagator({ propagators }))
+
 test('one trace spans a push, a step and a timer', async (t) => {
-  const exporter = new InMemorySpanExporter()
-  trace.setGlobalTracerProvider(
-    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
-  )
-  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-  propagation.setGlobalPropagator(new W3CTraceContextPropagator())
   const broker = await testBroker()
   t.after(() => broker.stop())
   void broker.queen
@@ -37,4 +43,28 @@ test('one trace spans a push, a step and a timer', async (t) => {
     ['committed', 'committed'],
   )
   assert.equal(steps[1].parentSpanContext.spanId, steps[0].spanContext().spanId)
+})
+
+test('baggage that exceeds the header limit is left out, and a failed step names its error type', async (t) => {
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  exporter.reset()
+  const entry = { value: 'x'.repeat(4080) }
+  const baggage = propagation.setBaggage(
+    context.active(),
+    propagation.createBaggage({ a: entry, b: entry }),
+  )
+  await trace
+    .getTracer('test')
+    .startActiveSpan('request', {}, baggage, async () => await broker.queen.queue('large').push(1))
+  assert.deepEqual(Object.keys((await broker.messages('large'))[0].headers), ['traceparent'])
+  void broker.queen
+    .worker('large', { group: 'g' }, () => Promise.reject(new RangeError('no')))
+    .run()
+  await broker.settle()
+  const [{ attributes }] = exporter.getFinishedSpans()
+  assert.deepEqual(
+    [attributes['messaging.operation.name'], attributes['error.type']],
+    ['process', 'RangeError'],
+  )
 })

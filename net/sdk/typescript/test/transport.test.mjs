@@ -70,7 +70,7 @@ test('a 401 refreshes the token once, and ignored fields and warnings are logged
   const server = await scriptedServer(t, ({ headers }) =>
     headers.authorization === 'Bearer new'
       ? [200, { warnings: ['maxSize has no effect'] }, { 'queen-ignored': 'colour' }]
-      : [401, {}],
+      : [401, { code: 'invalid_token' }],
   )
   const lines = []
   const logger = { warn: (_, message) => lines.push(message) }
@@ -93,6 +93,50 @@ test('a 401 refreshes the token once, and ignored fields and warnings are logged
   await assert.rejects(client(t, { url: server.url, bearerToken: () => 'old' }).admin.health(), {
     status: 401,
   })
+})
+
+test("a success that is not the broker's is an outage", async (t) => {
+  const responses = [[200, { status: 'maintenance' }], [204], [201, [{ status: 'queued' }]]]
+  const server = await scriptedServer(t, (_, count) => responses[count - 1])
+  const [{ status }] = await client(t, { url: server.url }).queue('q').push(1)
+  const keys = new Set(server.requests.map(({ headers }) => headers['idempotency-key']))
+  assert.deepEqual([status, server.requests.length, keys.size], ['queued', 3, 1])
+})
+
+test('a token file is read again after a 401', async (t) => {
+  let valid = 'first'
+  const server = await scriptedServer(t, ({ headers }) =>
+    headers.authorization === `Bearer ${valid}` ? [200, {}] : [401, { code: 'invalid_token' }],
+  )
+  const bearerTokenFile = join(temporaryDirectory(), 'token')
+  const queen = client(t, { url: server.url, bearerTokenFile })
+  for (valid of ['first', 'second']) {
+    writeFileSync(bearerTokenFile, `${valid}\n`)
+    await queen.admin.health()
+  }
+  assert.deepEqual(
+    server.requests.map(({ headers }) => headers.authorization),
+    ['Bearer first', 'Bearer first', 'Bearer second'],
+  )
+})
+
+test('a token function that hangs defeats neither the timeout nor a stop', async (t) => {
+  const { url } = await scriptedServer(t, () => [200, {}])
+  const called = gate()
+  const hang = () => new Promise(() => {})
+  await assert.rejects(client(t, { url, bearerToken: hang, timeoutMillis: 10 }).admin.health(), {
+    code: 'TOKEN_UNAVAILABLE',
+  })
+  const bearerToken = () => (called.open(), hang())
+  const worker = client(t, { url, bearerToken, timeoutMillis: 3_600_000 }).worker(
+    'q',
+    { group: 'g' },
+    () => {},
+  )
+  const running = worker.run()
+  await called
+  await worker.stop()
+  assert.equal(await running, undefined)
 })
 
 test('at a format level without idempotency keys, the client drops the key and the worker rejects', async (t) => {
@@ -121,6 +165,24 @@ test('recurring timers and replays work at format level 6', async (t) => {
   assert.equal((await queen.admin.replayDeadLetters({ queue: 'held' })).moved, 1)
   await broker.advance('20m')
   assert.deepEqual([calls, dataOf(await broker.messages('pulses'))], [3, ['text']])
+})
+
+test('settle waits for a pop that has taken its tokens but not committed its lease', async (t) => {
+  let flowReads = 0
+  const server = await scriptedServer(t, ({ url }) => {
+    if (url.includes('explain'))
+      return [200, { partitions: [{ partition: 'p', state: 'rate limit' }] }]
+    if (url.endsWith('/flow')) return [200, { leased: ++flowReads < 3 ? 5 : 0 }]
+    return url.includes('wait=true')
+      ? [503, { code: 'no_leader' }]
+      : [200, { options: {}, messages: [] }]
+  })
+  const { port } = new URL(server.url)
+  const program = script(`echo PORT=${port}; exec sleep 600`)
+  const broker = await startBroker({ program, settleTimeout: '60s', client: { logger: quiet } })
+  void broker.queen.worker('limited', { group: 'g' }, () => {}).run()
+  await broker.settle().finally(() => broker.stop())
+  assert.equal(flowReads, 3)
 })
 
 test('settle names the partition that is still busy', async (t) => {

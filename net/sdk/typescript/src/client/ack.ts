@@ -96,6 +96,7 @@ export async function sendAcks(
     results = await context.transport.sendOnce({
       method: 'POST',
       path: route`/ack/batch`,
+      expects: 'array',
       body: { acknowledgments: acks },
     })
   } catch (error) {

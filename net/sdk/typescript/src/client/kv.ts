@@ -89,6 +89,7 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
     const response = await this.transport.writeOnce<Operations['kv']['response']>({
       method: 'POST',
       path: route`/kv`,
+      expects: 'results',
       body: `{"operations":[${operation}]}`,
     })
     if (response.ok !== false) return response.results[0] as KvWriteResult
@@ -115,6 +116,7 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
     const { results } = await this.transport.send<{ results: [T] }>({
       method: 'POST',
       path: route`/kv`,
+      expects: 'results',
       body: { operations: [operation] },
     })
     return results[0]

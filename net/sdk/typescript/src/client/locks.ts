@@ -69,7 +69,12 @@ export class Locks {
 
   /** Runs up to 64 operations, each on a different lock. */
   async batch(operations: readonly Schemas['LockOperation'][]): Promise<LockResult[]> {
-    const request = { method: 'POST' as const, path: route`/locks`, body: { operations } }
+    const request = {
+      method: 'POST' as const,
+      path: route`/locks`,
+      body: { operations },
+      expects: 'results',
+    }
     type Response = { results: LockResult[] }
     const reads = operations.every(({ op }) => op === 'get')
     return (

@@ -88,6 +88,7 @@ export async function pop<T>(
     query: queue === undefined ? { ...query, namespace, task } : query,
     affinity: queue,
     waitMillis: query.wait ? query.timeout : 0,
+    expects: 'messages',
     signal,
     drainOnAbort: true,
   })

@@ -77,6 +77,7 @@ export const sendItems = (
     {
       method: 'POST',
       path: route`/push`,
+      expects: 'array',
       body: `{"items":[${items.join()}]}`,
       affinity: queue,
       ...options,

@@ -49,6 +49,7 @@ export class QueueCreator {
       this.transport.send({
         method: 'POST',
         path: route`/configure`,
+        expects: 'options',
         body: { queue: name, mode, options },
       })
     try {

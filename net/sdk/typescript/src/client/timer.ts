@@ -174,6 +174,7 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
       await this.transport.writeOnce<{ results: [TimerResult] }>({
         method: 'POST',
         path: route`/timers`,
+        expects: 'results',
         body,
       })
     ).results[0]

@@ -195,6 +195,7 @@ export class Transaction {
     return this.context.transport.writeOnce({
       method: 'POST',
       path: route`/transaction`,
+      expects: 'success',
       body,
       needsKey: this.#strict,
     })

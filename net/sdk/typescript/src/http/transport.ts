@@ -51,6 +51,8 @@ export interface Request {
   rejectWhenFull?: boolean
   /** For a request that needs a newer format level than idempotency keys do. */
   needsKey?: boolean
+  /** A member of the broker's response, or `array`. A success without it is not the broker's. */
+  expects?: string
   /** A field that an older broker may ignore without a warning. */
   optionalField?: string
   bigints?: boolean
@@ -183,7 +185,7 @@ export class Transport {
         timeoutMillis: Math.min(this.settings.timeoutMillis, probeTimeoutMillis),
         background: true,
       })
-      parseResponse(response, false)
+      parseResponse(response, false, { method: 'GET', expects: 'status' })
       this.#balancer.markUp(node)
     } catch {
       this.#balancer.markDown(node, performance.now())
@@ -228,7 +230,7 @@ export class Transport {
     })
     if (this.probe?.dropsResponse(request.path))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
-    const result = parseResponse(response, request.bigints ?? this.settings.bigints)
+    const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
     const ignored = response.headers['queen-ignored']
     if (ignored && ignored !== request.optionalField)
       this.log.warnOnce(
@@ -255,12 +257,17 @@ const blamesNode = (error: unknown): boolean =>
     ? error.status !== 507 || isForeign(error)
     : (error as QueenError).code !== 'TOKEN_UNAVAILABLE'
 
+const hasShape = (body: object, expects: string | undefined): boolean =>
+  expects === undefined || (expects === 'array' ? Array.isArray(body) : expects in body)
+
 /** Throws for an error status, and for a success whose body cannot be the broker's. */
 function parseResponse(
   response: RawResponse,
   bigints: boolean,
+  { method, expects }: Pick<Request, 'method' | 'expects'>,
 ): { warnings?: unknown[] } | undefined {
-  if (response.status === 204) return undefined
+  // An empty pop has no body.
+  if (response.status === 204 && (method === 'GET' || !expects)) return undefined
   const succeeded = response.status < 300
   let body: unknown
   try {
@@ -268,7 +275,7 @@ function parseResponse(
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
-  if (typeof body !== 'object' || body === null)
+  if (typeof body !== 'object' || body === null || (succeeded && !hasShape(body, expects)))
     // A proxy's page: its text is the best description.
     throw toHttpError(response, { error: response.text.slice(0, 200) })
   if (!succeeded) throw toHttpError(response, body)

@@ -60,6 +60,7 @@ export class Claims {
         const { ok, results } = await this.session.send<Operations['kv']['response']>({
           method: 'POST',
           path: route`/kv`,
+          expects: 'results',
           headers: { 'idempotency-key': uuidV7() },
           body: { operations },
           signal,

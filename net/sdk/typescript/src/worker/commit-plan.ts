@@ -52,7 +52,8 @@ export interface Part {
   steps: FinishedStep[]
   acks: string[]
   pushes: string[]
-  kv: { id: KeyId; op: string; json: string }[]
+  /** `value` is the JSON text that a `put` writes. */
+  kv: { id: KeyId; op: string; json: string; value?: string }[]
   guards: Permit[]
   /** Written keys that no other step may have claimed. */
   claimChecks: KeyId[]
@@ -97,6 +98,7 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
         {
           id,
           op: 'put',
+          value: write.json,
           json: encodeWith(
             { op: 'put', ...target, ...write.expiry, expect, required: true },
             'value',

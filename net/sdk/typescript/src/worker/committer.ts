@@ -27,8 +27,6 @@ export type CommitResult =
 /** A part, and what its commit means for the partition's run. */
 export interface Commit {
   part: Part
-  /** Nothing follows it, so the short response of a step is enough. */
-  endsRun: boolean
   /** No handler of the run is left, so its slot can be refilled in the same request. */
   freesSlot: boolean
 }
@@ -67,8 +65,8 @@ const rollback = (error: HttpError): Verdict => ({
 })
 
 /**
- * Sends the commits of one worker. Parts that are ready together share a transaction. Those that
- * end their runs also share a request if they need separate transactions.
+ * Sends the commits of one worker. Parts that are ready together share a transaction, or else a
+ * request to the steps route.
  */
 export class Committer {
   #ready: Entry[] = []
@@ -87,16 +85,17 @@ export class Committer {
     },
   ) {}
 
-  commit({ part, endsRun, freesSlot }: Commit): Promise<CommitResult> {
+  commit({ part, freesSlot }: Commit): Promise<CommitResult> {
     if (this.#ready.length === 0) setImmediate(() => this.#dispatch(this.#ready.splice(0)))
-    return new Promise((resolve) => this.#ready.push({ part, endsRun, freesSlot, resolve }))
+    return new Promise((resolve) => this.#ready.push({ part, freesSlot, resolve }))
   }
 
   #dispatch(ready: Entry[]): void {
-    const isStep = ({ endsRun }: Entry) => endsRun && this.worker.sendsSteps()
-    for (const entries of packParts(ready.filter((entry) => !isStep(entry))))
-      void this.#resolve([entries])
-    for (const entries of packRequests(ready.filter(isStep), maxPartitionsPerPop))
+    if (!this.worker.sendsSteps()) {
+      for (const entries of packParts(ready)) void this.#resolve([entries])
+      return
+    }
+    for (const entries of packRequests(ready, maxPartitionsPerPop))
       void this.#resolve(packSteps(entries), entries.filter(({ freesSlot }) => freesSlot).length)
   }
 
@@ -181,7 +180,7 @@ export class Committer {
   }
 
   /**
-   * Commits transactions that all end their runs, and leases the next batch, in one request.
+   * Commits transactions, and leases the next batch, in one request.
    * An attempt without a verdict must be sent as a plain transaction instead.
    */
   async #sendSteps(
@@ -189,11 +188,7 @@ export class Committer {
     slotsFreed: number,
     signal: AbortSignal,
   ): Promise<(Verdict | undefined)[]> {
-    if (
-      !this.worker.sendsSteps() ||
-      !attempts.every(({ entries }) => entries.every(({ endsRun }) => endsRun))
-    )
-      return []
+    if (!this.worker.sendsSteps()) return []
     const next = this.worker.reserveNext(slotsFreed)
     if (!next && attempts.length === 1) return []
     let batch: Batch | undefined
@@ -228,6 +223,7 @@ export class Committer {
     return this.#postStrictly({
       method: 'POST',
       path: route`/steps`,
+      expects: 'results',
       headers: next?.headers,
       body: `{"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
       signal,
@@ -243,6 +239,7 @@ export class Committer {
       this.#postStrictly<Verdict>({
         method: 'POST',
         path: route`/transaction`,
+        expects: 'success',
         headers: { 'idempotency-key': key },
         body,
         signal,

@@ -33,6 +33,11 @@ const markerPrefix = 'queen-once/'
 export const markerId = (group: string, key: string): KeyId =>
   `${markerPrefix}${encodeURIComponent(group)}/${key}`
 
+export function splitMarkerId(id: KeyId): { prefix: string; key: string } {
+  const end = id.indexOf('/', markerPrefix.length) + 1
+  return { prefix: id.slice(0, end), key: id.slice(end) }
+}
+
 export const isMarker = (id: KeyId): boolean => id.startsWith(markerPrefix)
 
 export interface Effects {

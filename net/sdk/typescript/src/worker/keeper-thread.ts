@@ -54,6 +54,7 @@ async function renew(lease: Lease): Promise<void> {
     }>({
       method: 'POST',
       path: route`/lease/${lease.leaseId}/extend`,
+      expects: 'success',
       body: { seconds: lease.seconds },
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       // Two thirds of the lease remain, and every URL gets a turn in them.

@@ -1,4 +1,4 @@
-import { QueenError } from '../errors.js'
+import { QueenError, toError } from '../errors.js'
 import type { SharedMutex } from '../support/shared-mutex.js'
 import type { KeyId } from './effects.js'
 import type { Reader, StoredKey } from './reader.js'
@@ -30,17 +30,22 @@ export class KeyCache extends Map<KeyId, StoredKey> {
 
   #fetch(id: KeyId): Promise<void> {
     return new Promise((resolve, reject) => {
-      const finish = (stored: StoredKey | undefined, error?: unknown) => {
+      const finish = (stored: StoredKey | undefined, error?: Error) => {
         if (!this.#cancellations.delete(cancel)) return
         if (stored && !this.has(id)) this.set(id, stored)
         this.mutex.release()
         if (stored) resolve()
-        else reject(error as Error)
+        else reject(error!)
       }
       const cancel = () => finish(undefined, new QueenError('this step has ended', 'STEP_ENDED'))
       this.#cancellations.add(cancel)
       if (this.#closed) cancel()
-      else this.reader.read({ id, resolve: finish, reject: (error) => finish(undefined, error) })
+      else
+        this.reader.read({
+          id,
+          resolve: finish,
+          reject: (error) => finish(undefined, toError(error)),
+        })
     })
   }
 }

@@ -15,10 +15,11 @@ import {
 } from './commit-plan.js'
 import type { CommitResult, Committer } from './committer.js'
 import { Contention } from './contention.js'
-import { applyWrite, type KeyId, noEffects } from './effects.js'
+import { applyWrite, isMarker, type KeyId, noEffects } from './effects.js'
 import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
 import { KeyCache } from './key-cache.js'
+import { ReadAhead } from './read-ahead.js'
 import { type Reader, StoredKey } from './reader.js'
 import { type RunnerContext, StepRunner } from './step-runner.js'
 import type { Turns } from './turns.js'
@@ -30,6 +31,8 @@ export interface RunContext extends RunnerContext {
   claims: Claims
   stopping: AbortSignal
   emit(event: WorkerEvent): void
+  /** The run keeps its slot for an unknown time, so no leased partition should wait for it. */
+  onStalled(): void
 }
 
 const lingerMillis = 50
@@ -48,10 +51,12 @@ export class PartitionRun {
   readonly #contention: Contention
   /** Aborts when the run may start nothing more, and ends its waits. */
   readonly #cancelled = new LazyAbort()
+  #readAhead?: ReadAhead
   #pending: FinishedStep[] = []
   #committed = 0
   /** Increases when pending steps are discarded, which also invalidates the running one. */
   #generation = 0
+  #hasSlot = false
   #singly = false
   #ended = false
   /** Why the commit of the next message was rejected, until `onDeadLetter` can be considered. */
@@ -86,6 +91,7 @@ export class PartitionRun {
 
   /** `state` is the partition's state if it came with the batch. */
   async run(state: StoredKey | undefined): Promise<void> {
+    this.#hasSlot = true
     if (state && this.#runner.stateId) this.#stored.set(this.#runner.stateId, state)
     while (!this.#ended) {
       if (this.#contention.wantsKeys) await this.#acquireKeys()
@@ -103,7 +109,7 @@ export class PartitionRun {
   }
 
   /** Returns all messages without running them. */
-  async handBack(delayMs: number): Promise<void> {
+  async handBack(delayMs?: number): Promise<void> {
     this.#pending = [handBack(this.messages[0]!, delayMs)]
     await this.#flush()
   }
@@ -142,18 +148,33 @@ export class PartitionRun {
     if (this.context.stopping.aborted || this.#cancelled.aborted) return
     this.#waitForKeys = new AbortController()
     await this.#contention.acquire(this.#waitForKeys.signal)
-    this.#stored.clear()
+    this.#forgetKeys()
   }
 
   #read(id: KeyId): string | undefined | Promise<string | undefined> {
-    const stored = this.#stored.get(id)
-    if (!stored) return this.#stored.load(id).then(() => this.#read(id))
+    const stored = this.#stored.get(id) ?? this.#readAhead?.take(id)
+    if (!stored) return this.#load(id).then(() => this.#read(id))
+    this.#stored.set(id, stored)
     let { json } = stored
     for (const { effects } of this.#pending) {
       const write = effects.keys.get(id)
       if (write) json = applyWrite(json, write)
     }
     return json
+  }
+
+  #load(id: KeyId): Promise<void> {
+    const loaded = this.#stored.load(id)
+    if (isMarker(id) && this.messages.length > 1 && !this.#singly) {
+      this.#readAhead ??= new ReadAhead(this.context.reader, this.messages)
+      this.#readAhead.request(id, this.#committed + this.#pending.length)
+    }
+    return loaded
+  }
+
+  #forgetKeys(): void {
+    this.#stored.clear()
+    this.#readAhead?.clear()
   }
 
   /** Returns whether the pending steps must commit before the next handler runs. */
@@ -186,6 +207,7 @@ export class PartitionRun {
       // The wait is outside the mutex, so that a handler that is still running can read.
       this.#mutex.release()
       if (!full) return
+      this.context.onStalled()
       await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
     }
   }
@@ -198,9 +220,10 @@ export class PartitionRun {
       ({ id, op }) => op !== 'check' && this.#contention.isTakenByOther(id),
     )
     if (taken) return { kind: 'conflict', id: taken.id, claimed: false }
-    const endsRun = this.#endsRun(part.steps)
-    const freesSlot = endsRun && this.running.length === 0
-    return this.context.committer.commit({ part, endsRun, freesSlot })
+    const stalled = this.#reportedFull === part.steps[0]!.message
+    const freesSlot =
+      this.#hasSlot && this.#endsRun(part.steps) && !stalled && this.running.length === 0
+    return this.context.committer.commit({ part, freesSlot })
   }
 
   #apply(part: Part, result: CommitResult): void {
@@ -222,7 +245,7 @@ export class PartitionRun {
         this.#singly = true
         this.#contention.recordConflict(result.id, result.claimed)
         this.#discard('conflict')
-        this.#stored.clear()
+        this.#forgetKeys()
     }
   }
 
@@ -260,20 +283,22 @@ export class PartitionRun {
   }
 
   #advance({ steps, kv }: Part, result: Extract<CommitResult, { kind: 'committed' }>): void {
-    // The response to a run's last commit may omit the values, which nothing reads any more.
-    const endsRun = this.#endsRun(steps)
-    if (!endsRun) {
-      kv.forEach(({ id, op }, index) => {
-        if (op === 'check' || !this.#stored.has(id)) return
-        const { version, value } = result.kv[index]!
-        this.#stored.set(id, op === 'delete' ? StoredKey.absent : new StoredKey(version!, value))
-      })
-    }
+    kv.forEach(({ id, op, value: json }, index) => {
+      if (op === 'check' || !this.#stored.has(id)) return
+      const { version, value } = result.kv[index]!
+      if (op === 'delete') this.#stored.set(id, StoredKey.absent)
+      // A short response has a value only after an `incr`.
+      else
+        this.#stored.set(
+          id,
+          json === undefined ? new StoredKey(version!, value) : StoredKey.fromJson(version!, json),
+        )
+    })
     this.#pending.splice(0, steps.length)
     this.#committed += steps.length
     this.#contention.recordCommit((id) => kv.some((operation) => operation.id === id))
     this.#report(steps, result.deadLettered)
-    if (endsRun) this.#end()
+    if (this.#endsRun(steps)) this.#end()
   }
 
   #report(steps: FinishedStep[], deadLettered: boolean): void {

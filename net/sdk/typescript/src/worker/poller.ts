@@ -114,16 +114,20 @@ export class Poller {
 
   async #poll(slots: number): Promise<Batch | undefined> {
     const usesSteps = this.brokerHasSteps
+    const query = { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis }
     this.#openPops++
     try {
       const batch = await this.session.send<Batch | undefined>({
         method: 'GET',
         path: route`/pop/queue/${this.queue}`,
-        query: { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis },
+        query,
         headers: popHeaders,
         waitMillis: longPollMillis,
+        expects: 'messages',
         signal: this.stopping,
         drainOnAbort: true,
+        // A pop that does not wait shows at once that an outage has ended.
+        onRetry: () => (query.wait = false),
       })
       this.subscribed = true
       return batch

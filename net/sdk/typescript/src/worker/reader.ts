@@ -16,6 +16,12 @@ export class StoredKey {
     private readonly value: unknown,
   ) {}
 
+  static fromJson(version: number, json: string): StoredKey {
+    const stored = new StoredKey(version, null)
+    stored.#json = json
+    return stored
+  }
+
   /** Encoded on demand, so that a value such as `1e999` fails only the message that reads it. */
   get json(): string | undefined {
     return this.value === undefined ? undefined : (this.#json ??= encode(this.value))
@@ -85,6 +91,7 @@ export class Reader {
       }>({
         method: 'POST',
         path: route`/kv`,
+        expects: 'results',
         body: JSON.stringify({ operations }),
         signal: this.halted,
       })

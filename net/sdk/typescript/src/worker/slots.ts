@@ -3,7 +3,7 @@
  * even if that commit rolls back, so some of its partitions may have to wait here.
  */
 export class Slots {
-  readonly #waiting: (() => void)[] = []
+  readonly #waiting: ((granted: boolean) => void)[] = []
 
   constructor(private free: number) {}
 
@@ -11,8 +11,8 @@ export class Slots {
     return this.#waiting.length
   }
 
-  /** Takes a slot. Returns a promise only if none is free now. */
-  take(): Promise<void> | undefined {
+  /** Takes a slot. Returns a promise only if none is free now, which is false after `dismiss`. */
+  take(): Promise<boolean> | undefined {
     if (this.free === 0) return new Promise((resolve) => this.#waiting.push(resolve))
     this.free--
     return undefined
@@ -20,13 +20,18 @@ export class Slots {
 
   release(): void {
     const next = this.#waiting.shift()
-    if (next) next()
+    if (next) next(true)
     else this.free++
+  }
+
+  /** Ends the waits without a slot. */
+  dismiss(): void {
+    for (const next of this.#waiting.splice(0)) next(false)
   }
 
   /** Removes the limit, so that waiting partitions can be handed back. */
   open(): void {
     this.free = Infinity
-    for (const next of this.#waiting.splice(0)) next()
+    for (const next of this.#waiting.splice(0)) next(true)
   }
 }

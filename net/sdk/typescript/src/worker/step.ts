@@ -253,7 +253,7 @@ export class StagedStep implements Step<unknown> {
   finish(failure?: { error: unknown }): StepResult | Promise<StepResult> {
     this.#ended = true
     if (this.#unfinishedMarks === 0 && this.#checks.isEmpty) return this.#result(failure)
-    return Promise.allSettled(this.#markers?.values() ?? [])
+    return Promise.allSettled([...(this.#markers?.values() ?? [])])
       .then(() => this.#checks.finish())
       .then(
         () => this.#result(failure),

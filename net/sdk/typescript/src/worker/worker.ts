@@ -94,6 +94,8 @@ export class Worker {
       queues: client.queues,
       failures: new FailurePolicy(),
       reader: new Reader(session, halted),
+      // The batch that came with the commit reaches the slots later in this tick.
+      onStalled: () => setImmediate(() => this.#slots.dismiss()),
       refreshOptions: () => this.#refreshOptions(optionsMaxAgeMillis),
       committer: new Committer(session, claims, halted, {
         fail,
@@ -172,6 +174,7 @@ export class Worker {
     const { options } = await this.#session.send<Operations['configureQueue']['response']>({
       method: 'POST',
       path: route`/configure`,
+      expects: 'options',
       body: { queue: name, mode: 'merge', options: changes },
       signal: this.#stopping.signal,
     })
@@ -285,7 +288,7 @@ export class Worker {
       return this.#runInSlot(run, prepared, index)
     return quarantine.admit(
       () => this.#runInSlot(run, prepared, index),
-      () => run.handBack(suspectDelayMillis).then(() => this.#remove(run)),
+      () => this.#handBack(run, suspectDelayMillis),
       this.#stopping.signal,
     )
   }
@@ -297,7 +300,7 @@ export class Worker {
   ): Promise<void> {
     const state = (await prepared)[index]
     const slot = this.#slots.take()
-    if (slot) await slot
+    if (slot && !(await slot)) return this.#handBack(run)
     await run.run(state)
     const free = () => {
       this.#slots.release()
@@ -307,6 +310,11 @@ export class Worker {
     const { running } = run
     if (running.length === 0) free()
     else void Promise.all(running.map(({ returned }) => returned)).then(free)
+  }
+
+  async #handBack(run: PartitionRun, delayMs?: number): Promise<void> {
+    await run.handBack(delayMs)
+    this.#remove(run)
   }
 
   #remove(run: PartitionRun): void {
@@ -330,6 +338,7 @@ export class Worker {
     return this.#session.send({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,
+      expects: 'success',
       body: { seconds },
       signal: this.#halted.signal,
     })

@@ -1,4 +1,4 @@
-import { execFileSync, fork } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { createHmac } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startBroker } from 'queen-sdk/testing'
 
-export const fullSize = Boolean(process.env.QUEEN_TEST_FULL)
 export const quiet = { warn() {}, error() {} }
 export const range = (count) => Array.from({ length: count }, (_, index) => index)
 export const dataOf = (messages) => messages.map((message) => message.data)
@@ -43,9 +42,9 @@ export const testBroker = ({ env, client } = {}) =>
 
 const secret = 'a secret for the tests of the TypeScript SDK'
 
-export function token(role) {
+export function token(role, scope) {
   const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url')
-  const text = `${part({ alg: 'HS256', typ: 'JWT' })}.${part({ sub: 'tester', role, exp: Math.floor(Date.now() / 1000) + 30 * 86400 })}`
+  const text = `${part({ alg: 'HS256', typ: 'JWT' })}.${part({ sub: 'tester', role, queen: scope, exp: Math.floor(Date.now() / 1000) + 30 * 86400 })}`
   return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`
 }
 
@@ -74,17 +73,6 @@ export async function scriptedServer(t, respond) {
   await once(server, 'listening')
   t.after(() => server.close().closeAllConnections())
   return { url: `http://127.0.0.1:${server.address().port}`, requests }
-}
-
-/** Runs fixtures/worker-process.mjs and collects what it reports. */
-export function workerProcess(t, settings) {
-  const child = fork(new URL('../fixtures/worker-process.mjs', import.meta.url), [
-    JSON.stringify(settings),
-  ])
-  const reports = []
-  child.on('message', (report) => reports.push(report))
-  t.after(() => child.kill('SIGKILL'))
-  return { child, reports, exited: once(child, 'exit') }
 }
 
 /** Records the route (`pop`, `steps`, ...) and status of each response that this thread receives. */
