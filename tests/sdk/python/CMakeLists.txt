@@ -5,6 +5,7 @@ endif()
 add_test(NAME sdk_python_lint
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${CMAKE_CURRENT_BINARY_DIR}/mypy-cache)
 add_test(NAME sdk_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run)
-set_tests_properties(sdk_python_lint sdk_python PROPERTIES LABELS sdk TIMEOUT 1200
-  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
-set_tests_properties(sdk_python_lint PROPERTIES SKIP_RETURN_CODE 77)
+add_test(NAME sdk_python_pydantic2 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run-pydantic2)
+set_tests_properties(sdk_python_lint sdk_python sdk_python_pydantic2
+  PROPERTIES LABELS sdk TIMEOUT 1200 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+set_tests_properties(sdk_python_lint sdk_python_pydantic2 PROPERTIES SKIP_RETURN_CODE 77)

@@ -1,11 +1,14 @@
 """The client's calls, over plain HTTP and over TLS with tokens."""
 
+import asyncio
 import base64
 import hmac
 import json
 import ssl
 import subprocess
+import threading
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 
 import pytest
@@ -13,7 +16,10 @@ from support import App, done, is_healthy, payloads, wait_until
 
 from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
 from queen_sdk import TransactionError
+from queen_sdk.runtime.batcher import Pacing
+from queen_sdk.testing import Broker
 from queen_sdk.testing.process import BrokerProcess, free_port
+from queen_sdk.transport.transport import Transport
 
 SECRET = "a secret of at least thirty-two bytes"
 
@@ -92,6 +98,39 @@ def test_a_rejected_token_is_refreshed_once_and_a_forbidden_worker_stops(node, c
     with pytest.raises(HttpError) as raised:
         app(app.queen.worker(name, group="g")(lambda message, step: None).run())
     assert raised.value.status == 403
+
+
+@pytest.mark.parametrize("node", ["https"], indirect=True)
+def test_a_token_function_is_told_when_to_refresh(node, connect, name):
+    def source(refresh):
+        return token("admin") if refresh else "expired"
+
+    assert connect(node[0], **{**node[1], "bearer_token": source}).push(1, name)
+
+
+def test_pushes_that_wait_together_share_a_request_and_keep_their_own_verdicts(
+    app, name, monkeypatch
+):
+    send, sizes, queued = Transport.send, [], threading.Event()
+    monkeypatch.setattr("queen_sdk.client.push._PACING", Pacing(1, patience_seconds=120))
+
+    async def record(transport, request, *arguments):
+        sizes.append(request.body.count(b'"payload"'))
+        await app.until(queued.is_set)
+        return await send(transport, request, *arguments)
+
+    monkeypatch.setattr(Transport, "send", record)
+    for items, expected in [([1, 2, 3], [1, 3]), ([4, Item(5, headers={"A B": ""})], [1, 2, 1, 1])]:
+        sizes.clear()
+        queued.clear()
+        with ThreadPoolExecutor(4) as pool:
+            pool.submit(app.push, 0, name)
+            wait_until(lambda: sizes)
+            calls = [pool.submit(app.push, item, name) for item in items]
+            wait_until(lambda: len(app.queen._session.push_batchers[name]._queued) == len(items))
+            queued.set()
+        assert sizes == expected
+        assert [call.exception() is None for call in calls] == [x in range(5) for x in items]
 
 
 def test_queues_are_created_and_deleted(app, name):
@@ -184,6 +223,23 @@ def test_an_aborted_consumer_does_not_complete_what_its_handler_left_unacked(app
     assert data(app(reader(app, name).pop())) == [1, 2]
 
 
+def test_a_stray_cancellation_fails_its_message_and_an_exit_ends_the_consumer(app, name):
+    raised = [SystemExit(3), asyncio.CancelledError()]
+
+    async def consume():
+        def handler(message):
+            raise raised.pop()
+
+        try:
+            await done(reader(app, name).consume(handler, each=True))
+        except SystemExit as exit:
+            return exit.code
+
+    app.push(1, name)
+    assert app(app.adapt(consume)()) == 3
+    assert [message.retry_count for message in app(reader(app, name).pop())] == [2]
+
+
 def test_a_transaction_commits_whole_or_not_at_all(app, name):
     def step(message):
         return (
@@ -239,6 +295,19 @@ def test_timers(app, name):
     assert [app(timer.cancel())["status"] for _ in "12"] == ["cancelled", "absent"]
     app(timer.delay_ms(0).payload("text").schedule())
     assert data(app(reader(app, name).wait().pop())) == ["text"]
+
+
+@pytest.mark.parametrize("environment", [{}, {"QUEEN_FORMAT_HOLD": "6"}])
+def test_ensure_keeps_the_next_run_of_an_unchanged_timer(connect, environment):
+    with Broker(environment) as broker:
+        app = connect(broker.url)
+        timer = app.queen.timer("ticks").key("t").every("10m").payload("tick")
+        for _ in range(2):
+            assert app(timer.ensure())["ok"]
+            broker.advance("6m")
+        assert payloads(broker.messages("ticks")) == ["tick"]
+        daily = app.queen.timer("ticks").key("daily").cron("5 0 * * *", "Europe/Paris").payload(1)
+        assert app(daily.ensure())["ok"] and app(daily.peek())["timeZone"] == "Europe/Paris"
 
 
 def test_locks_exclude_renew_and_report_loss(app, name):

@@ -4,12 +4,16 @@ from decimal import Decimal
 
 import pytest
 
-from queen_sdk import Backoff, HttpError, NetworkError, PayloadError, Retry429, codec
+from queen_sdk import Backoff, HttpError, NetworkError, PayloadError, Retry429, RetryAfter, codec
+from queen_sdk.client.push import EncodedItem, count_mergeable
 from queen_sdk.durations import to_millis
+from queen_sdk.errors import NotSent, describe_error
+from queen_sdk.tracing import merge_headers
 from queen_sdk.transport.endpoints import Endpoints
-from queen_sdk.transport.retry import COMMIT, RetryPolicy
+from queen_sdk.transport.retry import COMMIT, RetryPolicy, is_transient, may_have_executed
 from queen_sdk.worker.effects import CannotCollapse, Delete, Effects, Incr, Put, TimerOp
 from queen_sdk.worker.effects import collapse_timers, collapse_writes
+from queen_sdk.worker.read_ahead import guess_keys
 from queen_sdk.worker.traits import QueueTraits
 
 
@@ -72,11 +76,65 @@ def test_a_queue_has_a_backoff_if_it_delays_jobs_or_its_delay_grows(options, has
     assert QueueTraits.from_options(options).has_backoff == has_backoff
 
 
-def test_a_failed_node_is_tried_last_until_its_penalty_ends():
+def test_a_failed_node_is_tried_last_until_it_has_responded_to_a_probe():
     endpoints = Endpoints(["http://a", "http://b"], "affinity", True, 5)
-    first, second = endpoints.candidates("queue", 0)
+    first, second = endpoints.candidates("queue")
     endpoints.record_failure(first, 0)
-    assert [endpoints.candidates("queue", now)[0] for now in (4, 5)] == [second, first]
+    assert [endpoints.take_due_probes(now) for now in (4, 5, 6, 10)] == [[], [first], [], [first]]
+    assert endpoints.candidates("queue") == [second, first]
+    endpoints.record_success(first)
+    assert endpoints.candidates("queue") == [first, second]
+
+
+@pytest.mark.parametrize(
+    "error, transient, in_doubt",
+    [
+        (HttpError(404, "404 page not found"), True, True),
+        (HttpError(403, {"error": "Forbidden"}), True, True),
+        (HttpError(200, {"code": "ok"}), True, True),
+        (HttpError(413, "<html>"), False, False),
+        (HttpError(404, {"code": "not_found"}), False, False),
+        (HttpError(400, {"reason": "kv_unknown_op"}), False, False),
+        (HttpError(429, {"code": "queue_full"}), True, False),
+        (HttpError(503, {"code": "timeout"}), True, True),
+        (NetworkError("reset"), True, True),
+        (NotSent("refused"), True, False),
+    ],
+)
+def test_only_the_brokers_own_rejection_is_final(error, transient, in_doubt):
+    assert (is_transient(error), may_have_executed(error)) == (transient, in_doubt)
+
+
+def test_an_error_text_has_each_new_cause_once_and_a_bounded_size():
+    outer, inner, root = RetryAfter("2s", "busy"), OSError("lost: reset"), ValueError("reset")
+    outer.__cause__, inner.__context__, root.__context__ = inner, root, outer
+    assert describe_error(outer, False) == "retry after 2s: busy: caused by: OSError: lost: reset"
+    group = ExceptionGroup("tasks", [KeyError("id")])
+    assert describe_error(group).endswith("caused by: KeyError: 'id'")
+    assert len(describe_error(OSError("é" * 20_000)).encode()) in (16_383, 16_384)
+
+
+def test_pushes_that_repeat_an_id_or_exceed_a_limit_share_no_request():
+    a, b, large = (
+        [EncodedItem("a", b"1")],
+        [EncodedItem("b", b"1")],
+        [EncodedItem("c", bytes(2**21))],
+    )
+    calls = [[a, b], [a, b, a], [a, large], [large, a]]
+    assert list(map(count_mergeable, calls)) == [2, 2, 1, 1]
+
+
+def test_later_markers_are_guessed_from_the_field_that_the_first_one_contains():
+    first, *later = [{"data": {"n": 1, "pay": {"id": each}}} for each in ("p-1", 7, None)]
+    assert guess_keys(("ns", "g/p-1/charged"), first, later) == [("ns", "g/7/charged")]
+    assert guess_keys(("ns", "g/other"), first, later) == []
+
+
+def test_trace_context_is_lowercased_and_dropped_where_it_does_not_fit():
+    parent, explicit = {"traceparent": "00"}, {"type": "paid"}
+    assert merge_headers({"X-Amzn-Trace-Id": "1", "a b": "2"}, {}) == {"x-amzn-trace-id": "1"}
+    assert merge_headers({**parent, "baggage": "x" * 8170}, explicit) == {**parent, **explicit}
+    assert merge_headers(parent, {"large": "x" * 8187}).keys() == {"large"}
 
 
 def test_json_keeps_decimals_surrogates_and_huge_integers():

@@ -1,15 +1,22 @@
-"""The programs in docs/examples/python."""
+"""The programs in docs/examples/python, and their versions in earlier releases."""
 
+import runpy
 from collections import Counter
+from pathlib import Path
+from types import SimpleNamespace
 
-import fair_mail
-import fan_in
-import jobs
-import payments
-import pipeline
-import saga
-import window
-from support import payloads
+import pytest
+from support import ROOT, payloads
+
+DIRECTORIES = [*sorted(Path(__file__).parent.glob("*/examples")), ROOT / "docs/examples/python"]
+
+
+def versions_of(name):
+    """Runs a test with each distinct version of an example."""
+    files = [file for each in DIRECTORIES if (file := each / f"{name}.py").exists()]
+    distinct = {file.read_text(): file for file in files}.values()
+    modules = [SimpleNamespace(**runpy.run_path(str(file))) for file in distinct]
+    return pytest.mark.parametrize(name, modules, ids=[file.parts[-3] for file in distinct])
 
 
 def start(broker, example):
@@ -19,7 +26,8 @@ def start(broker, example):
     return queen
 
 
-def test_a_payment_has_one_receipt_and_one_reminder_after_a_day(broker):
+@versions_of("payments")
+def test_a_payment_has_one_receipt_and_one_reminder_after_a_day(broker, payments):
     queen = start(broker, payments)
     broker.lose_next_answer()
     payment = payments.Payment("pay-1", "order-7", 1200)
@@ -31,7 +39,8 @@ def test_a_payment_has_one_receipt_and_one_reminder_after_a_day(broker):
     assert broker.state("customers", "ada") == {"paid_cents": 1200}
 
 
-def test_the_pipeline_keeps_each_partition_in_order(broker):
+@versions_of("pipeline")
+def test_the_pipeline_keeps_each_partition_in_order(broker, pipeline):
     queen = start(broker, pipeline)
     broker.lose_next_lease()
     for author in ("ada", "bob"):
@@ -42,7 +51,8 @@ def test_the_pipeline_keeps_each_partition_in_order(broker):
         assert payloads(rows) == ["1 words so far", "3 words so far", "6 words so far"]
 
 
-def test_fan_in_emits_one_total_when_every_part_has_arrived(broker):
+@versions_of("fan_in")
+def test_fan_in_emits_one_total_when_every_part_has_arrived(broker, fan_in):
     queen = start(broker, fan_in)
     queen.queue(fan_in.jobs).partition("job-1").push([fan_in.Job([1, 2, 3, 4])])
     broker.settle()
@@ -50,7 +60,8 @@ def test_fan_in_emits_one_total_when_every_part_has_arrived(broker):
     assert broker.state("fan-in", "job-1") is None
 
 
-def test_the_saga_completes_or_compensates(broker):
+@versions_of("saga")
+def test_the_saga_completes_or_compensates(broker, saga):
     queen = start(broker, saga)
     histories = {
         "paid": ["placed", "reserved", "charged"],
@@ -72,7 +83,8 @@ def test_the_saga_completes_or_compensates(broker):
     }
 
 
-def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker):
+@versions_of("jobs")
+def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker, jobs):
     queen = start(broker, jobs)
     for image in ("offline.png", "notes.txt", "cat.png", "cat.png"):
         jobs.submit(queen, image)
@@ -84,7 +96,8 @@ def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker):
     assert payloads(broker.dead_letters(jobs.thumbnails)) == ["notes.txt", "offline.png"]
 
 
-def test_a_large_customer_is_throttled_and_delays_no_other(broker):
+@versions_of("fair_mail")
+def test_a_large_customer_is_throttled_and_delays_no_other(broker, fair_mail):
     def sent_by_customer():
         return Counter(row["partition"] for row in broker.messages(fair_mail.sent))
 
@@ -98,7 +111,8 @@ def test_a_large_customer_is_throttled_and_delays_no_other(broker):
     assert sent_by_customer()["bulk"] == 5
 
 
-def test_each_window_is_emitted_once(broker):
+@versions_of("window")
+def test_each_window_is_emitted_once(broker, window):
     queen = start(broker, window)
     for values in ([1, 2, 3], [10]):
         queen.queue(window.samples).partition("sensor").push(values)

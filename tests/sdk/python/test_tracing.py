@@ -58,3 +58,4 @@ def test_one_trace_spans_a_push_a_step_and_a_timer(telemetry, broker, app):
         {"traceparent": "root>process in>process later", "baggage": "user=7"}
     ]
     assert [(x.ended, x.attributes["queen.outcome"]) for x in spans] == [(True, "committed")] * 2
+    assert {span.attributes["messaging.operation.name"] for span in spans} == {"process"}

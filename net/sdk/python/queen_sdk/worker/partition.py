@@ -272,6 +272,8 @@ class PartitionRun:
                 runner.ledger.split()
             return None
         discarded = self._discard(runner, "conflict" if conflict else "rejected")
+        if rejection.in_doubt:
+            runner.interrupt("lease_lost")  # The lease ends now, whatever a later handler does.
         await self._await_exit(runner)
         # An aborted handler may still be running, so nothing is rerun under this lease.
         if reaction is Reaction.RERUN and rejection.failed and not runner.signal.aborted:

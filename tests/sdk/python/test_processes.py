@@ -1,0 +1,86 @@
+"""The SDK inside servers that fork and handle signals themselves."""
+
+import os
+import socket
+import subprocess
+import sys
+from urllib.request import urlopen
+
+from support import payloads
+
+APPLICATION = """
+import os
+from queen_sdk import Queen
+
+queen = Queen(os.environ["URL"])
+events = queen.queue("events").buffer(time_millis=600_000)
+lock = queen.lock("leader", ttl="1h")
+events.push("loaded")
+lock.acquire()
+
+def application(environment, start_response):
+    events.push(environment["QUERY_STRING"])
+    start_response("200 OK", [])
+    return [str(lock.held or lock.acquire()).encode()]
+"""
+
+DRAINING_SERVER = """
+import os, signal, time
+from queen_sdk import Queen
+
+received = []
+signal.signal(signal.SIGTERM, lambda *_: received.append(1))
+queen = Queen(os.environ["URL"])
+queen.queue("events").buffer(time_millis=600_000).push("buffered")
+earlier = signal.signal(signal.SIGTERM, lambda *arguments: earlier(*arguments))
+os.kill(os.getpid(), signal.SIGTERM)
+while not received:
+    time.sleep(0.01)
+queen.queue("events").push("while draining")
+"""
+
+POOL = """
+import multiprocessing, os
+from queen_sdk import Queen
+
+events = Queen(os.environ["URL"]).queue("events").buffer(time_millis=600_000)
+child = multiprocessing.get_context("fork").Process(target=events.push, args=("child",))
+child.start()
+child.join()
+"""
+
+
+def run(broker, program):
+    environment = {**os.environ, "URL": broker.url}
+    subprocess.run([sys.executable, "-c", program], env=environment, check=True, timeout=120)
+    return payloads(broker.messages("events"))
+
+
+def test_gunicorn_with_preload_stores_every_push_once_and_shares_no_lock(broker, tmp_path):
+    (tmp_path / "server.py").write_text(APPLICATION)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        # Each worker exits after three requests, so the master forks while its buffer waits.
+        options = f"--preload --workers 2 --max-requests 3 --bind fd://{listener.fileno()}"
+        server = subprocess.Popen(
+            [sys.executable, "-m", "gunicorn", *options.split(), "server"],
+            cwd=tmp_path,
+            env={**os.environ, "URL": broker.url},
+            pass_fds=[listener.fileno()],
+        )
+        try:
+            url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+            answers = {urlopen(f"{url}/?{number}", timeout=60).read() for number in range(10)}
+            assert answers == {b"False"} and broker.client().locks.get("leader")["held"]
+        finally:
+            server.terminate()
+            status = server.wait(120)
+    assert status == 0 and not broker.client().locks.get("leader")["held"]
+    assert sorted(payloads(broker.messages("events"))) == [*"0123456789", "loaded"]
+
+
+def test_a_signal_reaches_the_applications_handler_and_leaves_the_client_usable(broker):
+    assert sorted(run(broker, DRAINING_SERVER)) == ["buffered", "while draining"]
+
+
+def test_a_child_of_multiprocessing_flushes_its_buffer_when_it_ends(broker):
+    assert run(broker, POOL) == ["child"]
