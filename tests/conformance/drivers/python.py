@@ -249,7 +249,7 @@ def create_worker(command):
         await call_back(command.onDeadLetter, arguments, step)
 
     def report(event):
-        data = event.message and event.message.data
+        data = event.message and event.message.raw["data"]  # `data` raises if it fails the schema.
         write(event=event.kind, worker=command.name, data=data, error=event.error)
 
     limits = present(initial=duration(command.backoffMs), max=duration(command.backoffMaxMs))

@@ -29,14 +29,14 @@ def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(
 
     def start_worker():
         client = connect(*proxies, own_process=True)
-        options = {"state": counter, "leaseMs": 3000, "batch": 10, "concurrency": 8}
+        options = {"state": counter, "leaseMs": 2000, "batch": 10, "concurrency": 8}
         return client, client.worker(defined(queue, retryLimit=0), handler, **options)
 
     def lose_some(request):
         if is_commit(request) and next(commits) % 20 == 19:
             return lose_response(request)
 
-    partitions, each = (1000, 100) if FULL_SIZE else (20, 30)
+    partitions, each = (1000, 100) if FULL_SIZE else (12, 30)
     cluster, commits = Cluster(processes), itertools.count()
     leader = cluster.leader()
     for index in range(partitions):

@@ -11,9 +11,9 @@ import threading
 from harness.driver import SdkError, Throw, non_retryable, retry_after
 from harness.proxy import DROP, foreign, is_pop
 from harness.sdk import defined
-from harness.waiting import eventually
+from harness.waiting import FULL_SIZE, eventually
 
-ACCOUNTS, PAYMENTS, FAULTS = 6, 120, 30
+ACCOUNTS, PAYMENTS, FAULTS = (6, 300, 100) if FULL_SIZE else (4, 50, 20)
 LEASE_MS = 60_000
 OUTCOMES = ["succeeds"] * 16 + ["fails once", "always fails", "snoozes", "invalid"]
 
