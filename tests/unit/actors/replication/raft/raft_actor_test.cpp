@@ -114,6 +114,7 @@ public:
       hear(2, raft::vote_response{1, true, pre_vote});
     disk_is_done();
     hear(2, raft::append_response{1, true, 1, 0, 0, 25});
+    disk_is_done(); // the first commit changes the log's origin
     REQUIRE(status->leader == 1);
   }
   /// Asks whether this node still leads, as every read does.
