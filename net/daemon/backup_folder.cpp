@@ -124,7 +124,13 @@ result<void> backup_folder::prune(const std::string& newest) {
     budget -= bytes;
     return verify_backup(disk_, path_of(name), expected);
   };
-  TRY(check(newest, manifest));
+  if (auto checked = check(newest, manifest); !checked) {
+    // Otherwise each retry would leave another corrupt backup.
+    if (checked.reason().code == errc::damaged)
+      TRY(remove(read_catalog_entry(disk_, path_of(newest), newest),
+                 manifest.cluster));
+    return checked;
+  }
 
   const auto backups = TRY(list());
   std::vector<uint64_t> applied;

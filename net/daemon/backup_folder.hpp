@@ -40,7 +40,8 @@ public:
   /// Removes a claimed directory if it is empty.
   void release(const std::string& name);
   /// Removes the expired backups, now that `newest` is complete. Errors:
-  /// damaged if `newest` does not read back intact; io_failed.
+  /// damaged if `newest` does not read back intact, in which case only it is
+  /// removed; io_failed.
   result<void> prune(const std::string& newest);
 
   std::string path_of(const std::string& name) const;
