@@ -74,6 +74,7 @@ void janitor_impl::step() {
   auto now = context_->now();
   if (auto rotation = key_rotation(*context_))
     return submit(std::move(*rotation));
+  state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
   if (effects.empty()) {
     catching_up_ = false;

@@ -37,6 +37,11 @@ constexpr time_us lease_grace = 10 * second;
 constexpr time_us revisit_divisor = 16;
 constexpr time_us pause_max = 3600 * second;
 
+// A queue that is short of space is reviewed at this interval, or less often
+// if its reviews would otherwise take over a tenth of the janitor's steps.
+constexpr time_us review_interval = 15 * second;
+constexpr time_us review_pause_per_step = 10 * busy_interval;
+
 time_us shortest(time_us a, time_us b) {
   return a == 0 || (b != 0 && b < a) ? b : a;
 }
@@ -156,10 +161,12 @@ janitor_state::janitor_state(const persistence::store& store, time_us interval,
   auto prefix = key::all_queues();
   auto rows = store_.scan(prefix, key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())
-    configure(stored_row<queue_record>(rows->value()), now);
+    configure(stored_row<queue_record>(rows->value()), now, false);
 }
 
-void janitor_state::configure(const queue_record& record, time_us now) {
+/// `changed`: the record was just written, not loaded.
+void janitor_state::configure(const queue_record& record, time_us now,
+                              bool changed) {
   const auto& options = record.options;
   queue state{record.tenant, record.name, labels_of(record),
               retention_of(options), now};
@@ -167,6 +174,12 @@ void janitor_state::configure(const queue_record& record, time_us now) {
   state.idle_age = options.idle_partition_seconds * second;
   state.next_idle_scan = state.idle_age != 0 ? now : INT64_MAX;
   state.needs_accounts = state.idle_age != 0 || options.max_stored_bytes != 0;
+  state.bytes_max = options.max_stored_bytes;
+  if (const auto known = queues_.find(record.id);
+      known != queues_.end() && known->second.policy == state.policy)
+    state.pass = known->second.pass;
+  else
+    state.pass.running = changed;
   if (state.policy.shortest_age() == 0 && !state.needs_accounts)
     queues_.erase(record.id);
   else
@@ -175,7 +188,7 @@ void janitor_state::configure(const queue_record& record, time_us now) {
 
 void janitor_state::applied(const applied_entry& entry, time_us now) {
   for (auto& record : entry.queues)
-    configure(record, now);
+    configure(record, now, true);
   for (auto id : entry.erased_queues)
     queues_.erase(id);
   for (auto id : entry.queues_with_idle)
@@ -209,7 +222,8 @@ std::vector<effect> janitor_state::step(time_us now) {
 bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
                                 size_t& budget,
                                 std::vector<effect>& out) const {
-  if (state.next_scan > now && state.next_idle_scan > now)
+  if (state.next_scan > now && state.next_idle_scan > now &&
+      !is_review_due(state, now))
     return true;
   // Nothing is erased during a survey, so it counts every row exactly once.
   const auto accounts = read_row<queue_accounts>(store_, key::accounts(id))
@@ -220,11 +234,14 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
   }
   if (state.next_idle_scan <= now && !scan_idle(id, state, now, budget, out))
     return false;
-  if (state.next_scan > now)
-    return true;
-  return state.policy.shortest_age() != 0
-           ? scan_queue(id, state, accounts.counts_bytes, now, budget, out)
-           : scan_hidden(id, state, accounts.counts_bytes, now, budget, out);
+  if (state.policy.shortest_age() == 0)
+    return state.next_scan > now ||
+           scan_hidden(id, state, accounts.counts_bytes, now, budget, out);
+  if (state.next_scan <= now &&
+      !scan_queue(id, state, accounts.counts_bytes, now, budget, out))
+    return false;
+  return !is_review_due(state, now) ||
+         review_queue(id, state, accounts, now, budget, out);
 }
 
 // -- idle partitions ----------------------------------------------------------
@@ -349,6 +366,73 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
     out.push_back(trim);
   }
   state.next_scan = std::max(next + min_age, now + interval_);
+  return true;
+}
+
+bool janitor_state::is_review_due(const queue& state, time_us now) const {
+  return state.policy.shortest_age() != 0 &&
+         (state.pass.running ||
+          (state.pass.next_at <= now && (disk_full_ || state.bytes_max != 0)));
+}
+
+/// Trims the partitions that can be trimmed ahead of their next visit, and
+/// brings forward the visits that are planned too late. Returns false if the
+/// budget ran out.
+bool janitor_state::review_queue(queue_id id, queue& state,
+                                 const queue_accounts& accounts, time_us now,
+                                 size_t& budget,
+                                 std::vector<effect>& out) const {
+  auto& pass = state.pass;
+  // The level at which the queue-filling alert starts.
+  const bool filling =
+    accounts.stored_bytes >= state.bytes_max - state.bytes_max / 5;
+  if (!pass.running && !disk_full_ && !filling) {
+    pass.next_at = now + review_interval;
+    return true;
+  }
+  pass.running = true;
+  ++pass.steps;
+  const auto min_age = state.policy.shortest_age();
+  auto groups = groups_of(id, state);
+  const auto prefix = key::retention_index_of(id);
+  const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
+  // `scan_queue` has the earlier entries, and may have trimmed them in `out`.
+  const auto not_due =
+    key::retention_index(id, std::max<time_us>(now - min_age + 1, 0), 0);
+  for (rows->seek(std::max(not_due, pass.from)); rows->valid(); rows->next()) {
+    pass.from = rows->key();
+    if (budget == 0)
+      return false;
+    spend_budget(budget, state.unordered ? 1 : jobs_per_partition);
+    queue_id queue = 0;
+    time_us since = 0;
+    partition_id partition = 0;
+    if (!key::parse_retention_index(rows->key(), queue, since, partition))
+      continue;
+    const stored_blocks blocks{store_, id, partition};
+    const auto row = blocks.row();
+    if (!row)
+      continue;
+    read_cursors(store_, id, partition, groups);
+    message_times times{blocks, *row};
+    auto trim = plan_trim(blocks, times, *row, state.policy, groups, now);
+    spend_budget(budget, times.bytes_read() / bytes_per_job);
+    if (trim.upto == row->log_start && trim.rows_from == row->rows_from &&
+        trim.list_at >= since)
+      continue;
+    trim.queue = id;
+    trim.partition = partition;
+    if (accounts.counts_bytes && !count_erased(blocks, *row, trim))
+      trim.list_at = now - min_age; // `scan_queue` erases the rest
+    if (trim.rows_from < row->next)
+      spend_budget(budget, trim.erased_bytes / bytes_per_job);
+    state.next_scan = std::min(state.next_scan, trim.list_at + min_age);
+    out.emplace_back(trim);
+  }
+  const auto pause =
+    std::max(review_interval, pass.steps * review_pause_per_step);
+  pass = {};
+  pass.next_at = now + pause;
   return true;
 }
 

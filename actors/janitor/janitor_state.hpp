@@ -20,6 +20,8 @@ struct retention_policy {
   domain::time_us consumed_age = 0; // once consumed by every group
   domain::time_us dedup_window = 0; // their rows are kept at least this long
 
+  bool operator==(const retention_policy&) const = default;
+
   /// The age at which a message may first be deleted; 0 means never.
   domain::time_us shortest_age() const;
 };
@@ -40,6 +42,9 @@ public:
   /// Tracks queues that were written or erased, or have new idle partitions.
   void applied(const applied_entry& entry, domain::time_us now);
 
+  /// While the disk is full, every queue is treated as if it were full.
+  void set_disk_full(bool full) { disk_full_ = full; }
+
   /// The effects to propose now, if any. Do not call again until they are
   /// applied.
   std::vector<domain::effect> step(domain::time_us now);
@@ -48,6 +53,14 @@ public:
   size_t queues() const { return queues_.size(); }
 
 private:
+  /// A pass over the partitions whose next visit is not due yet. That visit was
+  /// planned with earlier options and cursors, so their rows may be erasable.
+  struct review {
+    bool running = false;
+    std::string from = {}; // where it resumes
+    int64_t steps = 0;     // that it has taken
+    domain::time_us next_at = 0;
+  };
   struct queue {
     domain::uuid tenant;
     std::string name;
@@ -61,6 +74,8 @@ private:
     // Of the pass of `scan_hidden`: where it resumes, and when the next is due.
     std::string hidden_from = {};
     domain::time_us next_hidden_scan = INT64_MAX;
+    uint64_t bytes_max = 0; // 0: no size limit
+    review pass = {};
   };
   /// Decides how far to trim a partition, and when to examine it again.
   domain::trim_partition plan_trim(const block_reader& blocks,
@@ -69,12 +84,17 @@ private:
                                    const retention_policy& policy,
                                    const std::vector<group_progress>& groups,
                                    domain::time_us now) const;
-  void configure(const domain::queue_record& record, domain::time_us now);
+  void configure(const domain::queue_record& record, domain::time_us now,
+                 bool changed);
   bool serve_queue(domain::queue_id id, queue& state, domain::time_us now,
                    size_t& budget, std::vector<domain::effect>& out) const;
   bool scan_queue(domain::queue_id id, queue& state, bool counts_bytes,
                   domain::time_us now, size_t& budget,
                   std::vector<domain::effect>& out) const;
+  bool is_review_due(const queue& state, domain::time_us now) const;
+  bool review_queue(domain::queue_id id, queue& state,
+                    const domain::queue_accounts& accounts, domain::time_us now,
+                    size_t& budget, std::vector<domain::effect>& out) const;
   bool scan_hidden(domain::queue_id id, queue& state, bool counts_bytes,
                    domain::time_us now, size_t& budget,
                    std::vector<domain::effect>& out) const;
@@ -90,6 +110,7 @@ private:
   std::map<domain::queue_id, queue> queues_; // those that need any work
   domain::queue_id next_queue_ = 0;          // round-robin position
   domain::time_us next_step_;
+  bool disk_full_ = false;
   // Leases have no expiry index, so the whole table is scanned.
   std::string lease_position_;
   domain::time_us next_lease_scan_ = 0;

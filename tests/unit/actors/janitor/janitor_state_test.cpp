@@ -367,4 +367,57 @@ TEST_CASE("ends with time: the row of a lease that nobody ended") {
   CHECK(g.rows(key::all_leases()) == 0);
 }
 
+TEST_CASE("a shorter dedup window applies to rows that the old one kept") {
+  auto options = retention(10);
+  options.dedup_window_seconds = 86400;
+  group g{options};
+  g.push("a");
+  const int64_t age = GENERATE(600, 7200); // 15 minutes always apply
+  g.wait(age);
+  REQUIRE(g.appends() == 1);
+  g.queue.options.dedup_window_seconds = 900;
+  g.janitor->applied(g.apply({put_queue{g.queue, false}}), g.now);
+  g.wait(2);
+  CHECK(g.appends() == (age < 900 ? 1 : 0));
+  g.wait(300);
+  CHECK(g.appends() == 0);
+}
+
+TEST_CASE("old messages are erased soon after their ack if the queue or the "
+          "disk is full") {
+  const bool disk_full = GENERATE(false, true);
+  auto options = retention(0, 10);
+  options.max_stored_bytes = disk_full ? 0 : 1;
+  group g{options};
+  g.janitor->set_disk_full(disk_full);
+  g.subscribe("slow", subscription_mode::all);
+  g.push("a");
+  g.wait(20 * 3600);
+  const auto entries = g.entries;
+  g.wait(600); // reviews that find nothing write nothing
+  CHECK(g.entries <= entries + 1);
+  REQUIRE(g.appends() == 1);
+  g.pass("slow", 1);
+  g.wait(16);
+  CHECK(g.appends() == 0);
+}
+
+TEST_CASE("a review continues over several steps and an unchanged configure") {
+  auto options = retention(10);
+  options.dedup_window_seconds = 86400;
+  group g{options};
+  for (partition_id partition = 1; partition <= 300; ++partition)
+    g.push("a", partition);
+  g.wait(1000);
+  g.queue.options.dedup_window_seconds = 900;
+  g.janitor->applied(g.apply({put_queue{g.queue, false}}), g.now);
+  g.apply(g.janitor->step(g.now));
+  const auto left = g.rows(key::appends_of_queue(1));
+  CHECK(left > 0);
+  CHECK(left < 300);
+  g.janitor->applied(g.apply({put_queue{g.queue, false}}), g.now);
+  g.wait(2);
+  CHECK(g.rows(key::appends_of_queue(1)) == 0);
+}
+
 } // namespace janitor_state_test
