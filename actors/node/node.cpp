@@ -4,6 +4,7 @@
 #include "actors/node/recovery/log_recovery.hpp"
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
+#include "actors/replication/applier/checkpointer.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
 #include "actors/runtime/inspection.hpp"
@@ -89,7 +90,8 @@ static live_actor core_actor(const Handle& actor, std::string_view kind,
 /// What all Raft groups of the node use.
 struct node::shared_actors {
   log_writer_actor writer;
-  decltype(applier_wiring::checkpointer) checkpointer, store_writer;
+  checkpointer_actor checkpointer;
+  store_flusher_actor store_writer;
   std::shared_ptr<tail_budget> tails;
   std::shared_ptr<actor_budget> loaded_actors;
   std::shared_ptr<block_loaders> loaders;
@@ -225,6 +227,7 @@ void node::spawn(std::vector<raft::restored> recovered) {
     own.raft = spawn_raft(g, std::move(recovered[g]), shared);
     own.tenants = spawn_tenant_group(g, shared);
     const auto apply = spawn_applier(g, shared);
+    caf::anon_send(shared.checkpointer, add_applier{own.store.get(), apply});
     caf::anon_send(own.raft, start_raft{apply, own.tenants, snapshots_});
     snapshot_groups.groups.push_back({own.store.get(), own.raft});
     add_supervised(core_actor(own.tenants, "tenant-group", g));
@@ -263,7 +266,8 @@ node::shared_actors node::spawn_shared() {
     return log_writer(self, log_.get(), log_stats_, parts_.fatal, &format_);
   });
   log_writer_ = out.writer;
-  out.checkpointer = blocking(store_flusher, parts_.fatal);
+  out.checkpointer =
+    blocking(checkpointer, checkpointer_wiring{log_stats_, parts_.fatal});
   out.store_writer = blocking(store_flusher, parts_.fatal);
   if (links_) {
     snapshots_wiring wiring;

@@ -99,7 +99,7 @@ public:
 private:
   result<finished_entries> apply_slice();
   result<finished_entry> apply_one(committed_entry& next);
-  result<snapshot_installed> replace_store(const std::string& directory);
+  result<snapshot_installed> replace_store(const snapshot_arrived& snapshot);
   void notify_participants(const finished_entries& entries);
   void notify_listeners(const finished_entries& entries);
   void announce_leadership(uint64_t epoch);
@@ -244,7 +244,7 @@ void applier_impl::announce_leadership(uint64_t epoch) {
 void applier_impl::install(const install_snapshot& request) {
   if (failed_)
     return;
-  auto installed = replace_store(request.snapshot.directory);
+  auto installed = replace_store(request.snapshot);
   if (!installed)
     return fail(installed.reason());
   self_->send(request.snapshot.listener,
@@ -253,10 +253,19 @@ void applier_impl::install(const install_snapshot& request) {
 }
 
 result<snapshot_installed>
-applier_impl::replace_store(const std::string& directory) {
-  queued_.clear(); // all of them are older than the snapshot
-  TRY(wiring_.store->replace_by(directory));
+applier_impl::replace_store(const snapshot_arrived& snapshot) {
+  // The snapshot contains every entry that is discarded here.
+  ENSURE(state_.applied_index() < snapshot.index);
+  for (const auto& entry : queued_)
+    ENSURE(entry.barrier || entry.index <= snapshot.index);
+  queued_.clear();
+  TRY(wiring_.store->replace_by(snapshot.directory));
   TRY(state_.load());
+  if (state_.applied_index() != snapshot.index)
+    return error{errc::internal, "the installed snapshot ends at entry " +
+                                   std::to_string(state_.applied_index()) +
+                                   " instead of " +
+                                   std::to_string(snapshot.index)};
   bytes_since_checkpoint_ = ranges_since_checkpoint_ = 0;
   reclaim_ = {};
   schedule_reclaim();
@@ -343,26 +352,6 @@ applier_actor::behavior_type applier(applier_actor::pointer self,
     [impl](const checkpoint_due& timer) { impl->on_checkpoint_due(timer); },
     [impl](const reclaim_due&) { impl->on_reclaim_due(); },
     [impl](const store_drained&) { impl->on_drained(); },
-  };
-}
-
-store_flusher_actor::behavior_type
-store_flusher(store_flusher_actor::pointer self,
-              std::function<void(const error&)> fatal) {
-  enable_inspection(self, &stateless);
-  return {
-    [self, fatal](const make_checkpoint& request) {
-      if (auto flushed = request.store->flush(); !flushed)
-        return fatal(flushed.reason());
-      self->send(request.listener, checkpointed{request.index});
-      if (!request.reclaim.empty())
-        request.store->reclaim(request.reclaim);
-    },
-    [self, fatal](const drain_store& request) {
-      if (auto drained = request.store->drain(); !drained)
-        return fatal(drained.reason());
-      self->send(request.listener, store_drained{});
-    },
   };
 }
 

@@ -69,6 +69,10 @@ result<void> apply_effect(apply_context& context,
     const auto* head = TRY(batch.find_head(queue, partition.id));
     if (!head || !head->row.listed_idle || head->row.next != partition.next)
       continue;
+    if (head->row.rows_from != head->row.next || head->row.dead_letters != 0)
+      return error{errc::internal,
+                   "partition " + std::to_string(partition.id) +
+                     " is listed as idle, but has messages or dead letters"};
     batch.rows.erase_unread(
       key::idle_index(queue, head->row.last_at, partition.id));
     batch.heads.erase(partition.id);

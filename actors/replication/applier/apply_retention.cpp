@@ -49,6 +49,7 @@ result<void> erase_appends(apply_batch& batch, partition_head& head,
   if (offset < row.next)
     keep_from = TRY(row_start(batch.rows.store(), head, offset));
   ENSURE(row.rows_from <= keep_from && keep_from <= offset);
+  ENSURE(offset <= row.log_start); // no readable message is erased
   persistence::erased_range erased{
     key::append(head.queue, head.partition, row.rows_from),
     key::append(head.queue, head.partition, keep_from)};
@@ -100,6 +101,7 @@ result<void> apply_effect(apply_context& context, const end_rows& effect) {
     std::string row_key;
     if (!key::parse_expiry_index(index->key(), due, row_key))
       return error{errc::damaged, "invalid key in the expiry index"};
+    ENSURE(due <= now);
     if (!index->value().empty()) {
       examined += TRY(resume_owner_cleanup(batch.rows, *index, due, row_key,
                                            effect.limit - examined));

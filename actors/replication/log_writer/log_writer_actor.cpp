@@ -52,6 +52,10 @@ private:
   result<void> release_segments();
   void schedule_write();
   void retry_write();
+  void publish_size() {
+    stats_->segments.store(log_.segments(), std::memory_order_relaxed);
+    stats_->bytes.store(log_.bytes(), std::memory_order_relaxed);
+  }
   void schedule_preallocation();
   void fail(const error& reason) {
     failed_ = true;
@@ -146,16 +150,17 @@ result<void> log_writer_impl::append_records() {
   stats.sync_records.add(records_.size(), sync_records_bounds);
   stats.syncs.fetch_add(1, std::memory_order_relaxed);
   stats.records.fetch_add(records_.size(), std::memory_order_relaxed);
-  stats.segments.store(log_.segments(), std::memory_order_relaxed);
-  stats.bytes.store(log_.bytes(), std::memory_order_relaxed);
+  publish_size();
   records_.clear();
   return {};
 }
 
 result<void> log_writer_impl::release_segments() {
   ENSURE(records_.empty());
-  for (const auto& release : std::exchange(releases_, {}))
+  for (const auto& release : std::exchange(releases_, {})) {
     TRY(log_.release(release.group, release.index));
+    publish_size();
+  }
   return {};
 }
 

@@ -1,6 +1,7 @@
 #include "actors/replication/snapshot/outgoing_snapshot.hpp"
 
 #include "actors/replication/applier/applier_state.hpp"
+#include "config/ensure.hpp"
 
 #include <xxhash.h>
 
@@ -14,6 +15,8 @@ outgoing_snapshot::~outgoing_snapshot() {
 
 result<void> outgoing_snapshot::make(persistence::store& from,
                                      snapshot_offer& offer) {
+  // Only a copy is ever removed here, never the store itself.
+  ENSURE(persistence::parent_of(directory_).ends_with("snapshots"));
   TRY(disk_.remove_directory(directory_));
   // Read first: the copy may hold more than this, never less.
   applier_state now{from};

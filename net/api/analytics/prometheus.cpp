@@ -386,6 +386,10 @@ void add_raft(families& out, const node_services& services,
   out.gauge("queen_raft_storage_full",
             "1 if writes that add data are rejected with status 507",
             services.node.status(0).storage_full.load());
+  out.gauge(
+    "queen_raft_disk_slow",
+    "1 if the log's syncs are so slow that the node gives up its leaderships",
+    services.node.log_stats().monitor.is_slow(services.env.steady_us()));
   auto& traffic = services.numbers.traffic();
   for (size_t i = 0; i < channel_names.size(); ++i)
     for (auto [direction, counts] :

@@ -70,6 +70,21 @@ TEST_CASE("an announcement is read by earlier and later versions") {
   CHECK(decode_announcement(bytes.substr(0, 1)).holds == 0);
 }
 
+TEST_CASE("fitness follows the fields that older versions read") {
+  announcement sent{7, 0, {}, "0.8.0"};
+  sent.clocks.boot_id = 5;
+  sent.payload_keys =
+    GENERATE(std::vector<uint32_t>{}, std::vector<uint32_t>{7});
+  const auto older = encode(sent);
+  CHECK(decode_announcement(older).fitness == 0);
+  sent.fitness = 2;
+  CHECK(encode(sent).starts_with(older));
+  const auto received = decode_announcement(encode(sent));
+  CHECK(received.fitness == 2);
+  CHECK(received.payload_keys == sent.payload_keys);
+  CHECK(received.clocks.boot_id == 5);
+}
+
 TEST_CASE("a key is accepted once every other member has announced it") {
   queen::actors::announcement with_key;
   with_key.payload_keys = {7, 8};

@@ -75,4 +75,18 @@ TEST_CASE("retention erases messages while the disk is above its limit") {
   CHECK(message_rows() == 0);
 }
 
+TEST_CASE("on a full disk a queue can be changed, but not created") {
+  test_node node;
+  node.push("q", {"a"});
+  node.node().set_storage_full(true);
+  domain::configure_queue command;
+  command.tenant = default_tenant();
+  command.queue = "q";
+  command.options.push_back({"retentionEnabled", false, 1, ""});
+  CHECK(std::get<domain::configure_reply>(node.execute(command))
+          .queue.options.retention_enabled);
+  command.queue = "new";
+  CHECK(std::get<error>(node.execute(command)).code == errc::storage_full);
+}
+
 } // namespace queue_admin_test
