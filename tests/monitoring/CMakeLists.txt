@@ -1,10 +1,12 @@
-# Three nodes that a real Prometheus looks at, and what docs/operating.md says.
+# The alerts under a real Prometheus, their remedies, and the steps of docs/operating.md.
 if(QUEEN_SANITIZE)
   return()
 endif()
 add_test(NAME monitoring COMMAND /usr/bin/python3 -m pytest -q -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR}/monitoring_test.py)
-set_tests_properties(monitoring PROPERTIES LABELS process TIMEOUT 400 ENVIRONMENT
+add_test(NAME remedies COMMAND /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider
+  ${CMAKE_CURRENT_SOURCE_DIR}/remedies_test.py)
+set_tests_properties(monitoring remedies PROPERTIES LABELS process TIMEOUT 400 ENVIRONMENT
   "QUEEND=$<TARGET_FILE:queend>;WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>;PYTHONDONTWRITEBYTECODE=1")
 add_test(NAME operating COMMAND
   ${CMAKE_CURRENT_SOURCE_DIR}/operating-test ${CMAKE_BINARY_DIR})

@@ -1,4 +1,4 @@
-"""Three real nodes on free ports of 127.0.0.1, and a real Prometheus beside them."""
+"""Real nodes on free ports of 127.0.0.1, and a real Prometheus beside them."""
 
 import http.client
 import json
@@ -6,10 +6,12 @@ import os
 import re
 import shutil
 import socket
+import ssl
 import struct
 import subprocess
 import time
 import urllib.parse
+from contextlib import suppress
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
@@ -39,8 +41,10 @@ def eventually(holds, what, seconds=60):
 class Client:
     """One connection to a node. An answer that does not come is status 0."""
 
-    def __init__(self, port, patience=60):
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=patience)
+    def __init__(self, port, patience=60, tls=None):
+        self.connection = (
+            http.client.HTTPSConnection("127.0.0.1", port, timeout=patience, context=tls) if tls
+            else http.client.HTTPConnection("127.0.0.1", port, timeout=patience))
 
     def call(self, path, body=None, method=None):
         data = None if body is None else json.dumps(body).encode()
@@ -54,10 +58,10 @@ class Client:
         is_json = text and "json" in answer.getheader("Content-Type", "")
         return answer.status, json.loads(text) if is_json else text
 
-    def do(self, path, body=None):
+    def do(self, path, body=None, method=None):
         """A call that is expected to succeed."""
-        status, answer = self.call(path, body)
-        assert status in (200, 201), answer
+        status, answer = self.call(path, body, method)
+        assert status in (200, 201, 204), (path, status, answer)
         return answer
 
 
@@ -68,7 +72,13 @@ class Node:
         self.environment = environment
         self.port = int(environment["PORT"])
         self.process = None
-        directory.mkdir()
+        directory.mkdir(exist_ok=True)
+
+    def client(self):
+        if "QUEEN_TLS_CERT" not in self.environment:
+            return Client(self.port)
+        return Client(self.port, tls=ssl.create_default_context(
+            cafile=self.environment["QUEEN_TLS_CERT"]))
 
     def start(self, **more):
         with open(self.directory / "output", "ab") as output:
@@ -79,7 +89,7 @@ class Node:
 
     def is_healthy(self):
         assert self.process.poll() is None, (self.directory / "output").read_text()
-        return Client(self.port).call("/health")[0] == 200
+        return self.client().call("/health")[0] == 200
 
     def terminate(self):
         self.process.terminate()
@@ -90,29 +100,47 @@ class Node:
         self.start(**more)
 
     def slow_syncs(self, milliseconds):
-        """See tests/support/machine.hpp, whose second number it is."""
+        self.set_machine(1, milliseconds)
+
+    def set_clock_ahead(self, seconds):
+        self.set_machine(0, seconds)
+
+    def set_machine(self, field, value):
+        """`field` counts the members of tests/support/machine.hpp."""
         with open(self.directory / "machine", "r+b") as machine:
-            machine.seek(8)
-            machine.write(struct.pack("=q", milliseconds))
+            machine.seek(8 * field)
+            machine.write(struct.pack("=q", value))
+
+    def store_bytes(self):
+        total = 0
+        for path in self.directory.glob("data/group-*/*"):
+            with suppress(FileNotFoundError):  # a compaction has removed it
+                total += path.stat().st_size
+        return total
 
 
 class Cluster:
-    def __init__(self, directory, **more):
-        ports = {number: (free_port(), free_port()) for number in (1, 2, 3)}
+    def __init__(self, directory, size=3, **more):
+        ports = {number: (free_port(), free_port()) for number in range(1, size + 1)}
         peers = ",".join(f"{number}=127.0.0.1:{raft}/127.0.0.1:{http}"
                          for number, (raft, http) in ports.items())
+        membership = {"QUEEN_RAFT_PEERS": peers,
+                      "QUEEN_RAFT_TOKEN": "known to the nodes of this test"} if size > 1 else {}
         self.nodes = [
             Node(number, directory / str(number), {
                 "PORT": str(http), "QUEEN_BIND_ADDR": "127.0.0.1",
                 "QUEEN_RAFT_DIR": str(directory / str(number) / "data"),
-                "QUEEN_RAFT_NODE_ID": str(number), "QUEEN_RAFT_PEERS": peers,
-                "QUEEN_RAFT_TOKEN": "known to the nodes of this test",
+                "QUEEN_RAFT_NODE_ID": str(number), **membership,
                 "LOG_LEVEL": "warn", "LD_PRELOAD": os.environ["WORSE_MACHINE_LIBRARY"],
                 "WORSE_MACHINE": str(directory / str(number) / "machine"), **more,
             }) for number, (_, http) in ports.items()]
         for node in self.nodes:
             node.start()
-        self.wait_until_healthy()
+        try:
+            self.wait_until_healthy()
+        except AssertionError:
+            self.stop()
+            raise
 
     def wait_until_healthy(self):
         for node in self.nodes:

@@ -1,0 +1,96 @@
+"""Scenarios for the alerts about nodes and their settings; see remedies_test.py."""
+
+import subprocess
+
+from cluster import eventually
+from lab import require_isolation
+
+
+def push(node, queue="orders", payload=1):
+    return node.client().call("/api/v1/push", {"items": [{"queue": queue, "payload": payload}]})[0]
+
+
+def start_again(lab, count, stopped):
+    nodes = lab.nodes(count)
+    for node in nodes[-stopped:]:
+        node.terminate()
+    yield nodes[0]
+    for node in nodes[-stopped:]:
+        node.start()
+    lab.cluster.wait_until_healthy()
+    eventually(lambda: push(nodes[-1]) == 201, "the restarted node accepts a push")
+
+
+def start_the_majority(lab):
+    yield from start_again(lab, 3, stopped=2)
+
+
+def start_the_third_node(lab):
+    yield from start_again(lab, 3, stopped=1)
+
+
+def start_the_fifth_node(lab):
+    yield from start_again(lab, 5, stopped=1)
+
+
+def correct_the_wall_clocks(lab):
+    nodes = lab.nodes(3)
+    eventually(lambda: push(nodes[0]) == 201, "the cluster clock runs")
+    for node in nodes:
+        node.set_clock_ahead(30)
+    yield nodes[0]
+    for node in nodes:
+        node.set_clock_ahead(0)
+
+
+def use_the_system_clock(lab):
+    node = lab.node(QUEEN_CLOCK="manual")
+    yield node
+    node.restart(QUEEN_CLOCK="system")
+
+
+def require_tokens(lab):
+    require_isolation()  # so that "every address" is loopback alone
+    node = lab.node(QUEEN_BIND_ADDR="0.0.0.0")
+    yield node
+    node.restart(JWT_ENABLED="true", JWT_SECRET="known to the node of this test alone",
+                 JWT_SKIP_PATHS="/health,/api/v1/needs")
+    lab.cluster.wait_until_healthy()
+    assert push(node) == 401
+
+
+def repair_the_backup_directory(lab):
+    volume = lab.directory / "volume"
+    node = lab.node(QUEEN_BACKUP_DIR=str(volume / "backups"), QUEEN_BACKUP_CRON="@hourly")
+    volume.rename(lab.directory / "detached")
+    volume.touch()
+    node.set_clock_ahead(3 * 3600)
+    eventually(lambda: "is failing" in str(node.client().do("/api/v1/needs")), "a backup fails")
+    yield node
+    volume.unlink()
+    (lab.directory / "detached").rename(volume)
+    node.set_clock_ahead(4 * 3600)
+    eventually(lambda: list(volume.glob("backups/*/MANIFEST.json")), "a backup is complete")
+
+
+def replace_the_certificate(lab, days):
+    certificate, key = lab.directory / "node.crt", lab.directory / "node.key"
+    subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)
+
+    def issue(days):
+        subprocess.run(["openssl", "req", "-x509", "-key", key, "-subj", "/CN=127.0.0.1", "-days",
+                        str(days), "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-out", f"{certificate}.new"], check=True)
+        (lab.directory / "node.crt.new").rename(certificate)
+
+    issue(days)
+    yield lab.node(QUEEN_TLS_CERT=str(certificate), QUEEN_TLS_KEY=str(key))
+    issue(90)
+
+
+def replace_the_certificate_of_two_days(lab):
+    yield from replace_the_certificate(lab, 2)
+
+
+def replace_the_certificate_of_ten_days(lab):
+    yield from replace_the_certificate(lab, 10)

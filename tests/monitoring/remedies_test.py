@@ -1,0 +1,130 @@
+"""Every alert's remedy works in the state that raises the alert.
+
+A scenario is a generator. It brings real nodes into a bad state and yields the node to ask.
+Once its alerts are raised, it receives that node's findings and applies the remedy. The
+alerts must then end.
+"""
+
+import re
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+import disk_scenarios as disks
+import node_scenarios as nodes
+import pytest
+import queue_scenarios as queues
+from cluster import RULES, SOURCE
+from lab import Lab, is_isolated
+
+
+class Elsewhere(NamedTuple):
+    """A test of another suite that applies the remedy."""
+
+    path: str
+    name: str
+
+
+OVERLOAD = Elsewhere("tests/monitoring/monitoring_test.py",
+                     "test_alerts_tell_of_groups_and_slow_disks")
+FILLING_DISK = Elsewhere("tests/console/machines.test.mjs",
+                         "a filling disk raises an info, a warning and a critical alert")
+FULL_DISK = [disks.enable_retention_on_a_full_disk, disks.free_the_disk_of_the_leader,
+             disks.delete_a_queue_while_the_full_member_is_down,
+             disks.delete_a_queue_on_a_completely_full_disk, disks.boot_on_a_completely_full_disk,
+             disks.delete_a_queue_beside_a_quiet_raft_group]
+FULL_QUEUE = [queues.enable_retention_of_the_full_queue, queues.shorten_the_retention,
+              queues.shorten_the_dedup_window, queues.drain_the_full_queue]
+
+REMEDIES = {
+    # docs/monitoring/alerts.yml; the longest scenarios come first
+    "QueenLogSyncsSlow": [disks.replace_the_slow_disk_of_the_leader],
+    "QueenDiskFull": FULL_DISK,
+    "QueenDiskSoonFull": [disks.enlarge_the_disk],
+    "QueenNoLeader": [nodes.start_the_majority],
+    "QueenNodeDown": [nodes.start_the_third_node],
+    "QueenGroupStandsStill": [queues.restart_the_consumers, queues.delete_the_unused_group],
+    "QueenGroupFarBehind": [queues.let_the_consumers_catch_up],
+    "QueenQueueNearlyFull": [queues.raise_the_size_limit, *FULL_QUEUE],
+    "QueenDeadLettersGrow": [queues.replay_the_dead_letters],
+    "QueenTimersOverdue": OVERLOAD,
+    "QueenCallsRefused": OVERLOAD,
+    "QueenClusterClockOffset": [nodes.correct_the_wall_clocks],
+    "QueenBackupOverdue": [nodes.repair_the_backup_directory],
+    "QueenCertificateExpiring": [nodes.replace_the_certificate_of_ten_days],
+    # GET /api/v1/needs
+    "no-leader": [nodes.start_the_majority],
+    "one-fault": [nodes.start_the_third_node],
+    "disk-full": FULL_DISK,
+    "certificate-expiring": [nodes.replace_the_certificate_of_two_days],
+    "stalled": [queues.restart_the_consumers],
+    "queue-full": FULL_QUEUE,
+    "behind": [queues.let_the_consumers_catch_up],
+    "partitions": [queues.skip_the_stuck_partition],
+    "dead-letters": [queues.replay_the_dead_letters],
+    "unread": [queues.add_a_consumer_group],
+    "timers": [queues.remove_what_rejects_the_timer],
+    "queue-filling": [queues.raise_the_size_limit],
+    "node-missing": [nodes.start_the_fifth_node],
+    "disk-today": FILLING_DISK,
+    "backup": [nodes.repair_the_backup_directory],
+    "certificate-soon": [nodes.replace_the_certificate_of_ten_days],
+    "paused": [queues.resume_the_group],
+    "idle-group": [queues.delete_the_unused_group],
+    "disk-soon": FILLING_DISK,
+    "node-behind": Elsewhere("tests/sim/races_test.cpp",
+                             "a node is healthy when it has applied what it missed"),
+    "restarts": Elsewhere("tests/unit/actors/diagnostics/inspection_test.cpp",
+                          "a failed actor is reported with its name and the reason"),
+    "no-tokens": [nodes.require_tokens],
+    "manual-clock": [nodes.use_the_system_clock],
+}
+
+ALERTS_OF = {}
+for name, remedies in REMEDIES.items():
+    for remedy in [] if isinstance(remedies, Elsewhere) else remedies:
+        ALERTS_OF.setdefault(remedy, []).append(name)
+
+
+def test_every_alert_has_a_remedy():
+    alerts = re.findall(r"- alert: (\w+)", RULES.read_text())
+    rules = re.findall(r'\{"([a-z-]+)",\s+finding_level::',
+                       (SOURCE / "actors/diagnostics/rules/rules.cpp").read_text())
+    assert sorted(REMEDIES) == sorted(alerts + rules)
+    for alert, entry in REMEDIES.items():
+        assert entry, alert
+        if isinstance(entry, Elsewhere):
+            assert entry.name in (SOURCE / entry.path).read_text(), alert
+
+
+def play(scenario, directory):
+    alerts = ALERTS_OF[scenario]
+    lab = Lab(directory)
+    try:
+        steps = scenario(lab)
+        node = next(steps)
+        findings = lab.wait_for(alerts, node, active=True)
+        for alert in set(alerts) & set(findings):
+            for action in findings[alert]["actions"]:
+                if action["method"] == "GET":
+                    node.client().do(action["path"])
+        with pytest.raises(StopIteration):
+            steps.send(findings)
+        lab.wait_for(alerts, node, active=False)
+    finally:
+        lab.close()
+
+
+@pytest.fixture(scope="module")
+def outcomes(request, tmp_path_factory):
+    """Scenarios mostly wait for the broker's timers, so the selected ones run side by side."""
+    is_isolated()
+    selected = [item.callspec.params["scenario"] for item in request.session.items
+                if item.originalname == "test_the_remedy_ends_its_alerts"]
+    with ThreadPoolExecutor(5) as pool:
+        yield {scenario: pool.submit(play, scenario, tmp_path_factory.mktemp("lab"))
+               for scenario in selected}
+
+
+@pytest.mark.parametrize("scenario", ALERTS_OF, ids=lambda scenario: scenario.__name__)
+def test_the_remedy_ends_its_alerts(scenario, outcomes):
+    outcomes[scenario].result()
