@@ -13,6 +13,7 @@ if(QUEEN_SANITIZE)
 endif()
 add_subdirectory(support)
 foreach(layer tidy unit wire sim process fuzz client console packaging monitoring
-    model compatibility deployment acceptance sdk/typescript sdk/python)
+    model compatibility deployment acceptance sdk/typescript sdk/python
+    conformance)
   add_subdirectory(${layer})
 endforeach()

@@ -53,6 +53,18 @@ bool client::sleep_unless_stopped(milliseconds delay) const {
   return !stopped();
 }
 
+response client::send(connection& link, request& req) {
+  auto reply = link.send(req);
+  if (reply.status != 401 || !options_.reload_token)
+    return reply;
+  auto fresh = options_.reload_token();
+  if (!fresh || *fresh == options_.token)
+    return reply;
+  options_.token = std::move(*fresh);
+  req.headers["Authorization"] = "Bearer " + options_.token;
+  return link.send(req);
+}
+
 response client::call(request req) {
   if (!options_.token.empty())
     req.headers.emplace("Authorization", "Bearer " + options_.token);
@@ -69,7 +81,7 @@ response client::call(request req) {
     if (!connection)
       connection = std::make_unique<queen::client::connection>(
         current(), options_.connect);
-    auto reply = connection->send(req);
+    auto reply = send(*connection, req);
     has_responded_ = has_responded_ || reply.status != 0;
     auto outcome = to_attempt(reply);
     auto now = clock::now();

@@ -25,6 +25,9 @@ struct options {
   milliseconds patience{30000};
   /// Called with the cause before each retry.
   std::function<void(const std::string& reason)> on_wait;
+  /// Reads the token's file again, after a 401. Nothing if the file holds no
+  /// valid token at the moment. Any thread may call it.
+  std::function<std::optional<std::string>()> reload_token = {};
 };
 
 class client {
@@ -42,6 +45,8 @@ public:
   const options& how() const { return options_; }
 
 private:
+  /// One attempt, and a second one if the token was rejected and has changed.
+  response send(connection& link, request& req);
   bool sleep_unless_stopped(milliseconds delay) const;
 
   options options_;

@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
 #include <optional>
 
 namespace queen::client {
@@ -54,11 +56,15 @@ struct connection::sockets {
 
   tcp::socket& socket() { return stream->next_layer(); }
 
+  /// Resets the connection. A server cannot tell an orderly close from a client
+  /// that only has no more to send, and would still lease messages to its pop.
   void close() {
     resolver.cancel();
+    if (!stream)
+      return;
     error_code ignored;
-    if (stream)
-      socket().close(ignored);
+    socket().set_option(tcp::socket::linger{true, 0}, ignored);
+    socket().close(ignored);
   }
 
   /// Starts an asynchronous operation and waits for it. The deadline or an
@@ -66,8 +72,10 @@ struct connection::sockets {
   template <class Start>
   error_code wait(clock::time_point deadline, interruption& interrupt,
                   Start start) {
-    if (interrupt.due())
+    if (interrupt.due()) {
+      close();
       return asio::error::interrupted;
+    }
     std::optional<error_code> outcome;
     bool cancelled = false;
     start([&](error_code ec, const auto&...) { outcome = ec; });
@@ -115,14 +123,40 @@ static response failed_response(attempt::end stage, const server& address,
   return out;
 }
 
+static response interrupted_response(attempt::end stage,
+                                     const server& address) {
+  auto out = failed_response(stage, address, "interrupted");
+  out.was_interrupted = true;
+  return out;
+}
+
+/// In TLS 1.3 the server's verdict on the handshake arrives after the client
+/// has finished its part, and the server has then read no request.
+static bool is_handshake_alert(const error_code& ec) {
+  constexpr std::array alerts{SSL_AD_HANDSHAKE_FAILURE,
+                              SSL_AD_BAD_CERTIFICATE,
+                              SSL_AD_UNSUPPORTED_CERTIFICATE,
+                              SSL_AD_CERTIFICATE_REVOKED,
+                              SSL_AD_CERTIFICATE_EXPIRED,
+                              SSL_AD_CERTIFICATE_UNKNOWN,
+                              SSL_AD_UNKNOWN_CA,
+                              SSL_AD_ACCESS_DENIED,
+                              SSL_AD_CERTIFICATE_REQUIRED};
+  auto alert = ERR_GET_REASON(static_cast<unsigned long>(ec.value())) -
+               SSL_AD_REASON_OFFSET;
+  return ec.category() == asio::error::get_ssl_category() &&
+         std::ranges::find(alerts, alert) != alerts.end();
+}
+
 response connection::open(interruption& interrupt,
                           clock::time_point request_deadline) {
   sockets_ = std::make_unique<sockets>();
   auto& state = *sockets_;
   state.tls = to_.tls;
   auto connect_error = [&](const error_code& ec) {
-    return failed_response(attempt::end::not_sent, to_,
-                           interrupt.due() ? "interrupted" : ec.message());
+    return interrupt.due()
+             ? interrupted_response(attempt::end::not_sent, to_)
+             : failed_response(attempt::end::not_sent, to_, ec.message());
   };
   auto deadline =
     std::min(request_deadline, clock::now() + options_.connect_patience);
@@ -195,8 +229,9 @@ response connection::send(const request& req) {
   interruption interrupt{req.stop ? req.stop : options_.stop, req.grace};
   auto deadline = clock::now() + req.patience;
   if (interrupt.due())
-    return failed_response(attempt::end::not_sent, to_, "interrupted");
-  if (!sockets_ || !sockets_->usable())
+    return interrupted_response(attempt::end::not_sent, to_);
+  const bool is_new = !sockets_ || !sockets_->usable();
+  if (is_new)
     if (auto opened = open(interrupt, deadline);
         opened.how != attempt::end::answered) {
       sockets_.reset();
@@ -237,13 +272,19 @@ response connection::send(const request& req) {
   auto& incoming = *parser;
   bool too_large = req.response_bytes_max && ec == http::error::body_limit;
   if (ec && !too_large) {
-    auto reason = interrupt.due()                ? "interrupted"
-                  : ec == asio::error::timed_out ? "request timed out"
+    sockets_.reset();
+    if (interrupt.due())
+      return interrupted_response(attempt::end::lost, to_);
+    auto reason = ec == asio::error::timed_out ? "request timed out"
                   : ec == http::error::end_of_stream
                     ? "connection closed without a response"
                     : ec.message();
-    sockets_.reset();
-    return failed_response(attempt::end::lost, to_, reason);
+    auto failure =
+      failed_response(is_new && is_handshake_alert(ec) ? attempt::end::not_sent
+                                                       : attempt::end::lost,
+                      to_, reason);
+    failure.timed_out = ec == asio::error::timed_out;
+    return failure;
   }
   response reply;
   reply.how = attempt::end::answered;

@@ -35,6 +35,13 @@ struct request {
   /// How long `client` waits for room in a full queue. Unset: as long as it
   /// retries after other failures.
   std::optional<milliseconds> full_queue_patience = {};
+
+  /// What tells the broker's 2xx from that of a proxy: a JSON object or array,
+  /// with this member if it is set, unless the route may respond with text.
+  std::string_view expected_member = {};
+  bool accepts_text = false;
+  /// A field of the body that an older broker may ignore without a warning.
+  std::string_view optional_field = {};
 };
 
 struct response {
@@ -44,6 +51,13 @@ struct response {
   std::map<std::string, std::string> headers; // names in lower case
   std::string why;
   bool too_large = false; // `body` is incomplete
+  /// Without a response: the request's time limit, or its stop flag, ended it.
+  bool timed_out = false;
+  bool was_interrupted = false;
+  /// Set by `sdk::channel`: the response is not the broker's own; this attempt
+  /// or an earlier one has an unknown outcome.
+  bool is_foreign = false;
+  bool may_have_applied = false;
 
   bool good() const { return status >= 200 && status < 300; }
   std::string header(const std::string& name) const;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include <poll.h>
@@ -41,6 +42,22 @@ static std::string worker_name(const std::string& user) {
   return fmt::format("queenctl {}@{}", user.empty() ? "?" : user, host);
 }
 
+static bool is_valid_token(const std::string& token) {
+  return std::ranges::all_of(
+    token, [](unsigned char c) { return c > ' ' && c <= '~'; });
+}
+
+static std::optional<std::string> reload_token(const std::string& reference) {
+  try {
+    auto token = read_token(reference, "");
+    if (!token.empty() && is_valid_token(token))
+      return token;
+  } catch (const command_error&) {
+    // The file is being replaced, or the broker's 401 reports the problem.
+  }
+  return std::nullopt;
+}
+
 const client::options& command_context::connect_options() {
   if (options_)
     return *options_;
@@ -72,13 +89,19 @@ const client::options& command_context::connect_options() {
   options.servers = std::move(*servers);
   options.token = first_non_empty(
     {args.text("token"), by_flag ? "" : env_var("QUEEN_TOKEN")});
-  if (options.token.empty() && selected && use_stored_token_)
-    options.token = read_token(selected->token_ref, env_var("QUEEN_TOKEN"));
-  for (unsigned char c : options.token)
-    if (c <= ' ' || c > 126)
-      throw command_error{
-        exit_code::usage_error,
-        "invalid token: it must be printable ASCII without spaces"};
+  std::optional<std::string> token_ref;
+  if (args.has("token-file"))
+    token_ref = "file://" + args.text("token-file");
+  else if (options.token.empty() && selected && use_stored_token_)
+    token_ref = selected->token_ref;
+  if (token_ref)
+    options.token = read_token(*token_ref, env_var("QUEEN_TOKEN"));
+  if (token_ref && is_token_file(*token_ref))
+    options.reload_token = std::bind_front(&reload_token, *token_ref);
+  if (!is_valid_token(options.token))
+    throw command_error{
+      exit_code::usage_error,
+      "invalid token: it must be printable ASCII without spaces"};
   options.worker = worker_name(env_var("USER"));
   for (unsigned char c : options.worker)
     if (c < ' ' || c > 126)

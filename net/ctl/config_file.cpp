@@ -189,10 +189,11 @@ std::string read_token(const std::string& reference,
     std::ostringstream text;
     text << in.rdbuf();
     if (!in)
-      throw command_error{exit_code::unauthorized,
-                          fmt::format("cannot read the context's token from "
-                                      "{}; run \"queenctl login\" to create it",
-                                      reference.substr(file_prefix.size()))};
+      throw command_error{
+        exit_code::unauthorized,
+        fmt::format("cannot read the token from {}; for a context, "
+                    "\"queenctl login\" creates the file",
+                    reference.substr(file_prefix.size()))};
     return trim_token(decode_text(text.str(), reference));
   }
   throw command_error{
@@ -200,6 +201,10 @@ std::string read_token(const std::string& reference,
     fmt::format("token-ref must be env, keychain://<id>, file:///<path> or "
                 "literal:<token>; got \"{}\"",
                 reference)};
+}
+
+bool is_token_file(const std::string& reference) {
+  return reference.starts_with(file_prefix);
 }
 
 void store_token(const std::string& reference, const std::string& token) {

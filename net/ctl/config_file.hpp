@@ -34,6 +34,8 @@ struct config_file {
 /// Resolves a token reference. `from_environment` is $QUEEN_TOKEN.
 std::string read_token(const std::string& reference,
                        const std::string& from_environment);
+/// Whether the reference names a file, whose token may be replaced.
+bool is_token_file(const std::string& reference);
 /// Stores the token in the referenced file or keychain entry. Does nothing for
 /// other kinds of reference.
 void store_token(const std::string& reference, const std::string& token);

@@ -8,7 +8,8 @@ target_compile_definitions(client_parts PRIVATE
 add_dependencies(client_parts queenctl)
 queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   arguments_test.cpp terminal_text_test.cpp help_test.cpp server_checks_test.cpp json_text_test.cpp
-  effects_test.cpp quantities_test.cpp
+  effects_test.cpp quantities_test.cpp endpoint_health_test.cpp failures_test.cpp
+  81fff62/api_test.cpp
   LIBS queen_ctl LABELS unit client)
 queen_test(client_calls SOURCES failover_test.cpp
   LIBS client_parts queen_client LABELS client)
@@ -23,8 +24,8 @@ queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
   LIBS client_parts queen_ctl LABELS client)
 
 # Whole processes, driven from Python.
-add_executable(scenario_worker scenario_worker.cpp)
-target_link_libraries(scenario_worker PRIVATE Queen::client)
+add_executable(library_user library_user.cpp)
+target_link_libraries(library_user PRIVATE Queen::client)
 set(suites safety work library jobs)
 if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
   list(APPEND suites install)
@@ -34,5 +35,5 @@ foreach(suite ${suites})
     -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
   set_tests_properties(client_${suite} PROPERTIES LABELS "client;process"
     TIMEOUT 600 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;SCENARIO_WORKER=$<TARGET_FILE:scenario_worker>;QUEEN_BUILD=${CMAKE_BINARY_DIR};CXX=${CMAKE_CXX_COMPILER};PYTHONDONTWRITEBYTECODE=1")
+    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;LIBRARY_USER=$<TARGET_FILE:library_user>;QUEEN_BUILD=${CMAKE_BINARY_DIR};CXX=${CMAKE_CXX_COMPILER};PYTHONDONTWRITEBYTECODE=1")
 endforeach()

@@ -56,10 +56,13 @@ TEST_CASE("increments that overflow or have bounds do not share a commit") {
 
 TEST_CASE("a batch ends before it would exceed 64 KV operations") {
   effects batch;
-  for (int i = 0; i <= 64; ++i) {
+  // A write needs a check of its claim too, unless it is a marker's.
+  auto [ns, fitting] =
+    GENERATE(std::pair{"rows", 32}, std::pair{"queen-once", 64});
+  for (int i = 0; i <= fitting; ++i) {
     effects next;
-    next.write({"rows", std::to_string(i)}, delete_row{});
-    REQUIRE(batch.can_merge(next) == (i < 64));
+    next.write({ns, std::to_string(i)}, delete_row{});
+    REQUIRE(batch.can_merge(next) == (i < fitting));
     batch.merge(next);
   }
 }

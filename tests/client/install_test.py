@@ -1,39 +1,56 @@
-"""The example of net/client/README.md, built against the installed library."""
+"""The examples of net/client/README.md and of earlier releases, against the installed library."""
 
 import os
 import pathlib
 import re
 import subprocess
 
-from processes import eventually
+import pytest
+from processes import Broker, eventually
 
-README = pathlib.Path(__file__).parents[2] / "net/client/README.md"
+HERE = pathlib.Path(__file__).parent
+PAGES = {"current": HERE.parents[1] / "net/client/README.md", "0.8.0": HERE / "81fff62/examples.md"}
 
 
-def first_block(language):
-    return re.search(f"```{language}\n(.*?)```", README.read_text(), re.DOTALL).group(1)
+def blocks(page, language):
+    return re.findall(f"```{language}\n(.*?)```", page.read_text(), re.DOTALL)
 
 
 def cmake(*arguments):
     subprocess.run(["cmake", *arguments], check=True, timeout=300)
 
 
-def test_an_empty_project_builds_and_runs_the_example(processes, broker, tmp_path):
-    prefix, build = tmp_path / "prefix", tmp_path / "build"
-    cmake("--install", os.environ["QUEEN_BUILD"], "--component", "client", "--prefix", prefix)
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("prefix")
+    cmake("--install", os.environ["QUEEN_BUILD"], "--component", "client", "--prefix", folder)
+    return folder
+
+
+def test_installed_headers_include_only_standard_ones_and_each_other(prefix):
     headers = list(prefix.glob("include/queen/*.hpp"))
     assert headers
     for header in headers:
-        # Only standard headers and the library's own: neither has a folder.
         assert not re.search(r"#include .*/", header.read_text())
-    (tmp_path / "CMakeLists.txt").write_text(first_block("cmake"))
-    (tmp_path / "main.cpp").write_text(first_block("cpp"))
+
+
+@pytest.mark.parametrize("release", PAGES)
+def test_an_empty_project_builds_and_runs_the_examples(processes, prefix, tmp_path, release):
+    """The first example is a program. The others are statements, which are only compiled."""
+    program, *fragments = blocks(PAGES[release], "cpp")
+    scopes = "".join(f"{{\n{fragment}}}\n" for fragment in fragments)
+    helpers = 'std::string read_token() { return ""; }\n'
+    source = f"{program}{helpers}void fragments(client& broker) {{\n{scopes}}}\n"
+    (tmp_path / "main.cpp").write_text(source)
+    (tmp_path / "CMakeLists.txt").write_text(blocks(PAGES[release], "cmake")[0])
+    build = tmp_path / "build"
     cmake("-S", tmp_path, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
     cmake("--build", build)
+    broker = Broker(processes).wait_until_healthy()
     broker.push("readings", [300, 300, -1], "meter-7")
-    program = processes.start(build / "metering", broker.url)
+    metering = processes.start(build / "metering", broker.url)
     eventually(lambda: broker.dead_letters("readings"))
     assert broker.value("meters", "meter-7") == 600
     assert broker.payloads("alerts", "meter-7") == [{"kind": "high"}]
-    program.terminate()
-    assert program.exit_code() == 0
+    metering.terminate()
+    assert metering.exit_code() == 0

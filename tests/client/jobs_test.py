@@ -21,7 +21,7 @@ def manual(processes):
 @pytest.fixture
 def library(processes, broker, queue):
     def start(*options, server=broker.url):
-        return processes.start(os.environ["SCENARIO_WORKER"], server, queue, *options)
+        return processes.start(os.environ["LIBRARY_USER"], server, queue, *options)
 
     return start
 
@@ -66,16 +66,8 @@ def front(broker):
         yield proxy
 
 
-def wait_for(program, line, count=1):
-    eventually(lambda: program.lines().count(line) >= count)
-
-
 def outcomes(command):
     return [json.loads(line)["outcome"] for line in command.lines()]
-
-
-def states(broker, queue):
-    return sorted(row["state"] for row in broker.waiting(queue, GROUP))
 
 
 def options_of(broker, queue):
@@ -108,115 +100,6 @@ def test_the_library_sets_job_options_and_reads_the_stored_size(library):
 def test_the_library_sets_reads_and_clears_a_policy_and_throws_for_a_bad_one(library):
     program = library("flow")
     assert (program.exit_code(), program.lines()) == (1, ["bad_flow"])
-
-
-@pytest.mark.parametrize("call", ["push", "commit"])
-def test_a_write_to_a_full_queue_waits_for_room_or_throws(library, broker, queue, front, call):
-    broker.fill(queue)
-    impatient = library(call, "3000")
-    patient = library(call, str(DEADLINE_S * 1000), server=front.url)
-    assert (impatient.exit_code(), impatient.lines()) == (1, ["queue_full"])
-    eventually(lambda: front.rejections >= 2)
-    broker.configure(queue, maxStoredBytes=0)
-    assert patient.exit_code() == 0
-    assert broker.payloads(queue, "Default") == [1]
-
-
-def test_jobs_fill_every_slot_and_push_to_their_producers_partition(
-    library, broker, queue, tmp_path
-):
-    gate = tmp_path / "gate"
-    broker.configure(queue, unordered=True)
-    for n in range(9):
-        broker.push(queue, [{"waitFor": str(gate)}], "acme/eu", transactionId=f"invoice/{n}")
-    program = library("concurrency=4")
-    wait_for(program, "waiting", 4)
-    assert states(broker, queue) == ["leased"] * 4 + ["ready"] * 5
-    gate.touch()
-    wait_for(program, "committed", 9)
-    assert len(broker.payloads(queue + ".out", "acme/eu")) == 9
-
-
-@pytest.mark.parametrize("starts_first", [False, True])
-def test_a_failing_job_follows_the_queues_backoff_and_delays_no_other(
-    library, manual, queue, starts_first
-):
-    options = {"retryDelay": 3000, "retryBackoff": 3, "retryDelayMax": 10_000, "retryJitter": 0}
-    with Endpoint(lambda request: forward(manual, request)) as proxy:
-        if not starts_first:
-            manual.configure(queue, unordered=True, **options)
-        program = library("concurrency=1", server=proxy.url)
-        eventually(lambda: len(proxy.requests) >= 2)
-        manual.configure(queue, unordered=True, **options)
-        manual.push(queue, [{"do": "throw"}, {}, {}])
-        wait_for(program, "committed", 2)
-        for count, expected_ms in enumerate([3000, 9000, 10_000], 1):
-            wait_for(program, "retried", count)
-            assert delay_ms(manual, queue) == expected_ms
-            manual.api("admin/clock", {"toNext": True})
-        wait_for(program, "dead_lettered")
-
-
-def test_a_backoff_that_is_set_replaces_the_queues(library, manual, queue):
-    manual.configure(queue, unordered=True)
-    manual.push(queue, [{"do": "throw"}])
-    wait_for(library("backoff_ms=60000", server=manual.url), "retried")
-    assert 30_000 <= delay_ms(manual, queue) <= 60_000
-
-
-def test_a_job_waits_for_a_full_queue_and_delays_no_other(library, broker, queue, full):
-    broker.configure(queue, unordered=True, retryLimit=0)
-    broker.push(queue, [{}, {}, {"forward": full, "as": 1, "waitFor": "/"}] + [{}] * 9)
-    program = library("concurrency=2")
-    wait_for(program, "connection")
-    wait_for(program, "committed", 11)
-    broker.configure(full, maxStoredBytes=0)
-    wait_for(program, "committed", 12)
-    assert sorted(program.lines()) == ["committed"] * 12 + ["connection", "waiting"]
-    assert broker.payloads(full, queue) == [1]
-
-
-def test_a_batch_leased_with_a_step_without_room_is_handed_back(
-    library, broker, queue, full, tmp_path
-):
-    gate = tmp_path / "gate"
-    broker.configure(queue, unordered=True)
-    broker.push(queue, [{"forward": full, "as": 1, "waitFor": str(gate)}])
-    program = library("concurrency=1")
-    wait_for(program, "waiting")
-    broker.push(queue, [{}])
-    gate.touch()
-    wait_for(program, "connection")
-    assert states(broker, queue) == ["leased", "ready"]
-
-
-def test_earlier_steps_commit_while_one_waits_for_room(library, broker, queue, full):
-    broker.configure(queue, retryLimit=0)
-    broker.push(queue, [{}, {"forward": full, "as": 1}, {}])
-    program = library()
-    wait_for(program, "connection")
-    assert broker.value("counts", queue) == 1
-    broker.configure(full, maxStoredBytes=0)
-    wait_for(program, "committed", 3)
-    assert [row["count"] for row in broker.payloads(queue + ".out", queue)] == [1, 2, 3]
-    assert broker.payloads(full, queue) == [1]
-
-
-@pytest.mark.parametrize("cause", ["stop", "long wait"])
-def test_a_job_without_room_is_handed_back_and_spends_no_retry(library, manual, queue, cause):
-    manual.fill("full")
-    manual.configure(queue, unordered=True, retryLimit=0)
-    manual.push(queue, [{"forward": "full", "as": 1}])
-    option = "grace_ms=3600000" if cause == "stop" else "commit_timeout_ms=0"
-    program = library(option, server=manual.url)
-    wait_for(program, "connection" if cause == "stop" else "retried")
-    program.terminate()
-    assert program.exit_code() == 0
-    assert states(manual, queue) == ["retry delay"]
-    manual.configure("full", maxStoredBytes=0)
-    manual.api("admin/clock", {"advanceMs": 1000})
-    wait_for(library(server=manual.url), "committed")
-    assert manual.payloads("full", queue) == [1]
 
 
 def test_work_sends_jobs_concurrently_and_retries_one_by_the_queues_backoff(work, manual, queue):

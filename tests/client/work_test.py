@@ -2,7 +2,6 @@
 
 import base64
 import datetime
-import email.utils
 import hashlib
 import hmac
 import json
@@ -79,7 +78,7 @@ def test_a_request_is_signed_with_both_secrets_and_has_no_token(work, broker, qu
     headers = request.headers
     assert (request.path, headers["X-Team"]) == ("/hook/?a=1,2", "a:b")
     assert (headers["Content-Type"], headers["Authorization"]) == ("application/json", None)
-    assert headers["webhook-id"] == pushed["message_id"]
+    assert headers["webhook-id"] == "g:" + pushed["message_id"]
     assert abs(int(headers["webhook-timestamp"]) - time.time()) < DEADLINE_S
     signed = f"{headers['webhook-id']}.{headers['webhook-timestamp']}.".encode() + request.body
     assert headers["webhook-signature"].split(" ") == [
@@ -118,7 +117,6 @@ def test_state_is_kept_when_absent_and_deleted_by_null(work, broker, queue):
 FAILURES = {
     "status": ((500, b"\xff" + b"x" * 2000, {}), "HTTP 500: \ufffd" + "x" * 1023),
     "redirect": ((307, b"", {"Location": "/other"}), "HTTP 307"),
-    "lost connection": (None, "closed without a response"),
     "invalid JSON": ((200, b"ok", {}), "not valid JSON"),
     "unknown field": ((200, {"pushes": []}, {}), '"pushes"'),
     "state without --state": ((200, {"state": 1}, {}), "needs --state"),
@@ -135,7 +133,7 @@ FAILURES = {
 @pytest.mark.parametrize("failure", FAILURES)
 def test_a_failure_spends_a_retry_and_says_why(work, broker, queue, failure):
     response, reason = FAILURES[failure]
-    broker.configure(queue, retryLimit=1)
+    broker.configure(queue, retryLimit=1, retryDelay=1)
     broker.push(queue, [1])
     with Endpoint(lambda request: response) as endpoint:
         assert outcomes(work(endpoint.url, "--steps"), 2) == ["failed", "dlq"]
@@ -164,21 +162,117 @@ def test_422_is_a_dead_letter_at_once_and_a_timeout_is_a_failure(work, broker, q
         release.set()
 
 
-def test_429_and_503_wait_as_asked_and_spend_no_retry(processes, work, queue):
+def remaining_s(node, queue):
+    (row,) = node.waiting(queue, "g")
+    now = node.api("admin/clock", {"advanceMs": 0})["now"]
+    parse = datetime.datetime.fromisoformat
+    return (parse(row["until"]) - parse(now)).total_seconds()
+
+
+@pytest.mark.parametrize(
+    "status, headers, outcome, shortest_s, longest_s",
+    [
+        (429, {"Retry-After": 120}, "retry", 120, 120),
+        (503, {}, "retry", 5, 5),
+        (502, {}, "retry", 1, 1),
+        (500, {}, "failed", 0.8, 1),
+    ],
+)
+def test_a_message_waits_before_its_next_attempt(
+    processes, work, queue, status, headers, outcome, shortest_s, longest_s
+):
     node = Broker(processes, QUEEN_CLOCK="manual").wait_until_healthy()
-    node.configure(queue, retryLimit=0)
-    date = email.utils.formatdate(time.time() + 1800, usegmt=True)
-    for name, header in {"a": "120", "b": None, "c": "999999", "d": date}.items():
-        node.push(queue, [{"Retry-After": header} if header else {}], name)
-    now = datetime.datetime.fromisoformat(node.records(queue, "a")[0]["ts"])
-    with Endpoint(lambda r: (429 if r.json["data"] else 503, b"", r.json["data"])) as endpoint:
-        assert outcomes(work(endpoint.url, server=node.url), 4) == ["retry"] * 4
-    delays = {
-        row["partition"]: round((datetime.datetime.fromisoformat(row["until"]) - now).seconds)
-        for row in node.waiting(queue, "g")
-    }
-    assert 1800 - DEADLINE_S < delays.pop("d") <= 1800
-    assert delays == {"a": 120, "b": 5, "c": 3600}
+    node.push(queue, [1])
+    with Endpoint(lambda request: (status, b"", headers)) as endpoint:
+        assert outcomes(work(endpoint.url, server=node.url), 1) == [outcome]
+    assert shortest_s - 0.01 <= remaining_s(node, queue) <= longest_s + 0.01
+
+
+def test_retry_after_pauses_every_slot(work, broker, queue):
+    def respond(request):
+        request.arrived = time.monotonic()
+        return (429, b"", {"Retry-After": 1}) if request.json["data"] == "first" else OK
+
+    broker.push(queue, ["first"])
+    with Endpoint(respond) as endpoint:
+        command = work(endpoint.url)
+        attempts(command, 1)
+        broker.push(queue, ["second"], "other")
+        eventually(lambda: "completed" in outcomes(command, 1))
+    assert endpoint.requests[1].arrived - endpoint.requests[0].arrived >= 1
+
+
+@pytest.mark.parametrize("outage", [(502, b"", {}), None], ids=["502", "reset"])
+def test_an_outage_behind_a_proxy_spends_no_retry(work, broker, queue, outage):
+    recovered = threading.Event()
+    broker.configure(queue, retryLimit=0)
+    for partition in range(4):
+        broker.push(queue, [1, 2], f"p{partition}")
+    with Endpoint(lambda request: OK if recovered.is_set() else outage) as endpoint:
+        command = work(endpoint.url, "--concurrency", "1")
+        assert set(outcomes(command, 2)) == {"retry"}
+        recovered.set()
+        eventually(lambda: outcomes(command, 1).count("completed") == 8)
+    assert broker.dead_letters(queue) == []
+
+
+def test_a_message_that_fails_while_others_are_served_spends_its_retries(work, broker, queue):
+    broker.configure(queue, retryLimit=1, retryDelay=1)
+    broker.push(queue, ["poison"])
+    with Endpoint(lambda r: None if r.json["data"] == "poison" else OK) as endpoint:
+        command = work(endpoint.url)
+        assert outcomes(command, 1)[0] == "retry"
+        broker.push(queue, ["good"], "other")
+        eventually(lambda: "dlq" in outcomes(command, 1))
+    assert [each for each in outcomes(command, 1) if each != "retry"] == [
+        "completed",
+        "failed",
+        "dlq",
+    ]
+    assert "closed without a response" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+def test_a_replay_keeps_the_webhook_id_and_the_trace(work, broker, queue):
+    trace = f"00-{'a' * 32}-{'b' * 16}-01"
+    broker.push(queue, [1], headers={"traceparent": trace})
+    with Endpoint(lambda request: OK if endpoint.requests[1:] else (422, b"", {})) as endpoint:
+        command = work(endpoint.url)
+        attempts(command, 1)
+        broker.api("dlq/replay", {"queue": queue, "deliverTo": "group"})
+        assert outcomes(command, 2) == ["dlq", "completed"]
+    first, second = endpoint.requests
+    assert first.json["id"] != second.json["id"]
+    assert first.headers["webhook-id"] == second.headers["webhook-id"]
+    assert first.headers["traceparent"] == second.headers["traceparent"] == trace
+
+
+@pytest.mark.parametrize("command", ["work", "tail"])
+def test_a_replaced_token_file_is_followed(processes, broker, queue, tmp_path, command):
+    file, accepted = tmp_path / "token", ["first"]
+
+    def proxy(request):
+        if request.headers["Authorization"] != f"Bearer {accepted[-1]}":
+            return 401, {"code": "invalid_token"}, {}
+        return forward(broker, request)
+
+    file.write_text("first\n")
+    broker.push(queue, [1])
+    with Endpoint(proxy) as front, Endpoint(lambda request: OK) as endpoint:
+        if command == "work":
+            flags = ["--url", endpoint.url, "--token-file", file, "--server", front.url]
+        else:
+            context = ["c", "--server", front.url, "--token-ref", f"file://{file}"]
+            processes.queenctl(broker, "config", "set-context", *context)
+            flags = ["-f", "--from", "beginning", "--context", "c"]
+        program = processes.start(os.environ["QUEENCTL"], command, queue, *flags)
+        attempts(program, 1)
+        file.write_text("second\n")
+        # A request that is on its way meets the 401 and is repeated.
+        accepted.append("second")
+        for count in 2, 3:
+            broker.push(queue, [count])
+            eventually(lambda: len(program.lines()) == count or program.poll() is not None)
+        assert program.poll() is None
 
 
 def test_an_endpoint_that_is_down_is_probed_and_causes_no_dead_letter(work, broker, queue):
@@ -344,17 +438,27 @@ def test_a_rate_limit_of_nginx_spends_no_retry(processes, work, broker, queue, t
     assert broker.dead_letters(queue) == []
 
 
-def test_insecure_does_not_apply_to_the_endpoint(work, broker, queue, tmp_path):
-    files = [tmp_path / "certificate", tmp_path / "key"]
+@pytest.mark.parametrize("refuser", ["command", "endpoint"])
+def test_a_tls_refusal_spends_no_retry_and_insecure_does_not_apply(
+    processes, broker, queue, tmp_path, refuser
+):
+    """In TLS 1.3, the endpoint's refusal arrives after the command's handshake has ended."""
+    files, trust = [tmp_path / "certificate", tmp_path / "key"], {}
     request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=127.0.0.1".split()
+    request += ["-addext", "subjectAltName=IP:127.0.0.1"]
     subprocess.run([*request, "-out", files[0], "-keyout", files[1]], check=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*files)
+    if refuser == "endpoint":
+        context.minimum_version, context.verify_mode = (ssl.TLSVersion.TLSv1_3, ssl.CERT_REQUIRED)
+        trust = {"SSL_CERT_FILE": str(files[0])}
     endpoint = Endpoint(lambda request: OK)
     endpoint.socket = context.wrap_socket(endpoint.socket, server_side=True)
     broker.push(queue, [1])
+    flags = ["--url", endpoint.url.replace("http", "https"), "--insecure", "--server", broker.url]
     with endpoint:
-        assert outcomes(work(endpoint.url.replace("http", "https"), "--insecure"), 1)[0] == "retry"
+        command = processes.start(os.environ["QUEENCTL"], "work", queue, *flags, **trust)
+        assert outcomes(command, 1)[0] == "retry"
     assert endpoint.requests == []
 
 

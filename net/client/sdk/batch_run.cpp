@@ -1,37 +1,36 @@
 #include "net/client/sdk/batch_run.hpp"
 
+#include "net/client/sdk/error_text.hpp"
+
 #include <fmt/format.h>
 
 namespace queen::sdk {
 
 static bool is_valid_kv_key(const std::string& key) {
-  constexpr size_t key_bytes_max = 512;
-  return !key.empty() && key.size() <= key_bytes_max &&
+  return !key.empty() && key.size() <= kv_key_bytes_max &&
          key.find('\0') == key.npos;
 }
 
-batch_run::batch_run(worker_context& worker, channel& link, alarm& timer,
-                     leased_batch batch, next_batch_handler on_next)
-  : worker_(worker), alarm_(timer), messages_(std::move(batch.messages)),
-    ledger_(worker, link, messages_, std::move(batch.rows), lease_lost_,
-            std::move(on_next)) {
-  worker_.core.renewer().keep(messages_.front().lease_id, worker_.options.lease,
-                              [this] {
-                                lease_lost_ = true;
-                                abort(abort_reason::lease_lost);
-                              });
+batch_run::batch_run(worker_context& worker, channel& connection, size_t slot,
+                     alarm& timer, leased_batch batch,
+                     next_batch_handler on_next)
+  : worker_(worker), alarm_(timer),
+    messages_(std::move(batch.messages)), link_{worker, connection, slot,
+                                                lease_lost_},
+    ledger_(link_, messages_, std::move(batch.rows), std::move(on_next)) {
+  worker_.core.renewer().keep(messages_.front(), worker_.options.lease, [this] {
+    lease_lost_ = true;
+    abort(abort_reason::lease_lost);
+  });
 }
 
 batch_run::~batch_run() {
-  worker_.core.renewer().forget(messages_.front().lease_id);
+  worker_.core.renewer().forget(messages_.front());
 }
 
 void batch_run::abort(abort_reason reason) {
-  auto expected = abort_reason::none;
-  if (!abort_reason_.compare_exchange_strong(expected, reason))
-    return;
-  aborted_.request_stop();
-  alarm_.ring_by(steady::now());
+  if (cancel_.request(reason))
+    alarm_.ring_by(steady::now());
 }
 
 row_value batch_run::read(const row_id& row, size_t generation) {
@@ -41,58 +40,45 @@ row_value batch_run::read(const row_id& row, size_t generation) {
   return ledger_.read(row);
 }
 
-std::string batch_run::output_partition(const message& input) {
-  auto& name = input.partition;
-  if (name.find('/') == name.npos || !worker_.source_traits().is_unordered)
-    return name;
-  // A replayed dead letter has a new id, but may be in its first partition.
-  for (auto id : {&input.transaction_id, &input.original_transaction_id})
-    if (name.ends_with("/" + *id))
-      return name.substr(0, name.size() - id->size() - 1);
-  return name.substr(0, name.rfind('/'));
-}
-
 std::optional<ack_options> batch_run::call_handler(step_context& context) {
   auto& input = context.input;
   try {
     if (worker_.source.schema)
       worker_.source.schema(input.data);
-  } catch (const std::exception& failure) {
-    return ack_options{
-      ack_status::dlq,
-      fmt::format("the payload fails its schema: {}", failure.what())};
+  } catch (...) {
+    return worker_.failures().unprocessable(
+      input, "the payload fails its schema: " + describe_exception());
   }
   if (worker_.options.state && !is_valid_kv_key(input.partition))
-    return ack_options{ack_status::dlq,
-                       "the partition name is not a valid state key: it needs "
-                       "1 to 512 bytes without NUL"};
+    return worker_.failures().unprocessable(
+      input, "the partition name is not a valid state key: it needs "
+             "1 to 512 bytes without NUL");
   try {
-    step current{context};
-    if (worker_.options.state)
-      current.state(); // the commit checks its version even if it is not used
-    handler_scope scope{true};
-    worker_.handle(input, current);
+    context.run([&](step& current) {
+      if (worker_.options.state)
+        current.state(); // the commit checks its version even if it is not used
+      worker_.handle(input, current);
+    });
     return std::nullopt;
-  } catch (const non_retryable& failure) {
-    return ack_options{ack_status::dlq, failure.what()};
+  } catch (const non_retryable&) {
+    return ack_options{ack_status::dlq, describe_exception()};
   } catch (const retry_after& request) {
-    return ack_options{ack_status::retry, request.what(), request.delay};
-  } catch (const std::exception& failure) {
-    return failure_ack(worker_, input, failure.what());
+    return ack_options{ack_status::retry, describe_exception(), request.delay};
   } catch (...) {
-    return failure_ack(worker_, input, "unknown exception");
+    return worker_.failures().failed(input, describe_exception());
   }
 }
 
 void batch_run::settle_abort() {
-  if (abort_reason_ == abort_reason::lease_lost)
+  if (cancel_.reason() == abort_reason::lease_lost)
     return ledger_.abandon("the lease could not be renewed");
   // After a conflict the next message is an earlier one, which is not at fault.
-  if (abort_reason_ == abort_reason::timeout && running_ &&
+  if (cancel_.reason() == abort_reason::timeout && running_ &&
       running_->generation == ledger_.generation() && !ledger_.is_closed())
-    ledger_.flush(failure_ack(worker_, messages_[ledger_.next_index()],
-                              fmt::format("the handler timed out after {} ms",
-                                          worker_.options.timeout.count())));
+    ledger_.fail(
+      worker_.failures().failed(messages_[ledger_.next_index()],
+                                fmt::format("the handler timed out after {} ms",
+                                            worker_.options.timeout.count())));
   // A conflict discards the finished steps, so a second round has none.
   while (!ledger_.is_closed())
     ledger_.flush(ack_options{ack_status::retry, "handed back unfinished"});
@@ -104,7 +90,7 @@ void batch_run::on_alarm() {
     return;
   if (steady::now() >= running_->deadline)
     abort(abort_reason::timeout);
-  if (abort_reason_ != abort_reason::none)
+  if (cancel_.is_requested())
     return settle_abort();
   if (auto began = steady::now(); began >= ledger_.flush_deadline()) {
     ledger_.flush();
@@ -119,28 +105,38 @@ void batch_run::on_alarm() {
 }
 
 void batch_run::run() {
+  run_steps();
+  ledger_.join_hooks();
+}
+
+void batch_run::run_steps() {
   std::unique_lock lock{mutex_};
   while (!ledger_.is_closed()) {
-    if (worker_.stopping || abort_reason_ != abort_reason::none)
+    if (worker_.stopping || cancel_.is_requested())
       return settle_abort();
-    step_context context{*this, worker_.options,
-                         messages_[ledger_.next_index()], ledger_.generation()};
-    running_ = {steady::now() + worker_.options.timeout, context.generation};
+    if (!ledger_.prepare_step())
+      continue;
+    const auto generation = ledger_.generation();
+    const auto began = steady::now();
+    step_context context{
+      worker_, messages_[ledger_.next_index()],
+      [this, generation](const row_id& row) { return read(row, generation); },
+      cancel_};
+    running_ = {began + worker_.options.timeout, generation};
     alarm_.ring_by(std::min(running_->deadline, ledger_.flush_deadline()));
     lock.unlock();
     auto failure = call_handler(context);
     lock.lock();
-    if (abort_reason_ != abort_reason::none)
+    ledger_.end_handler(steady::now() - began);
+    if (cancel_.is_requested())
       settle_abort();
     running_.reset();
-    if (ledger_.is_closed() || ledger_.generation() != context.generation)
+    if (ledger_.is_closed() || ledger_.generation() != generation)
       continue;
-    if (context.is_repeat) // what it read is still checked
-      ledger_.finish({.reads = std::move(context.staged.reads)});
-    else if (failure)
-      ledger_.flush(failure);
+    if (failure && !context.is_repeat)
+      ledger_.fail(*failure);
     else
-      ledger_.finish(std::move(context.staged));
+      ledger_.finish(context.take_effects());
   }
 }
 

@@ -3,41 +3,45 @@
 
 #pragma once
 
-#include "net/client/sdk/wire.hpp"
-
-#include <memory>
+#include "net/client/sdk/node_selector.hpp"
+#include "net/client/sdk/token_source.hpp"
 
 namespace queen::sdk {
 
-/// Whether the request was rejected temporarily, or its outcome is unknown.
-bool is_transient(const http::response& response);
-/// A random length between half of `length` and all of it.
-milliseconds with_jitter(milliseconds length);
+using retry_condition = std::function<bool(const http::response&)>;
+
+/// `length`, less a random part of at most `share` of it.
+milliseconds with_jitter(milliseconds length, double share = 0.5);
+/// Returns false if `ends_early` returned true, which it checks every 50 ms.
+bool sleep_unless(milliseconds length, const std::function<bool()>& ends_early);
 
 class channel {
 public:
-  /// `options` must outlive the channel.
-  channel(const client_options& options,
-          const std::vector<http::server>& servers);
+  /// The arguments must outlive the channel.
+  channel(const client_options& options, node_selector& nodes,
+          token_source& tokens);
 
   /// One attempt, and a second one if the token was rejected and has changed.
-  /// After a transient failure the next request goes to the next server.
+  /// After an outage the next request goes to another node.
   http::response send_once(http::request request);
 
   /// Resends the same bytes under the same Idempotency-Key while the response
   /// is transient, `should_retry` returns true and the request's stop flag is
   /// not set.
-  http::response
-  send(http::request request,
-       const std::function<bool(const http::response&)>& should_retry,
-       bool with_key = true);
+  http::response send(http::request request,
+                      const retry_condition& should_retry,
+                      bool with_key = true);
 
   size_t server_count() const { return connections_.size(); }
 
 private:
+  void log_ignored_fields(const http::request& request,
+                          const http::response& response) const;
+
   const client_options& options_;
+  node_selector& nodes_;
+  token_source& tokens_;
   std::vector<http::connection> connections_; // opened on first use
-  size_t current_ = 0;
 };
 
 } // namespace queen::sdk

@@ -14,23 +14,32 @@ handler_scope::~handler_scope() {
   thread_is_in_handler = outer_;
 }
 
-client_core::client_core(client_options options)
-  : options_(std::move(options)) {
-  for (auto& url : options_.urls) {
-    auto servers = http::read_servers(url);
-    if (!servers)
-      throw std::invalid_argument(servers.reason().detail);
-    servers_.insert(servers_.end(), servers->begin(), servers->end());
-  }
-  if (servers_.empty())
-    throw std::invalid_argument("a client needs the URL of a broker");
-  if (!options_.logger)
-    options_.logger = [](const std::string& text) {
-      std::fprintf(stderr, "queen: %s\n", text.c_str());
-    };
+/// The logger is called on threads where an exception would end the process.
+static client_options with_safe_logger(client_options options) {
+  options.logger = [logger =
+                      std::move(options.logger)](const std::string& text) {
+    try {
+      if (logger)
+        return logger(text);
+    } catch (...) {
+      // The text goes to stderr instead.
+    }
+    std::fprintf(stderr, "queen: %s\n", text.c_str());
+  };
+  return options;
 }
 
-http::response client_core::read(http::request request) {
+client_core::client_core(client_options options)
+  : options_(with_safe_logger(std::move(options))) {}
+
+void client_core::apply_attempt_timeout(http::request& request) const {
+  // A long poll has already added its wait time to the default.
+  request.patience += options_.attempt_timeout.value_or(options_.timeout) -
+                      http::request{}.patience;
+}
+
+http::response client_core::read(http::request request,
+                                 const retry_condition& is_final) {
   std::unique_ptr<channel> link;
   if (std::lock_guard lock{mutex_}; !idle_.empty()) {
     link = std::move(idle_.back());
@@ -38,19 +47,19 @@ http::response client_core::read(http::request request) {
   }
   if (!link)
     link = std::make_unique<channel>(open_channel());
-  // A long poll has already added its wait time to the default timeout.
-  request.patience += options_.timeout - http::request{}.patience;
-  auto deadline = steady::now() + request.patience;
+  auto deadline = steady::now() + request.patience + options_.timeout -
+                  http::request{}.patience;
+  apply_attempt_timeout(request);
   auto repeat = http::retry_safety_of(request.method, request.target);
   auto should_retry = [&](const http::response& response) {
-    bool had_no_effect =
-      response.how == http::attempt::end::not_sent || response.status == 429;
     return steady::now() < deadline && response.status != 507 &&
-           (had_no_effect || repeat != http::retry_safety::unsafe);
+           (!has_unknown_outcome(response) ||
+            repeat != http::retry_safety::unsafe) &&
+           !(is_final && is_final(response));
   };
   auto response = link->send(request, should_retry);
-  if (repeat == http::retry_safety::with_key && response.status == 409 &&
-      error_of(response).code() == "cluster_version") {
+  if (repeat == http::retry_safety::with_key && rejects_format(response) &&
+      !response.may_have_applied) {
     // The cluster cannot store keys yet, and without one a resend is not safe.
     repeat = http::retry_safety::unsafe;
     response = link->send(request, should_retry, false);
@@ -60,12 +69,29 @@ http::response client_core::read(http::request request) {
   return response;
 }
 
-http::response client_core::write(http::request request) {
+void client_core::require_outside_handler() const {
   if (thread_is_in_handler)
     throw std::logic_error(
       "a write through the client would not commit with the step; stage it on "
       "the step, or wrap it in step.outside()");
+}
+
+http::response client_core::write(http::request request) {
+  require_outside_handler();
   return read(std::move(request));
+}
+
+void client_core::create_if_absent(const queue& definition) {
+  create_if_absent(transaction{}.define(definition));
+}
+
+void client_core::create_if_absent(const transaction& operations) {
+  for (auto& [name, options] : operations.definitions())
+    if (auto failed =
+          definitions_.ensure(name, options, [this](http::request request) {
+            return write(std::move(request));
+          }))
+      throw error_of(*failed);
 }
 
 lease_renewer& client_core::renewer() {

@@ -6,7 +6,6 @@ namespace queen::sdk {
 
 namespace {
 
-constexpr size_t kv_operations_max = 64;
 constexpr size_t timer_operations_max = 256;
 constexpr size_t batch_bytes_max = 4U << 20U;
 
@@ -102,7 +101,7 @@ void effects::write_timer(const timer_id& id, timer_write change) {
 bool effects::can_merge(const effects& later) const {
   if (commits_alone || later.commits_alone)
     return false;
-  std::set<row_id> rows, counters;
+  std::set<row_id> rows, counters, claim_checks;
   std::set<timer_id> timer_ids;
   for (auto* part : {this, &later}) {
     for (auto& [row, value] : part->reads)
@@ -113,6 +112,8 @@ bool effects::can_merge(const effects& later) const {
       rows.insert(row);
       if (std::holds_alternative<incr_row>(change))
         counters.insert(row);
+      if (!is_once_marker(row))
+        claim_checks.insert(row);
     }
     for (auto& [id, change] : part->timers)
       timer_ids.insert(id);
@@ -126,7 +127,7 @@ bool effects::can_merge(const effects& later) const {
         earlier != guards.end() && earlier->second != token)
       return false;
   // An incr takes no `expect`, so a counter that was read needs a check too.
-  auto operations = rows.size();
+  auto operations = rows.size() + claim_checks.size();
   for (auto& row : counters)
     operations += reads.contains(row) || later.reads.contains(row) ? 1 : 0;
   return operations <= kv_operations_max &&

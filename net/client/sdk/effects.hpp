@@ -14,6 +14,14 @@ using row_id = std::pair<std::string, std::string>;   // namespace, key
 using timer_id = std::pair<std::string, std::string>; // queue, key
 using row_value = std::optional<std::string>;         // nothing: absent
 
+constexpr size_t kv_operations_max = 64; // in one transaction
+constexpr size_t kv_key_bytes_max = 512;
+constexpr const char* once_namespace = "queen-once";
+
+inline bool is_once_marker(const row_id& row) {
+  return row.first == once_namespace;
+}
+
 struct stored_row {
   row_value value;
   int64_t version = 0; // 0: absent
@@ -68,6 +76,7 @@ struct kv_purpose {
   row_id row;
   bool checks_read = false; // losing it is a version conflict
   bool writes = false;
+  bool checks_claim = false; // losing it means that another step has the row
 };
 
 /// Appends `staged` to `output`, which has no KV operations yet. `rows` has

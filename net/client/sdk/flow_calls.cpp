@@ -100,7 +100,7 @@ flow_status client::get_flow(const std::string& queue_name,
 void client::clear_flow(const std::string& queue_name,
                         const std::string& group) const {
   auto response = core_->write({"DELETE", flow_path(queue_name, group)});
-  if (!response.good())
+  if (!response.good() || response.is_foreign)
     throw error_of(response);
 }
 

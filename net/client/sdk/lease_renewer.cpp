@@ -16,21 +16,27 @@ lease_renewer::~lease_renewer() {
   thread_.join();
 }
 
-void lease_renewer::keep(const std::string& lease_id,
-                         std::chrono::seconds length,
+void lease_renewer::keep(const message& input, std::chrono::seconds length,
                          std::function<void()> on_lost) {
   auto now = steady::now();
   auto renew_at = now + milliseconds{length} / 3;
   std::lock_guard lock{mutex_};
-  leases_.insert_or_assign(
-    lease_id, kept_lease{length, renew_at, now + length, std::move(on_lost)});
+  leases_
+    .try_emplace(input.lease_id, kept_lease{length, renew_at, now + length})
+    .first->second.on_lost.insert_or_assign(input.partition_id,
+                                            std::move(on_lost));
   if (renew_at < wake_at_)
     changed_.notify_one();
 }
 
-void lease_renewer::forget(const std::string& lease_id) {
+void lease_renewer::forget(const message& input) {
   std::lock_guard lock{mutex_};
-  leases_.erase(lease_id);
+  auto entry = leases_.find(input.lease_id);
+  if (entry == leases_.end())
+    return;
+  entry->second.on_lost.erase(input.partition_id);
+  if (entry->second.on_lost.empty())
+    leases_.erase(entry);
 }
 
 void lease_renewer::run() {
@@ -40,7 +46,8 @@ void lease_renewer::run() {
     std::erase_if(leases_, [&](auto& entry) {
       bool expired = entry.second.valid_until <= now;
       if (expired)
-        entry.second.on_lost();
+        for (auto& [partition_id, on_lost] : entry.second.on_lost)
+          on_lost();
       return expired;
     });
     auto next =
@@ -72,11 +79,21 @@ void lease_renewer::renew(const std::string& lease_id,
   if (entry == leases_.end())
     return;
   auto& lease = entry->second;
-  if (!response.good() || !http::is_json(response.body)) {
+  if (!response.good() || response.is_foreign) {
     lease.renew_at = steady::now() + with_jitter(milliseconds{200});
   } else if (json_view{response.body}["success"].is_true()) {
     lease.renew_at = sent_at + interval;
     lease.valid_until = sent_at + length;
+    auto renewed = json_view{response.body}["partitionIds"];
+    auto ids = renewed.elements();
+    std::erase_if(lease.on_lost, [&](auto& holder) {
+      bool is_lost =
+        renewed.is_array() &&
+        std::ranges::find(ids, holder.first, &json_view::string) == ids.end();
+      if (is_lost)
+        holder.second();
+      return is_lost;
+    });
   } else {
     lease.valid_until = sent_at;
   }

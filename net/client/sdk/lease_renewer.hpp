@@ -16,19 +16,21 @@ public:
   explicit lease_renewer(channel link);
   ~lease_renewer();
 
-  /// Renews the lease at a third of its length. `on_lost` runs at most once, on
+  /// Renews the lease of `input`'s partition at a third of its length. One
+  /// lease may cover several partitions. `on_lost` runs at most once, on
   /// the renewer's thread, and must not call the renewer.
-  void keep(const std::string& lease_id, std::chrono::seconds length,
+  void keep(const message& input, std::chrono::seconds length,
             std::function<void()> on_lost);
   /// After it returns, `on_lost` is neither running nor called.
-  void forget(const std::string& lease_id);
+  void forget(const message& input);
 
 private:
   struct kept_lease {
     std::chrono::seconds length;
     steady::time_point renew_at;
     steady::time_point valid_until;
-    std::function<void()> on_lost;
+    std::map<std::string, std::function<void()>> on_lost =
+      {}; // by partition id
   };
 
   void run();

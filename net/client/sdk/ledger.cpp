@@ -1,5 +1,7 @@
 #include "net/client/sdk/ledger.hpp"
 
+#include "net/client/sdk/row_reader.hpp"
+
 #include <fmt/format.h>
 
 #include <utility>
@@ -9,128 +11,52 @@ namespace queen::sdk {
 namespace {
 
 constexpr milliseconds flush_delay{50};
-constexpr milliseconds last_attempt_grace{1000};
 constexpr milliseconds full_queue_delay{1000};
-constexpr int conflicts_max = 10;
+constexpr milliseconds claimed_row_delay{100};
 
-bool is_over_limit(const error& rejection) {
+/// The step is malformed or over a limit.
+bool can_never_commit(const error& rejection) {
   auto& code = rejection.code();
-  return rejection.status() == 413 || code.ends_with("too_large") ||
-         code.ends_with("too_long") || code.find("too_many") != code.npos ||
-         code == "timer_horizon_exceeded";
+  return rejection.status() == 400 || rejection.status() == 413 ||
+         code.ends_with("too_large") || code.ends_with("too_long") ||
+         code.find("too_many") != code.npos || code == "timer_horizon_exceeded";
 }
 
 /// No step of any message could commit.
-bool is_misconfiguration(const error& rejection) {
-  return rejection.status() == 401 || rejection.status() == 403 ||
-         rejection.code() == "cluster_version";
+bool is_misconfiguration(const http::response& response) {
+  auto code = response.is_foreign ? "" : error_of(response).code();
+  return is_rejection(response, 401) || is_rejection(response, 403) ||
+         code == "cluster_version" || code == "bad_option";
 }
 
 } // namespace
-
-ack_options failure_ack(worker_context& worker, const message& input,
-                        std::string reason) {
-  auto& options = worker.options;
-  const worker_options defaults;
-  bool has_default_backoff = options.backoff == defaults.backoff &&
-                             options.backoff_max == defaults.backoff_max;
-  ack_options ack{ack_status::failed, std::move(reason)};
-  if (options.backoff.count() == 0 ||
-      (has_default_backoff && worker.source_traits().has_backoff))
-    return ack;
-  auto delay = options.backoff;
-  auto earlier_failures =
-    input.retry_count.value_or(input.delivery_attempt - 1);
-  for (int64_t i = 0; i < earlier_failures && delay < options.backoff_max; ++i)
-    delay *= 2;
-  ack.delay = with_jitter(std::min(delay, options.backoff_max));
-  return ack;
-}
 
 steady::time_point ledger::flush_deadline() const {
   return finished_.empty() ? steady::time_point::max()
                            : oldest_finished_at_ + flush_delay;
 }
 
-http::response
-ledger::send(http::request request,
-             const worker_context::retry_condition& should_retry) {
-  request.stop = &worker_.aborting;
-  request.grace = last_attempt_grace;
-  return worker_.send(link_, std::move(request), should_retry);
-}
-
-void ledger::hand_back(const leased_batch& batch) {
-  if (batch.messages.empty())
-    return;
-  auto ack = ack_fields(batch.messages.front(),
-                        {ack_status::retry, "handed back unfinished"});
-  send({"POST", "/api/v1/ack", ack.finish()},
-       [this](auto&) { return !lease_lost_; });
-}
-
-http::response ledger::send_commit(const std::string& body,
-                                   bool completes_batch, bool waits_for_room) {
-  // A commit whose response was lost ends the lease too. One more attempt after
-  // that gets the stored response.
-  auto should_retry = [this, waits_for_room, began = steady::now(),
-                       was_lost = false](const http::response& failed) mutable {
-    if (is_queue_full(failed) &&
-        (!waits_for_room || worker_.stopping || lease_lost_))
-      return false;
-    auto& timeout = worker_.options.commit_timeout;
-    return timeout ? steady::now() < began + *timeout
-                   : !std::exchange(was_lost, lease_lost_.load());
-  };
-  if (completes_batch && on_next_ && !worker_.stopping) {
-    auto on_next = std::exchange(on_next_, nullptr);
-    auto response = send(commit_and_pop_request(worker_, body), should_retry);
-    if (is_transient(response))
-      return response;
-    if (response.good() && http::is_json(response.body)) {
-      json_view whole{response.body};
-      auto next = read_batch(worker_, whole["next"]);
-      auto result = whole["results"].elements().at(0);
-      auto reason = result["reason"].string();
-      // This slot may now wait for a long time, so another one gets the batch.
-      bool lacks_room = reason == "queue_full" || reason == "storage_full";
-      if (lacks_room)
-        hand_back(next);
-      else
-        on_next(std::move(next));
-      response.body = std::string{result.text()};
-      if (reason != "retry" && !lacks_room)
-        return response;
-    }
-    // The transaction route reports these failures in the form that `commit`
-    // handles. The lease keeps a second attempt from committing twice.
-  }
-  return send({"POST", "/api/v1/transaction", body}, should_retry);
+bool ledger::prepare_step() {
+  if (access_.is_wanted())
+    rows_.clear(); // the previous holder may change them
+  is_in_handler_ = !access_.is_wanted() || access_.acquire();
+  return is_in_handler_;
 }
 
 row_value ledger::read(const row_id& row) {
   // Loaded even if a write is staged: if a rejected transaction is split, the
   // row's version is needed.
   if (!rows_.contains(row)) {
-    auto response =
-      send({"POST", "/api/v1/kv",
-            fmt::format(R"({{"operations":[{}]}})",
-                        kv_operation("get", row.first, row.second).finish())},
-           [this](auto&) { return !lease_lost_; });
-    if (!response.good()) {
-      auto rejection = error_of(response);
-      if (is_misconfiguration(rejection))
+    auto loaded = load_row(link_, row);
+    if (auto* response = std::get_if<http::response>(&loaded)) {
+      auto rejection = error_of(*response);
+      if (is_misconfiguration(*response))
         worker_.fail(std::make_exception_ptr(rejection));
-      if (is_transient(response) || is_misconfiguration(rejection))
+      if (is_transient(*response) || is_misconfiguration(*response))
         flush(ack_options{ack_status::retry, rejection.what()});
-      throw error_of(response);
+      throw error_of(*response);
     }
-    auto result = only_result(response);
-    stored_row stored;
-    if (result["found"].is_true())
-      stored = {std::string{result["value"].text()},
-                result["version"].integer().value()};
-    rows_.emplace(row, std::move(stored));
+    rows_.emplace(row, std::get<stored_row>(std::move(loaded)));
   }
   auto& stored = rows_.at(row).value;
   auto write = combined_.writes.find(row);
@@ -158,8 +84,28 @@ void ledger::finish(effects staged) {
   combined_.merge(staged);
   finished_.push_back(std::move(staged));
   if (next_index() == messages_.size() || next_index() <= singly_until_ ||
-      combined_.commits_alone || steady::now() >= flush_deadline())
+      combined_.commits_alone || access_.is_wanted() ||
+      steady::now() >= flush_deadline())
     flush();
+}
+
+void ledger::fail(const ack_options& ack) {
+  auto& input = messages_.at(next_index());
+  if (!worker_.options.on_dead_letter ||
+      !worker_.failures().dead_letters(input, ack))
+    return flush(ack);
+  auto generation = generation_;
+  flush();
+  if (closed_ || generation != generation_)
+    return;
+  auto began = steady::now();
+  auto outcome = hook_.run(input, ack.error,
+                           [this](const row_id& row) { return read(row); });
+  access_.record_run(steady::now() - began);
+  if (closed_)
+    return;
+  if (auto rejection = commit(outcome.staged, 0, outcome.ack))
+    settle_first(hook_.failure_ack(input, rejection->what()));
 }
 
 void ledger::flush(const std::optional<ack_options>& last_ack) {
@@ -182,20 +128,25 @@ void ledger::flush(const std::optional<ack_options>& last_ack) {
     return;
   auto reason = fmt::format("{} ({})", rejection->what(), rejection->code());
   if (finished_.empty())
-    abandon(reason);
-  else if (rejection->code() == "queue_full") // not the message's fault
-    settle_first({ack_status::retry, reason, full_queue_delay});
-  else if (worker_.options.dead_letter_oversized && is_over_limit(*rejection))
-    settle_first({ack_status::dlq, reason});
-  else
-    settle_first(failure_ack(worker_, messages_[committed_], reason));
+    return abandon(reason);
+  if (rejection->code() == "queue_full") // not the message's fault
+    return settle_first({ack_status::retry, reason, full_queue_delay});
+  discard_finished();
+  auto& input = messages_[committed_];
+  fail(worker_.options.dead_letter_oversized && can_never_commit(*rejection)
+         ? worker_.failures().unprocessable(input, reason)
+         : worker_.failures().failed(input, reason));
 }
 
 std::optional<error>
 ledger::commit(const effects& staged, size_t count,
                const std::optional<ack_options>& last_ack) {
-  if (lease_lost_) {
+  if (link_.lease_lost) {
     abandon("the lease could not be renewed");
+    return std::nullopt;
+  }
+  if (auto row = access_.blocked_write(staged)) {
+    resolve_conflict(*row, false);
     return std::nullopt;
   }
   transaction operations;
@@ -203,53 +154,86 @@ ledger::commit(const effects& staged, size_t count,
     operations.ack(messages_[committed_ + i]);
   if (last_ack)
     operations.ack(messages_.at(committed_ + count), *last_ack);
-  bool use_ensure = worker_.use_ensure;
-  auto purposes = build_transaction(staged, rows_, use_ensure, operations);
+  const bool uses_ensure = worker_.use_ensure;
+  auto purposes = build_transaction(staged, rows_, uses_ensure, operations);
+  const bool checks_claims =
+    access_.add_claim_checks(staged, operations, purposes);
+  commit_plan plan{messages_[committed_],
+                   (last_ack || committed_ + count == messages_.size()) &&
+                     !is_in_handler_ && !hook_.has_abandoned_call()};
   // Several steps are split first, so that only the one without room waits.
-  auto response = send_commit(
-    operations.body(), !last_ack && committed_ + count == messages_.size(),
-    operations.ack_count() == 1);
-  if (is_queue_full(response))
-    return error_of(response);
-  bool is_final = !is_transient(response) && http::is_json(response.body);
-  auto result = is_final ? json_view{response.body} : json_view{};
+  if (operations.ack_count() == 1)
+    plan.on_wait_for_room = [this] { access_.leave_turns(); };
+  auto response = sender_.send(operations, plan);
+  auto result = is_transient(response) || response.is_foreign
+                  ? json_view{}
+                  : json_view{response.body};
   if (response.good() && result["success"].is_true()) {
+    access_.record_commit(staged);
     record_commit(result, purposes, count, last_ack);
     return std::nullopt;
   }
-  auto rejection = error_of(response);
-  if (use_ensure && (rejection.code() == "timers_bad_op" ||
-                     rejection.code() == "cluster_version")) {
-    transaction with_ensure, without_ensure;
-    build_transaction(staged, rows_, true, with_ensure);
-    build_transaction(staged, rows_, false, without_ensure);
-    if (with_ensure.body() != without_ensure.body()) {
-      if (worker_.use_ensure.exchange(false))
-        worker_.core.log(
-          "this broker has no timer operation \"ensure\", so recurring timers "
-          "restart whenever they are scheduled");
+  if (!response.may_have_applied) {
+    if (checks_claims && is_rejection(response, 403)) {
+      worker_.disable_claims();
       return commit(staged, count, last_ack);
     }
+    if (uses_ensure && drop_ensure(staged, error_of(response)))
+      return commit(staged, count, last_ack);
   }
   auto kv_index =
-    result["failedIndex"].integer().value_or(-1) -
-    static_cast<int64_t>(operations.ack_count() + operations.push_count());
-  if (is_misconfiguration(rejection)) {
-    worker_.fail(std::make_exception_ptr(rejection));
-    if (count == 0)
-      abandon(rejection.what());
-    else
-      settle_first({ack_status::retry, rejection.what()});
-  } else if (is_transient(response) ||
+    static_cast<size_t>(result["failedIndex"].integer().value_or(-1)) -
+    operations.ack_count() - operations.push_count();
+  bool is_lost = result["reason"].string() == "kv_precondition" &&
+                 kv_index < purposes.size();
+  return handle_rejection(response, is_lost ? &purposes[kv_index] : nullptr,
+                          count > 0 || operations.kv_count() > 0 ||
+                            operations.push_count() > 0 ||
+                            operations.timer_count() > 0);
+}
+
+bool ledger::drop_ensure(const effects& staged, const error& rejection) {
+  if (rejection.code() != "timers_bad_op" &&
+      rejection.code() != "cluster_version")
+    return false;
+  transaction with_ensure, without_ensure;
+  build_transaction(staged, rows_, true, with_ensure);
+  build_transaction(staged, rows_, false, without_ensure);
+  if (with_ensure.body() == without_ensure.body())
+    return false;
+  if (worker_.use_ensure.exchange(false))
+    worker_.core.log(
+      "this broker has no timer operation \"ensure\", so recurring timers "
+      "restart whenever they are scheduled");
+  return true;
+}
+
+std::optional<error> ledger::handle_rejection(const http::response& response,
+                                              const kv_purpose* lost_condition,
+                                              bool has_effects) {
+  auto rejection = error_of(response);
+  auto hand_back = [&] {
+    ack_options ack{ack_status::retry, rejection.what()};
+    if (is_queue_full(response))
+      ack.delay = full_queue_delay;
+    has_effects ? settle_first(ack) : abandon(rejection.what());
+  };
+  if (rejection.code() == "rejected_ack") {
+    abandon(rejection.what());
+  } else if ((is_transient(response) && !is_queue_full(response)) ||
              (response.good() && rejection.code().empty())) {
     abandon(fmt::format("the outcome of the commit is unknown: {}",
                         rejection.what()));
-  } else if (rejection.code() == "rejected_ack") {
-    abandon(rejection.what());
-  } else if (rejection.code() == "kv_precondition" && kv_index >= 0 &&
-             static_cast<size_t>(kv_index) < purposes.size() &&
-             purposes[static_cast<size_t>(kv_index)].checks_read) {
-    resolve_conflict();
+  } else if (response.may_have_applied) {
+    // An earlier attempt may still arrive, and only the end of the lease keeps
+    // it from committing beside a rebuilt one.
+    hand_back();
+  } else if (is_misconfiguration(response)) {
+    worker_.fail(std::make_exception_ptr(rejection));
+    hand_back();
+  } else if (lost_condition &&
+             (lost_condition->checks_read || lost_condition->checks_claim)) {
+    resolve_conflict(lost_condition->row, lost_condition->checks_claim);
   } else {
     return rejection;
   }
@@ -263,7 +247,8 @@ void ledger::record_commit(json_view response,
   using kind = worker_event::kind;
   auto results = response["results"].elements();
   bool dead_lettered =
-    count < results.size() && results[count]["dlq"].is_true();
+    response["deadLettered"].integer() > 0 || // the short form of a step
+    (count < results.size() && results[count]["dlq"].is_true());
   bool wrote_unseen_rows = false;
   for (size_t i = 0; i < count; ++i)
     wrote_unseen_rows =
@@ -289,7 +274,6 @@ void ledger::record_commit(json_view response,
   }
   if (wrote_unseen_rows)
     rows_.clear();
-  conflicts_ = 0;
   for (size_t i = 0; i < count; ++i) {
     finished_.pop_front();
     worker_.emit({kind::committed, &messages_[committed_++]});
@@ -308,17 +292,14 @@ void ledger::discard_finished() {
   ++generation_;
 }
 
-void ledger::resolve_conflict() {
-  const std::string reason = "a row that the step read has changed";
-  singly_until_ = std::max(singly_until_, next_index());
+void ledger::resolve_conflict(const row_id& row, bool is_claimed) {
   if (!worker_.options.rerun_on_conflict)
-    settle_first({ack_status::retry, reason});
-  else if (++conflicts_ >= conflicts_max)
-    settle_first(
-      failure_ack(worker_, messages_[committed_],
-                  fmt::format("{}, {} times in a row", reason, conflicts_max)));
-  else
-    discard_finished();
+    return settle_first(
+      {ack_status::retry, "a row that the step uses is contended",
+       is_claimed ? std::optional{claimed_row_delay} : std::nullopt});
+  singly_until_ = std::max(singly_until_, next_index());
+  access_.record_conflict(row, is_claimed);
+  discard_finished();
 }
 
 void ledger::settle_first(const ack_options& ack) {
@@ -331,6 +312,10 @@ void ledger::abandon(const std::string& reason) {
   if (std::exchange(closed_, true))
     return;
   discard_finished();
+  access_.release();
+  // The other partitions of the lease would keep this one from expiring.
+  if (!link_.lease_lost)
+    link_.try_send(hand_back_request(messages_[committed_]));
   worker_.emit({worker_event::kind::lease_lost, &messages_[committed_],
                 ack_status::retry, reason});
 }

@@ -1,30 +1,23 @@
 // The record of one leased batch: which steps are committed, which have
-// finished and wait, and which rows they saw. It sends the commits. One thread
-// at a time may use it, so a partition has at most one commit in flight.
+// finished and wait, and which rows they saw. It decides what to commit. One
+// thread at a time may use it, so a partition has at most one commit in flight.
 
 #pragma once
 
-#include "net/client/sdk/batch_source.hpp"
+#include "net/client/sdk/commit_sender.hpp"
+#include "net/client/sdk/dead_letter_hook.hpp"
+#include "net/client/sdk/exclusive_access.hpp"
 
 #include <deque>
 
 namespace queen::sdk {
 
-/// The ack after a handler error: `failed`, with the worker's backoff unless
-/// the queue's applies.
-ack_options failure_ack(worker_context& worker, const message& input,
-                        std::string reason);
-
-/// Receives the batch that was leased together with a commit.
-using next_batch_handler = std::function<void(leased_batch)>;
-
 class ledger {
 public:
-  ledger(worker_context& worker, channel& link,
-         const std::vector<message>& messages, row_cache rows,
-         const std::atomic<bool>& lease_lost, next_batch_handler on_next)
-    : worker_(worker), link_(link), messages_(messages),
-      lease_lost_(lease_lost), on_next_(std::move(on_next)),
+  ledger(const batch_link& link, const std::vector<message>& messages,
+         row_cache rows, next_batch_handler on_next)
+    : worker_(link.worker), link_(link), messages_(messages),
+      sender_(link, std::move(on_next)), access_(link), hook_(link),
       rows_(std::move(rows)) {}
 
   /// Whether nothing more can be committed under this lease.
@@ -36,43 +29,56 @@ public:
   /// When the finished steps must be committed at the latest.
   steady::time_point flush_deadline() const;
 
+  /// Called before each handler: waits for the rows that the step contends for.
+  /// Returns false after a stop or the loss of the lease.
+  bool prepare_step();
+  void end_handler(steady::duration length) {
+    is_in_handler_ = false;
+    access_.record_run(length);
+  }
   /// The row as the finished steps leave it. Throws `error` if it cannot be
   /// loaded; the batch is closed if that is not the handler's fault.
   row_value read(const row_id& row);
   /// Adds the step of message `next_index()`, and commits if that is due.
   void finish(effects staged);
+  /// Settles message `next_index()` with `ack`, after `on_dead_letter` if that
+  /// makes it a dead letter.
+  void fail(const ack_options& ack);
   /// Commits the finished steps. With `last_ack`, the same transaction settles
   /// the message after them, which ends the lease.
   void flush(const std::optional<ack_options>& last_ack = {});
-  /// Gives up the uncommitted steps without an ack.
+  /// Gives up the uncommitted steps.
   void abandon(const std::string& reason);
+  /// Waits for calls of `on_dead_letter` that have ignored their abort.
+  void join_hooks() { hook_.join(); }
 
 private:
   /// Commits the first `count` finished steps, which `staged` combines. Returns
   /// the rejection if the transaction may succeed in parts.
   std::optional<error> commit(const effects& staged, size_t count,
                               const std::optional<ack_options>& last_ack);
-  http::response send(http::request request,
-                      const worker_context::retry_condition& should_retry);
-  /// The response has the form of a transaction's, whichever route carried it.
-  http::response send_commit(const std::string& body, bool completes_batch,
-                             bool waits_for_room);
-  /// Ends the lease of a batch that has not been started.
-  void hand_back(const leased_batch& batch);
+  /// Handles a rejection that leaves nothing to split, and returns any other.
+  std::optional<error> handle_rejection(const http::response& response,
+                                        const kv_purpose* lost_condition,
+                                        bool has_effects);
+  /// Whether `rejection` is due to the timer operation `ensure`, which this
+  /// worker then stops using.
+  bool drop_ensure(const effects& staged, const error& rejection);
   void record_commit(json_view response,
                      const std::vector<kv_purpose>& purposes, size_t count,
                      const std::optional<ack_options>& last_ack);
-  void resolve_conflict();
+  void resolve_conflict(const row_id& row, bool is_claimed);
   void discard_finished();
   /// Settles the first uncommitted message without any effects.
   void settle_first(const ack_options& ack);
   bool reads_are_current(const effects& staged);
 
   worker_context& worker_;
-  channel& link_;
+  const batch_link& link_;
   const std::vector<message>& messages_;
-  const std::atomic<bool>& lease_lost_;
-  next_batch_handler on_next_; // empty once it has been offered
+  commit_sender sender_;
+  exclusive_access access_;
+  dead_letter_hook hook_;
 
   row_cache rows_;
   std::deque<effects> finished_;
@@ -81,7 +87,7 @@ private:
   size_t committed_ = 0;
   size_t singly_until_ = 0; // earlier messages commit one by one
   size_t generation_ = 0;
-  int conflicts_ = 0; // in a row
+  bool is_in_handler_ = false;
   bool closed_ = false;
 };
 

@@ -4,7 +4,7 @@
 
 namespace queen::sdk {
 
-slot::slot(worker_context& worker, int index)
+slot::slot(worker_context& worker, size_t index)
   : worker_(worker), index_(index), link_(worker.core.open_channel()),
     alarm_([this] {
       try {
@@ -17,6 +17,8 @@ slot::slot(worker_context& worker, int index)
 
 void slot::set_current(std::shared_ptr<batch_run> batch) {
   std::lock_guard lock{mutex_};
+  auto change = (batch ? 1 : 0) - (current_ ? 1 : 0);
+  worker_.monitor.update([&](worker_health& health) { health.busy += change; });
   current_.swap(batch);
 }
 
@@ -28,22 +30,6 @@ std::shared_ptr<batch_run> slot::current() {
 void slot::abort() {
   if (auto batch = current())
     batch->abort(abort_reason::shutdown);
-}
-
-leased_batch slot::pop() {
-  auto request = batch_pop_request(worker_);
-  // An in-flight response holds a lease that must be released, so a stop waits
-  // briefly for it before closing the connection.
-  request.stop = &worker_.stopping;
-  request.grace = std::chrono::seconds{1};
-  auto response = worker_.send(link_, std::move(request),
-                               [this](auto&) { return !worker_.stopping; });
-  if (is_transient(response) || response.status == 204)
-    return {};
-  auto body = body_of(response);
-  if (!body["messages"].is_array())
-    throw error_of(response);
-  return read_batch(worker_, body);
 }
 
 /// Acks name messages by transaction id. A broker before 0.8.0 may repeat an id
@@ -66,40 +52,68 @@ bool slot::accept(const std::vector<message>& messages) {
   return false;
 }
 
+bool slot::admit_suspect(const message& first) {
+  if (!first.after_expiry || worker_.source_traits().delivery_limit == 0)
+    return true;
+  auto gate = std::make_unique<suspect_gate>();
+  if (gate->is_held()) {
+    next_gate_ = std::move(gate);
+    return true;
+  }
+  // It must not wait under its lease, where a crash would count against it.
+  auto request = hand_back_request(first, std::chrono::seconds{1});
+  request.stop = &worker_.aborting;
+  worker_.send(link_, std::move(request),
+               [this](auto&) { return !worker_.stopping; });
+  return false;
+}
+
 void slot::enqueue(leased_batch batch) {
-  if (batch.messages.empty() || !accept(batch.messages))
+  if (batch.messages.empty())
     return;
-  const bool has_steps = batch.messages.front().retry_count.has_value();
-  worker_.broker_has_steps = has_steps;
+  if (!accept(batch.messages) || !admit_suspect(batch.messages.front()))
+    return;
   next_batch_handler on_next;
   // `before_pop` must be able to hold back every pop.
-  if (has_steps && !worker_.options.before_pop)
+  if (worker_.broker_has_steps && !worker_.options.before_pop)
     on_next = [this](leased_batch next) { enqueue(std::move(next)); };
-  next_ = std::make_shared<batch_run>(worker_, link_, alarm_, std::move(batch),
-                                      std::move(on_next));
+  next_ = std::make_shared<batch_run>(worker_, link_, index_, alarm_,
+                                      std::move(batch), std::move(on_next));
+}
+
+void slot::run_next() {
+  auto batch = std::exchange(next_, nullptr);
+  auto gate = std::exchange(next_gate_, nullptr);
+  if (gate)
+    gate->await_isolation([this] { return worker_.stopping.load(); });
+  set_current(batch);
+  batch->run();
+  set_current(nullptr);
 }
 
 void slot::run() {
   try {
     // After a stop, running a leased batch hands it back.
     while (next_ || !worker_.stopping) {
-      if (auto batch = std::exchange(next_, nullptr)) {
-        set_current(batch);
-        batch->run();
-        set_current(nullptr);
+      if (next_) {
+        run_next();
         continue;
       }
+      worker_.pacer.enter(index_, slot_pacer::phase::waiting);
       if (worker_.options.before_pop)
-        worker_.options.before_pop(index_, worker_.stop.get_token());
+        worker_.options.before_pop(static_cast<int>(index_),
+                                   worker_.stop.get_token());
       if (worker_.stop.stop_requested())
         break;
-      enqueue(pop());
+      enqueue(pop_batch(worker_, link_, index_));
     }
   } catch (...) {
     next_.reset();
+    next_gate_.reset();
     set_current(nullptr);
     worker_.fail(std::current_exception());
   }
+  worker_.pacer.enter(index_, slot_pacer::phase::waiting);
 }
 
 } // namespace queen::sdk

@@ -1,15 +1,16 @@
-// One unit of a worker's concurrency: a thread and a connection that pop one
+// One unit of a worker's concurrency: a thread and a connection that run one
 // partition at a time.
 
 #pragma once
 
 #include "net/client/sdk/batch_run.hpp"
+#include "net/client/sdk/suspect_gate.hpp"
 
 namespace queen::sdk {
 
 class slot {
 public:
-  slot(worker_context& worker, int index);
+  slot(worker_context& worker, size_t index);
 
   /// Until the worker stops.
   void run();
@@ -17,18 +18,23 @@ public:
   void abort();
 
 private:
-  leased_batch pop();
+  void run_next();
   /// Starts renewing the batch's lease, and makes it the next to run.
   void enqueue(leased_batch batch);
   /// Whether every ack in the batch can name its message.
   bool accept(const std::vector<message>& messages);
+  /// Takes the gate if the batch may crash the process. Returns false if it has
+  /// handed the batch back instead.
+  bool admit_suspect(const message& first);
   void set_current(std::shared_ptr<batch_run> batch);
   std::shared_ptr<batch_run> current();
 
   worker_context& worker_;
-  int index_;
+  size_t index_;
   channel link_;
-  std::shared_ptr<batch_run> next_; // only the slot's thread uses it
+  // A commit sets these, under the lock of the current batch.
+  std::shared_ptr<batch_run> next_;
+  std::unique_ptr<suspect_gate> next_gate_; // held if `next_` is a suspect
   std::mutex mutex_;
   std::shared_ptr<batch_run> current_;
   alarm alarm_; // last: its thread uses the members above

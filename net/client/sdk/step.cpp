@@ -1,6 +1,6 @@
 // The methods of `step`: each stages something in the call's `effects`.
 
-#include "net/client/sdk/batch_run.hpp"
+#include "net/client/sdk/step_context.hpp"
 
 #include <fmt/format.h>
 
@@ -9,9 +9,9 @@ namespace queen::sdk {
 namespace {
 
 const state_options& state_options_of(const step_context& context) {
-  if (!context.options.state)
+  if (!context.worker.options.state)
     throw std::logic_error("the worker has no state option");
-  return *context.options.state;
+  return *context.worker.options.state;
 }
 
 /// The same row in every SDK. The group is encoded as by JavaScript's
@@ -22,16 +22,43 @@ row_id once_marker(std::string_view group, const std::string& key) {
     encoded += std::string_view{"!'()*"}.find(byte) == group.npos
                  ? http::percent_encode({&byte, 1})
                  : std::string(1, byte);
-  return {"queen-once", encoded + "/" + key};
+  return {once_namespace, encoded + "/" + key};
 }
 
-/// Outputs continue the input's W3C trace, unless they start their own.
+/// Outputs continue the input's W3C trace, unless they start their own. Headers
+/// that would exceed the broker's default limits are left out.
 void propagate_trace(const message& input, header_map& headers) {
+  constexpr size_t headers_max = 64;
+  constexpr size_t bytes_max = 8192;
   if (headers.contains("traceparent"))
     return;
-  for (auto name : {"traceparent", "tracestate", "baggage"})
-    if (auto header = input.headers.find(name); header != input.headers.end())
-      headers.insert(*header);
+  size_t bytes = 0;
+  for (auto& [name, value] : headers)
+    bytes += name.size() + value.size();
+  for (auto name : {"traceparent", "tracestate", "baggage"}) {
+    auto header = input.headers.find(name);
+    if (header == input.headers.end() || headers.contains(name))
+      continue;
+    bytes += header->first.size() + header->second.size();
+    if (bytes > bytes_max || headers.size() >= headers_max)
+      return;
+    headers.insert(*header);
+  }
+}
+
+/// The default partition of a step's outputs. It omits the suffix that an
+/// unordered queue adds, which would grow along a chain of jobs.
+std::string output_partition(const step_context& context) {
+  auto& input = context.input;
+  auto& name = input.partition;
+  if (name.find('/') == name.npos ||
+      !context.worker.source_traits().is_unordered)
+    return name;
+  // A replayed dead letter has a new id, but may be in its first partition.
+  for (auto id : {&input.transaction_id, &input.original_transaction_id})
+    if (name.ends_with("/" + *id))
+      return name.substr(0, name.size() - id->size() - 1);
+  return name.substr(0, name.rfind('/'));
 }
 
 } // namespace
@@ -56,7 +83,7 @@ void step::push(const queue& target, new_message output) {
       "a step's push takes no transaction id, because a duplicate would roll "
       "back the whole step");
   if (output.partition.empty())
-    output.partition = context_.batch.output_partition(context_.input);
+    output.partition = output_partition(context_);
   propagate_trace(context_.input, output.headers);
   context_.staged.verbatim.push(target, output);
 }
@@ -66,8 +93,9 @@ void step::schedule(const queue& target, timer entry) {
   if (target.schema)
     target.schema(entry.data);
   if (entry.partition.empty())
-    entry.partition = context_.batch.output_partition(context_.input);
+    entry.partition = output_partition(context_);
   propagate_trace(context_.input, entry.headers);
+  context_.staged.verbatim.define(target);
   timer_id id{target.name, entry.key};
   context_.staged.write_timer(id, {std::move(entry)});
 }
@@ -85,7 +113,7 @@ std::optional<std::string> step::get(const std::string& ns,
   if (is_written && !std::holds_alternative<incr_row>(write->second))
     return value_after({}, write->second);
   if (!staged.reads.contains(row))
-    staged.reads.emplace(row, context_.batch.read(row, context_.generation));
+    staged.reads.emplace(row, context_.read(row));
   auto& seen = staged.reads.at(row);
   return is_written ? value_after(seen, write->second) : seen;
 }
@@ -106,7 +134,7 @@ void step::incr(const std::string& ns, const std::string& key, int64_t delta,
 }
 
 bool step::once(const std::string& key, expiry lifetime) {
-  auto marker = once_marker(context_.options.group, key);
+  auto marker = once_marker(context_.worker.options.group, key);
   if (context_.staged.writes.contains(marker))
     return true; // this step has marked it
   if (get(marker.first, marker.second)) {
@@ -131,15 +159,15 @@ void step::include(const transaction& operations) {
 }
 
 std::string step::key() const {
-  return context_.options.group + ":" + context_.input.original_id;
+  return context_.worker.options.group + ":" + context_.input.original_id;
 }
 
 std::stop_token step::stop_token() const {
-  return context_.batch.stop_token();
+  return context_.cancel.token();
 }
 
 abort_reason step::why_aborted() const {
-  return context_.batch.why_aborted();
+  return context_.cancel.reason();
 }
 
 void step::outside(const std::function<void()>& action) {

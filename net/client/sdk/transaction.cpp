@@ -24,7 +24,7 @@ transaction& transaction::ack(const message& input,
 }
 
 transaction& transaction::push(const queue& target, const new_message& output) {
-  return add(pushes_, push_item(target, output));
+  return add(pushes_, push_item(target, output)).define(target);
 }
 
 transaction& transaction::put(const std::string& ns, const std::string& key,
@@ -72,11 +72,12 @@ transaction& transaction::guard(const permit& lock) {
 }
 
 transaction& transaction::schedule(const queue& target, const timer& entry) {
-  return add(timers_, timer_operation("schedule", target, entry));
+  return add(timers_, timer_operation("schedule", target, entry))
+    .define(target);
 }
 
 transaction& transaction::ensure(const queue& target, const timer& entry) {
-  return add(timers_, timer_operation("ensure", target, entry));
+  return add(timers_, timer_operation("ensure", target, entry)).define(target);
 }
 
 transaction& transaction::cancel(const queue& target, const std::string& key) {
@@ -85,6 +86,17 @@ transaction& transaction::cancel(const queue& target, const std::string& key) {
                         .text("queue", target.name)
                         .text("timerKey", key)
                         .finish());
+}
+
+transaction& transaction::strict() {
+  is_strict_ = true;
+  return *this;
+}
+
+transaction& transaction::define(const queue& target) {
+  if (auto options = options_json(target.options); options != "{}")
+    definitions_.emplace(target.name, std::move(options));
+  return *this;
 }
 
 transaction& transaction::push_json(std::string_view item) {
@@ -104,6 +116,8 @@ transaction& transaction::append(const transaction& other) {
                     &transaction::kv_, &transaction::timers_})
     for (size_t i = 0, count = (other.*list).size(); i < count; ++i)
       add(this->*list, (other.*list)[i]);
+  definitions_.insert(other.definitions_.begin(), other.definitions_.end());
+  is_strict_ = is_strict_ || other.is_strict_;
   return *this;
 }
 
@@ -113,8 +127,9 @@ std::string transaction::body() const {
     operations +=
       fmt::format(R"({}{{"type":"push","items":[{}]}})",
                   acks_.empty() ? "" : ",", fmt::join(pushes_, ","));
-  return fmt::format(R"({{"operations":[{}],"kv":[{}],"timers":[{}]}})",
-                     operations, fmt::join(kv_, ","), fmt::join(timers_, ","));
+  return fmt::format(R"({{"operations":[{}],"kv":[{}],"timers":[{}]{}}})",
+                     operations, fmt::join(kv_, ","), fmt::join(timers_, ","),
+                     is_strict_ ? R"(,"strict":true)" : "");
 }
 
 } // namespace queen::sdk

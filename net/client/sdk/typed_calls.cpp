@@ -8,10 +8,6 @@ namespace queen::sdk {
 
 namespace {
 
-http::request single_operation(const char* path, const std::string& operation) {
-  return {"POST", path, "{\"operations\":[" + operation + "]}"};
-}
-
 kv_entry read_kv_entry(json_view row) {
   return {row["key"].string(), std::string{row["value"].text()},
           row["version"].integer().value_or(0)};
@@ -19,7 +15,8 @@ kv_entry read_kv_entry(json_view row) {
 
 std::vector<kv_entry> read_kv_rows(client_core& core,
                                    const object_builder& operation) {
-  auto response = core.read(single_operation("/api/v1/kv", operation.finish()));
+  auto response =
+    core.read(operations_request("/api/v1/kv", operation.finish()));
   std::vector<kv_entry> rows;
   for (auto row : only_result(response)["rows"].elements())
     rows.push_back(read_kv_entry(row));
@@ -28,11 +25,36 @@ std::vector<kv_entry> read_kv_rows(client_core& core,
 
 kv_result write_kv_row(client_core& core, const object_builder& operation) {
   auto response =
-    core.write(single_operation("/api/v1/kv", operation.finish()));
+    core.write(operations_request("/api/v1/kv", operation.finish()));
   auto result = only_result(response);
   auto row = read_kv_entry(result);
   return {result["applied"].is_true(), result["reason"].string(), row.value,
           row.version};
+}
+
+std::string write_timer(client_core& core, std::string_view op,
+                        const queue& target, const timer& entry) {
+  auto request =
+    operations_request("/api/v1/timers", timer_operation(op, target, entry));
+  core.create_if_absent(target);
+  auto response = core.write(std::move(request));
+  return only_result(response)["deliverAt"].string();
+}
+
+std::vector<kv_entry> list_namespace(client_core& core, const std::string& ns,
+                                     const std::string& after, int limit) {
+  auto response = core.read({.method = "POST",
+                             .target = "/api/v1/resources/kv/list",
+                             .body = object_builder{}
+                                       .text("namespace", ns)
+                                       .optional_text("after", after)
+                                       .number("limit", limit)
+                                       .finish(),
+                             .expected_member = "rows"});
+  std::vector<kv_entry> rows;
+  for (auto row : body_of(response)["rows"].elements())
+    rows.push_back(read_kv_entry(row));
+  return rows;
 }
 
 /// Sends a lock operation; `outcome` is the member that says whether it won.
@@ -41,7 +63,7 @@ std::optional<permit> change_permit(client_core& core, permit lock,
                                     std::string_view outcome) {
   operation.text("name", lock.name);
   auto response =
-    core.write(single_operation("/api/v1/locks", operation.finish()));
+    core.write(operations_request("/api/v1/locks", operation.finish()));
   auto result = only_result(response);
   if (!result[outcome].is_true())
     return std::nullopt;
@@ -59,11 +81,13 @@ void client::configure(const queue& definition) const {
   auto response =
     core_->write({"POST", "/api/v1/configure", configure_body(definition)});
   core_->log_warnings(body_of(response));
+  core_->definitions().remember(definition.name);
 }
 
 bool client::delete_queue(const std::string& name) const {
   auto response =
     core_->write({"DELETE", http::path({"/api/v1/resources/queues/", name})});
+  core_->definitions().forget(name);
   return body_of(response)["existed"].is_true();
 }
 
@@ -71,7 +95,7 @@ std::optional<queue_description>
 client::describe(const std::string& name) const {
   auto response =
     core_->read({"GET", http::path({"/api/v1/resources/queues/", name})});
-  if (response.status == 404)
+  if (is_rejection(response, 404))
     return std::nullopt;
   auto body = body_of(response);
   auto totals = body["totals"];
@@ -99,28 +123,7 @@ std::vector<waiting_partition> client::explain(const std::string& queue_name,
 
 std::vector<push_result>
 client::push(const queue& target, const std::vector<new_message>& items) const {
-  std::vector<std::string> encoded;
-  for (auto& item : items)
-    encoded.push_back(push_item(target, item));
-  auto response =
-    core_->write({"POST", "/api/v1/push",
-                  fmt::format(R"({{"items":[{}]}})", fmt::join(encoded, ","))});
-  std::vector<push_result> results;
-  for (auto result : body_of(response).elements()) {
-    auto status = result["status"].string();
-    if (status != "queued" && status != "duplicate")
-      throw error{
-        response.status, "push_rejected",
-        fmt::format(
-          "item {} was rejected, and other items may have been stored: {}",
-          results.size(), result["error"].string())};
-    results.push_back(
-      {result["message_id"].string(), result["transactionId"].string(),
-       result["offset"].integer().value_or(0), status == "duplicate"});
-  }
-  if (results.size() != items.size())
-    throw error_of(response);
-  return results;
+  return core_->pushes().push(target, items);
 }
 
 push_result client::push_one(const queue& target,
@@ -152,8 +155,8 @@ bool client::renew(const std::string& lease_id,
 commit_result client::commit(const transaction& operations) const {
   if (operations.empty())
     throw std::invalid_argument("the transaction is empty");
-  auto response =
-    core_->write({"POST", "/api/v1/transaction", operations.body()});
+  core_->create_if_absent(operations);
+  auto response = core_->write(transaction_request(operations.body()));
   auto body = body_of(response);
   bool committed = body["success"].is_true();
   if (!committed && body["reason"].string() != "kv_precondition")
@@ -184,6 +187,8 @@ std::vector<kv_entry> client::get_prefix(const std::string& ns,
                                          const std::string& prefix,
                                          const std::string& after,
                                          int limit) const {
+  if (prefix.empty())
+    return list_namespace(*core_, ns, after, limit);
   return read_kv_rows(*core_, object_builder{}
                                 .text("op", "getPrefix")
                                 .text("ns", ns)
@@ -218,9 +223,11 @@ kv_result client::incr(const std::string& ns, const std::string& key,
 }
 
 std::string client::schedule(const queue& target, const timer& entry) const {
-  auto response = core_->write(single_operation(
-    "/api/v1/timers", timer_operation("schedule", target, entry)));
-  return only_result(response)["deliverAt"].string();
+  return write_timer(*core_, "schedule", target, entry);
+}
+
+std::string client::ensure(const queue& target, const timer& entry) const {
+  return write_timer(*core_, "ensure", target, entry);
 }
 
 bool client::cancel(const queue& target, const std::string& key) const {
@@ -285,13 +292,14 @@ bool client::replay(const std::string& dead_letter_id) const {
   auto response = core_->write(
     {"POST", http::path({"/api/v1/dlq/", dead_letter_id, "/replay"}),
      R"({"deliverTo":"group"})"});
-  return response.status != 404 &&
+  return !is_rejection(response, 404) &&
          body_of(response)["result"].string() == "moved";
 }
 
 std::string client::call(const std::string& method, const std::string& target,
                          const std::string& body) const {
   http::request request{method, target, body};
+  request.accepts_text = true;
   bool only_reads = method == "GET" && !target.starts_with("/api/v1/pop");
   auto response = only_reads ? core_->read(request) : core_->write(request);
   if (!response.good())

@@ -121,8 +121,7 @@ std::string timer_operation(std::string_view op, const queue& target,
     .finish();
 }
 
-std::string configure_body(const queue& definition) {
-  auto& given = definition.options;
+std::string options_json(const queue_options& given) {
   object_builder options;
   options.count("leaseTime", given.lease_time)
     .number("retryLimit", given.retry_limit)
@@ -143,9 +142,13 @@ std::string configure_body(const queue& definition) {
   }
   for (auto& [name, value] : given.other)
     options.json(name, checked_json(value));
+  return options.finish();
+}
+
+std::string configure_body(const queue& definition) {
   return object_builder{}
     .text("queue", definition.name)
-    .json("options", options.finish())
+    .json("options", options_json(definition.options))
     .finish();
 }
 
@@ -172,13 +175,69 @@ http::request pop_request(const std::string& queue_name,
     target.add("wait", "true").add("timeout", options.wait.count());
   http::request request{"GET", target};
   request.patience += options.wait;
+  request.expected_member = "messages";
   return request;
 }
 
 http::request renew_request(const std::string& lease_id,
                             std::chrono::seconds length) {
-  return {"POST", http::path({"/api/v1/lease/", lease_id, "/extend"}),
-          object_builder{}.number("seconds", length.count()).finish()};
+  return {.method = "POST",
+          .target = http::path({"/api/v1/lease/", lease_id, "/extend"}),
+          .body = object_builder{}.number("seconds", length.count()).finish(),
+          .expected_member = "success"};
+}
+
+http::request operations_request(const char* path,
+                                 std::string_view operations) {
+  return {.method = "POST",
+          .target = path,
+          .body = fmt::format(R"({{"operations":[{}]}})", operations),
+          .expected_member = "results"};
+}
+
+http::request transaction_request(std::string body) {
+  return {.method = "POST",
+          .target = "/api/v1/transaction",
+          .body = std::move(body),
+          .expected_member = "success"};
+}
+
+static bool is_error_code(json_view value) {
+  auto code = value.string();
+  return value.text().starts_with('"') && !code.empty() &&
+         code.find_first_not_of("abcdefghijklmnopqrstuvwxyz_") == code.npos;
+}
+
+bool is_foreign(const http::request& request, const http::response& response) {
+  if (response.status == 0 || response.status == 204 ||
+      (response.good() && request.accepts_text))
+    return false;
+  if (!http::is_json(response.body))
+    return true;
+  json_view body{response.body};
+  // Before 0.8.0, KV and timer errors have only a `reason`.
+  if (!response.good())
+    return !is_error_code(body["code"]) && !is_error_code(body["reason"]);
+  return request.expected_member.empty()
+           ? !body.is_object() && !body.is_array()
+           : body[request.expected_member].is_absent();
+}
+
+bool is_transient(const http::response& response) {
+  // A request that is too large for a proxy stays so.
+  return response.status == 0 || response.status == 408 ||
+         response.status == 429 || response.status >= 500 ||
+         (response.is_foreign && response.status != 413);
+}
+
+bool has_unknown_outcome(const http::response& response) {
+  return is_transient(response) &&
+         response.how != http::attempt::end::not_sent &&
+         response.status != 429 && response.status != 507;
+}
+
+bool is_rejection(const http::response& response, int status) {
+  return response.status == status && !response.is_foreign;
 }
 
 error error_of(const http::response& response) {
@@ -192,15 +251,23 @@ error error_of(const http::response& response) {
   auto text = first_of("detail", "error");
   if (text.empty())
     text = "unexpected response with status " + std::to_string(response.status);
+  if (auto cause = body["kvReason"].string(); !cause.empty())
+    text += " (" + cause + ")";
   return {response.status, first_of("reason", "code"), text};
 }
 
+bool rejects_format(const http::response& response) {
+  return is_rejection(response, 409) &&
+         error_of(response).code() == "cluster_version";
+}
+
 bool is_queue_full(const http::response& response) {
-  return response.status == 429 && error_of(response).code() == "queue_full";
+  return is_rejection(response, 429) &&
+         error_of(response).code() == "queue_full";
 }
 
 json_view body_of(const http::response& response) {
-  if (!response.good() || !http::is_json(response.body))
+  if (!response.good() || response.is_foreign || response.body.empty())
     throw error_of(response);
   return json_view{response.body};
 }
@@ -238,6 +305,8 @@ static message read_message(json_view object) {
       input.delivery_attempt = value.integer().value_or(1);
     else if (name == "retryCount")
       input.retry_count = value.integer();
+    else if (name == "afterExpiry")
+      input.after_expiry = value.is_true();
     else if (name == "replayOf")
       replay_of = value;
     else if (name == "headers")

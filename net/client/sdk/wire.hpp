@@ -47,6 +47,8 @@ object_builder ack_fields(const message& input, const ack_options& options);
 std::string push_item(const queue& target, const new_message& output);
 std::string timer_operation(std::string_view op, const queue& target,
                             const timer& entry);
+/// The options that are set, as a JSON object.
+std::string options_json(const queue_options& given);
 std::string configure_body(const queue& definition);
 /// The pop parameter that takes `from`, which is a mode or a time.
 const char* start_parameter(const std::string& from);
@@ -54,12 +56,25 @@ http::request pop_request(const std::string& queue_name,
                           const pop_options& options);
 http::request renew_request(const std::string& lease_id,
                             std::chrono::seconds length);
+/// For KV, timers and locks. `operations` are JSON objects separated by commas.
+http::request operations_request(const char* path, std::string_view operations);
+http::request transaction_request(std::string body);
 
+/// Whether something in front of the broker has responded in its place.
+bool is_foreign(const http::request& request, const http::response& response);
+/// Whether the request was rejected temporarily, or met an outage.
+bool is_transient(const http::response& response);
+/// Whether the request may or may not have taken effect.
+bool has_unknown_outcome(const http::response& response);
+/// Whether the broker itself has responded with this status.
+bool is_rejection(const http::response& response, int status);
+/// Whether the request needs a higher format level than the cluster's.
+bool rejects_format(const http::response& response);
 /// Converts a non-2xx response or a rollback to an error.
 error error_of(const http::response& response);
 /// Whether the request wrote nothing because a queue is at its size limit.
 bool is_queue_full(const http::response& response);
-/// A view of the body. Throws `error` unless the response is a 2xx with JSON.
+/// A view of the body. Throws `error` unless the response is the broker's 2xx.
 json_view body_of(const http::response& response);
 json_view body_of(http::response&&) = delete;
 /// The only element of `results`; throws `error` if there is none.

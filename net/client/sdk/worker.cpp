@@ -37,9 +37,16 @@ void prepare_queue(worker_context& worker) {
     return;
   auto description = body_of(response);
   worker.core.log_warnings(description);
+  worker.core.definitions().remember(name);
   auto options = description["options"];
   worker.set_initial_traits(read_queue_traits(options));
-  if (options["deliveryLimit"].integer() == 0)
+  if (options["deliveryLimit"].integer() > 0 &&
+      worker.options.retry == retry_policy::forever)
+    worker.core.log(name +
+                    " has a deliveryLimit, so a message that crashes the "
+                    "worker is dead-lettered despite retry_policy::forever");
+  if (options["deliveryLimit"].integer() == 0 &&
+      worker.options.retry != retry_policy::forever)
     worker.core.log(name + " has no deliveryLimit, so a message that crashes "
                            "the worker is redelivered forever");
   if (!options["deadLetterQueue"].is_true() &&
@@ -53,8 +60,9 @@ void run_slots(worker_context& worker) {
   std::vector<std::future<void>> threads;
   try {
     for (int i = 0; i < worker.options.concurrency; ++i)
-      threads.push_back(std::async(std::launch::async, &slot::run,
-                                   &slots.emplace_back(worker, i)));
+      threads.push_back(
+        std::async(std::launch::async, &slot::run,
+                   &slots.emplace_back(worker, static_cast<size_t>(i))));
   } catch (...) {
     worker.fail(std::current_exception());
   }
@@ -74,7 +82,8 @@ void run_slots(worker_context& worker) {
 worker::worker(const client& broker, queue source, worker_options options,
                handler handle)
   : core_(broker.core_), source_(std::move(source)),
-    options_(std::move(options)), handle_(std::move(handle)) {
+    options_(std::move(options)), handle_(std::move(handle)),
+    monitor_(std::make_shared<worker_monitor>()) {
   constexpr milliseconds duration_max = std::chrono::hours{365 * 24};
   auto in_range = [&](milliseconds length) {
     return length.count() >= 0 && length <= duration_max;
@@ -109,7 +118,7 @@ worker::worker(const client& broker, queue source, worker_options options,
 }
 
 void worker::run(std::stop_token token) {
-  worker_context context{*core_, source_, options_, handle_, stop_};
+  worker_context context{*core_, source_, options_, handle_, stop_, *monitor_};
   std::stop_callback on_stop{stop_.get_token(), [&] { context.begin_stop(); }};
   std::stop_callback on_caller_stop{std::move(token), [this] { stop(); }};
   std::optional<signal_watch> signals;
@@ -125,8 +134,18 @@ void worker::run(std::stop_token token) {
     }};
   }
   prepare_queue(context);
+  monitor_->update([](worker_health& health) {
+    health.state = std::max(health.state, worker_health::phase::running);
+  });
   run_slots(context);
+  monitor_->update([](worker_health& health) {
+    health.state = worker_health::phase::stopped;
+  });
   context.rethrow_failure();
+}
+
+worker_health worker::health() const {
+  return monitor_->snapshot(options_);
 }
 
 } // namespace queen::sdk

@@ -1,28 +1,33 @@
 #include "net/client/sdk/worker_context.hpp"
 
+#include "net/client/sdk/error_text.hpp"
+
 #include <fmt/format.h>
 
 #include <array>
-#include <charconv>
 #include <utility>
 
 namespace queen::sdk {
 
-queue_traits read_queue_traits(json_view options) {
-  bool is_unordered = options["unordered"].is_true();
-  auto factor_text = options["retryBackoff"].text();
-  double factor = 1;
-  std::from_chars(factor_text.data(), factor_text.data() + factor_text.size(),
-                  factor);
-  return {is_unordered,
-          options["retryDelay"].integer() > 0 && (is_unordered || factor > 1)};
+static void count_event(worker_health& health, worker_event::kind type) {
+  using kind = worker_event::kind;
+  health.committed += type == kind::committed ? 1 : 0;
+  health.retried += type == kind::retried ? 1 : 0;
+  health.dead_lettered += type == kind::dead_lettered ? 1 : 0;
+  health.leases_lost += type == kind::lease_lost ? 1 : 0;
 }
 
 void worker_context::emit(const worker_event& event) const {
   constexpr std::array names{"committed", "retried", "dead-lettered",
                              "lease lost", "connection"};
-  if (options.on_event)
-    return options.on_event(event);
+  monitor.update(
+    [&](worker_health& health) { count_event(health, event.type); });
+  try {
+    if (options.on_event)
+      return options.on_event(event);
+  } catch (...) {
+    return core.log("on_event failed: " + describe_exception());
+  }
   if (event.type == worker_event::kind::committed)
     return;
   auto subject = event.input
@@ -34,24 +39,57 @@ void worker_context::emit(const worker_event& event) const {
                        event.detail));
 }
 
+void worker_context::set_outage(bool is_down, const std::string& detail) {
+  if (in_outage_.exchange(is_down) == is_down)
+    return;
+  monitor.update(
+    [this](worker_health& health) { health.connected = !in_outage_; });
+  emit({.type = worker_event::kind::connection, .detail = detail});
+}
+
+void worker_context::report_full_queue(const message& input,
+                                       const http::response& response) const {
+  emit({.type = worker_event::kind::connection,
+        .input = &input,
+        .detail = fmt::format("{}; retrying", error_of(response).what()),
+        .is_queue_full = true});
+}
+
 http::response worker_context::send(channel& link, http::request request,
                                     const retry_condition& should_retry) {
-  auto report = [this](std::string detail) {
-    emit({.type = worker_event::kind::connection, .detail = std::move(detail)});
-  };
-  bool reported_full_queue = false;
+  core.apply_attempt_timeout(request);
   auto response =
     link.send(std::move(request), [&](const http::response& failed) {
-      bool retries = should_retry(failed);
-      if (is_queue_full(failed)
-            ? retries && !std::exchange(reported_full_queue, true)
-            : !in_outage_.exchange(true))
-        report(fmt::format("{}; retrying", error_of(failed).what()));
-      return retries;
+      if (!is_queue_full(failed))
+        set_outage(true, fmt::format("{}; retrying", error_of(failed).what()));
+      return should_retry(failed);
     });
-  if (!is_transient(response) && in_outage_.exchange(false))
-    report("the broker is reachable again");
+  if (!is_transient(response) && in_outage_)
+    set_outage(false, "the broker is reachable again");
   return response;
+}
+
+void worker_context::suspend_strict() {
+  strict_from_ = steady::now() + std::chrono::minutes{1};
+}
+
+void worker_context::suspend_steps() {
+  steps_from_ = steady::now() + std::chrono::minutes{1};
+  broker_has_steps = false;
+}
+
+void worker_context::record_delivery(const message& input) {
+  // `retryCount` came with steps, but a node that is held at an older format
+  // level may send it too.
+  broker_has_steps = input.retry_count && steady::now() >= steps_from_.load();
+  has_received = true;
+}
+
+void worker_context::disable_claims() {
+  if (use_claims.exchange(false))
+    core.log(
+      "the token does not cover the KV namespace queen-claims, so a step "
+      "on a contended key can be overtaken by other processes");
 }
 
 void worker_context::set_initial_traits(queue_traits initial) {
@@ -60,23 +98,41 @@ void worker_context::set_initial_traits(queue_traits initial) {
   traits_are_final_ = initial.is_unordered;
 }
 
-queue_traits worker_context::source_traits() {
-  std::lock_guard lock{traits_mutex_};
-  if (traits_are_final_)
-    return traits_;
+void worker_context::load_traits() {
   http::request request{"GET",
                         http::path({"/api/v1/resources/queues/", source.name})};
   request.stop = &aborting;
+  request.expected_member = "options";
   auto response = core.read(std::move(request));
-  if (response.good() && http::is_json(response.body))
+  if (response.good() && !is_transient(response))
     traits_ = read_queue_traits(json_view{response.body}["options"]);
-  traits_are_final_ = !is_transient(response);
+  traits_are_final_ = traits_are_final_ || !is_transient(response);
+  traits_loaded_at_ = steady::now();
+}
+
+queue_traits worker_context::source_traits() {
+  std::lock_guard lock{traits_mutex_};
+  if (!traits_are_final_)
+    load_traits();
   return traits_;
+}
+
+failure_policy worker_context::failures() {
+  std::lock_guard lock{traits_mutex_};
+  // The hook must run for exactly the failure that exhausts the current limit.
+  if (!traits_are_final_ ||
+      (options.on_dead_letter &&
+       steady::now() > traits_loaded_at_ + std::chrono::seconds{1}))
+    load_traits();
+  return {options, traits_};
 }
 
 void worker_context::begin_stop() {
   const std::lock_guard lock{mutex_};
   stopping = true;
+  monitor.update([](worker_health& health) {
+    health.state = std::max(health.state, worker_health::phase::stopping);
+  });
   stop_begun_.notify_all();
 }
 

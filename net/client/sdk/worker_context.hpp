@@ -3,38 +3,33 @@
 #pragma once
 
 #include "net/client/sdk/client_core.hpp"
-
-#include "net/client/include/queen/worker.hpp"
+#include "net/client/sdk/failure_policy.hpp"
+#include "net/client/sdk/slot_pacer.hpp"
+#include "net/client/sdk/worker_monitor.hpp"
 
 #include <condition_variable>
 
 namespace queen::sdk {
 
-/// The options of the source queue that change how a worker behaves.
-struct queue_traits {
-  bool is_unordered = false;
-  /// Whether the queue has retry delays that a worker need not replace.
-  bool has_backoff = false;
-};
-
-/// `options` is the member of that name in a queue's description.
-queue_traits read_queue_traits(json_view options);
+struct pop_call;
+struct read_call;
+struct step_call;
 
 class worker_context {
 public:
-  using retry_condition = std::function<bool(const http::response&)>;
-
   worker_context(client_core& shared, const queue& input_queue,
                  const worker_options& settings, const handler& callback,
-                 std::stop_source stopper)
+                 std::stop_source stopper, worker_monitor& status)
     : core(shared), source(input_queue), options(settings), handle(callback),
-      stop(std::move(stopper)), batch(settings.batch) {}
+      stop(std::move(stopper)), monitor(status), batch(settings.batch),
+      pacer(static_cast<size_t>(settings.concurrency)) {}
 
   client_core& core;
   const queue& source;
   const worker_options& options;
   const handler& handle;
   std::stop_source stop;
+  worker_monitor& monitor;
 
   /// Set by a stop: no new pops and no new handler calls.
   std::atomic<bool> stopping{false};
@@ -43,35 +38,61 @@ public:
   std::atomic<int> batch;
   /// Cleared when the broker turns out not to know the timer operation.
   std::atomic<bool> use_ensure{true};
-  /// Set once a message has a `retryCount`, which came with the same format
-  /// level as the steps route and the pop parameter `state`.
+  /// Cleared when the token turns out not to cover the namespace of claims.
+  std::atomic<bool> use_claims{true};
+  /// The steps route, and the pop parameters `state` and `perPartition`.
   std::atomic<bool> broker_has_steps{false};
+  std::atomic<bool> has_received{false};
+
+  slot_pacer pacer;
+  request_merger<pop_call> pops{1, std::chrono::hours{1}};
+  request_merger<read_call> reads{1};
+  request_merger<step_call> commits{1};
 
   /// Sets `stopping`, which ends `await_stop`.
   void begin_stop();
   void await_stop();
   void emit(const worker_event& event) const;
   /// Resends until the outcome is known or `should_retry` returns false, and
-  /// reports the start and the end of an outage, and a full queue, once.
+  /// reports the start and the end of an outage once.
   http::response send(channel& link, http::request request,
                       const retry_condition& should_retry);
+  void report_full_queue(const message& input,
+                         const http::response& response) const;
+  bool in_outage() const { return in_outage_; }
+  bool uses_strict() const { return steady::now() >= strict_from_.load(); }
+  /// Learns from a message whether the broker has steps.
+  void record_delivery(const message& input);
+  /// Both for a minute, after which the cluster may have been upgraded.
+  void suspend_strict();
+  void suspend_steps();
+  void disable_claims();
+
   /// Records the traits that the queue has when the worker starts.
   void set_initial_traits(queue_traits initial);
   /// Call it only after a delivery. The first call may ask the broker, because
   /// the queue may have been created or made unordered after the start.
   queue_traits source_traits();
+  failure_policy failures();
   /// Stops the worker; `run` throws the first such failure.
   void fail(std::exception_ptr failure);
   void rethrow_failure();
 
 private:
+  void set_outage(bool is_down, const std::string& detail);
+  /// Needs `traits_mutex_`.
+  void load_traits();
+
   std::atomic<bool> in_outage_{false};
+  std::atomic<steady::time_point> strict_from_{};
+  std::atomic<steady::time_point> steps_from_{};
   std::mutex mutex_;
   std::condition_variable stop_begun_;
   std::exception_ptr failure_;
   std::mutex traits_mutex_;
   queue_traits traits_;
   bool traits_are_final_ = false;
+  steady::time_point traits_loaded_at_;
 };
 
 } // namespace queen::sdk

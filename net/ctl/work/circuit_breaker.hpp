@@ -1,10 +1,10 @@
-// While an endpoint is unreachable, admits one probe at a time, at intervals
-// that grow from 1 to 30 seconds. Thread-safe.
+// Shares an `endpoint_health` among the slots, and blocks them while it admits
+// no attempt. Thread-safe.
 
 #pragma once
 
-#include <algorithm>
-#include <chrono>
+#include "net/ctl/work/endpoint_health.hpp"
+
 #include <condition_variable>
 #include <mutex>
 
@@ -12,63 +12,47 @@ namespace queen::ctl {
 
 class circuit_breaker {
 public:
-  enum class admission : uint8_t { normal, probe, denied };
+  using admission = endpoint_health::admission;
 
-  /// Blocks a slot before its pop, so that messages stay with the broker, where
-  /// other copies can take them. Only slot 0 fetches messages for probes.
+  /// Blocks a slot before its pop.
   void wait_for_turn(int slot, const std::stop_token& stop) {
     std::unique_lock lock{mutex_};
-    auto is_closed = [this] { return !open_; };
-    while (open_ && !stop.stop_requested()) {
-      if (slot != 0 || probing_)
-        changed_.wait(lock, stop,
-                      [&] { return !open_ || (slot == 0 && !probing_); });
-      else if (auto due = next_probe_; clock::now() < due)
-        changed_.wait_until(lock, stop, due, is_closed);
+    while (!stop.stop_requested()) {
+      auto turn = health_.next_turn(slot);
+      auto has_changed = [&] { return health_.next_turn(slot) != turn; };
+      if (!turn)
+        changed_.wait(lock, stop, has_changed);
+      else if (clock::now() < *turn)
+        changed_.wait_until(lock, stop, *turn, has_changed);
       else
         return;
     }
   }
 
-  admission admit() {
+  admission admit(const std::string& message_id) {
     std::lock_guard lock{mutex_};
-    if (!open_)
-      return admission::normal;
-    if (probing_ || clock::now() < next_probe_)
-      return admission::denied;
-    probing_ = true;
-    return admission::probe;
+    return health_.admit(message_id, clock::now());
   }
 
-  /// Records the outcome of an admitted attempt. Returns whether it opened the
-  /// breaker.
-  bool report(admission attempt, bool connected) {
+  /// `pause` holds back every slot.
+  endpoint_health::verdict report(const admission& attempt,
+                                  const std::string& message_id,
+                                  attempt_result result,
+                                  std::optional<std::chrono::seconds> pause) {
     std::lock_guard lock{mutex_};
-    bool is_probe = attempt == admission::probe;
-    probing_ = probing_ && !is_probe;
-    bool opens = !connected && !open_;
-    if (opens || (!connected && is_probe)) {
-      interval_ = opens ? interval_min : std::min(2 * interval_, interval_max);
-      next_probe_ = clock::now() + interval_;
-    }
-    // A slow request from before the outage says nothing about new connections.
-    if (opens || is_probe)
-      open_ = !connected;
+    auto now = clock::now();
+    if (pause)
+      health_.pause_until(now + *pause);
     changed_.notify_all();
-    return opens;
+    return health_.report(attempt, message_id, result, now);
   }
 
 private:
   using clock = std::chrono::steady_clock;
-  static constexpr std::chrono::seconds interval_min{1};
-  static constexpr std::chrono::seconds interval_max{30};
 
   std::mutex mutex_;
   std::condition_variable_any changed_;
-  bool open_ = false;
-  bool probing_ = false;
-  std::chrono::seconds interval_ = interval_min;
-  clock::time_point next_probe_;
+  endpoint_health health_;
 };
 
 } // namespace queen::ctl

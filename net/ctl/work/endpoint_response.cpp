@@ -10,12 +10,29 @@
 
 namespace queen::ctl {
 
-std::chrono::seconds parse_retry_after(const std::string& header,
-                                       int64_t now_s) {
-  constexpr int64_t default_s = 5;
+attempt_result classify_attempt(const client::response& response) {
+  if (response.was_interrupted)
+    return attempt_result::aborted;
+  if (response.how == client::attempt::end::not_sent)
+    return attempt_result::unreachable;
+  if (response.good())
+    return attempt_result::served;
+  if (response.status == 429 || response.status == 503)
+    return attempt_result::throttled;
+  bool is_broken = response.status == 0 && !response.timed_out;
+  return is_broken || response.status == 502 || response.status == 504
+           ? attempt_result::interrupted
+           : attempt_result::rejected;
+}
+
+std::optional<std::chrono::seconds>
+requested_pause(const client::response& response, int64_t now_s) {
   constexpr int64_t max_s = 3600;
-  auto delay_s = default_s;
-  if (!header.empty() && header.find_first_not_of("0123456789") == header.npos)
+  auto header = response.header("retry-after");
+  if (response.status < 400 || header.empty())
+    return std::nullopt;
+  std::optional<int64_t> delay_s;
+  if (header.find_first_not_of("0123456789") == header.npos)
     delay_s = client::json_view{header}.integer().value_or(max_s);
   // The three forms of RFC 9110, section 5.6.7.
   for (auto form :
@@ -24,23 +41,30 @@ std::chrono::seconds parse_retry_after(const std::string& header,
     if (auto end = ::strptime(header.c_str(), form, &date); end && *end == '\0')
       delay_s = ::timegm(&date) - now_s;
   }
-  return std::chrono::seconds{std::clamp<int64_t>(delay_s, 0, max_s)};
+  if (!delay_s)
+    return std::nullopt;
+  return std::chrono::seconds{std::clamp<int64_t>(*delay_s, 1, max_s)};
 }
 
-void throw_unless_success(const client::response& response, int64_t now_s) {
+void throw_unless_success(const client::response& response,
+                          const endpoint_health::verdict& verdict,
+                          std::optional<std::chrono::seconds> pause) {
   constexpr size_t quoted_bytes_max = 1024;
+  constexpr std::chrono::seconds throttle_default{5};
   if (response.good())
     return;
-  if (response.status == 0)
-    throw std::runtime_error(response.why);
-  auto reason = fmt::format("HTTP {}: {}", response.status,
-                            response.body.substr(0, quoted_bytes_max));
+  auto reason = response.status == 0
+                  ? response.why
+                  : fmt::format("HTTP {}: {}", response.status,
+                                response.body.substr(0, quoted_bytes_max));
   if (response.status == 422)
     throw sdk::non_retryable{reason};
-  if (response.status == 429 || response.status == 503)
-    throw sdk::retry_after{
-      parse_retry_after(response.header("retry-after"), now_s), reason};
-  throw std::runtime_error(reason);
+  auto result = classify_attempt(response);
+  if (result == attempt_result::rejected || verdict.spends_retry)
+    throw std::runtime_error(reason);
+  if (result == attempt_result::throttled)
+    throw sdk::retry_after{pause.value_or(throttle_default), reason};
+  throw sdk::retry_after{pause ? *pause : verdict.delay, reason};
 }
 
 endpoint_step parse_endpoint_step(const client::response& response,

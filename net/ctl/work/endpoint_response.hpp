@@ -3,6 +3,7 @@
 #pragma once
 
 #include "net/client/connection.hpp"
+#include "net/ctl/work/endpoint_health.hpp"
 
 #include "net/client/include/queen/worker.hpp"
 
@@ -10,14 +11,18 @@ namespace queen::ctl {
 
 constexpr uint64_t step_body_bytes_max = 16U << 20U;
 
-/// Accepts seconds or an HTTP date. Defaults to five seconds and is capped at
-/// one hour.
-std::chrono::seconds parse_retry_after(const std::string& header,
-                                       int64_t now_s);
+attempt_result classify_attempt(const client::response& response);
+
+/// The pause that a failure's `Retry-After` asks for, in seconds or as an HTTP
+/// date, limited to between one second and one hour.
+std::optional<std::chrono::seconds>
+requested_pause(const client::response& response, int64_t now_s);
 
 /// Returns for a 2xx. Otherwise throws the exception that selects the worker's
-/// ack. The request must have been sent.
-void throw_unless_success(const client::response& response, int64_t now_s);
+/// ack.
+void throw_unless_success(const client::response& response,
+                          const endpoint_health::verdict& verdict,
+                          std::optional<std::chrono::seconds> pause);
 
 struct endpoint_step {
   sdk::transaction operations;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <openssl/hmac.h>
 
+#include <algorithm>
 #include <array>
 #include <sstream>
 
@@ -30,6 +31,33 @@ std::string webhook_signature(const std::string& key, const std::string& text) {
     throw std::runtime_error("cannot compute an HMAC");
   return "v1," + client::encode_base64(
                    {reinterpret_cast<const char*>(digest.data()), length});
+}
+
+bool is_printable_ascii(unsigned char byte) {
+  return byte >= ' ' && byte <= '~';
+}
+
+/// Percent-encodes the bytes of a group's name that a header cannot carry.
+std::string header_safe(std::string_view text) {
+  std::string safe;
+  for (const char& byte : text)
+    safe += is_printable_ascii(static_cast<unsigned char>(byte)) &&
+                (byte != ' ' || !safe.empty())
+              ? std::string(1, byte)
+              : client::percent_encode({&byte, 1});
+  return safe;
+}
+
+/// HTTP instrumentation reads W3C trace context from the request's headers. A
+/// value that a server could refuse travels only in the body.
+void add_trace_context(const sdk::message& input, sdk::header_map& headers) {
+  constexpr size_t value_bytes_max = 2048;
+  for (auto name : {"traceparent", "tracestate", "baggage"})
+    if (auto header = input.headers.find(name);
+        header != input.headers.end() &&
+        header->second.size() <= value_bytes_max &&
+        std::ranges::all_of(header->second, is_printable_ascii))
+      headers.insert(*header);
 }
 
 } // namespace
@@ -113,6 +141,7 @@ std::vector<std::string> parse_signing_keys(const std::string& text) {
 
 client::request webhook_request(const endpoint& destination,
                                 const sdk::message& input,
+                                const std::string& step_key,
                                 const std::string& state, int64_t now_s) {
   sdk::object_builder body;
   body.text("id", input.id)
@@ -132,13 +161,15 @@ client::request webhook_request(const endpoint& destination,
     body.json("state", state);
   client::request request{"POST", destination.target, body.finish(),
                           destination.headers};
-  request.headers["webhook-id"] = input.id;
+  add_trace_context(input, request.headers);
+  auto webhook_id = header_safe(step_key);
+  request.headers["webhook-id"] = webhook_id;
   request.headers["webhook-timestamp"] = std::to_string(now_s);
   for (auto& key : destination.signing_keys) {
     auto& signatures = request.headers["webhook-signature"];
     signatures += signatures.empty() ? "" : " ";
     signatures += webhook_signature(
-      key, fmt::format("{}.{}.{}", input.id, now_s, request.body));
+      key, fmt::format("{}.{}.{}", webhook_id, now_s, request.body));
   }
   return request;
 }

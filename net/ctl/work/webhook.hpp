@@ -23,9 +23,11 @@ parse_endpoint_header(const std::string& text);
 /// One or two lines of "whsec_" and a key in base64.
 std::vector<std::string> parse_signing_keys(const std::string& text);
 
-/// `state` is JSON text, or empty if the request has no such member.
+/// `step_key` becomes `webhook-id`. `state` is JSON text, or empty if the
+/// request has no such member.
 client::request webhook_request(const endpoint& destination,
                                 const sdk::message& input,
+                                const std::string& step_key,
                                 const std::string& state, int64_t now_s);
 
 } // namespace queen::ctl

@@ -29,23 +29,25 @@ public:
 
   void handle(const sdk::message& input, sdk::step& step) {
     auto state = has_state_ ? step.state().value_or("null") : "";
-    auto request = webhook_request(endpoint_, input, state, now_s());
-    auto admission = breaker.admit();
-    record(input, {client::clock::now(), 0,
-                   admission == circuit_breaker::admission::denied});
-    if (admission == circuit_breaker::admission::denied)
-      throw sdk::retry_after{0ms, "the endpoint is down"};
+    auto request =
+      webhook_request(endpoint_, input, step.key(), state, now_s());
+    auto admission = breaker.admit(input.id);
+    bool is_denied = admission.type == circuit_breaker::admission::kind::denied;
+    record(input, {client::clock::now(), 0, is_denied});
+    if (is_denied)
+      throw sdk::retry_after{admission.delay, "the endpoint is unavailable"};
     auto response = send(std::move(request), step.stop_token());
     if (std::lock_guard lock{mutex_}; attempts_.contains(input.lease_id))
       attempts_.at(input.lease_id).status = response.status;
-    bool connected = response.how != client::attempt::end::not_sent;
-    if (breaker.report(admission, connected))
-      warn(
-        fmt::format("cannot connect to {}; probing with one message at a time",
-                    response.why));
-    if (!connected)
-      throw sdk::retry_after{0ms, response.why};
-    throw_unless_success(response, now_s());
+    auto pause = requested_pause(response, now_s());
+    auto verdict =
+      breaker.report(admission, input.id, classify_attempt(response), pause);
+    if (verdict.begins_outage)
+      warn(fmt::format(
+        "the endpoint is unavailable ({}); probing with one message at a time",
+        response.status == 0 ? response.why
+                             : fmt::format("HTTP {}", response.status)));
+    throw_unless_success(response, verdict, pause);
     if (!commits_steps_)
       return;
     auto result = parse_endpoint_step(response, has_state_);
@@ -55,7 +57,7 @@ public:
   }
 
   void on_event(const sdk::worker_event& event) {
-    if (!event.input)
+    if (event.type == sdk::worker_event::kind::connection)
       return warn(event.detail);
     auto& input = *event.input;
     std::lock_guard lock{mutex_};
@@ -63,23 +65,8 @@ public:
     // Without an entry no request was sent, so report only failures.
     if (entry ? entry.mapped().skipped : event.status == sdk::ack_status::retry)
       return;
-    auto attempt =
-      entry ? entry.mapped() : attempt_record{client::clock::now()};
-    sdk::object_builder line;
-    line.text("queue", input.queue)
-      .text("partition", input.partition)
-      .text("id", input.id)
-      .number("deliveryAttempt", input.delivery_attempt)
-      .json("status",
-            attempt.status == 0 ? "null" : std::to_string(attempt.status))
-      .text("outcome", outcome_name(event))
-      .number("tookMs", (client::clock::now() - attempt.began) / 1ms);
-    try {
-      ctx_.out.json_line(line.finish());
-      ctx_.out.flush();
-    } catch (const command_error&) {
-      command_context::interrupted = true; // stdout was closed
-    }
+    print(input, entry ? entry.mapped() : attempt_record{client::clock::now()},
+          outcome_name(event));
   }
 
   void warn(const std::string& text) {
@@ -107,8 +94,32 @@ private:
     return event.status == sdk::ack_status::retry ? "retry" : "failed";
   }
 
+  /// Needs `mutex_`.
+  void print(const sdk::message& input, const attempt_record& attempt,
+             std::string_view outcome) {
+    sdk::object_builder line;
+    line.text("queue", input.queue)
+      .text("partition", input.partition)
+      .text("id", input.id)
+      .number("deliveryAttempt", input.delivery_attempt)
+      .json("status",
+            attempt.status == 0 ? "null" : std::to_string(attempt.status))
+      .text("outcome", outcome)
+      .number("tookMs", (client::clock::now() - attempt.began) / 1ms);
+    try {
+      ctx_.out.json_line(line.finish());
+      ctx_.out.flush();
+    } catch (const command_error&) {
+      command_context::interrupted = true; // stdout was closed
+    }
+  }
+
   void record(const sdk::message& input, attempt_record attempt) {
     std::lock_guard lock{mutex_};
+    // After a version conflict, the worker runs the step again under its lease.
+    if (auto earlier = attempts_.find(input.lease_id);
+        earlier != attempts_.end())
+      print(input, earlier->second, "retry");
     attempts_.insert_or_assign(input.lease_id, attempt);
   }
 
@@ -160,6 +171,9 @@ sdk::worker_options worker_options_from_flags(command_context& ctx) {
     throw command_error{exit_code::usage_error, "--state-ttl requires --state"};
   if (ctx.args.has("where") && ctx.args.text("cg").empty())
     throw command_error{exit_code::usage_error, "--where requires --cg"};
+  if (ctx.args.has("token-file") && ctx.args.has("token"))
+    throw command_error{exit_code::usage_error,
+                        "--token and --token-file exclude each other"};
   sdk::worker_options options;
   options.group =
     ctx.args.text("cg").empty() ? "__QUEUE_MODE__" : ctx.args.text("cg");
@@ -176,19 +190,36 @@ sdk::worker_options worker_options_from_flags(command_context& ctx) {
   // The request's own timeout ends it. These only bound waits for the broker.
   options.timeout = timeout + 24h;
   options.grace = timeout + options.lease;
-  options.backoff = 0ms;
+  options.prefer_queue_retry_delay = true;
   options.commit_timeout.reset();
-  options.rerun_on_conflict = false;
   options.dead_letter_oversized = false;
   options.handle_signals = false;
   return options;
+}
+
+/// A file is read for every request, so that its token can be replaced at any
+/// time. While it is being rewritten, the previous token stays in use.
+std::function<std::string()> broker_token(command_context& ctx) {
+  auto& connect = ctx.connect_options();
+  if (!connect.reload_token && connect.token.empty())
+    return {};
+  if (!connect.reload_token)
+    return [token = connect.token] { return token; };
+  return [reload = connect.reload_token, token = connect.token,
+          mutex = std::make_shared<std::mutex>()]() mutable {
+    auto fresh = reload();
+    std::lock_guard lock{*mutex};
+    if (fresh)
+      token = *fresh;
+    return token;
+  };
 }
 
 sdk::client broker_client(command_context& ctx, dispatcher& messages) {
   auto& connect = ctx.connect_options();
   return sdk::client{
     {.urls = {ctx.server_name()},
-     .token = [token = connect.token] { return token; },
+     .token = broker_token(ctx),
      .insecure = connect.connect.insecure,
      .ca_file = connect.connect.ca_file,
      .logger = [&messages](const std::string& text) { messages.warn(text); }}};
@@ -261,6 +292,9 @@ std::vector<command> work_commands() {
                 0, "", "", true},
                {"secret-file", flag_type::file,
                 "File with one or two whsec_ secrets for signing requests"},
+               {"token-file", flag_type::file,
+                "File with the broker's token, which may be replaced while the "
+                "command runs"},
                {"steps", flag_type::none,
                 "Commit the pushes, KV writes and timers in each response"},
                {"state", flag_type::text,

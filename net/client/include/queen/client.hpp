@@ -19,7 +19,9 @@ namespace queen::sdk {
 struct client_options {
   /// The nodes of one cluster: "http://a:6632".
   std::vector<std::string> urls;
-  /// Called for every request, from any thread, so it may return a new token.
+  /// Called for every request, from any thread, so it may return a new token. A
+  /// call that outlasts the request's time limit is abandoned, and may then
+  /// outlive the client.
   std::function<std::string()> token = {};
   header_map headers = {};
   std::chrono::milliseconds timeout{30000};
@@ -29,6 +31,11 @@ struct client_options {
   std::string ca_file = {};
   /// Receives warnings, from any thread. By default they go to stderr.
   std::function<void(const std::string&)> logger = {};
+  /// Instead of `token`: a file that is read at first use and after a 401.
+  std::string token_file = {};
+  /// The time limit of one attempt, after which another node is tried. Unset:
+  /// `timeout`.
+  std::optional<std::chrono::milliseconds> attempt_timeout = {};
 };
 
 struct push_result {
@@ -133,6 +140,7 @@ public:
   void clear_flow(const std::string& queue_name,
                   const std::string& group) const;
 
+  /// Concurrent pushes to one queue share requests.
   std::vector<push_result> push(const queue& target,
                                 const std::vector<new_message>& items) const;
   push_result push_one(const queue& target, const new_message& item) const;
@@ -151,7 +159,8 @@ public:
   /// The rows that exist, in key order.
   std::vector<kv_entry> get_many(const std::string& ns,
                                  const std::vector<std::string>& keys) const;
-  /// One page in key order; an empty page is the end.
+  /// One page in key order; an empty page is the end. An empty `prefix` lists
+  /// the namespace as the node has it, which may lag on a follower.
   std::vector<kv_entry> get_prefix(const std::string& ns,
                                    const std::string& prefix,
                                    const std::string& after = {},
@@ -167,6 +176,9 @@ public:
 
   /// Returns the time of the first delivery.
   std::string schedule(const queue& target, const timer& entry) const;
+  /// Like `schedule`, but a recurring timer with the same rule keeps its next
+  /// run.
+  std::string ensure(const queue& target, const timer& entry) const;
   /// Whether there was such a timer.
   bool cancel(const queue& target, const std::string& key) const;
 

@@ -35,6 +35,12 @@ public:
   /// run.
   transaction& ensure(const queue& target, const timer& entry);
   transaction& cancel(const queue& target, const std::string& key);
+  /// Rolls back with `rejected_ack` if an ack moves no cursor, so that a
+  /// repeated transaction cannot apply twice. Needs format level 8.
+  transaction& strict();
+  /// Before the commit, creates the queue as defined unless it exists. `push`,
+  /// `schedule` and `ensure` do this for their target.
+  transaction& define(const queue& target);
 
   /// An item or operation in the JSON form of the HTTP API.
   transaction& push_json(std::string_view item);
@@ -50,6 +56,10 @@ public:
   /// Of all operations, without the few bytes between them.
   size_t size_bytes() const { return size_bytes_; }
   bool empty() const { return size_bytes_ == 0; }
+  /// The options of each defined queue that has any, as JSON text.
+  const std::map<std::string, std::string>& definitions() const {
+    return definitions_;
+  }
   /// The body of POST /api/v1/transaction.
   std::string body() const;
 
@@ -58,6 +68,8 @@ private:
 
   std::vector<std::string> acks_, pushes_, kv_, timers_;
   size_t size_bytes_ = 0;
+  std::map<std::string, std::string> definitions_;
+  bool is_strict_ = false;
 };
 
 } // namespace queen::sdk

@@ -60,7 +60,8 @@ struct queue_options {
   std::optional<int64_t> max_stored_bytes = {};
 };
 
-/// A queue's definition. A name alone converts to one.
+/// A queue's definition. A name alone converts to one. A push or timer through
+/// a definition with options creates the queue with them if it does not exist.
 struct queue {
   /// Throws if the payload is not acceptable.
   using validator = std::function<void(std::string_view payload)>;
@@ -109,6 +110,9 @@ struct message {
   std::optional<int64_t> retry_count;
   /// Like `original_id`, for `transaction_id`.
   std::string original_transaction_id = {};
+  /// An earlier lease on it expired, so it may have crashed a worker. False
+  /// below format level 8.
+  bool after_expiry = false;
 };
 
 enum class ack_status : uint8_t { completed, failed, retry, dlq };

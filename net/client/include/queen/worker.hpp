@@ -10,6 +10,9 @@
 
 namespace queen::sdk {
 
+// An ack's `error` includes the causes of an exception that was thrown with
+// std::throw_with_nested.
+
 /// Thrown by a handler: the message becomes a dead letter at once.
 struct non_retryable : std::runtime_error {
   using std::runtime_error::runtime_error;
@@ -74,12 +77,22 @@ public:
   void outside(const std::function<void()>& action);
 
 private:
-  friend class batch_run;
+  friend struct step_context;
   explicit step(struct step_context& context) : context_(context) {}
   step_context& context_;
 };
 
 using handler = std::function<void(const message&, step&)>;
+/// `error` is the text that the dead letter will have.
+using dead_letter_handler =
+  std::function<void(const message&, const std::string& error, step&)>;
+
+enum class retry_policy : uint8_t {
+  /// A message becomes a dead letter after the queue's `retryLimit`.
+  limit,
+  /// A failing message keeps its place. Only `non_retryable` skips it.
+  forever
+};
 
 struct worker_event {
   enum class kind : uint8_t {
@@ -90,10 +103,12 @@ struct worker_event {
     connection
   };
   kind type = kind::committed;
-  /// Null for `connection`. Valid during the callback only.
+  /// Null for an outage. Valid during the callback only.
   const message* input = nullptr;
   ack_status status = ack_status::completed;
   std::string detail = {};
+  /// For `connection`: a step waits for room in a full queue.
+  bool is_queue_full = false;
 };
 
 /// State is the KV row in `ns` whose key is the partition's name.
@@ -110,8 +125,8 @@ struct worker_options {
   std::string where = {};
   std::optional<state_options> state = {};
   /// Partitions at a time. The handler is called from as many threads.
-  int concurrency = 8;
-  /// Messages per pop.
+  int concurrency = 32;
+  /// Messages of one partition per lease.
   int batch = 50;
   std::chrono::seconds lease{30};
   /// For one handler call.
@@ -129,16 +144,46 @@ struct worker_options {
     std::chrono::minutes{5};
   /// False: a version conflict hands the message back with `retry`.
   bool rerun_on_conflict = true;
-  /// False: a step over a limit of the broker fails like any other.
+  /// False: a step that is malformed or over a limit of the broker fails like
+  /// any other.
   bool dead_letter_oversized = true;
   /// SIGTERM and SIGINT stop the worker; a second signal ends the process.
   bool handle_signals = true;
-  /// Called from the worker's threads; it must not throw. By default every
-  /// event but `committed` goes to the client's logger.
+  /// Called from the worker's threads; what it throws is logged. By default
+  /// every event but `committed` goes to the client's logger.
   std::function<void(const worker_event&)> on_event = {};
   /// Called before each pop of a slot (0 to concurrency - 1). It may block to
   /// apply backpressure, until the token requests a stop.
   std::function<void(int slot, std::stop_token)> before_pop = {};
+  retry_policy retry = retry_policy::limit;
+  /// Runs before the worker dead-letters a message, also after a timeout, on a
+  /// thread of its own. It gets a fresh step, which commits with that ack. If
+  /// it fails, the message is retried instead, unless it throws
+  /// `non_retryable`.
+  dead_letter_handler on_dead_letter = {};
+  /// Any retryDelay of the queue replaces `backoff`.
+  bool prefer_queue_retry_delay = false;
+};
+
+/// A snapshot for a liveness probe. The totals count messages since the start.
+struct worker_health {
+  enum class phase : uint8_t { starting, running, stopping, stopped };
+  /// It is running and connected, and not every slot is stuck.
+  bool healthy = false;
+  phase state = phase::starting;
+  /// False during an outage of the broker.
+  bool connected = true;
+  int slots = 0;
+  /// Slots that hold a batch.
+  int busy = 0;
+  /// Handler calls in progress, and those of them that are past `timeout`.
+  int running = 0;
+  int stuck = 0;
+  std::optional<std::chrono::milliseconds> oldest_handler = {};
+  int64_t committed = 0;
+  int64_t retried = 0;
+  int64_t dead_lettered = 0;
+  int64_t leases_lost = 0;
 };
 
 class worker {
@@ -152,6 +197,8 @@ public:
   void run(std::stop_token token = {});
   /// Any thread may call it, also a handler. A stopped worker stays stopped.
   void stop() { stop_.request_stop(); }
+  /// Any thread may call it. It sends no request.
+  worker_health health() const;
 
 private:
   std::shared_ptr<client_core> core_;
@@ -159,6 +206,7 @@ private:
   worker_options options_;
   handler handle_;
   std::stop_source stop_;
+  std::shared_ptr<class worker_monitor> monitor_;
 };
 
 } // namespace queen::sdk

@@ -1,9 +1,8 @@
-// An application of the client library for library_test.py. Each payload says
-// what the handler does with it. Events and handler calls are printed as lines.
+// An application of the client library, for what only the C++ SDK offers. The
+// behaviour that all SDKs share is in tests/conformance.
 //
-//   scenario_worker <urls> <queue> [option=number]...
-//   scenario_worker <urls> <queue> calls|jobs|flow
-//   scenario_worker <urls> <queue> push|commit <timeout in ms>
+//   library_user <url> <queue> calls|jobs|flow|pushes|forward
+//   library_user <url> <queue> token <file>
 
 #include "net/client/include/queen/worker.hpp"
 #include "net/client/json_text.hpp"
@@ -28,57 +27,6 @@ void print(const std::string& line) {
 void wait_until(const std::function<bool()>& condition) {
   for (int i = 0; i < 12000 && !condition(); ++i)
     std::this_thread::sleep_for(10ms);
-}
-
-/// Counts the partition's messages in its state, and pushes each count.
-void handle(const client& broker, const message& input, step& current) {
-  json_view command{input.data};
-  auto count =
-    std::to_string(json_view{current.state().value()}.integer().value() + 1);
-  current.set_state(count);
-  auto output = input.queue + ".out";
-  current.push(output, {R"({"count":)" + count + R"(,"key":)" +
-                        json_string(current.key()) + R"(,"input":)" +
-                        input.data + "}"});
-  if (auto fact = command["once"]; !fact.is_absent())
-    current.once(fact.string(), 24h);
-  if (auto value = command["remind"]; !value.is_absent()) {
-    current.put("values", input.queue, std::string{value.text()}, forever);
-    current.schedule(input.queue + ".reminders",
-                     {.key = "k",
-                      .data = current.get("values", input.queue).value(),
-                      .delay = 24h});
-  }
-  if (auto target = command["forward"].string(); !target.empty())
-    current.push(target, {std::string{command["as"].text()}});
-  if (auto file = command["waitFor"].string(); !file.empty()) {
-    print("waiting");
-    wait_until([&] { return std::filesystem::exists(file); });
-  }
-  auto action = command["do"].string();
-  if (action == "hang") {
-    print("hanging");
-    wait_until([&] { return current.stop_token().stop_requested(); });
-    constexpr std::array reasons{"none", "lease_lost", "timeout", "shutdown"};
-    print(std::string{"aborted "} +
-          reasons.at(static_cast<size_t>(current.why_aborted())));
-  } else if (action == "throw") {
-    throw std::runtime_error("card declined");
-  } else if (action == "reject") {
-    throw non_retryable("negative reading");
-  } else if (action == "snooze") {
-    throw retry_after(1h);
-  } else if (action == "oversize") {
-    current.put("values", "large", json_string(std::string(70000, 'x')),
-                forever);
-  } else if (action == "recur") {
-    current.schedule(output, {.key = "tick", .data = "1", .every = 1h});
-  } else if (action == "write") {
-    broker.push_one(output, {"0"});
-  } else if (action == "conflict") {
-    current.outside(
-      [&] { broker.incr("counts", input.partition, 100, forever); });
-  }
 }
 
 void expect(bool holds, const char* claim) {
@@ -135,12 +83,17 @@ void check_typed_calls(const client& broker, const std::string& name) {
   expect(!broker.incr("calls", "n", 2, forever, {.max = 8}).applied,
          "bounds hold");
   expect(broker.get_prefix("calls", "n").size() == 1, "get_prefix lists");
+  expect(broker.get_prefix("calls", "").size() == 2,
+         "an empty prefix lists the namespace");
   expect(broker.remove("calls", "n").applied && !broker.get("calls", "n"),
          "remove deletes");
   expect(
     !broker.schedule(name, {.key = "a/b", .data = "1", .delay = 1h}).empty(),
     "schedule");
   expect(broker.cancel(name, "a/b") && !broker.cancel(name, "a/b"), "cancel");
+  timer hourly{.key = "tick", .data = "1", .every = 1h};
+  auto first_run = broker.ensure(name, hourly);
+  expect(broker.ensure(name, hourly) == first_run, "ensure keeps the next run");
   expect(json_view{broker.call("GET", "/health")}.is_object(), "call");
   expect(broker.delete_queue(name) && !broker.delete_queue(name),
          "delete_queue");
@@ -216,39 +169,51 @@ void check_flow_calls(const client& broker, const std::string& name) {
   broker.set_flow(name, "g/1", {.concurrency = 0});
 }
 
-void run_worker(const client& broker, const std::string& name,
-                const std::vector<std::string>& settings) {
-  worker_options options{.group = "g/1",
-                         .state = state_options{"counts", forever, "0"}};
-  for (auto& setting : settings) {
-    auto value = std::stoi(setting.substr(setting.find('=') + 1));
-    if (setting.starts_with("concurrency="))
-      options.concurrency = value;
-    else if (setting.starts_with("batch="))
-      options.batch = value;
-    else if (setting.starts_with("lease_s="))
-      options.lease = std::chrono::seconds{value};
-    else if (setting.starts_with("timeout_ms="))
-      options.timeout = std::chrono::milliseconds{value};
-    else if (setting.starts_with("backoff_ms="))
-      options.backoff = std::chrono::milliseconds{value};
-    else if (setting.starts_with("commit_timeout_ms="))
-      options.commit_timeout = std::chrono::milliseconds{value};
-    else if (setting.starts_with("grace_ms="))
-      options.grace = std::chrono::milliseconds{value};
-    else
-      throw std::invalid_argument("unknown option " + setting);
-  }
+/// Forwards each payload to `<queue>.out`, and does not wait for room there.
+void run_forwarder(const client& broker, const std::string& name) {
+  worker_options options{.group = "g/1", .commit_timeout = 0ms};
   options.on_event = [](const worker_event& event) {
     constexpr std::array kinds{"committed", "retried", "dead_lettered",
                                "lease_lost", "connection"};
     print(kinds.at(static_cast<size_t>(event.type)));
+    throw std::runtime_error("a failing callback does not end the worker");
   };
-  queue source{name, {}, [](std::string_view payload) {
-                 expect(json_view{payload}.is_object(),
-                        "the payload is an object");
-               }};
-  worker{broker, source, options, std::bind_front(&handle, broker)}.run();
+  worker{broker, name, options,
+         [&](const message& input, step& current) {
+           current.push(
+             name + ".out",
+             {.data = input.data, .headers = {{"own", std::string(100, 'x')}}});
+         }}
+    .run();
+}
+
+/// Prints the number and the offset of each push. One is malformed.
+void push_concurrently(const client& broker, const std::string& name) {
+  std::vector<std::jthread> threads;
+  for (int number = 0; number < 40; ++number)
+    threads.emplace_back([&, data = std::to_string(number)] {
+      try {
+        auto result = broker.push_one(
+          name,
+          {.data = data, .headers = {{data == "7" ? "Bad Name" : "a", ""}}});
+        print(data + " " + std::to_string(result.offset));
+      } catch (const error& rejection) {
+        print(data + " " + rejection.code());
+      }
+    });
+}
+
+/// The token file is replaced after its first token has been rejected.
+void check_token_file(const std::string& url, const std::string& name,
+                      const std::string& file) {
+  client broker{{.urls = {url}, .token_file = file}};
+  try {
+    broker.push_one(name, {"1"});
+  } catch (const error& rejection) {
+    print(rejection.code());
+  }
+  std::filesystem::rename(file + ".new", file);
+  broker.push_one(name, {"2"});
 }
 
 } // namespace
@@ -256,24 +221,20 @@ void run_worker(const client& broker, const std::string& name,
 int main(int argc, char** argv) try {
   std::vector<std::string> arguments{argv + 1, argv + argc};
   auto name = arguments.at(1);
-  auto mode = arguments.size() > 2 ? arguments[2] : "";
-  client_options options{.urls = {arguments.at(0)}};
-  if (mode == "push" || mode == "commit")
-    options.timeout = std::chrono::milliseconds{std::stoi(arguments.at(3))};
-  client broker{options};
+  auto mode = arguments.at(2);
+  client broker{arguments.at(0)};
   if (mode == "calls")
     check_typed_calls(broker, name);
   else if (mode == "jobs")
     check_job_calls(broker, name);
   else if (mode == "flow")
     check_flow_calls(broker, name);
-  else if (mode == "push")
-    broker.push_one(name, {"1"});
-  else if (mode == "commit")
-    expect(broker.commit(transaction{}.push(name, {"1"})).committed,
-           "the transaction commits");
+  else if (mode == "pushes")
+    push_concurrently(broker, name);
+  else if (mode == "token")
+    check_token_file(arguments.at(0), name, arguments.at(3));
   else
-    run_worker(broker, name, {arguments.begin() + 2, arguments.end()});
+    run_forwarder(broker, name);
 } catch (const error& rejection) {
   print(rejection.code());
   return 1;

@@ -1,0 +1,14 @@
+// Reads a KV row for a step, in one request with those of the worker's other
+// slots.
+
+#pragma once
+
+#include "net/client/sdk/batch_link.hpp"
+
+namespace queen::sdk {
+
+/// The row, or the response that failed.
+std::variant<stored_row, http::response> load_row(const batch_link& link,
+                                                  const row_id& row);
+
+} // namespace queen::sdk

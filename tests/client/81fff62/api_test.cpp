@@ -1,0 +1,394 @@
+// The public API of the C++ library at 81fff62 (0.8.0). Frozen: a name or a
+// signature that disappears or changes fails to compile here.
+
+#include <queen/client.hpp>
+#include <queen/flow.hpp>
+#include <queen/transaction.hpp>
+#include <queen/types.hpp>
+#include <queen/worker.hpp>
+
+#include <catch2/catch.hpp>
+
+namespace api_81fff62_test {
+
+using namespace queen::sdk;
+using queen::sdk::client;
+using queen::sdk::error;
+using queen::sdk::message;
+using std::is_constructible_v;
+using std::is_convertible_v;
+using std::is_same_v;
+using std::optional;
+using std::string;
+using std::string_view;
+using std::vector;
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using text = const string&;
+
+namespace {
+
+/// Compiles only for a member of exactly this type.
+template <class Type, class Owner>
+constexpr Type Owner::*field(Type Owner::*member) {
+  return member;
+}
+
+template <class Owner, class Type>
+constexpr bool has(std::type_identity_t<Type> Owner::*) {
+  return true;
+}
+
+/// Whether these are the first fields of an aggregate, in order. Positional
+/// initializers depend on that.
+template <class Owner, class... Types>
+bool begins_with(Types Owner::*... members) {
+  union storage {
+    storage() : first_byte{} {}
+    ~storage() {} // NOLINT(modernize-use-equals-default): that would delete it
+    char first_byte;
+    Owner object;
+  } probe;
+  size_t end = 0;
+  auto is_next = [&]<class Type>(Type Owner::*member) {
+    auto* address = reinterpret_cast<char*>(&(probe.object.*member));
+    auto offset = static_cast<size_t>(address - &probe.first_byte);
+    bool follows = offset >= end && offset < end + alignof(Type);
+    end = offset + sizeof(Type); // NOLINT(bugprone-sizeof-expression)
+    return follows;
+  };
+  return std::is_aggregate_v<Owner> && (is_next(members) && ...);
+}
+
+template <class... Enumerators>
+constexpr bool count_from_zero(Enumerators... values) {
+  int expected = 0;
+  return ((static_cast<int>(values) == expected++) && ...);
+}
+
+} // namespace
+
+static_assert(is_same_v<header_map, std::map<string, string>>);
+static_assert(is_same_v<handler, std::function<void(const message&, step&)>>);
+static_assert(is_same_v<queue::validator, std::function<void(string_view)>>);
+static_assert(is_same_v<decltype(json_string), string(string_view)>);
+static_assert(is_same_v<decltype(forever), const expiry>);
+
+static_assert(count_from_zero(ack_status::completed, ack_status::failed,
+                              ack_status::retry, ack_status::dlq));
+static_assert(count_from_zero(flow_limit::none, flow_limit::rate,
+                              flow_limit::concurrency));
+static_assert(count_from_zero(abort_reason::none, abort_reason::lease_lost,
+                              abort_reason::timeout, abort_reason::shutdown));
+static_assert(count_from_zero(worker_event::kind::committed,
+                              worker_event::kind::retried,
+                              worker_event::kind::dead_lettered,
+                              worker_event::kind::lease_lost,
+                              worker_event::kind::connection));
+
+static_assert(is_convertible_v<error*, std::runtime_error*>);
+static_assert(is_constructible_v<error, int, string, text>);
+static_assert(has<error, int() const noexcept>(&error::status));
+static_assert(has<error, text() const noexcept>(&error::code));
+static_assert(is_convertible_v<non_retryable*, std::runtime_error*>);
+static_assert(is_constructible_v<non_retryable, text>);
+static_assert(is_convertible_v<retry_after*, std::runtime_error*>);
+static_assert(is_constructible_v<retry_after, milliseconds>);
+static_assert(is_constructible_v<retry_after, milliseconds, text>);
+static_assert(has<retry_after, milliseconds>(&retry_after::delay));
+
+static_assert(is_convertible_v<const char*, queue> &&
+              is_convertible_v<string, queue>);
+static_assert(is_constructible_v<queue, string, queue_options>);
+static_assert(
+  is_constructible_v<queue, string, queue_options, queue::validator>);
+static_assert(has<queue, string>(&queue::name));
+static_assert(has<queue, queue_options>(&queue::options));
+static_assert(has<queue, queue::validator>(&queue::schema));
+static_assert(is_convertible_v<std::chrono::hours, expiry>);
+static_assert(is_constructible_v<expiry, std::nullopt_t>);
+static_assert(has<expiry, const optional<seconds>&() const>(&expiry::ttl));
+static_assert(std::equality_comparable<expiry> &&
+              std::equality_comparable<flow_rate> &&
+              std::equality_comparable<flow_limits> &&
+              std::equality_comparable<flow_key> &&
+              std::equality_comparable<flow_policy>);
+
+static_assert(std::semiregular<transaction> && std::copyable<client> &&
+              std::copyable<worker>);
+static_assert(is_constructible_v<client, client_options> &&
+              is_constructible_v<client, text>);
+static_assert(
+  is_constructible_v<worker, const client&, queue, worker_options, handler>);
+
+static_assert(has<client, void(const queue&) const>(&client::configure));
+static_assert(has<client, bool(text) const>(&client::delete_queue));
+static_assert(
+  has<client, optional<queue_description>(text) const>(&client::describe));
+static_assert(
+  has<client, vector<waiting_partition>(text, text) const>(&client::explain));
+static_assert(has<client, flow_policy(text, text, const flow_policy&) const>(
+  &client::set_flow));
+static_assert(has<client, flow_status(text, text) const>(&client::get_flow));
+static_assert(has<client, void(text, text) const>(&client::clear_flow));
+static_assert(
+  has<client, vector<push_result>(const queue&, const vector<new_message>&)
+                const>(&client::push));
+static_assert(has<client, push_result(const queue&, const new_message&) const>(
+  &client::push_one));
+static_assert(
+  has<client, vector<message>(text, const pop_options&) const>(&client::pop));
+static_assert(has<client, ack_result(const message&, const ack_options&) const>(
+  &client::ack));
+static_assert(has<client, bool(text, seconds) const>(&client::renew));
+static_assert(
+  has<client, commit_result(const transaction&) const>(&client::commit));
+static_assert(has<client, optional<kv_entry>(text, text) const>(&client::get));
+static_assert(has<client, vector<kv_entry>(text, const vector<string>&) const>(
+  &client::get_many));
+static_assert(has<client, vector<kv_entry>(text, text, text, int) const>(
+  &client::get_prefix));
+static_assert(has<client, kv_result(text, text, text, expiry, optional<int64_t>)
+                            const>(&client::put));
+static_assert(
+  has<client, kv_result(text, text, optional<int64_t>) const>(&client::remove));
+static_assert(has<client, kv_result(text, text, int64_t, expiry, incr_bounds)
+                            const>(&client::incr));
+static_assert(
+  has<client, string(const queue&, const timer&) const>(&client::schedule));
+static_assert(has<client, bool(const queue&, text) const>(&client::cancel));
+static_assert(has<client, optional<permit>(text, text, seconds, int) const>(
+  &client::acquire));
+static_assert(
+  has<client, optional<permit>(const permit&, seconds) const>(&client::renew));
+static_assert(has<client, bool(const permit&) const>(&client::release));
+static_assert(has<client, vector<dead_letter>(text, text, int, int) const>(
+  &client::dead_letters));
+static_assert(has<client, bool(text) const>(&client::replay));
+static_assert(has<client, string(text, text, text) const>(&client::call));
+
+static_assert(
+  has<transaction, transaction&(const message&, const ack_options&)>(
+    &transaction::ack));
+static_assert(has<transaction, transaction&(const queue&, const new_message&)>(
+  &transaction::push));
+static_assert(
+  has<transaction, transaction&(text, text, text, expiry, optional<int64_t>)>(
+    &transaction::put));
+static_assert(has<transaction, transaction&(text, text, optional<int64_t>)>(
+  &transaction::remove));
+static_assert(has<transaction, transaction&(text, text, int64_t, expiry,
+                                            incr_bounds)>(&transaction::incr));
+static_assert(
+  has<transaction, transaction&(text, text, int64_t)>(&transaction::check));
+static_assert(
+  has<transaction, transaction&(text, text, expiry)>(&transaction::once));
+static_assert(
+  has<transaction, transaction&(const permit&)>(&transaction::guard));
+static_assert(has<transaction, transaction&(const queue&, const timer&)>(
+  &transaction::schedule));
+static_assert(has<transaction, transaction&(const queue&, const timer&)>(
+  &transaction::ensure));
+static_assert(
+  has<transaction, transaction&(const queue&, text)>(&transaction::cancel));
+static_assert(
+  has<transaction, transaction&(string_view)>(&transaction::push_json));
+static_assert(
+  has<transaction, transaction&(string_view)>(&transaction::kv_json));
+static_assert(
+  has<transaction, transaction&(string_view)>(&transaction::timer_json));
+static_assert(
+  has<transaction, transaction&(const transaction&)>(&transaction::append));
+static_assert(has<transaction, size_t() const>(&transaction::ack_count));
+static_assert(has<transaction, size_t() const>(&transaction::push_count));
+static_assert(has<transaction, size_t() const>(&transaction::kv_count));
+static_assert(has<transaction, size_t() const>(&transaction::timer_count));
+static_assert(has<transaction, size_t() const>(&transaction::size_bytes));
+static_assert(has<transaction, bool() const>(&transaction::empty));
+static_assert(has<transaction, string() const>(&transaction::body));
+
+static_assert(has<step, optional<string>()>(&step::state));
+static_assert(has<step, void(const optional<string>&)>(&step::set_state));
+static_assert(has<step, void(const queue&, new_message)>(&step::push));
+static_assert(has<step, void(const queue&, timer)>(&step::schedule));
+static_assert(has<step, void(const queue&, text)>(&step::cancel));
+static_assert(has<step, optional<string>(text, text)>(&step::get));
+static_assert(has<step, void(text, text, text, expiry)>(&step::put));
+static_assert(has<step, void(text, text)>(&step::remove));
+static_assert(
+  has<step, void(text, text, int64_t, expiry, incr_bounds)>(&step::incr));
+static_assert(has<step, bool(text, expiry)>(&step::once));
+static_assert(has<step, void(const permit&)>(&step::guard));
+static_assert(has<step, void(const transaction&)>(&step::include));
+static_assert(has<step, string() const>(&step::key));
+static_assert(has<step, std::stop_token() const>(&step::stop_token));
+static_assert(has<step, abort_reason() const>(&step::why_aborted));
+static_assert(has<step, void(const std::function<void()>&)>(&step::outside));
+
+static_assert(has<worker, void(std::stop_token)>(&worker::run));
+static_assert(has<worker, void()>(&worker::stop));
+
+/// Calls that rely on default arguments.
+template <class Client, class Transaction, class Step, class Worker>
+constexpr bool has_defaults = requires(Client broker, Transaction operations,
+                                       Step current, Worker instance,
+                                       message input, text name) {
+  broker.explain(name);
+  broker.pop(name);
+  broker.ack(input);
+  broker.get_prefix(name, name);
+  broker.put(name, name, name, forever);
+  broker.remove(name, name);
+  broker.incr(name, name, 1, forever);
+  broker.acquire(name, name, seconds{1});
+  broker.dead_letters(name);
+  broker.call(name, name);
+  operations.ack(input);
+  operations.put(name, name, name, forever);
+  operations.remove(name, name);
+  operations.incr(name, name, 1, forever);
+  current.incr(name, name, 1, forever);
+  instance.run();
+};
+static_assert(has_defaults<const client&, transaction&, step&, worker&>);
+
+TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
+  CHECK(
+    begins_with(field<optional<seconds>>(&queue_options::lease_time),
+                field<optional<int64_t>>(&queue_options::retry_limit),
+                field<optional<milliseconds>>(&queue_options::retry_delay),
+                field<optional<int64_t>>(&queue_options::delivery_limit),
+                field<optional<seconds>>(&queue_options::dedup_window),
+                field<std::map<string, string>>(&queue_options::other),
+                field<optional<bool>>(&queue_options::unordered),
+                field<optional<seconds>>(&queue_options::idle_partition_time),
+                field<optional<double>>(&queue_options::retry_backoff),
+                field<optional<milliseconds>>(&queue_options::retry_delay_max),
+                field<optional<double>>(&queue_options::retry_jitter),
+                field<optional<int64_t>>(&queue_options::max_stored_bytes)));
+  CHECK(begins_with(field<string>(&new_message::data),
+                    field<string>(&new_message::partition),
+                    field<header_map>(&new_message::headers),
+                    field<string>(&new_message::transaction_id),
+                    field<string>(&new_message::trace_id)));
+  CHECK(begins_with(
+    field<string>(&message::id), field<string>(&message::transaction_id),
+    field<string>(&message::queue), field<string>(&message::partition),
+    field<string>(&message::partition_id), field<int64_t>(&message::offset),
+    field<string>(&message::group), field<string>(&message::lease_id),
+    field<int64_t>(&message::delivery_attempt),
+    field<string>(&message::created_at), field<string>(&message::trace_id),
+    field<header_map>(&message::headers), field<string>(&message::data),
+    field<string>(&message::original_id),
+    field<optional<int64_t>>(&message::retry_count),
+    field<string>(&message::original_transaction_id)));
+  CHECK(begins_with(field<ack_status>(&ack_options::status),
+                    field<string>(&ack_options::error),
+                    field<optional<milliseconds>>(&ack_options::delay)));
+  CHECK(begins_with(field<string>(&kv_entry::key),
+                    field<string>(&kv_entry::value),
+                    field<int64_t>(&kv_entry::version)));
+  CHECK(begins_with(field<optional<int64_t>>(&incr_bounds::min),
+                    field<optional<int64_t>>(&incr_bounds::max)));
+  CHECK(begins_with(
+    field<string>(&timer::key), field<string>(&timer::data),
+    field<optional<milliseconds>>(&timer::delay),
+    field<optional<milliseconds>>(&timer::every), field<string>(&timer::cron),
+    field<string>(&timer::time_zone), field<string>(&timer::partition),
+    field<header_map>(&timer::headers)));
+  CHECK(begins_with(field<string>(&permit::name), field<string>(&permit::owner),
+                    field<int64_t>(&permit::slot),
+                    field<int64_t>(&permit::token)));
+  CHECK(begins_with(field<int64_t>(&flow_rate::messages),
+                    field<milliseconds>(&flow_rate::per),
+                    field<optional<int64_t>>(&flow_rate::burst)));
+  CHECK(begins_with(field<optional<int64_t>>(&flow_limits::concurrency),
+                    field<optional<flow_rate>>(&flow_limits::rate)));
+  CHECK(begins_with(field<optional<int64_t>>(&flow_key::concurrency),
+                    field<optional<flow_rate>>(&flow_key::rate),
+                    field<int64_t>(&flow_key::weight),
+                    field<int64_t>(&flow_key::priority)));
+  CHECK(begins_with(field<optional<int64_t>>(&flow_policy::concurrency),
+                    field<optional<flow_rate>>(&flow_policy::rate),
+                    field<string>(&flow_policy::key_separator),
+                    field<flow_limits>(&flow_policy::per_key),
+                    field<std::map<string, flow_key>>(&flow_policy::keys)));
+  CHECK(begins_with(field<string>(&flow_key_status::key),
+                    field<int64_t>(&flow_key_status::leased),
+                    field<int64_t>(&flow_key_status::waiting),
+                    field<bool>(&flow_key_status::approximate),
+                    field<flow_limit>(&flow_key_status::held_by),
+                    field<string>(&flow_key_status::until)));
+  CHECK(begins_with(field<optional<flow_policy>>(&flow_status::policy),
+                    field<int64_t>(&flow_status::leased),
+                    field<flow_limit>(&flow_status::held_by),
+                    field<string>(&flow_status::until),
+                    field<std::vector<flow_key_status>>(&flow_status::keys)));
+  CHECK(begins_with(
+    field<std::vector<string>>(&client_options::urls),
+    field<std::function<string()>>(&client_options::token),
+    field<header_map>(&client_options::headers),
+    field<milliseconds>(&client_options::timeout),
+    field<bool>(&client_options::insecure),
+    field<string>(&client_options::ca_file),
+    field<std::function<void(const string&)>>(&client_options::logger)));
+  CHECK(begins_with(field<string>(&push_result::message_id),
+                    field<string>(&push_result::transaction_id),
+                    field<int64_t>(&push_result::offset),
+                    field<bool>(&push_result::duplicate)));
+  CHECK(begins_with(
+    field<string>(&pop_options::group), field<string>(&pop_options::partition),
+    field<int>(&pop_options::batch), field<int>(&pop_options::partitions),
+    field<milliseconds>(&pop_options::wait),
+    field<optional<seconds>>(&pop_options::lease),
+    field<string>(&pop_options::from), field<string>(&pop_options::where)));
+  CHECK(begins_with(field<bool>(&ack_result::success),
+                    field<bool>(&ack_result::dead_lettered),
+                    field<string>(&ack_result::error)));
+  CHECK(begins_with(
+    field<bool>(&kv_result::applied), field<string>(&kv_result::reason),
+    field<string>(&kv_result::value), field<int64_t>(&kv_result::version)));
+  CHECK(begins_with(field<bool>(&commit_result::committed),
+                    field<string>(&commit_result::response)));
+  CHECK(begins_with(
+    field<string>(&dead_letter::id), field<string>(&dead_letter::partition),
+    field<string>(&dead_letter::group), field<string>(&dead_letter::error),
+    field<string>(&dead_letter::data)));
+  CHECK(begins_with(field<int64_t>(&queue_description::partition_count),
+                    field<int64_t>(&queue_description::pending),
+                    field<int64_t>(&queue_description::processing),
+                    field<int64_t>(&queue_description::dead_letters),
+                    field<int64_t>(&queue_description::retained_bytes),
+                    field<optional<int64_t>>(&queue_description::stored_bytes),
+                    field<string>(&queue_description::options)));
+  CHECK(begins_with(field<string>(&waiting_partition::partition),
+                    field<int64_t>(&waiting_partition::pending),
+                    field<string>(&waiting_partition::state),
+                    field<string>(&waiting_partition::until)));
+  CHECK(begins_with(field<worker_event::kind>(&worker_event::type),
+                    field<const message*>(&worker_event::input),
+                    field<ack_status>(&worker_event::status),
+                    field<string>(&worker_event::detail)));
+  CHECK(begins_with(field<string>(&state_options::ns),
+                    field<expiry>(&state_options::lifetime),
+                    field<optional<string>>(&state_options::initial)));
+  CHECK(begins_with(
+    field<string>(&worker_options::group), field<string>(&worker_options::from),
+    field<string>(&worker_options::where),
+    field<optional<state_options>>(&worker_options::state),
+    field<int>(&worker_options::concurrency),
+    field<int>(&worker_options::batch), field<seconds>(&worker_options::lease),
+    field<milliseconds>(&worker_options::timeout),
+    field<milliseconds>(&worker_options::grace),
+    field<milliseconds>(&worker_options::backoff),
+    field<milliseconds>(&worker_options::backoff_max),
+    field<optional<milliseconds>>(&worker_options::commit_timeout),
+    field<bool>(&worker_options::rerun_on_conflict),
+    field<bool>(&worker_options::dead_letter_oversized),
+    field<bool>(&worker_options::handle_signals),
+    field<std::function<void(const worker_event&)>>(&worker_options::on_event),
+    field<std::function<void(int, std::stop_token)>>(
+      &worker_options::before_pop)));
+}
+
+} // namespace api_81fff62_test
