@@ -25,7 +25,7 @@ class Message(Generic[T]):
         self.delivery_attempt: int = raw["deliveryAttempt"]
         # How many retries `failed` acks have spent in this group. None below format level 7.
         self.retry_count: int | None = raw.get("retryCount")
-        self.headers: dict[str, str] = raw["headers"] or {}
+        self.headers: dict[str, str] = raw.get("headers") or {}
         self.trace_id: str | None = raw["traceId"]
         self.replay_of: codec.JsonObject | None = raw.get("replayOf")
         self._definition = definition

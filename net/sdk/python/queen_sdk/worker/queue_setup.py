@@ -19,9 +19,9 @@ def queue_warnings(options: codec.JsonObject, retry: Retry) -> list[str]:
     """Names the queue options that put a worker's messages at risk."""
     warnings = []
     if retry == "forever":
-        if options["deliveryLimit"] > 0:
+        if options.get("deliveryLimit"):
             warnings.append('delivery_limit dead-letters after crashes, despite retry="forever"')
-    elif options["deliveryLimit"] == 0:
+    elif options.get("deliveryLimit") == 0:
         warnings.append("delivery_limit is 0: a message that kills its worker returns forever")
     if not (options["deadLetterQueue"] or options["dlqAfterMaxRetries"]):
         warnings.append("dead letters are off: a message that keeps failing is dropped")
