@@ -9,6 +9,14 @@ add_library(process_parts STATIC ${helpers})
 queen_unity_build(process_parts)
 target_link_libraries(process_parts PUBLIC test_broker test_support sim_checkers
   fmt::fmt)
+# Without the sanitizers of queen_options, like worse_machine.
+add_library(power_recorder MODULE power/recorder.cpp)
+target_compile_options(power_recorder PRIVATE -Wall -Wextra
+  $<$<BOOL:${QUEEN_WERROR}>:-Werror>)
+target_include_directories(power_recorder PRIVATE ${PROJECT_SOURCE_DIR})
+target_compile_definitions(process_parts PRIVATE
+  POWER_RECORDER_LIBRARY="$<TARGET_FILE:power_recorder>")
+add_dependencies(process_parts power_recorder)
 queen_test_program(process SOURCES ${tests} LIBS process_parts)
 add_dependencies(process queenctl) # the manual's examples use it
 

@@ -286,7 +286,9 @@ pid_t broker::spawn(const std::string& output, environment given) {
   given["PORT"] = std::to_string(port_);
   given["QUEEN_BIND_ADDR"] = "127.0.0.1";
   given["QUEEN_RAFT_DIR"] = directory_ + "/data";
-  given["LD_PRELOAD"] = WORSE_MACHINE_LIBRARY;
+  auto& preloaded = given["LD_PRELOAD"]; // a test's own library comes first
+  preloaded += preloaded.empty() ? "" : ":";
+  preloaded += WORSE_MACHINE_LIBRARY;
   given["WORSE_MACHINE"] = directory_ + "/machine";
   std::vector<std::string> texts;
   for (auto& [name, value] : given)
