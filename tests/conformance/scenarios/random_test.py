@@ -117,7 +117,6 @@ def test_every_accepted_message_is_handled_waiting_or_dead_and_every_step_commit
     eventually(lambda: make_progress(broker, proxy, queue, worker))
     network.deliver_delayed()
     eventually(lambda: make_progress(broker, proxy, queue, worker))
-    worker.stop()
     check(broker, queue, out, accepted)
 
 
