@@ -54,16 +54,18 @@ def test_300_orders_on_one_stock_key_complete_from_two_processes(connect, broker
     def order(message, step):
         step.put(queue, "stock", step.get(queue, "stock") - 1)
 
-    def finished():
+    def completed():
         assert all(worker.kinds() <= {"committed"} for worker in workers)
-        return sum(len(worker.reported("committed")) for worker in workers) == 300
+        return sum(len(worker.reported("committed")) for worker in workers)
 
     broker.put(queue, "stock", 1000)
     clients = [connect(broker), connect(broker, own_process=True)]
     source = defined(queue, retryLimit=0)
     workers = [client.worker(source, order, concurrency=64) for client in clients]
     broker.push_spread(queue, range(300), partitions=300)
-    eventually(finished)
+    # The orders run one after another, so each ten get their own deadline.
+    for count in range(10, 301, 10):
+        eventually(lambda: completed() >= count)
     assert (broker.value(queue, "stock"), broker.dead_letters(queue)) == (700, [])
 
 
