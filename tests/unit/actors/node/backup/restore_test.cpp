@@ -42,7 +42,7 @@ public:
     entry.level = level_needed(entry);
     REQUIRE(state.apply(2, 4, entry));
     REQUIRE(state.commit());
-    store_checkpoint checkpoint{disk, "copies/frozen"};
+    store_checkpoint checkpoint{disk, "copies/snapshots/to-0-group-0"};
     REQUIRE(checkpoint.create(**store, open_));
     CHECK(checkpoint.index() == 2);
     REQUIRE(disk.make_directory("/backup"));
