@@ -136,7 +136,13 @@ leadership_balancer::fit_successor(int64_t now,
 std::optional<leadership_balancer::transfer>
 leadership_balancer::relieve(int64_t now, const leadership_view& view) {
   const auto own = announced_by(self_, view).state;
-  if (!is_unfit(own))
+  const auto voters = raft::voters_of(view.members);
+  const bool any_fit =
+    std::any_of(voters.begin(), voters.end(), [&](raft::node_id voter) {
+      return announced_by(voter, view).state == fitness::fit;
+    });
+  // Members that became unfit together also recover at about the same time.
+  if (!is_unfit(own) || !any_fit)
     relieve_at_ = now + unfit_grace_ticks;
   const auto successor = now < relieve_at_ ? 0 : fit_successor(now, view);
   if (successor == 0)

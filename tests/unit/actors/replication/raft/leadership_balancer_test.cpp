@@ -115,6 +115,10 @@ TEST_CASE("leadership stays where it is when all voters are unfit") {
   node.view.reports[3].state = fitness::disk_full;
   node.view.reports[4].state = fitness::disk_slow;
   CHECK(node.run_until(20000).empty());
+  node.view.reports[4].state = fitness::fit;
+  CHECK(node.run_until(20015).empty()); // the leader recovers a little later
+  node.view.reports[1].state = fitness::fit;
+  CHECK(node.run_until(21000).empty());
 }
 
 TEST_CASE("a node that announces no fitness is balanced to, but does not "
