@@ -208,6 +208,17 @@ TEST_CASE("after a restore no fencing token repeats, and overdue timers fire") {
   }
 }
 
+TEST_CASE("a backup that finds the store corrupt stops the node") {
+  broker node{{{"QUEEN_AUTO_REPAIR", "false"}}};
+  fill(node, 1);
+  REQUIRE(back_up(node, node.directory() + "/first").status == 200);
+  for (auto& entry : fs::directory_iterator{node.directory() + "/data/group-0"})
+    if (entry.path().extension() == ".blob")
+      std::fstream{entry.path()}.seekp(1000) << "corrupt";
+  CHECK(back_up(node, node.directory() + "/second").status == 0);
+  CHECK(node.terminate() == 1);
+}
+
 TEST_CASE("restore rejects a corrupt backup file and names it") {
   broker node;
   REQUIRE(node.connect()
