@@ -48,7 +48,7 @@ TEST_CASE("a large store is verified in the background, not by the boot") {
     if (file.path().extension() == ".blob" && file.file_size() > 10000000)
       flip_bit(file.path(), 5000000); // in a message that nothing else reads
   // The node may or may not become healthy before it finds the corruption.
-  node.change({{"LOG_LEVEL", "info"}});
+  node.change({{"LOG_LEVEL", "info"}, {"QUEEN_AUTO_REPAIR", "false"}});
   node.launch();
   REQUIRE(eventually([&] {
     siginfo_t info{};

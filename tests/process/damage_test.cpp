@@ -111,7 +111,7 @@ TEST_CASE("a segment that is gone") {
 }
 
 TEST_CASE("a flipped byte in a file of the store") {
-  broker node;
+  broker node{{{"QUEEN_AUTO_REPAIR", "false"}}};
   fill(node);
   REQUIRE(node.terminate() == 0); // writes the memtables out
   auto tables = files_of(node.directory() + "/data/group-0", ".sst");

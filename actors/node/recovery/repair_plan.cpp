@@ -28,15 +28,20 @@ bool is_only_voter(const group_survey& group, raft::node_id self,
 
 repair_plan plan_repair(const directory_survey& survey, raft::node_id self,
                         const raft::members& configured, bool listens) {
+  const bool only_voter =
+    std::any_of(survey.groups.begin(), survey.groups.end(), [&](auto& group) {
+      return is_only_voter(group, self, configured);
+    });
   auto stores = suspect_stores(survey);
-  if (survey.log_intact &&
-      std::all_of(stores.begin(), stores.end(),
-                  [&](auto g) { return survey.groups[g].log_covers_store; }))
+  const bool covered =
+    survey.log_intact && std::all_of(stores.begin(), stores.end(), [&](auto g) {
+      return survey.groups[g].log_covers_store;
+    });
+  if (only_voter && configured.size() > 1)
+    return keep_and_stop{covered};
+  if (covered)
     return rebuild_stores{std::move(stores)};
-  if (!listens ||
-      std::any_of(survey.groups.begin(), survey.groups.end(), [&](auto& group) {
-        return is_only_voter(group, self, configured);
-      }))
+  if (only_voter || !listens)
     return keep_and_stop{};
   return copy_from_peers{};
 }

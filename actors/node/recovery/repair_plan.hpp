@@ -35,8 +35,12 @@ struct rebuild_stores {
 };
 /// All data is replaced, once another member has shown that it holds it.
 struct copy_from_peers {};
-/// No other copy can exist.
-struct keep_and_stop {};
+/// No other node can have a copy.
+struct keep_and_stop {
+  /// A rebuild is possible, but the settings list members that were removed.
+  /// The only copy is not touched while they contradict the stored membership.
+  bool settings_outdated = false;
+};
 
 using repair_plan =
   std::variant<rebuild_stores, copy_from_peers, keep_and_stop>;

@@ -99,6 +99,11 @@ result<void> self_repair::decide(repair_record record) {
     return {};
   }
   auto failure = not_repaired(record.cause);
+  if (std::get<keep_and_stop>(plan).settings_outdated)
+    failure.detail = record.cause +
+                     ". The files stay in place. This node is the only voter: "
+                     "list only it in QUEEN_RAFT_PEERS, and it rebuilds the "
+                     "store from its log (docs/backups.md)";
   if (!has_begun)
     TRY(files_.withdraw(std::move(record)));
   return failure;
