@@ -29,6 +29,14 @@ bool has_live_majority(const raft::members& all, const members_facts& facts,
   return static_cast<size_t>(live) >= raft::majority(voters.size());
 }
 
+/// Ticks since the member last responded to the leader.
+uint64_t silence(raft::node_id id, const members_facts& facts) {
+  const auto f = facts.followers.find(id);
+  if (f == facts.followers.end())
+    return 0;
+  return f->second.heard ? f->second.silent_ticks.value_or(0) : UINT64_MAX;
+}
+
 std::string node(raft::node_id id) {
   return "node " + std::to_string(id);
 }
@@ -81,15 +89,20 @@ result<plan> set_voters(const domain::change_members& wanted,
     return plan{};
   if (wanted.ids.empty())
     return error{errc::last_voter, "a raft group keeps at least one voter"};
-  for (auto& [id, member] : facts.now) {
-    bool stays = std::count(wanted.ids.begin(), wanted.ids.end(), id) != 0;
-    if (!member.voter || stays)
-      continue;
-    auto next = facts.now;
-    next[id].voter = false;
-    return plan{std::move(next)};
-  }
-  return plan{};
+  std::vector<raft::node_id> leaving;
+  for (auto id : raft::voters_of(facts.now))
+    if (std::count(wanted.ids.begin(), wanted.ids.end(), id) == 0)
+      leaving.push_back(id);
+  if (leaving.empty())
+    return plan{};
+  // A voter that has just stopped must not be needed for the next step.
+  const auto first =
+    std::max_element(leaving.begin(), leaving.end(), [&](auto a, auto b) {
+      return silence(a, facts) < silence(b, facts);
+    });
+  auto next = facts.now;
+  next[*first].voter = false;
+  return plan{std::move(next)};
 }
 
 result<plan> remove(const domain::change_members& wanted,

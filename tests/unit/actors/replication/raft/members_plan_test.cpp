@@ -36,6 +36,14 @@ errc refusal(const domain::change_members& what, const members_facts& facts) {
 
 } // namespace
 
+TEST_CASE("of several voters that leave, the most silent one goes first") {
+  auto facts = three_nodes();
+  facts.followers[3] = {5000, GENERATE(true, false), false, 6};
+  const auto next = *next_members(ask(members_change::set_voters, {1}), facts);
+  REQUIRE(next);
+  CHECK(raft::voters_of(*next) == std::set<raft::node_id>{1, 2});
+}
+
 TEST_CASE("a learner is added once") {
   auto facts = three_nodes();
   auto what = ask(members_change::add_learner, {4});
