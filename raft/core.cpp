@@ -108,6 +108,9 @@ void core::step(const message& m, const std::optional<data_status>& sender) {
       record_voter_log(m.from, *ask, *sender);
     if (ask->pre_vote && ask->transfer)
       return on_log_report(m.from);
+    // A node without a log may take a learner for a voter, and wait for it.
+    if (ask->pre_vote && ask->last_term == 0 && log_.last() != 0)
+      on_log_report(m.from);
     if ((recovering_ && m.from != source_) || m.from == foreign_leader_.id)
       return;
   }

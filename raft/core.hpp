@@ -195,7 +195,7 @@ public:
   const std::optional<recovery_block>& blocked() const { return blocked_; }
   /// What this node must announce to its peers.
   data_status data() const {
-    return {origin_, set_aside_.value_or(log_position{})};
+    return {origin_, set_aside_.value_or(log_position{}), membership_.voters()};
   }
   /// In force: the newest in the log, committed or not.
   const queen::raft::members& members() const { return membership_.now(); }
@@ -252,7 +252,9 @@ private:
   vote_request log_report() const;
   void on_log_report(node_id from);
   void report_recovering();
-  void record_voter_log(node_id from, const vote_request& m, data_status data);
+  void record_voter_log(node_id from, const vote_request& m,
+                        const data_status& data);
+  std::set<node_id> awaited_voters() const;
   void find_source();
   void note_commit();
   bool is_stuck_in_term();

@@ -32,7 +32,9 @@ void core::send_append(node_id to, progress& f) {
     f.skip_to(log_.first());
   append_request m;
   m.term = state_.term;
-  m.commit = commit_;
+  // The term's first commit ends the recovery of all followers, so the change
+  // of the log's origin must be durable before they learn of it.
+  m.commit = has_durable_state() ? commit_ : std::min(commit_, term_start_ - 1);
   m.round = round_;
   m.sent = now_;
   m.done_with = log_.first() - 1;
@@ -52,8 +54,11 @@ void core::send_append(node_id to, progress& f) {
     }
   f.sent(at - 1);
   // Of a term that nobody else voted for, nobody may hear before it is durable:
-  // the next start would use it again.
-  auto& way = membership_.voters().size() == 1 ? out_.messages : out_.appends;
+  // the next start would use it again. And a log that is `alone` must stay the
+  // newest after a crash.
+  auto& way = membership_.voters().size() == 1 || origin_ == log_origin::alone
+                ? out_.messages
+                : out_.appends;
   way.push_back({options_.self, to, std::move(m)});
 }
 
@@ -124,6 +129,7 @@ void core::advance_commit() {
   if (agreed <= commit_ || agreed < term_start_)
     return;
   commit_ = agreed;
+  note_commit();
   // Section 4.2.2: a leader that is no voter any more leads until that is
   // committed. Then it hands over as in section 3.10: under load no follower
   // has the whole log yet, and the group would wait for an election timeout.

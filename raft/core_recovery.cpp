@@ -20,9 +20,26 @@
 
 #include "raft/core.hpp"
 
+#include "raft/quorum.hpp"
+
 #include <algorithm>
 
 namespace queen::raft {
+
+namespace {
+
+// While a source's log is `alone`, no majority may form without it. So only
+// the voters with the lowest ids recover before its first commit, and only as
+// many as it needs for that.
+bool completes_first_majority(node_id self, node_id source,
+                              const std::set<node_id>& voters) {
+  const auto lower = std::count_if(voters.begin(), voters.end(), [&](auto id) {
+    return id < self && id != source;
+  });
+  return static_cast<size_t>(lower) + 1 < majority(voters.size());
+}
+
+} // namespace
 
 // A node that cannot become the source sends a pre-vote request for term 1,
 // which no node that has seen a term grants.
@@ -44,9 +61,20 @@ void core::report_recovering() {
   if (has_quorum() || now_ < report_recovering_at_)
     return;
   report_recovering_at_ = now_ + options_.heartbeat_ticks;
-  for (auto id : membership_.voters())
+  for (auto id : awaited_voters())
     if (id != options_.self)
       send_now(id, log_report());
+}
+
+// The data that this node lost may have added voters, which then hold entries
+// that the voters it knows of lack.
+std::set<node_id> core::awaited_voters() const {
+  auto out = membership_.voters();
+  if (const auto newest = newest_voter(voter_logs_); newest != 0) {
+    const auto& listed = voter_logs_.at(newest).data.voters;
+    out.insert(listed.begin(), listed.end());
+  }
+  return out;
 }
 
 // A voter whose log does not yet list it as one sends no pre-votes, so without
@@ -59,18 +87,18 @@ void core::on_log_report(node_id from) {
 std::set<node_id> core::unheard() const {
   std::set<node_id> out;
   if (recovering_ && !has_quorum())
-    for (auto id : membership_.voters())
+    for (auto id : awaited_voters())
       if (id != options_.self && voter_logs_.count(id) == 0)
         out.insert(id);
   return out;
 }
 
 void core::record_voter_log(node_id from, const vote_request& request,
-                            data_status data) {
+                            const data_status& data) {
   if (!recovering_ || installing_ || has_quorum() || !may_lead())
     return;
   // The lost tail may have made the sender a voter.
-  if (!membership_.is_voter(from) && log_.last() == 0)
+  if (log_.last() == 0 && !awaited_voters().contains(from))
     return;
   using part = voter_log::part;
   voter_logs_[from] = {request.last_index == 0                 ? part::nothing
@@ -79,8 +107,11 @@ void core::record_voter_log(node_id from, const vote_request& request,
                        request.pre_vote ? request.term - 1 : request.term,
                        {request.last_term, request.last_index},
                        data};
-  if (!unheard().empty())
+  if (!unheard().empty()) {
+    source_ = 0;
+    blocked_.reset();
     return;
+  }
   find_source();
   if (founder_ || source_ != 0)
     silent_until_ = now_; // no leader counts on this node
@@ -107,14 +138,18 @@ void core::find_source() {
                          restored_term_,
                          {log_.last_term(), log_.last()},
                          data()};
-  const auto choice = choose_source(logs, membership_.voters().size());
+  const auto choice = choose_source(logs, membership_.voters());
   founder_ = choice.all_empty;
   source_ = choice.source;
   blocked_ = choice.block;
   others_term_ = 0;
   if (source_ == 0)
     return;
-  source_last_ = logs.at(source_).last.index;
+  const auto& source = logs.at(source_);
+  const bool waits =
+    source.data.origin == log_origin::alone &&
+    !completes_first_majority(options_.self, source_, source.data.voters);
+  source_last_ = waits ? 0 : source.last.index;
   others_term_ = restored_term_;
   for (auto& [id, log] : logs)
     if (id != source_ && log.holds == part::all)
@@ -151,8 +186,12 @@ void core::recovered(node_id vote) {
 void core::note_commit() {
   if (recovering_ || membership_.voters().size() < 2)
     return;
-  if (origin_ != log_origin::shared && commit_ != 0 && leader_ != 0 &&
-      log_.term_at(commit_) == state_.term) {
+  // A leader may commit without a follower, which therefore does not wait.
+  const bool follows_another =
+    origin_ == log_origin::alone && leader_ != options_.self;
+  if (origin_ != log_origin::shared && leader_ != 0 &&
+      (follows_another ||
+       (commit_ != 0 && log_.term_at(commit_) == state_.term))) {
     origin_ = log_origin::shared;
     state_changed_ = true;
   }
@@ -169,7 +208,7 @@ index_t core::acknowledgeable_index(const append_request& request,
   if (missing_.term != request.term)
     missing_ = {request.term, 0};
   auto upto =
-    leader_ == source_ ? source_last_
+    leader_ == source_ && source_last_ != 0 ? source_last_
     : request.commit != 0 && log_.term_at(request.commit) == request.term
       ? request.commit
       : 0;

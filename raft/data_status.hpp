@@ -7,6 +7,7 @@
 #include "raft/types.hpp"
 
 #include <compare>
+#include <set>
 
 namespace queen::raft {
 
@@ -39,6 +40,9 @@ struct data_status {
   /// While rejoining: the end of the log that the node set aside. Zero if it
   /// is unknown.
   log_position set_aside = {};
+  /// As its log has them. A node without a log knows only its settings, which
+  /// may be outdated. Empty: not announced.
+  std::set<node_id> voters = {};
 
   bool operator==(const data_status&) const = default;
 };

@@ -22,14 +22,37 @@ bool is_only_holder(const voter_log& log) {
           log.data.origin == log_origin::unknown);
 }
 
+/// 0 if there is none. A node under repair reports a log without a term.
+node_id newest_learner(const std::map<node_id, voter_log>& logs) {
+  const auto newest =
+    std::max_element(logs.begin(), logs.end(), [](auto& a, auto& b) {
+      return a.second.last < b.second.last;
+    });
+  return newest->second.last.term != 0 ? newest->first : 0;
+}
+
 } // namespace
 
 bool may_have_lost_entries(size_t voters, size_t lost) {
   return lost >= majority(voters);
 }
 
+// Of equal logs one that is `alone` wins, and then the lowest id, so that all
+// nodes choose the same one.
+node_id newest_voter(const std::map<node_id, voter_log>& logs) {
+  node_id newest = 0;
+  std::pair<log_position, bool> best;
+  for (const auto& [id, log] : logs)
+    if (const std::pair rank{log.last, log.data.origin == log_origin::alone};
+        log.holds == voter_log::part::all && rank > best) {
+      newest = id;
+      best = rank;
+    }
+  return newest;
+}
+
 source_choice choose_source(const std::map<node_id, voter_log>& logs,
-                            size_t voters) {
+                            const std::set<node_id>& voters) {
   const auto count = [&](auto predicate) {
     return static_cast<size_t>(std::count_if(
       logs.begin(), logs.end(), [&](auto& e) { return predicate(e.second); }));
@@ -40,19 +63,18 @@ source_choice choose_source(const std::map<node_id, voter_log>& logs,
   if (count([](auto& log) { return log.holds != voter_log::part::nothing; }) ==
       0)
     return {true};
-  // Of equal logs the lowest id wins, so that all nodes choose the same one.
-  node_id newest = 0;
-  log_position last;
-  for (auto& [id, log] : logs)
-    if (log.holds == voter_log::part::all && log.last > last) {
-      newest = id;
-      last = log.last;
-    }
+  const auto newest = newest_voter(logs);
   if (newest == 0)
-    return blocked(recovery_block::cause::no_log, 0);
-  if (count([&](auto& log) { return log.data.set_aside > last; }) != 0)
+    return blocked(recovery_block::cause::no_log, newest_learner(logs));
+  const auto& source = logs.at(newest);
+  if (count([&](auto& log) { return log.data.set_aside > source.last; }) != 0)
     return blocked(recovery_block::cause::source_behind, newest);
-  if (may_have_lost_entries(voters, count(lost_unknown_entries)) &&
+  const auto& current =
+    source.data.voters.empty() ? voters : source.data.voters;
+  const auto lost = std::count_if(current.begin(), current.end(), [&](auto id) {
+    return lost_unknown_entries(logs.at(id));
+  });
+  if (may_have_lost_entries(current.size(), static_cast<size_t>(lost)) &&
       count(is_only_holder) == 0)
     return blocked(recovery_block::cause::majority_lost, newest);
   return {false, newest};

@@ -48,9 +48,12 @@ struct source_choice {
 /// many of its voters have lost theirs.
 bool may_have_lost_entries(size_t voters, size_t lost);
 
-/// `logs` has the reports of all `voters` voters, and may have those of nodes
-/// that a lost tail made voters.
+/// The voter with the newest log that could be a source; 0: none.
+node_id newest_voter(const std::map<node_id, voter_log>& logs);
+
+/// `logs` has the reports of all `voters`, and of all that the newest log
+/// lists.
 source_choice choose_source(const std::map<node_id, voter_log>& logs,
-                            size_t voters);
+                            const std::set<node_id>& voters);
 
 } // namespace queen::raft

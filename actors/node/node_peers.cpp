@@ -132,9 +132,9 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
   else if (result == verdict::outnumbered)
     parts_.fatal(foreign_cluster_error());
   else if (result == verdict::newly_foreign)
-    parts_.notice("node " + std::to_string(from) +
-                  " belongs to another cluster: its messages are ignored, and "
-                  "it ignores those of this node");
+    parts_.warn("node " + std::to_string(from) +
+                " belongs to another cluster: its messages are ignored, and "
+                "it ignores those of this node");
 }
 
 void node::on_peer_connected(raft::node_id peer) {

@@ -26,6 +26,7 @@ namespace {
 
 struct encoded_data_status {
   uint64_t origin = 0, term = 0, index = 0;
+  std::vector<uint64_t> voters;
 };
 
 template <class Codec>
@@ -33,6 +34,7 @@ void describe(Codec& field, encoded_data_status& value) {
   field(value.origin);
   field(value.term);
   field(value.index);
+  field(value.voters);
 }
 
 } // namespace
@@ -51,8 +53,11 @@ std::string encode(const announcement& announced) {
     out(announced.fitness);
   std::vector<encoded_data_status> data;
   data.reserve(announced.data.size());
-  for (const auto& [origin, end] : announced.data)
-    data.push_back({static_cast<uint64_t>(origin), end.term, end.index});
+  for (const auto& [origin, end, voters] : announced.data)
+    data.push_back({static_cast<uint64_t>(origin),
+                    end.term,
+                    end.index,
+                    {voters.begin(), voters.end()}});
   if (!data.empty())
     out(data);
   return out.done();
@@ -74,8 +79,10 @@ announcement decode_announcement(std::string_view bytes) {
   std::vector<encoded_data_status> data;
   in(data);
   if (in.good())
-    for (const auto& [origin, term, index] : data)
-      out.data.push_back({raft::origin_from(origin), {term, index}});
+    for (const auto& [origin, term, index, voters] : data)
+      out.data.push_back({raft::origin_from(origin),
+                          {term, index},
+                          {voters.begin(), voters.end()}});
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }
@@ -95,7 +102,7 @@ void format_agreement::set_data_status(uint32_t group,
   const std::lock_guard lock{mutex_};
   auto& data = announcements_.at(self_).data;
   data.resize(std::max<size_t>(data.size(), size_t{group} + 1));
-  data[group] = status;
+  data[group] = std::move(status);
 }
 
 std::optional<raft::data_status>

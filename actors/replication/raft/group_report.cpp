@@ -132,7 +132,7 @@ std::string report_waiting_for_voters(uint32_t group,
 std::string report_recovery_block(uint32_t group,
                                   const raft::recovery_block& block) {
   using cause = raft::recovery_block::cause;
-  if (block.reason == cause::no_log)
+  if (block.newest == 0)
     return fmt::format("group {}: a member has set corrupt data aside, and no "
                        "other member has that data. Restore a backup "
                        "(docs/backups.md)",
@@ -143,9 +143,9 @@ std::string report_recovery_block(uint32_t group,
     "that log: start node {} once with QUEEN_RAFT_RECOVER=true "
     "(docs/backups.md)",
     group,
-    block.reason == cause::majority_lost
-      ? "a majority of the voters have lost their data"
-      : "a member has set aside corrupt data that no other member has",
+    block.reason == cause::source_behind
+      ? "a member has set aside corrupt data that no other member has"
+      : "a majority of the voters have lost their data",
     block.newest, block.newest);
 }
 

@@ -282,7 +282,7 @@ void raft_impl::run() {
       core_.propose_members(core_.members()))
     wiring_.log_members = false;
   auto out = core_.take_output();
-  if (out.state && wiring_.formats)
+  if ((out.state || out.members) && wiring_.formats)
     wiring_.formats->set_data_status(wiring_.group, core_.data());
   if (core_.leader() != 0)
     leader_seen_at_ = ticks_;

@@ -70,7 +70,7 @@ TEST_CASE(
   c.run(200);
   REQUIRE(c.leader() == 3);
   CHECK(c.at(1).applied.size() == c.at(3).applied.size());
-  CHECK(c.raft(1).data() == data_status{log_origin::shared});
+  CHECK(c.raft(1).data().origin == log_origin::shared);
 }
 
 TEST_CASE("no group is founded beside a member that once had data") {
@@ -86,6 +86,77 @@ TEST_CASE("no group is founded beside a member that once had data") {
           recovery_block{recovery_block::cause::no_log, 0});
 }
 
+TEST_CASE("an empty member with outdated settings waits for the voters that "
+          "were added since") {
+  cluster c(5);
+  c.start_all();
+  c.elect(1);
+  c.write(1);
+  c.run(5);
+  for (node_id id : {2, 3})
+    c.crash(id);
+  const auto acknowledged = c.write(1, "precious");
+  for (node_id id : {4, 5})
+    c.crash(id);
+  c.wipe(1);
+  c.at(1).base.members = full_group(3);
+  for (node_id id : {1, 2, 3})
+    c.start(id);
+  c.run(200);
+  CHECK(c.leader() == 0);
+  CHECK(c.raft(1).unheard() == std::set<node_id>{4, 5});
+  for (node_id id : {4, 5})
+    c.start(id);
+  c.run(200);
+  REQUIRE(c.leader() >= 4);
+  CHECK(*c.at(2).applied.at(acknowledged - 1).payload == "precious");
+}
+
+TEST_CASE("when the only voter is empty, a learner is named as the last copy") {
+  cluster c(group_of({1}, {2, 3}), 3);
+  c.start_all();
+  c.settle();
+  c.write(1);
+  c.run(5);
+  c.wipe(1);
+  c.at(1).base.members = full_group(3);
+  c.start(1);
+  c.run(200);
+  CHECK(c.leader() == 0);
+  CHECK(c.raft(1).blocked() ==
+        recovery_block{recovery_block::cause::no_log, 2});
+}
+
+TEST_CASE("the peers of a growing node form no majority of their own before it "
+          "has recorded that they can") {
+  // Node 1 stops after each possible number of writes to its disk.
+  for (int writes = 0; writes < 6; ++writes) {
+    cluster c(3);
+    c.remember(1, {3, 1}, log_of({1, 1, 2, 3}));
+    c.at(1).origin = log_origin::alone;
+    c.wipe(2);
+    c.wipe(3);
+    c.start_all();
+    for (int left = writes, round = 0; round < 400; ++round) {
+      for (node_id id : {1, 2, 3}) {
+        if (round % 8 == 0)
+          c.tick(id);
+        while (!c.at(id).writing.empty() && (id != 1 || left-- > 0))
+          c.sync(id);
+      }
+      for (auto count = c.net.size(); count > 0; --count)
+        c.deliver(0);
+    }
+    c.crash(1);
+    c.run(100);
+    INFO(writes << " writes");
+    CHECK((c.leader() == 0) == (c.at(1).origin == log_origin::alone));
+    c.start(1);
+    c.run(150);
+    CHECK(c.leader() != 0);
+  }
+}
+
 TEST_CASE("a member that has copied only part of the data is no source") {
   using part = voter_log::part;
   const data_status rejoining{log_origin::rejoining},
@@ -93,9 +164,9 @@ TEST_CASE("a member that has copied only part of the data is no source") {
   std::map<node_id, voter_log> logs{{1, {part::nothing, 0, {}, rejoining}},
                                     {2, {part::all, 2, {2, 9}, rejoining}},
                                     {3, {part::all, 2, {2, 5}, shared}}};
-  CHECK(choose_source(logs, 3).source == 0);
+  CHECK(choose_source(logs, {1, 2, 3}).source == 0);
   logs[2].data = shared;
-  CHECK(choose_source(logs, 3).source == 2);
+  CHECK(choose_source(logs, {1, 2, 3}).source == 2);
 }
 
 } // namespace lost_majority_test
