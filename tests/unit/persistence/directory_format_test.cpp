@@ -126,8 +126,8 @@ TEST_CASE("another number of groups in the settings is not corruption") {
 
 TEST_CASE("a newer level is never reported as corrupt") {
   directory data;
-  for (const auto* text : {"queen 8\ngroups 1\nreader 0.9.0\n",
-                           "queen 8\ngroups 1\nreader 0.8.1\n",
+  for (const auto* text : {"queen 9\ngroups 1\nreader 0.10.0\n",
+                           "queen 9\ngroups 1\nreader 0.9.1\n",
                            "queen 9\nreader 1.0.0\n", "queen 12\n"}) {
     data.write(text);
     CHECK(data.format.load().reason().code == errc::format_newer);
