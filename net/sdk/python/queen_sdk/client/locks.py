@@ -250,7 +250,7 @@ class Lock(SessionBound[M]):
                 self._session.track(self._session.locks, self)
                 self._runtime.spawn(self._watch(permit))
 
-    async def _watch(self, permit: Permit) -> None:
+    async def _renew_while_held(self, permit: Permit) -> None:
         while permit.held:
             remaining = permit.valid_until - time.monotonic()
             pause = min(self._interval, remaining) if self._auto_renew else remaining
@@ -260,6 +260,14 @@ class Lock(SessionBound[M]):
                     await permit.renew()
             except QueenError as error:
                 self._session.logger.warning("could not renew the lock %s: %s", self.name, error)
+
+    async def _watch(self, permit: Permit) -> None:
+        try:
+            await self._renew_while_held(permit)
+        except BaseException as error:
+            if self._runtime.interrupts(error):  # The holder may not have been cancelled.
+                self._runtime.restart(lambda: self._watch(permit))
+            raise
         permit.ended.abort("lock_lost")
         if self._permit is permit:
             self._session.locks.discard(self)

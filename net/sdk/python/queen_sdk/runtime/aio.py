@@ -25,6 +25,9 @@ _poll_sockets = contextvars.ContextVar("poll_sockets", default=None)
 # A forked child shares its parent's selector, so finalizing these would break the parent.
 _inherited: list[object] = []
 
+# A program that cancels all tasks usually closes its loop next, and then needs no replacements.
+_RESTART_SECONDS = 0.25
+
 
 class _Connector(aiohttp.TCPConnector):
     async def connect(self, *arguments: Any, **options: Any) -> Any:
@@ -80,6 +83,16 @@ def _resolver(future: asyncio.Future[None]) -> Callable[[], None]:
             future.set_result(None)
 
     return resolve
+
+
+async def _start_despite_cancellation(coroutine: Coro[None]) -> None:
+    """The caller advances this to its first suspension, where it can catch a cancellation."""
+    try:
+        await asyncio.sleep(0)
+    except asyncio.CancelledError:
+        if task := asyncio.current_task():
+            task.cancel()
+    await coroutine
 
 
 class AsyncioRuntime(Runtime):
@@ -167,11 +180,18 @@ class AsyncioRuntime(Runtime):
             with signal.listening(lambda: _call_on(loop, task.cancel)):
                 await coroutine
 
-        task: asyncio.Task[None] = loop.create_task(
-            cancellable(cancel_on) if cancel_on else coroutine, context=contextvars.Context()
-        )
+        started = _start_despite_cancellation(cancellable(cancel_on) if cancel_on else coroutine)
+        started.send(None)
+        task: asyncio.Task[None] = loop.create_task(started, context=contextvars.Context())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+
+    async def checkpoint(self) -> None:
+        if (task := asyncio.current_task()) and task.cancelling():
+            await asyncio.sleep(0)
+
+    def restart(self, task: Callable[[], Coro[None]]) -> None:
+        asyncio.get_running_loop().call_later(_RESTART_SECONDS, lambda: self.spawn(task()))
 
     def call_soon(self, callback: Callable[[], object]) -> None:
         if self._loop is None:

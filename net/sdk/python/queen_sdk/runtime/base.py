@@ -113,7 +113,17 @@ class Runtime(ABC):
 
     @abstractmethod
     def spawn(self, coroutine: Coro[None], cancel_on: AbortSignal | None = None) -> None:
-        """Starts a task in an empty context. Only asyncio can honour `cancel_on`."""
+        """Starts a task in an empty context. Only asyncio can honour `cancel_on`.
+
+        The application may cancel any asyncio task. One that is cancelled before its start still
+        runs up to its first suspension, so its `finally` blocks take effect.
+        """
+
+    async def checkpoint(self) -> None:
+        """Ends the current task here if it was cancelled before its start."""
+
+    def restart(self, task: Callable[[], Coro[None]]) -> None:
+        """Replaces a cancelled task whose work must go on. Only asyncio cancels tasks."""
 
     @abstractmethod
     def call_soon(self, callback: Callable[[], object]) -> None:

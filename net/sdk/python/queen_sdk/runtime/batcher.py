@@ -79,21 +79,29 @@ class Batcher(Generic[Item, Result]):
         call: _Call[Item, Result] = _Call(item, self._runtime.event())
         with self._mutex:
             self._queued.append(call)
-            dispatching, self._dispatching = self._dispatching, True
-        if not dispatching:
-            self._runtime.spawn(self._dispatch())
-        elif len(self._queued) == self._expected():
+        if len(self._queued) == self._expected():
             self._changed.set()
         try:
             with signal.listening(call.wake.set) if signal else nullcontext():
-                await call.wake.wait()
+                while call.outcome is None and not (signal and signal.aborted):
+                    self._start_dispatcher()
+                    await call.wake.wait()
+                    call.wake.clear()
         finally:
             with self._mutex:
                 if call.outcome is None and call in self._queued:
                     self._queued.remove(call)
         if call.outcome is None and signal:
             signal.raise_if_aborted()
-        return call.outcome or (QueenError("the shared request was interrupted"),)
+        assert call.outcome is not None
+        return call.outcome
+
+    def _start_dispatcher(self) -> None:
+        with self._mutex:
+            if self._dispatching or not self._queued:
+                return
+            self._dispatching = True
+        self._runtime.spawn(self._dispatch())
 
     async def _gather(self) -> None:
         deadline = time.monotonic() + self._pacing.patience_seconds
@@ -111,20 +119,29 @@ class Batcher(Generic[Item, Result]):
             await self._changed.wait(self._pacing.quiet_seconds)
 
     async def _dispatch(self) -> None:
-        await self._gather()
+        try:
+            await self._runtime.checkpoint()
+            await self._gather()
+        except BaseException:
+            # The callers that were not cancelled too start another dispatcher.
+            with self._mutex:
+                self._dispatching = False
+                for call in self._queued:
+                    call.wake.set()
+            raise
         with self._mutex:
             count = self._count([call.item for call in self._queued]) if self._queued else 0
             calls, self._queued = self._queued[:count], self._queued[count:]
             self._in_flight += bool(calls)
-            self._dispatching = more = bool(self._queued)
-        if more:
-            self._runtime.spawn(self._dispatch())
+            self._dispatching = False
+        self._start_dispatcher()
         try:
             outcomes = await self._send_counted([call.item for call in calls]) if calls else []
             for call, outcome in zip(calls, outcomes):
                 call.outcome = (outcome,)
         finally:
             for call in calls:
+                call.outcome = call.outcome or (QueenError("the shared request was interrupted"),)
                 call.wake.set()
 
     async def _send_counted(self, items: Sequence[Item]) -> Sequence[Result | Exception]:

@@ -134,7 +134,9 @@ class Worker(SessionBound[M]):
             self._context.grace_over.abort("shutdown")
             await self._drain(_HAND_BACK_SECONDS)
         finally:
-            self._context.give_up.abort("shutdown")
+            # If this task was cancelled, the earlier stages have not happened yet.
+            for stage in (self._context.stopping, self._context.grace_over, self._context.give_up):
+                stage.abort("shutdown")
             running_workers.discard(self)
             self._session.activities.discard(self)
             self._context.contacted.set()
