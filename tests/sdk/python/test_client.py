@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import contextvars
 import hmac
 import json
 import ssl
@@ -15,7 +16,7 @@ import pytest
 from support import App, done, is_healthy, payloads, wait_until
 
 from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
-from queen_sdk import TransactionError
+from queen_sdk import Queue, TransactionError
 from queen_sdk.runtime.batcher import Pacing
 from queen_sdk.testing import Broker
 from queen_sdk.testing.process import BrokerProcess, free_port
@@ -377,3 +378,29 @@ def test_a_write_whose_answer_is_lost_applies_once(broker, connect):
     broker.lose_next_answer()
     assert app(app.queen.transaction().kv.incr("ns", "n", forever=True).commit())
     assert broker.state("ns", "n") == 1
+
+
+@pytest.mark.parametrize("buffered", [False, True])
+def test_callers_with_different_tokens_share_no_request(kind, buffered, queen_broker, monkeypatch):
+    tenant, requests = contextvars.ContextVar("tenant"), []
+    app = App(kind, queen_broker.url, bearer_token=lambda: tenant.get())
+    runtime = type(app.queen.queue("in")._runtime)
+
+    async def record(self, request, signal, send=runtime.send):
+        if token := request.headers.get("Authorization"):
+            body = json.loads(request.body)
+            items = [item["payload"] for item in body["items"]] if "items" in body else "create"
+            requests.append((token.removeprefix("Bearer "), items))
+        return await send(self, request, signal)
+
+    async def push(name, item):
+        tenant.set(name)
+        queue = app.queen.queue(Queue("in", retry_limit=1))
+        await done((queue.buffer(time_millis=600_000) if buffered else queue).push(item))
+
+    monkeypatch.setattr(runtime, "send", record)
+    for item, name in enumerate("aab"):
+        app(app.adapt(push)(name, item))
+    app.close()
+    first = [("a", [0, 1])] if buffered else [("a", [0]), ("a", [1])]
+    assert requests == [("a", "create"), *first, ("b", "create"), ("b", [2])]

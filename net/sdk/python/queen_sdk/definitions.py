@@ -1,6 +1,6 @@
 """Creates a queue as it is defined, before the first write would create it with defaults."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Hashable
 from logging import Logger
 from typing import Any, TypeAlias
 
@@ -12,6 +12,8 @@ from .transport.retry import is_refused
 from .transport.transport import Request
 
 Send: TypeAlias = Callable[[Request], Awaitable[HttpResponse]]
+
+_MAX_IDENTITIES_PER_QUEUE = 1000
 
 
 def configure_request(queue: Queue[Any], mode: str) -> Request:
@@ -26,19 +28,33 @@ def describe_request(queue: Queue[Any]) -> Request:
 
 
 class Definitions:
-    """The queues that one client knows to exist. Any thread may use it."""
+    """The queues that one client knows to exist. Any thread may use it.
+
+    Each tenant has its own queue of a name, so it is known per `TokenSource.identity`.
+    """
 
     def __init__(self, logger: Logger) -> None:
         self._logger = logger
-        self.existing: set[str] = set()
+        self._existing: dict[str, set[Hashable]] = {}
 
-    def is_pending(self, queue: Queue[Any]) -> bool:
+    def remember(self, name: str, identity: Hashable = None) -> None:
+        """Notes that a queue exists."""
+        identities = self._existing.setdefault(name, set())
+        if len(identities) >= _MAX_IDENTITIES_PER_QUEUE:
+            identities.clear()
+        identities.add(identity)
+
+    def forget(self, name: str) -> None:
+        """Notes that a queue may no longer exist."""
+        self._existing.pop(name, None)
+
+    def is_pending(self, queue: Queue[Any], identity: Hashable = None) -> bool:
         """Whether a write to the queue needs `ensure` first."""
-        return bool(queue.options) and queue.name not in self.existing
+        return bool(queue.options) and identity not in self._existing.get(queue.name, ())
 
-    async def ensure(self, queue: Queue[Any], send: Send) -> None:
+    async def ensure(self, queue: Queue[Any], send: Send, identity: Hashable = None) -> None:
         """Creates the queue if it is missing. It never changes a queue that exists."""
-        if not self.is_pending(queue):
+        if not self.is_pending(queue, identity):
             return
         try:
             await _create(queue, send)
@@ -46,7 +62,7 @@ class Definitions:
             if not is_refused(error, 403):
                 raise
             self._logger.warning("may not create queue %s as defined: %s", queue.name, error)
-        self.existing.add(queue.name)
+        self.remember(queue.name, identity)
 
 
 async def _create(queue: Queue[Any], send: Send) -> None:

@@ -164,11 +164,16 @@ class Session:
 
     async def ensure_queue(self, queue: Queue[Any], send: Send | None = None) -> None:
         """Creates a missing queue as defined. Writes that begin meanwhile keep their order."""
-        if self.definitions.is_pending(queue):
+        if not queue.options:
+            return
+        identity = await self.transport.tokens.identity(
+            self.runtime, self.transport.timeout_seconds
+        )
+        if self.definitions.is_pending(queue, identity):
             self.check_open()
             turn = await self.turns.take([queue.name])
             try:
-                await self.definitions.ensure(queue, send or self.transport.send)
+                await self.definitions.ensure(queue, send or self.transport.send, identity)
             finally:
                 self.turns.release(turn)
 

@@ -4,6 +4,7 @@ import random
 import threading
 import time
 from collections.abc import Callable
+from contextvars import Context, copy_context
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -14,6 +15,8 @@ from ..queues import Queue
 from ..runtime.base import Event
 from ..session import Session
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
+from ..transport.tokens import on_behalf_of
+from ..transport.transport import Request
 from .push import EncodedItem, PushResult, push_request, send_push
 
 # For a batch that is refused as a whole, and for any batch while the client closes.
@@ -43,6 +46,14 @@ class BufferStats:
     flushes_performed: int
 
 
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    item: EncodedItem
+    added_at: float
+    # Present if the token may depend on the caller's context variables.
+    caller: Context | None
+
+
 class Buffer:
     """The buffered pushes of one queue. One task sends them while there are any.
 
@@ -60,8 +71,10 @@ class Buffer:
         """The parent sends what it has buffered, so a forked child starts empty."""
         self.flushes = 0
         self._mutex = threading.Lock()
-        self._items: list[tuple[float, EncodedItem]] = []
+        self._items: list[_Entry] = []
         self._sending = False
+        # The first items and their request, which keeps its key if the task is cancelled.
+        self._unsettled: tuple[list[EncodedItem], Request] | None = None
         self._removed = 0
         self._flush_through = 0
         self._closing = AbortSignal()
@@ -77,12 +90,17 @@ class Buffer:
     def _in_own_callback(self) -> bool:
         return self._session.callbacks.caller is self
 
-    async def add(self, item: EncodedItem) -> None:
-        """Appends an item, waiting while the buffer is full."""
+    async def add(self, items: list[EncodedItem]) -> None:
+        """Appends items, waiting while the buffer is full."""
+        caller = None if self._session.transport.tokens.shared else copy_context()
+        for item in items:
+            await self._add(item, caller)
+
+    async def _add(self, item: EncodedItem, caller: Context | None) -> None:
         while True:
             with self._mutex:
                 if len(self._items) < self.options.max_size or self._in_own_callback():
-                    self._items.append((time.monotonic(), item))
+                    self._items.append(_Entry(item, time.monotonic(), caller))
                     if not self._sending:
                         self._sending = True
                         self._session.runtime.spawn(self._send_all())
@@ -130,30 +148,64 @@ class Buffer:
         self.raise_unreported()
 
     async def _send_all(self) -> None:
+        try:
+            if self._unsettled:
+                with on_behalf_of(self._items[0].caller):
+                    await self._deliver(self._unsettled[0])
+            await self._send_batches()
+        except BaseException as error:
+            if self._session.runtime.interrupts(error):
+                self._session.runtime.restart(self._send_all)
+            raise
+
+    async def _send_batches(self) -> None:
         while True:
             self._wake.clear()
             with self._mutex:
-                count = min(len(self._items), self.options.message_count)
-                remaining = self._items[0][0] + self.options.time_millis / 1000 - time.monotonic()
-                due = count == self.options.message_count or self._flush_through > self._removed
-                batch = [item for _, item in self._items[:count]]
-            if not (due or self._closing.aborted) and remaining > 0:
-                await self._wake.wait(remaining)
-                continue
-            await self._deliver(batch)
-            with self._mutex:
-                del self._items[:count]
-                self._removed += count
-                self._batch_done.set()
-                self._batch_done = self._session.runtime.event()
                 if not self._items:
                     self._sending = False
                     return
+                count = min(len(self._items), self.options.message_count)
+                waited = time.monotonic() - self._items[0].added_at
+                remaining = self.options.time_millis / 1000 - waited
+                due = count == self.options.message_count or self._flush_through > self._removed
+                entries = self._items[:count]
+            if not (due or self._closing.aborted) and remaining > 0:
+                await self._wake.wait(remaining)
+                continue
+            count = await self._count_with_same_token(entries)
+            with on_behalf_of(entries[0].caller):
+                await self._deliver([entry.item for entry in entries[:count]])
+
+    async def _count_with_same_token(self, entries: list[_Entry]) -> int:
+        """How many of the first entries can share a request."""
+        transport = self._session.transport
+
+        async def identity(entry: _Entry) -> object:
+            with on_behalf_of(entry.caller):
+                return await transport.tokens.identity(transport.runtime, transport.timeout_seconds)
+
+        first = None
+        for index in range(1, len(entries)):
+            if entries[index].caller is not entries[index - 1].caller:
+                first = first or await identity(entries[0])
+                if await identity(entries[index]) != first:
+                    return index
+        return len(entries)
+
+    def _remove(self, count: int) -> None:
+        with self._mutex:
+            del self._items[:count]
+            self._unsettled = None
+            self._removed += count
+            self._batch_done.set()
+            self._batch_done = self._session.runtime.event()
 
     async def _deliver(self, batch: list[EncodedItem]) -> None:
         """Halves a refused batch, in order, until only the items at fault are left."""
         if self._abandoned:
-            return await self._report(self._abandoned, batch)
+            await self._report(self._abandoned, batch)
+            return self._remove(len(batch))
         try:
             results = await self._send(batch)
         except QueenError as error:
@@ -162,14 +214,18 @@ class Buffer:
                 return await self._deliver(batch[len(batch) // 2 :])
             if is_transient(error):
                 self._abandoned = error
-            return await self._report(error, batch)
+            await self._report(error, batch)
+            return self._remove(len(batch))
         self.flushes += 1
         for item, result in zip(batch, results):
             if result.status == "error":
                 await self._report(PushError(f"item rejected: {result.error}", [result]), [item])
+        self._remove(len(batch))
 
     async def _send(self, batch: list[EncodedItem]) -> list[PushResult]:
-        session, request = self._session, push_request(self.queue.name, batch)
+        if self._unsettled is None or self._unsettled[0] is not batch:
+            self._unsettled = batch, push_request(self.queue.name, batch)
+        session, request = self._session, self._unsettled[1]
         attempts = failures = 0
         while True:
             closing = self._closing.aborted

@@ -148,7 +148,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         try:
             return await self._manage("DELETE", path, None, on_error)
         finally:
-            self._session.definitions.existing.discard(self._queue.name)
+            self._session.definitions.forget(self._queue.name)
 
     @operation
     async def push(
@@ -173,8 +173,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
             if self._queue.options:
                 buffer.queue = self._queue
             self._session.track(self._session.buffers, buffer)
-            for item in encoded:
-                await buffer.add(item)
+            await buffer.add(encoded)
             return [PushResult("buffered", item.transaction_id) for item in encoded]
         try:
             await self._session.ensure_queue(self._queue)

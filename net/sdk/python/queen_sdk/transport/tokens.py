@@ -3,9 +3,9 @@
 import contextvars
 import inspect
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 from .. import forks
@@ -15,6 +15,19 @@ from ..runtime.base import Runtime
 from ..runtime.blocking import BlockingRuntime
 
 _MAX_HUNG_CALLS = 64
+
+_caller: contextvars.ContextVar[contextvars.Context | None]
+_caller = contextvars.ContextVar("token_caller", default=None)
+
+
+@contextmanager
+def on_behalf_of(caller: contextvars.Context | None) -> Iterator[None]:
+    """Makes a token function see the context variables of an earlier call."""
+    previous = _caller.set(caller)
+    try:
+        yield
+    finally:
+        _caller.reset(previous)
 
 
 def _takes_refresh(function: Callable[..., str]) -> bool:
@@ -62,6 +75,15 @@ class TokenSource:
         """Whether all callers get the same token. A function may depend on context variables."""
         return self._function is None
 
+    async def identity(
+        self, runtime: Runtime, seconds: float, signal: AbortSignal | None = None
+    ) -> Hashable:
+        """A value that is equal only for callers who are known to have the same token."""
+        try:
+            return None if self.shared else await self.get(runtime, False, seconds, signal)
+        except NotSent:
+            return object()  # The request itself reports the failure.
+
     async def get(
         self, runtime: Runtime, refresh: bool, seconds: float, signal: AbortSignal | None
     ) -> str | None:
@@ -86,7 +108,8 @@ class TokenSource:
     ) -> str:
         if len(self._hung) >= _MAX_HUNG_CALLS:
             raise TimeoutError(f"{_MAX_HUNG_CALLS} earlier calls have not returned")
-        context, done = contextvars.copy_context(), runtime.event()
+        caller, done = _caller.get(), runtime.event()
+        context = contextvars.copy_context() if caller is None else caller.copy()
         options = {"refresh": refresh} if self._takes_refresh else {}
         result: Future[str] = Future()
 

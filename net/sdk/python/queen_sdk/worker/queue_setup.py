@@ -53,7 +53,7 @@ class QueueSetup:
                 due_at = time.monotonic() + _APPLY_AGAIN_SECONDS
         self._due_at = due_at
         context.traits = QueueTraits.from_options(result["options"])
-        context.session.definitions.existing.add(queue.name)
+        context.session.definitions.remember(queue.name)
         for warning in [*queue_warnings(result["options"], context.options.retry), *warnings]:
             context.session.logger.warning("queue %s: %s", queue.name, warning)
 

@@ -29,7 +29,7 @@ def _count_for_request(reads: Sequence[Sequence[Key]]) -> int:
 
 
 class Reader:
-    """Any thread may use it."""
+    """Any thread may use it. With a token function, each read is sent in its caller's context."""
 
     def __init__(self, context: WorkerContext, busy_slots: Callable[[], int]) -> None:
         self._context = context
@@ -41,16 +41,22 @@ class Reader:
         self, keys: Sequence[Key], signal: AbortSignal, optional: Sequence[Key] = ()
     ) -> dict[Key, Row]:
         """Returns the rows of `keys`, and of those `optional` ones that could be read with them."""
-        rows = await self._batcher.submit([*keys, *optional], signal)
+        if self._context.session.transport.tokens.shared:
+            rows = await self._batcher.submit([*keys, *optional], signal)
+        else:
+            [rows] = await self._send_merged([[*keys, *optional]], signal)
         if not rows.keys() >= set(keys):
             rows = await self._send(keys, signal)
         if missing := set(keys) - rows.keys():
             raise QueenError(f"the broker's response lacks {len(missing)} of {len(keys)} keys")
         return rows
 
-    async def _send_merged(self, reads: Sequence[Sequence[Key]]) -> list[dict[Key, Row]]:
+    async def _send_merged(
+        self, reads: Sequence[Sequence[Key]], signal: AbortSignal | None = None
+    ) -> list[dict[Key, Row]]:
         try:
-            rows = await self._send((key for keys in reads for key in keys), self._context.give_up)
+            merged = (key for keys in reads for key in keys)
+            rows = await self._send(merged, signal or self._context.give_up)
         except HttpError as error:
             if is_transient(error):
                 raise
