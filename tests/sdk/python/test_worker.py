@@ -1,6 +1,8 @@
 """What only the Python worker has or can get wrong. tests/conformance has the shared behaviour."""
 
 import asyncio
+import contextvars
+import os
 import threading
 import time
 from decimal import Decimal
@@ -12,6 +14,7 @@ from queen_sdk import HttpError, NonRetryable, QueenError, Queue, State, codec
 from queen_sdk.runtime.base import HttpResponse
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Request, Transport
+from queen_sdk.worker.suspects import suspect_gate
 
 NO_RETRIES = Queue("in", retry_limit=0)
 TOTAL = State("totals", 0, forever=True)
@@ -321,3 +324,67 @@ def test_a_hung_token_function_delays_neither_the_next_attempt_nor_a_stop(broker
     starter.join()
     assert worker.health().state == "stopped" and not release.is_set()
     release.set()
+
+
+@pytest.mark.parametrize("before, after", [(5, 1), (0, 2)])
+def test_on_dead_letter_follows_a_changed_retry_limit(app, broker, before, after):
+    calls = []
+
+    async def handler(message, step):
+        calls.append(message.data)
+        raise ValueError("boom")
+
+    async def compensate(message, error, step):
+        step.push("out", message.data)
+
+    app.start(handler, Queue("in", retry_limit=before), on_dead_letter=app.adapt(compensate))
+    app(app.queen.queue("in").config(retry_limit=after).create())
+    app.push(1)
+    broker.advance("1m")
+    assert len(calls) == after + 1
+    assert len(broker.dead_letters("in")) == 1
+    assert payloads(broker.messages("out")) == [1]
+
+
+def test_a_suspect_leaves_the_gate_while_it_waits_for_room(app, broker):
+    held, other = [], object()
+
+    def gate_is_free():
+        try:
+            return suspect_gate.admit(other)
+        finally:
+            suspect_gate.leave(other)
+
+    async def handler(message, step):
+        held.append(not gate_is_free())
+        step.push("full", 1)
+
+    app(app.queen.queue("full").config(max_stored_bytes=1 << 20).create())
+    app.push(os.urandom(900_000).hex(), "full")
+    app(app.queen.queue("in").config(delivery_limit=5, lease_time=1).create())
+    app.push(1)
+    assert app(app.queen.queue("in").group("g").subscription_mode("all").wait(False).pop())
+    broker.advance("2s")
+    app.start(handler)
+    wait_until(lambda: app.reported("queue_full"))
+    wait_until(gate_is_free)
+    assert held == [True]
+
+
+def test_a_read_uses_the_token_of_its_handler(broker, connect):
+    caller, callers = contextvars.ContextVar("caller", default="worker"), []
+
+    def token():
+        callers.append(caller.get())
+        return "token"
+
+    async def handler(message, step):
+        caller.set(message.partition)
+        await done(step.kv.get("ns", message.partition))
+
+    app = connect(broker.url, bearer_token=token)
+    for partition in "ab":
+        app.push(1, partition=partition)
+    app.start(handler)
+    broker.settle()
+    assert {"a", "b"} <= set(callers)

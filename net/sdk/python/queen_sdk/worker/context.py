@@ -12,10 +12,10 @@ from ..errors import QueenError
 from ..message import Message
 from ..runtime.base import HttpResponse
 from ..session import Session
-from ..transport.retry import COMMIT, RetryPolicy, is_transient
+from ..transport.retry import COMMIT, RetryPolicy, is_refused, is_transient
 from ..transport.transport import Request
 from .events import EventKind, WorkerEvent, log_event
-from .failures import Attempt, FailurePolicy
+from .failures import Attempt, FailurePolicy, FirstWaits
 from .health import Vitals
 from .options import WorkerOptions
 from .outcomes import Outcome
@@ -46,6 +46,7 @@ class WorkerContext:
         self._steps_refused_until = 0.0
         self.traits = QueueTraits()
         self._traits_confirmed = False
+        self._first_waits = FirstWaits()
 
     def note_delivery(self, raw: codec.JsonObject) -> None:
         """Learns whether steps may work: they came with the same format level as `retryCount`."""
@@ -89,10 +90,31 @@ class WorkerContext:
         if outcome.status == "completed" and failure is None:
             return outcome
         policy = FailurePolicy(self.options, self.traits)
-        attempt = Attempt(position, message.delivery_attempt, message.retry_count, random.random())
+        key = message.partition, message.id
+        delivery, since = message.delivery_attempt, self._first_waits.get(*key)
+        attempt = Attempt(position, delivery, message.retry_count, random.random(), since)
         if failure is None:
-            return policy.after_handler(outcome, attempt)
-        return policy.after_compensation(failure, outcome, attempt)
+            final = policy.after_handler(outcome, attempt)
+        else:
+            final = policy.after_compensation(failure, outcome, attempt)
+        if final.status == "retry" and outcome.status != "retry":
+            self._first_waits.record(*key, delivery if since is None else since)
+        return final
+
+    async def is_last_failure(self, message: Message[Any], position: int) -> bool:
+        """Whether a `failed` ack would dead-letter the message, by the queue's current limit."""
+        try:
+            await self._refresh_traits(self.give_up)
+        except QueenError as error:
+            if not is_refused(error, 403, 404):
+                raise
+            self.session.logger.warning("using the last known retry_limit: %s", error)
+        attempt = Attempt(position, message.delivery_attempt, message.retry_count, 0)
+        return attempt.failure > self.traits.retry_limit
+
+    async def _refresh_traits(self, signal: AbortSignal) -> None:
+        response = await self.send(describe_request(self.options.queue), COMMIT, signal)
+        self.traits = QueueTraits.from_options(codec.decode(response.body)["options"])
 
     async def send(
         self, request: Request, policy: RetryPolicy, signal: AbortSignal
@@ -113,9 +135,7 @@ class WorkerContext:
             return
         if all("/" in name for name in partitions):
             try:
-                request = describe_request(self.options.queue)
-                response = await self.send(request, COMMIT, self.stopping)
-                self.traits = QueueTraits.from_options(codec.decode(response.body)["options"])
+                await self._refresh_traits(self.stopping)
             except QueenError as error:
                 if is_transient(error):
                     return

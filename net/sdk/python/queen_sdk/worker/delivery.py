@@ -19,7 +19,7 @@ from .outcomes import HANDED_BACK, Outcome
 from .partition import PartitionRun
 from .services import Services
 from .slots import Slots
-from .suspects import suspect_gate
+from .suspects import Suspect, suspect_gate
 
 
 def decode_partitions(context: WorkerContext, batch: JsonObject) -> dict[str, list[Message[Any]]]:
@@ -50,7 +50,6 @@ class _Admission:
     # The run whose slot this one takes over. It continues because its commit rolled back.
     predecessor: Event | None = None
     refusal: Outcome | None = None
-    suspect: bool = False
     rows: dict[Key, Row] = field(default_factory=dict)
 
 
@@ -89,8 +88,9 @@ class Delivery:
                 admission.refusal = HANDED_BACK
         first = self._batch.partitions[name][0]
         if first.raw.get("afterExpiry") and context.traits.delivery_limit and not admission.refusal:
-            admission.suspect = True
-            if not suspect_gate.admit(run):
+            run.suspect = Suspect(context.runtime)
+            # A predecessor may go on to wait for a full queue, whose consumer needs the gate.
+            if admission.predecessor or not run.suspect.admit():
                 admission.refusal = suspect_gate.refusal
         return admission
 
@@ -119,8 +119,7 @@ class Delivery:
         finally:
             context.session.keeper.drop(self._lease)
             for admission in self._admissions.values():
-                if admission.suspect:
-                    suspect_gate.leave(admission.run)
+                admission.run.leave_gate()
 
     async def _load_state(self) -> dict[Key, Row]:
         state, included = self._context.options.state, self._batch.state
@@ -139,28 +138,18 @@ class Delivery:
         queue = self._context.options.queue
         return [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
 
-    async def _await_isolation(self) -> None:
-        changed = self._context.runtime.event()
-        with suspect_gate.listening(changed.set):
-            while (delay := suspect_gate.start_delay()) > 0:
-                await changed.wait(delay)
-                changed.clear()
-
     async def _run_partition(self, name: str) -> None:
         admission = self._admissions[name]
         try:
             if admission.predecessor and not admission.refusal:
                 await admission.predecessor.wait()
-            if admission.suspect and not admission.refusal:
-                await self._await_isolation()
             decode_again = functools.partial(self._decode_again, name)
             messages = self._batch.partitions[name]
             await admission.run.run(messages, admission.rows, decode_again, admission.refusal)
         except Exception as error:
             self._context.fail(error)
         finally:
-            if admission.suspect:
-                suspect_gate.leave(admission.run)
+            admission.run.leave_gate()
             admission.release_slot()
             admission.run.ended.set()
 

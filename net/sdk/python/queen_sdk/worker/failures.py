@@ -1,11 +1,14 @@
 """Decides what a failure means for its message: a retry, a wait or a dead letter."""
 
+import threading
 from dataclasses import dataclass, replace
 
 from ..errors import NonRetryable
 from .options import WorkerOptions
 from .outcomes import HANDED_BACK, Outcome
 from .traits import QueueTraits
+
+_MAX_REMEMBERED_WAITS = 10_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,6 +19,8 @@ class Attempt:
     delivery_attempt: int
     retry_count: int | None
     random: float
+    # The delivery in which this worker first made the message wait, if it has.
+    waiting_since: int | None = None
 
     @property
     def failure(self) -> int:
@@ -27,6 +32,31 @@ class Attempt:
         if self.retry_count is not None:
             return self.retry_count + 1
         return self.delivery_attempt if self.position == 0 else 1
+
+
+class FirstWaits:
+    """The delivery in which each partition's failing message began to wait. Any thread may use it.
+
+    The broker does not count `retry` acks, and `delivery_attempt` includes the failures of the
+    earlier messages of a batch.
+    """
+
+    def __init__(self) -> None:
+        self._mutex = threading.Lock()
+        self._latest: dict[str, tuple[str, int]] = {}
+
+    def get(self, partition: str, message_id: str) -> int | None:
+        """Returns the recorded delivery, if it is this message's."""
+        known_id, delivery_attempt = self._latest.get(partition, (None, None))
+        return delivery_attempt if known_id == message_id else None
+
+    def record(self, partition: str, message_id: str, delivery_attempt: int) -> None:
+        """Replaces the partition's entry, and forgets the oldest one beyond the limit."""
+        with self._mutex:
+            self._latest.pop(partition, None)
+            self._latest[partition] = message_id, delivery_attempt
+            if len(self._latest) > _MAX_REMEMBERED_WAITS:
+                del self._latest[next(iter(self._latest))]
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,9 +72,7 @@ class FailurePolicy:
             return outcome
         if self.options.retry == "forever" and not isinstance(outcome.exception, NonRetryable):
             return replace(outcome, status="retry", delay_ms=self._wait_ms(attempt))
-        is_last = outcome.status == "dlq" or attempt.failure > self.traits.retry_limit
-        if is_last and self.options.on_dead_letter is not None:
-            return replace(outcome, status="dlq", needs_compensation=True)
+        outcome = replace(outcome, needs_compensation=self.options.on_dead_letter is not None)
         if outcome.status == "dlq" or self._uses_queue_backoff():
             return outcome
         delay_ms = self.options.backoff.delay_ms(attempt.failure, attempt.random)
@@ -65,8 +93,9 @@ class FailurePolicy:
         return self.traits.has_backoff if chosen is None else chosen
 
     def _wait_ms(self, attempt: Attempt) -> int:
-        """The delay of a `retry` ack. It spends nothing, so only deliveries count the failures."""
-        failure = max(1, attempt.delivery_attempt)
+        """The delay of a `retry` ack. Each delivery since the first wait counts as a failure."""
+        since = attempt.waiting_since
+        failure = 1 if since is None else max(1, attempt.delivery_attempt - since + 1)
         if self._uses_queue_backoff() and self.traits.retry_delay_ms > 0:
             return self.traits.delay_ms(failure, attempt.random)
         return self.options.backoff.delay_ms(failure, attempt.random)

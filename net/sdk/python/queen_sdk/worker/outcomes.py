@@ -15,7 +15,8 @@ class Outcome:
     error: str | None = None
     delay_ms: int | None = None
     exception: BaseException | None = None
-    # The ack must wait for `on_dead_letter`, whose effects commit with it.
+    # A dead letter must wait for `on_dead_letter`, whose effects commit with its ack. With status
+    # `failed`, the queue's current retry limit decides whether this is a dead letter.
     needs_compensation: bool = False
 
 

@@ -3,7 +3,7 @@
 import random
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Any
 
@@ -23,6 +23,7 @@ from .plan import Committed, Rejection, plan_commit
 from .runner import Pass, Runner
 from .services import Services
 from .slots import Slot
+from .suspects import Suspect, suspect_gate
 
 # A step that pushes to a full queue is tried again after the pause, as the broker's Retry-After
 # asks. After the longer time its message is handed back, so that other partitions get the slot.
@@ -63,6 +64,8 @@ class PartitionRun:
         self._contention = Contention(context, services.claims)
         self._wake = context.runtime.event()
         self.ended = context.runtime.event()
+        # Set if the first message may have crashed a worker.
+        self.suspect: Suspect | None = None
         self._may_pop_next = True
         self._runner: Runner | None = None
         self._committed = 0
@@ -72,6 +75,21 @@ class PartitionRun:
         """Whether a handler has passed its timeout and nothing has been able to fail it."""
         deadline = self._runner.deadline if self._runner else None
         return deadline is not None and deadline < now
+
+    def leave_gate(self) -> None:
+        """Lets another suspect of the process run."""
+        if self.suspect:
+            self.suspect.leave()
+
+    async def _pass_gate(self, message: Message[Any]) -> bool:
+        """Whether a handler may start. If not, the message has been handed back."""
+        if self.suspect is None:
+            return True
+        if self.suspect.admit():
+            await self.suspect.await_isolation()
+            return True
+        await self._ack_alone(FinishedStep(message, self._committed, suspect_gate.refusal))
+        return False
 
     def _interrupt(self, reason: str) -> None:
         if self._runner:
@@ -114,6 +132,8 @@ class PartitionRun:
     ) -> None:
         while True:
             try:
+                if self._contention.wanted:
+                    self.leave_gate()
                 await self._contention.enter(self._lease.lost)
                 start = self._committed
                 end = start + 1 if self._contention.wanted else len(messages)
@@ -153,6 +173,8 @@ class PartitionRun:
         runner.interrupt("timeout")
 
     async def _run_pass(self, work: Pass) -> _Next | _Compensate:
+        if not await self._pass_gate(work.messages[work.start]):
+            return _Next.END
         self._check_lease()
         runner = self._runner = Runner(self._context, self._services.reader, work, self._wake)
         self._context.runtime.spawn(runner.run(self._slot.hold()), cancel_on=runner.signal)
@@ -166,10 +188,10 @@ class PartitionRun:
                 await self._wait(runner, *due_times)
                 continue
             last = batch.steps[-1]
-            if last.outcome.needs_compensation:
+            if dead_letter := await self._dead_letter_to_compensate(last):
                 with runner.mutex:
                     runner.ledger.discard()
-                    return _Compensate(last, runner.ledger.rows())
+                    return _Compensate(dead_letter, runner.ledger.rows())
             result = await self._commit(runner, batch)
             if isinstance(result, Rejection):
                 if (recovery := await self._recover(runner, batch, result)) is not None:
@@ -185,6 +207,15 @@ class PartitionRun:
             self._contention.committed(batch.effects)
             if self._committed == work.end:
                 return _Next.CONTINUE
+
+    async def _dead_letter_to_compensate(self, step: FinishedStep) -> FinishedStep | None:
+        """The step as a dead letter, if it is one and `on_dead_letter` has yet to run for it."""
+        if not step.outcome.needs_compensation:
+            return None
+        if step.outcome.status == "failed":
+            if not await self._context.is_last_failure(step.message, step.position):
+                return None
+        return replace(step, outcome=replace(step.outcome, status="dlq", delay_ms=None))
 
     async def _commit(self, runner: Runner, batch: Batch) -> Committed | Rejection:
         """Repeats a commit for as long as the same steps can still succeed."""
@@ -249,7 +280,9 @@ class PartitionRun:
 
     async def _pause_for_room(self, runner: Runner, full_since: float, attempted_at: float) -> bool:
         """Waits before the next attempt, under the lease. Returns False to give up instead."""
-        await self._contention.leave()  # The full queue's consumer may need the same keys.
+        # The full queue's consumer may need the gate or the same keys.
+        self.leave_gate()
+        await self._contention.leave()
         stopping, now = self._context.stopping, time.monotonic()
         if stopping.aborted or now - full_since >= _FULL_QUEUE_WAIT_SECONDS:
             return False
@@ -286,8 +319,8 @@ class PartitionRun:
             failure = runner.work.failure.outcome if runner.work.failure else None
             outcome = self._context.final_outcome(outcome, message, position, failure)
         step = FinishedStep(message, position, outcome)
-        if outcome.needs_compensation:
-            return _Compensate(step, {})
+        if dead_letter := await self._dead_letter_to_compensate(step):
+            return _Compensate(dead_letter, {})
         await self._ack_alone(step)
         return _Next.END
 

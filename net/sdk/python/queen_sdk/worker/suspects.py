@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from .. import forks
+from ..runtime.base import Runtime
 from .outcomes import Outcome
 
 # How long pops pause for a suspect that has not started, and for one that is running.
@@ -105,3 +106,29 @@ class SuspectGate:
 
 
 suspect_gate = SuspectGate()
+
+
+class Suspect:
+    """One run's use of the gate, which it gives up while it waits for other handlers."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._admitted = False
+
+    def admit(self) -> bool:
+        """Takes the gate unless another run has it. Either way, `leave` must follow."""
+        self._admitted = self._admitted or suspect_gate.admit(self)
+        return self._admitted
+
+    async def await_isolation(self) -> None:
+        """Waits until the other suspects have left the process."""
+        changed = self._runtime.event()
+        with suspect_gate.listening(changed.set):
+            while (delay := suspect_gate.start_delay()) > 0:
+                await changed.wait(delay)
+                changed.clear()
+
+    def leave(self) -> None:
+        """Gives the gate up. The run needs `admit` again before it calls a handler."""
+        self._admitted = False
+        suspect_gate.leave(self)
