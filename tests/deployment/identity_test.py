@@ -81,8 +81,8 @@ def test_the_guide_grants_a_service_its_role_and_scope(start_node, provider, tmp
     (commands,) = code_blocks(GUIDE, "bash")
     output = subprocess.check_output(
         ["bash", "-euo", "pipefail", "-c", commands + 'echo "$QUEEN_TOKEN"'], text=True,
-        env={"REALM": f"{provider.url}/realms/acme", "CLIENT_ID": "billing", "CLIENT_SECRET": "secret",
-             "QUEEN_SERVER": node.url, "HOME": str(tmp_path),
+        env={"REALM": f"{provider.url}/realms/acme", "CLIENT_ID": "billing",
+             "CLIENT_SECRET": "secret", "QUEEN_SERVER": node.url, "HOME": str(tmp_path),
              "PATH": f"{os.path.dirname(QUEENCTL)}:{os.environ['PATH']}"})
     headers = {"Authorization": f"Bearer {output.split()[-1]}"}
     queue = node.url + "/api/v1/resources/queues/"
