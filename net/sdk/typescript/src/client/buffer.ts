@@ -1,5 +1,6 @@
 import { hasCode, isRejection, isTransient, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
+import { type Caller, currentCaller } from '../http/caller.js'
 import { fullQueueMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
@@ -60,11 +61,17 @@ export function toBufferSettings(options: BufferOptions): BufferSettings {
 /** The attempts for a batch that is refused as a whole, or that fails while the client closes. */
 const maxAttempts = 5
 
+interface BufferedItem {
+  json: string
+  /** Set if the token depends on the caller. */
+  caller: Caller | undefined
+}
+
 interface QueueBuffer {
   queue: QueueDefinition
   settings: BufferSettings
-  /** Encoded items, including the batch in flight. */
-  readonly items: string[]
+  /** Includes the batch in flight. */
+  readonly items: BufferedItem[]
   /** Serializes pushes, so that those that wait for space keep their order. */
   readonly admission: Mutex
   readonly sending: Mutex
@@ -113,10 +120,12 @@ export class Buffers {
       kind: 'buffer',
       finish: () => this.flush(queue.name),
     })
+    const caller = this.transport.tokenVariesByCaller ? currentCaller() : undefined
     try {
       await buffer.admission.run(async () => {
         this.transport.assertOpen()
-        await this.#admit(buffer, settings, await prepare())
+        const items = (await prepare()).map((json) => ({ json, caller }))
+        await this.#admit(buffer, settings, items)
       })
     } finally {
       buffer.admitting--
@@ -145,7 +154,11 @@ export class Buffers {
     }
   }
 
-  async #admit(buffer: QueueBuffer, settings: BufferSettings, items: string[]): Promise<void> {
+  async #admit(
+    buffer: QueueBuffer,
+    settings: BufferSettings,
+    items: BufferedItem[],
+  ): Promise<void> {
     const { messageCount, maxSize, timeMillis } = settings
     for (const item of items) {
       while (buffer.items.length >= maxSize) await this.#drain(buffer, 1, 1)
@@ -167,7 +180,9 @@ export class Buffers {
     return buffer.sending.run(async () => {
       for (let sent = 0; sent < maxBatches && buffer.items.length >= minimum; sent++) {
         try {
-          await this.#deliver(buffer, Math.min(buffer.items.length, buffer.settings.messageCount))
+          const batch = buffer.items.slice(0, buffer.settings.messageCount)
+          if (this.transport.tokenVariesByCaller) await this.#deliverByToken(buffer, batch)
+          else await this.#deliver(buffer, batch.length)
         } catch (error) {
           // Sending the later items would leave a gap in their partitions.
           this.#drop(buffer, buffer.items.splice(0), toError(error))
@@ -188,11 +203,33 @@ export class Buffers {
     buffer.endActivity = undefined
   }
 
+  /** Delivers `batch` in order. Only neighbours whose callers have the same token share a request. */
+  async #deliverByToken(buffer: QueueBuffer, batch: BufferedItem[]): Promise<void> {
+    const tokens = new Map<Caller | undefined, unknown>()
+    let failed = false
+    for (const { caller } of batch) {
+      if (tokens.has(caller)) continue
+      // A caller whose token is unknown equals no other, and its request waits out the failure.
+      const resolve = () =>
+        this.transport.resolveToken(false).catch(() => ((failed = true), caller))
+      tokens.set(caller, failed ? caller : await caller!(resolve))
+    }
+    for (let start = 0, end = 1; end <= batch.length; end++) {
+      const { caller } = batch[start]!
+      if (end < batch.length && tokens.get(batch[end]!.caller) === tokens.get(caller)) continue
+      await caller!(() => this.#deliver(buffer, end - start))
+      start = end
+    }
+  }
+
   /** Removes the first `count` items. Throws if an outage outlasts the attempts of a closing client. */
   async #deliver(buffer: QueueBuffer, count: number): Promise<void> {
     const batch = buffer.items.slice(0, count)
     try {
-      const results = await this.#send(buffer, batch)
+      const results = await this.#send(
+        buffer,
+        batch.map(({ json }) => json),
+      )
       const refused = batch.filter((_, index) => results[index]?.status === 'error')
       if (refused.length > 0) this.#drop(buffer, refused, new PushError(results))
     } catch (error) {
@@ -230,7 +267,7 @@ export class Buffers {
   }
 
   /** Does not wait for the callback, which may push to this buffer again. */
-  #drop(buffer: QueueBuffer, batch: string[], error: Error): void {
+  #drop(buffer: QueueBuffer, batch: BufferedItem[], error: Error): void {
     const { onBufferError } = buffer.settings
     const report = (cause: unknown) => {
       buffer.dropped = toError(cause)
@@ -240,7 +277,7 @@ export class Buffers {
       )
     }
     if (!onBufferError) return report(error)
-    const items = batch.map((item) => decode(item, true) as OutgoingItem)
+    const items = batch.map(({ json }) => decode(json, true) as OutgoingItem)
     handlerScope.run(undefined, async () => await onBufferError(items, error)).catch(report)
   }
 }

@@ -52,6 +52,7 @@ export class PushMerger {
   constructor(private readonly transport: Transport) {}
 
   push(queue: string, { items, transactionIds }: PushCall): Promise<PushResult[]> {
+    if (this.transport.tokenVariesByCaller) return sendItems(this.transport, queue, items, {})
     if (this.#waiting.size === 0) setImmediate(() => this.#dispatch())
     if (!this.#waiting.has(queue)) this.#waiting.set(queue, [])
     return new Promise((resolve, reject) =>

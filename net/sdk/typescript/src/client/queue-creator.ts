@@ -10,41 +10,58 @@ const maxRemembered = 10_000
  * the default options. An existing queue is never changed.
  */
 export class QueueCreator {
-  /** A creation in progress, or null for a queue that is known to exist. */
+  /** By name, and by token if that varies: a creation in progress, or null for a queue that is known to exist. */
   readonly #queues = new Map<string, Promise<void> | null>()
 
   constructor(private readonly transport: Transport) {}
 
   /** Returns a promise only if there is something to wait for. */
   ensure(queue: QueueDefinition): Promise<void> | undefined {
-    const known = this.#queues.get(queue.name)
-    if (known !== undefined) return known ?? undefined
     if (Object.values(queue.options).every((value) => value === undefined)) return undefined
-    const creation = this.#create(queue).then(
-      () => this.remember(queue.name),
-      (error: unknown) => {
-        this.forget(queue.name)
-        if (!isRejection(error, 403)) throw error
-        this.transport.log.warnOnce(
-          `this token cannot create queue "${queue.name}" as defined; create it before the first push`,
-        )
-        this.remember(queue.name)
-      },
+    if (!this.transport.tokenVariesByCaller) return this.#ensure(queue, queue.name)
+    // Each tenant has its own queue of this name. The request retries a token function that fails.
+    return this.transport.resolveToken(false).then(
+      (token) => this.#ensure(queue, `${queue.name}\n${token}`),
+      () => this.#create(queue),
     )
-    this.#queues.set(queue.name, creation)
-    return creation
   }
 
-  remember(name: string): void {
+  remember(key: string): void {
     if (this.#queues.size >= maxRemembered) this.#queues.clear()
-    this.#queues.set(name, null)
+    this.#queues.set(key, null)
   }
 
   forget(name: string): void {
-    this.#queues.delete(name)
+    for (const key of this.#queues.keys())
+      if (key === name || key.startsWith(`${name}\n`)) this.#queues.delete(key)
   }
 
-  async #create({ name, options }: QueueDefinition): Promise<void> {
+  #ensure(queue: QueueDefinition, key: string): Promise<void> | undefined {
+    const known = this.#queues.get(key)
+    if (known !== undefined) return known ?? undefined
+    const creation = this.#create(queue).then(
+      () => this.remember(key),
+      (error: unknown) => {
+        this.#queues.delete(key)
+        throw error
+      },
+    )
+    this.#queues.set(key, creation)
+    return creation
+  }
+
+  async #create(queue: QueueDefinition): Promise<void> {
+    try {
+      await this.#configure(queue)
+    } catch (error) {
+      if (!isRejection(error, 403)) throw error
+      this.transport.log.warnOnce(
+        `this token cannot create queue "${queue.name}" as defined; create it before the first push`,
+      )
+    }
+  }
+
+  async #configure({ name, options }: QueueDefinition): Promise<void> {
     const configure = (mode: 'create' | 'merge') =>
       this.transport.send({
         method: 'POST',

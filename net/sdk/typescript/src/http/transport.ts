@@ -17,7 +17,7 @@ import { Balancer, type Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
-import type { BearerToken } from './token.js'
+import { type BearerToken, variesByCaller } from './token.js'
 
 /** Plain data, so that it can be sent to the lease keeper's thread. */
 export interface TransportSettings {
@@ -87,6 +87,11 @@ export class Transport {
 
   get probe(): Probe | undefined {
     return probes.get(this.#nodes[0]!.origin)
+  }
+
+  /** If true, callers may share a request or its result only after their tokens have been compared. */
+  get tokenVariesByCaller(): boolean {
+    return variesByCaller(this.bearerToken)
   }
 
   /** Ends after the request timeout, even if the token function never returns. */

@@ -42,9 +42,9 @@ export const testBroker = ({ env, client } = {}) =>
 
 const secret = 'a secret for the tests of the TypeScript SDK'
 
-export function token(role, scope) {
+export function token(role, scope, claims) {
   const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url')
-  const text = `${part({ alg: 'HS256', typ: 'JWT' })}.${part({ sub: 'tester', role, queen: scope, exp: Math.floor(Date.now() / 1000) + 30 * 86400 })}`
+  const text = `${part({ alg: 'HS256', typ: 'JWT' })}.${part({ ...claims, sub: 'tester', role, queen: scope, exp: Math.floor(Date.now() / 1000) + 30 * 86400 })}`
   return `${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`
 }
 
