@@ -19,10 +19,14 @@ function delayAfter(failures: number, backoff: Backoff, random: number): number 
 /** Decides the ack of a message that failed. */
 export class FailurePolicy {
   readonly #counts = new FailureCounts()
+  readonly #waits = new FailureCounts()
 
   /** `thrown` is true for a `NonRetryable` of the application, as opposed to one of the SDK. */
   outcomeOf(message: Message, error: Error, thrown: boolean, settings: WorkerSettings): Failure {
-    const failures = this.#counts.record(message, error instanceof RetryAfter ? 'retry' : 'failed')
+    const failures =
+      message.retryCount === undefined
+        ? this.#counts.record(message, error instanceof RetryAfter ? 'retry' : 'failed')
+        : message.retryCount + 1
     if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
     if (settings.retriesForever && !thrown) return this.wait(message, error, settings)
     if (error instanceof NonRetryable || error instanceof SchemaError)
@@ -35,9 +39,9 @@ export class FailurePolicy {
     return { status: 'failed', error, final: failures > retryLimit, ...delay }
   }
 
-  /** Backs off without spending a retry, so only the deliveries tell how often the message failed. */
-  wait({ deliveryAttempt }: Message, error: Error, { backoff }: WorkerSettings): Failure {
-    const delayMs = delayAfter(Math.max(1, deliveryAttempt), backoff, Math.random())
+  /** Backs off without spending a retry, so the broker does not count these failures. */
+  wait(message: Message, error: Error, { backoff }: WorkerSettings): Failure {
+    const delayMs = delayAfter(this.#waits.record(message, 'failed'), backoff, Math.random())
     return { status: 'retry', error, delayMs }
   }
 }
@@ -84,7 +88,7 @@ export function classifyRollback(verdict: Verdict, part: Part): Rollback {
 const maxRemembered = 10_000
 
 /**
- * Counts how often a message has failed. Without the broker's `retryCount` this is an estimate:
+ * Estimates how often a message has failed, where the broker's `retryCount` does not tell.
  * `deliveryAttempt` also counts the failures of earlier messages in its batch, so the count starts
  * at the first failure that this worker sees.
  */
@@ -92,8 +96,7 @@ class FailureCounts {
   readonly #latest = new Map<string, { id: string; attempt: number; failures: number }>()
 
   record(message: Message, status: 'failed' | 'retry'): number {
-    const { partitionId, id, deliveryAttempt, retryCount } = message
-    if (retryCount !== undefined) return retryCount + (status === 'failed' ? 1 : 0)
+    const { partitionId, id, deliveryAttempt } = message
     const known = this.#latest.get(partitionId)
     // Deliveries in between went to other workers, and are taken as failures.
     const earlier =
