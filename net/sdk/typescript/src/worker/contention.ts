@@ -12,7 +12,8 @@ const maxWanted = 64
 
 /**
  * The keys on which one partition's run has lost, and its exclusive access to them. Access is taken
- * for all keys at once before a handler starts, and given up after its commit, so it cannot deadlock.
+ * for all keys at once before a handler starts, and given up after its commit or before it waits
+ * for a full queue, so it cannot deadlock.
  */
 export class Contention {
   #wanted: KeyId[] = []
@@ -77,8 +78,9 @@ export class Contention {
   }
 
   async release(): Promise<void> {
-    if (this.#claim) await this.claims.release(this.#claim)
-    this.#turn?.release()
+    const [claim, turn] = [this.#claim, this.#turn]
     this.#claim = this.#turn = undefined
+    if (claim) await this.claims.release(claim)
+    turn?.release()
   }
 }

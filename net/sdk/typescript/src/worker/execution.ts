@@ -27,6 +27,8 @@ export class Execution implements HandlerCall {
     private readonly step: StagedStep,
     private readonly timeoutMillis: number,
     readonly owners: readonly object[],
+    /** Whether a read of the code has had to wait for an outage, which makes a timeout no failure. */
+    private readonly metOutage: () => boolean,
   ) {
     this.result = new Promise((resolve) => (this.#resolve = resolve))
     this.#timer = setTimeout(() => this.cancel('timeout'), timeoutMillis)
@@ -42,7 +44,9 @@ export class Execution implements HandlerCall {
     )
     this.#settle({
       effects: noEffects(),
-      ...(reason === 'timeout' ? { failure: { error } } : { cancelled: reason }),
+      ...(reason === 'timeout' && !this.metOutage()
+        ? { failure: { error } }
+        : { cancelled: reason }),
     })
     this.step.abort(reason)
   }

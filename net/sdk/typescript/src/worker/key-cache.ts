@@ -25,6 +25,11 @@ export class KeyCache extends Map<KeyId, StoredKey> {
   /** Fails the loads in progress and all later ones. */
   close(): void {
     this.#closed = true
+    this.cancelLoads()
+  }
+
+  /** Fails the loads in progress. */
+  cancelLoads(): void {
     for (const cancel of this.#cancellations) cancel()
   }
 

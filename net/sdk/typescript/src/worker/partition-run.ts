@@ -45,6 +45,9 @@ const lingerMillis = 50
  * `#stored` with the writes of `#pending` applied is always what the next step must see.
  */
 export class PartitionRun {
+  /** Set if this run is in quarantine. Once it has left, it starts no handler. */
+  leaveQuarantine?: () => void
+  #leftQuarantine = false
   readonly #mutex = new SharedMutex()
   readonly #stored: KeyCache
   readonly #runner: StepRunner
@@ -98,6 +101,8 @@ export class PartitionRun {
       const message = this.messages[this.#committed + this.#pending.length]!
       const generation = this.#generation
       const step = await this.#produce(message)
+      // The reads of a handler that timed out must not delay its ack.
+      if (step.outcome.status !== 'completed') this.#stored.cancelLoads()
       const turn = this.#mutex.acquire('exclusive')
       if (turn) await turn
       const due = generation === this.#generation && !this.#ended && this.#add(step)
@@ -136,6 +141,7 @@ export class PartitionRun {
     const rejection = this.#rejection
     this.#rejection = undefined
     if (this.context.stopping.aborted || this.#cancelled.aborted) return handBack(message)
+    if (this.#leftQuarantine) return handBack(message)
     if (rejection) return this.#runner.fail(message, rejection, false)
     if (!this.#contention.holdsKeys) return this.#runner.handle(message)
     const startedAt = performance.now()
@@ -207,9 +213,20 @@ export class PartitionRun {
       // The wait is outside the mutex, so that a handler that is still running can read.
       this.#mutex.release()
       if (!full) return
-      this.context.onStalled()
-      await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
+      await this.#waitForRoom()
     }
+  }
+
+  /** Holds nothing that another handler may need, because that handler may be what makes room. */
+  async #waitForRoom(): Promise<void> {
+    this.context.onStalled()
+    // A running handler can still crash the process. This is called again after every attempt.
+    if (this.leaveQuarantine && this.running.length === 0) {
+      this.#leftQuarantine = true
+      this.leaveQuarantine()
+    }
+    await this.#contention.release()
+    await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
   }
 
   #commit(part: Part): Promise<CommitResult> | CommitResult {

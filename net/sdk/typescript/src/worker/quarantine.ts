@@ -33,9 +33,12 @@ class Quarantine {
     return () => this.#pops.delete(pop)
   }
 
-  /** Calls `run` once no other suspect can be under a lease here, or `handBack` if one is running. */
+  /**
+   * Calls `run` once no other suspect is about to run or be handed back, or `handBack` if one is
+   * running. `run` may `leave` early, and must start no handler after that.
+   */
   async admit(
-    run: () => Promise<void>,
+    run: (leave: () => void) => Promise<void>,
     handBack: () => Promise<void>,
     stopping: AbortSignal,
   ): Promise<void> {
@@ -44,15 +47,21 @@ class Quarantine {
       return handBack().finally(() => this.#handBacks--)
     }
     this.#occupied = this.#paused = true
+    let left = false
+    const leave = () => {
+      if (left) return
+      left = true
+      this.#occupied = false
+      this.#resume()
+    }
     try {
       // Lets the caller offer the other suspects of its batch first.
       await Promise.resolve()
       while (!this.#isQuiet() && !stopping.aborted) await sleep(5)
       this.#timer = setTimeout(() => this.#resume(), pauseMillis)
-      await run()
+      await run(leave)
     } finally {
-      this.#occupied = false
-      this.#resume()
+      leave()
     }
   }
 

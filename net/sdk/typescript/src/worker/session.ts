@@ -1,10 +1,14 @@
+import type { Caller } from '../http/caller.js'
 import { persistent } from '../http/retry.js'
 import type { Request, Transport } from '../http/transport.js'
 import type { WorkerEvent } from './events.js'
 
 /** A worker's requests: they outlast any outage, and report its start and end. */
 export class Session {
+  /** The context of every request, so that none takes the token of the handler that caused it. */
+  caller: Caller = (task) => task()
   #connected = true
+  #restoredAt = -Infinity
 
   constructor(
     readonly transport: Transport,
@@ -12,21 +16,31 @@ export class Session {
     private readonly emit: (event: WorkerEvent) => void,
   ) {}
 
+  /** Whether there has been an outage at any time since `time`, which is on `performance`'s clock. */
+  hadOutageSince(time: number): boolean {
+    return !this.#connected || this.#restoredAt >= time
+  }
+
   async send<T>(request: Request): Promise<T> {
     const onRetry = (error: Error) => {
       request.onRetry?.(error)
       if (this.#connected) this.emit({ type: 'connection', state: 'lost', error })
       this.#connected = false
     }
-    const result = await this.transport.send<T>({
-      ...request,
-      affinity: this.queue,
-      retry: persistent,
-      bigints: true,
-      onRetry,
-    })
-    if (!this.#connected) this.emit({ type: 'connection', state: 'restored' })
-    this.#connected = true
+    const result = await this.caller(() =>
+      this.transport.send<T>({
+        ...request,
+        affinity: this.queue,
+        retry: persistent,
+        bigints: true,
+        onRetry,
+      }),
+    )
+    if (!this.#connected) {
+      this.#connected = true
+      this.#restoredAt = performance.now()
+      this.emit({ type: 'connection', state: 'restored' })
+    }
     return result
   }
 }

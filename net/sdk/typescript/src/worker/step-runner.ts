@@ -10,6 +10,7 @@ import { type Effects, type KeyId, keyId, noEffects, readsOnly } from './effects
 import { Execution, type ExecutionResult } from './execution.js'
 import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
+import { OutageWatch } from './outage-watch.js'
 import { type CancelReason, type Handler, type KeySource, StagedStep } from './step.js'
 
 export interface RunnerContext {
@@ -20,7 +21,8 @@ export interface RunnerContext {
   queues: QueueCreator
   /** What waits for a handler when it stops. */
   owners: readonly object[]
-  /** Rereads the queue's options unless that was done recently. Never rejects. */
+  hadOutageSince: (time: number) => boolean
+  /** Rereads the queue's options. Never rejects. */
   refreshOptions(): Promise<void>
 }
 
@@ -127,9 +129,16 @@ export class StepRunner {
       const state = this.#stateId && this.keys(this.#stateId)
       const json = state instanceof Promise ? await state : state
       if (this.cancelled.aborted) return { effects, cancelled: 'shutdown' }
-      const step = new StagedStep(message, settings, json, this.keys)
+      const { read, metOutage } = new OutageWatch(this.keys, this.context.hadOutageSince)
+      const step = new StagedStep(message, settings, json, read)
       this.markRunning(true)
-      const execution = new Execution(() => code(step), step, settings.timeoutMillis, owners)
+      const execution = new Execution(
+        () => code(step),
+        step,
+        settings.timeoutMillis,
+        owners,
+        metOutage,
+      )
       this.#executions = [...this.running, execution]
       const result = await execution.result
       this.markRunning(false)

@@ -3,6 +3,7 @@ import { byPartition, type Message } from '../client/message.js'
 import { isRejection, toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { handlerScope, isCalledBy } from '../handler-scope.js'
+import { currentCaller } from '../http/caller.js'
 import { route } from '../http/path.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
@@ -28,8 +29,6 @@ import type { Turns } from './turns.js'
 
 /** After the grace period, the time for handing messages back. */
 const handBackMillis = 3000
-/** How old the queue's options may be when they decide whether `onDeadLetter` runs. */
-const optionsMaxAgeMillis = 10_000
 
 /** Brokers before 0.8.0 may put one id into a batch twice, which no ack can tell apart. */
 const repeatsId = (messages: Message[]) =>
@@ -52,7 +51,7 @@ export class Worker {
   readonly #totals = new Totals()
   /** The partitions that occupy a slot or wait for one. */
   readonly #runs = new Set<PartitionRun>()
-  #optionsRead = { at: -Infinity, done: Promise.resolve() }
+  #optionsRead?: Promise<void>
   #checkedUnordered?: Promise<void>
   #batches = 0
   #running?: Promise<void>
@@ -96,7 +95,8 @@ export class Worker {
       reader: new Reader(session, halted),
       // The batch that came with the commit reaches the slots later in this tick.
       onStalled: () => setImmediate(() => this.#slots.dismiss()),
-      refreshOptions: () => this.#refreshOptions(optionsMaxAgeMillis),
+      refreshOptions: () => this.#refreshOptions(),
+      hadOutageSince: (time) => session.hadOutageSince(time),
       committer: new Committer(session, claims, halted, {
         fail,
         // The manual clock would never expire the lease in a response that a test drops.
@@ -146,6 +146,7 @@ export class Worker {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopping
+    this.#session.caller = currentCaller()
     const unlink = forwardAbort(this.client.closing, this.#stopping)
     const observed = this.#observed()
     const { probe } = this.client.transport
@@ -190,14 +191,13 @@ export class Worker {
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }
 
-  #refreshOptions(maxAgeMillis: number): Promise<void> {
-    if (performance.now() - this.#optionsRead.at >= maxAgeMillis) {
-      const done = this.#configureQueue({}).catch((error: unknown) => {
+  /** Callers share the request in flight. */
+  #refreshOptions(): Promise<void> {
+    return (this.#optionsRead ??= this.#configureQueue({})
+      .catch((error: unknown) => {
         if (!this.#stopping.signal.aborted) this.#fail(toError(error))
       })
-      this.#optionsRead = { at: performance.now(), done }
-    }
-    return this.#optionsRead.done
+      .finally(() => (this.#optionsRead = undefined)))
   }
 
   async #process(batch: Batch, sentAt: number): Promise<void> {
@@ -246,7 +246,7 @@ export class Worker {
       await this.#confirmLease(batch.messages[0]!.leaseId!, runs)
     // A queue can become unordered after the worker has started, but only before its first message.
     if (!this.#settings.unordered && batch.messages.every(looksLikeJob))
-      await (this.#checkedUnordered ??= this.#refreshOptions(0))
+      await (this.#checkedUnordered ??= this.#refreshOptions())
     return statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
   }
 
@@ -287,7 +287,10 @@ export class Worker {
     if (!this.#settings.limitsDeliveries || !isSuspect(run.messages[0]!))
       return this.#runInSlot(run, prepared, index)
     return quarantine.admit(
-      () => this.#runInSlot(run, prepared, index),
+      (leave) => {
+        run.leaveQuarantine = leave
+        return this.#runInSlot(run, prepared, index)
+      },
       () => this.#handBack(run, suspectDelayMillis),
       this.#stopping.signal,
     )

@@ -1,0 +1,27 @@
+import type { KeySource } from './step.js'
+
+/** Notices whether the reads of one handler call have had to wait for an outage. */
+export class OutageWatch {
+  /** The reads in progress, oldest first. */
+  readonly #reads: { startedAt: number }[] = []
+  #delayed = false
+
+  constructor(
+    private readonly keys: KeySource,
+    private readonly hadOutageSince: (time: number) => boolean,
+  ) {}
+
+  readonly read: KeySource = (id) => {
+    const value = this.keys(id)
+    if (!(value instanceof Promise)) return value
+    const read = { startedAt: performance.now() }
+    this.#reads.push(read)
+    return value.finally(() => {
+      this.#delayed ||= this.hadOutageSince(read.startedAt)
+      this.#reads.splice(this.#reads.indexOf(read), 1)
+    })
+  }
+
+  readonly metOutage = (): boolean =>
+    this.#delayed || this.#reads.some(({ startedAt }) => this.hadOutageSince(startedAt))
+}
