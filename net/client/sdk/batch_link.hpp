@@ -12,6 +12,8 @@ struct batch_link {
   channel& connection;
   size_t slot;
   const std::atomic<bool>& lease_lost;
+  /// Called when a commit begins to wait for room in a full queue.
+  std::function<void()> on_wait_for_room = {};
 
   /// After the worker's grace period, a request gets one last, short attempt.
   http::response send(http::request request,

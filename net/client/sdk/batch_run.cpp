@@ -13,10 +13,12 @@ static bool is_valid_kv_key(const std::string& key) {
 
 batch_run::batch_run(worker_context& worker, channel& connection, size_t slot,
                      alarm& timer, leased_batch batch,
-                     next_batch_handler on_next)
+                     next_batch_handler on_next,
+                     std::function<void()> on_wait_for_room)
   : worker_(worker), alarm_(timer),
     messages_(std::move(batch.messages)), link_{worker, connection, slot,
-                                                lease_lost_},
+                                                lease_lost_,
+                                                std::move(on_wait_for_room)},
     ledger_(link_, messages_, std::move(batch.rows), std::move(on_next)) {
   worker_.core.renewer().keep(messages_.front(), worker_.options.lease, [this] {
     lease_lost_ = true;
@@ -46,11 +48,11 @@ std::optional<ack_options> batch_run::call_handler(step_context& context) {
     if (worker_.source.schema)
       worker_.source.schema(input.data);
   } catch (...) {
-    return worker_.failures().unprocessable(
+    return worker_.failures(input).unprocessable(
       input, "the payload fails its schema: " + describe_exception());
   }
   if (worker_.options.state && !is_valid_kv_key(input.partition))
-    return worker_.failures().unprocessable(
+    return worker_.failures(input).unprocessable(
       input, "the partition name is not a valid state key: it needs "
              "1 to 512 bytes without NUL");
   try {
@@ -65,7 +67,7 @@ std::optional<ack_options> batch_run::call_handler(step_context& context) {
   } catch (const retry_after& request) {
     return ack_options{ack_status::retry, describe_exception(), request.delay};
   } catch (...) {
-    return worker_.failures().failed(input, describe_exception());
+    return worker_.failures(input).failed(input, describe_exception());
   }
 }
 
@@ -74,11 +76,13 @@ void batch_run::settle_abort() {
     return ledger_.abandon("the lease could not be renewed");
   // After a conflict the next message is an earlier one, which is not at fault.
   if (cancel_.reason() == abort_reason::timeout && running_ &&
-      running_->generation == ledger_.generation() && !ledger_.is_closed())
-    ledger_.fail(
-      worker_.failures().failed(messages_[ledger_.next_index()],
-                                fmt::format("the handler timed out after {} ms",
-                                            worker_.options.timeout.count())));
+      running_->generation == ledger_.generation() && !ledger_.is_closed() &&
+      !ledger_.read_met_outage()) {
+    auto& input = messages_[ledger_.next_index()];
+    ledger_.fail(worker_.failures(input).failed(
+      input, fmt::format("the handler timed out after {} ms",
+                         worker_.options.timeout.count())));
+  }
   // A conflict discards the finished steps, so a second round has none.
   while (!ledger_.is_closed())
     ledger_.flush(ack_options{ack_status::retry, "handed back unfinished"});
@@ -102,6 +106,10 @@ void batch_run::on_alarm() {
     abort(abort_reason::lease_lost);
   else
     alarm_.ring_by(std::min(running_->deadline, ledger_.flush_deadline()));
+}
+
+void batch_run::hand_back() const {
+  link_.try_send(hand_back_request(messages_.front()));
 }
 
 void batch_run::run() {

@@ -12,12 +12,15 @@ namespace queen::sdk {
 class batch_run {
 public:
   batch_run(worker_context& worker, channel& connection, size_t slot,
-            alarm& timer, leased_batch batch, next_batch_handler on_next);
+            alarm& timer, leased_batch batch, next_batch_handler on_next,
+            std::function<void()> on_wait_for_room);
   ~batch_run();
   batch_run(const batch_run&) = delete;
   batch_run& operator=(const batch_run&) = delete;
 
   void run();
+  /// Instead of `run`: returns the batch to the broker.
+  void hand_back() const;
   void on_alarm();
   /// Tells the running handler to stop. Any thread may call it.
   void abort(abort_reason reason);

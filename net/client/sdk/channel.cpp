@@ -59,15 +59,17 @@ http::response channel::send_once(http::request request) {
     try {
       // A request with a grace period is still worth sending after a stop.
       auto grace_end = steady::now() + request.grace;
-      fresh = tokens_.get(attempt > 0, deadline, [&] {
+      fresh = tokens_.get(token_thread_, attempt > 0, deadline, [&] {
         return stopped() && steady::now() >= grace_end;
       });
-    } catch (const std::runtime_error& failure) {
+    } catch (const std::exception& failure) {
       // An identity provider can be down like any server.
       response = {};
       response.why = std::string{"cannot get a token: "} + failure.what();
       return response;
     }
+    if (token_thread_ == token_thread::caller) // the call had no time limit
+      deadline = steady::now() + request.patience;
     if (attempt > 0 && fresh == token)
       break;
     token = fresh;

@@ -32,6 +32,7 @@ public:
                       const retry_condition& should_retry,
                       bool with_key = true);
 
+  void set_token_thread(token_thread thread) { token_thread_ = thread; }
   size_t server_count() const { return connections_.size(); }
 
 private:
@@ -41,6 +42,7 @@ private:
   const client_options& options_;
   node_selector& nodes_;
   token_source& tokens_;
+  token_thread token_thread_ = token_thread::helper;
   std::vector<http::connection> connections_; // opened on first use
 };
 

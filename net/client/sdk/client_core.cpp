@@ -1,5 +1,7 @@
 #include "net/client/sdk/client_core.hpp"
 
+#include "net/client/client.hpp"
+
 #include <cstdio>
 #include <utility>
 
@@ -39,7 +41,8 @@ void client_core::apply_attempt_timeout(http::request& request) const {
 }
 
 http::response client_core::read(http::request request,
-                                 const retry_condition& is_final) {
+                                 const retry_condition& is_final,
+                                 token_thread thread) {
   std::unique_ptr<channel> link;
   if (std::lock_guard lock{mutex_}; !idle_.empty()) {
     link = std::move(idle_.back());
@@ -47,6 +50,7 @@ http::response client_core::read(http::request request,
   }
   if (!link)
     link = std::make_unique<channel>(open_channel());
+  link->set_token_thread(thread);
   auto deadline = steady::now() + request.patience + options_.timeout -
                   http::request{}.patience;
   apply_attempt_timeout(request);
@@ -81,16 +85,27 @@ http::response client_core::write(http::request request) {
   return read(std::move(request));
 }
 
+std::string client_core::caller_identity() const {
+  if (!options_.token)
+    return "";
+  try {
+    return std::to_string(std::hash<std::string>{}(options_.token()));
+  } catch (const std::exception&) {
+    // It matches no earlier caller, and the request reports the failure.
+    return http::new_idempotency_key();
+  }
+}
+
 void client_core::create_if_absent(const queue& definition) {
   create_if_absent(transaction{}.define(definition));
 }
 
 void client_core::create_if_absent(const transaction& operations) {
   for (auto& [name, options] : operations.definitions())
-    if (auto failed =
-          definitions_.ensure(name, options, [this](http::request request) {
-            return write(std::move(request));
-          }))
+    if (auto failed = definitions_.ensure(
+          name, options,
+          [this](http::request request) { return write(std::move(request)); },
+          caller_identity()))
       throw error_of(*failed);
 }
 

@@ -28,7 +28,8 @@ public:
 
   /// Resends within the client's timeout, unless `is_final` returns true.
   http::response read(http::request request,
-                      const retry_condition& is_final = {});
+                      const retry_condition& is_final = {},
+                      token_thread thread = token_thread::caller);
   /// The same, but throws std::logic_error inside a handler.
   http::response write(http::request request);
   void require_outside_handler() const;
@@ -37,6 +38,9 @@ public:
   void create_if_absent(const transaction& operations);
   /// Sets the time limit of one attempt, on top of a long poll's wait time.
   void apply_attempt_timeout(http::request& request) const;
+
+  /// Callers may then have different credentials, so they share no request.
+  bool has_token_function() const { return bool{options_.token}; }
 
   channel open_channel() { return {options_, nodes_, tokens_}; }
   lease_renewer& renewer();
@@ -47,6 +51,9 @@ public:
   void log_warnings(json_view response) const;
 
 private:
+  /// Tells apart the callers that a token function gives different tokens.
+  std::string caller_identity() const;
+
   client_options options_;
   node_selector nodes_{options_};
   token_source tokens_{options_};

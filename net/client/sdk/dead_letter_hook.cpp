@@ -19,7 +19,8 @@ struct hook_call {
 
 ack_options dead_letter_hook::failure_ack(const message& input,
                                           const std::string& cause) const {
-  return link_.worker.failures().held(input, "on_dead_letter failed: " + cause);
+  return link_.worker.failures(input).held(input,
+                                           "on_dead_letter failed: " + cause);
 }
 
 abort_reason dead_letter_hook::due_abort(steady::time_point deadline) const {

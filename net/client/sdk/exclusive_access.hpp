@@ -28,8 +28,6 @@ public:
   /// lease.
   bool acquire();
   void release();
-  /// Claims expire by themselves.
-  void leave_turns();
 
   /// A row that `staged` writes and whose turn another step holds.
   std::optional<row_id> blocked_write(const effects& staged) const;
@@ -42,6 +40,7 @@ private:
   bool gives_up() const;
   bool claim();
   void release_claims();
+  void leave_turns();
 
   const batch_link& link_;
   std::set<row_id> wanted_;

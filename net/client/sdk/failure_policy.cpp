@@ -94,7 +94,8 @@ ack_options failure_policy::unprocessable(const message& input,
 ack_options failure_policy::held(const message& input,
                                  std::string reason) const {
   // The broker counts no `retry` acks, so deliveries stand in for failures.
-  auto earlier_failures = std::max<int64_t>(input.delivery_attempt - 1, 0);
+  auto earlier_failures =
+    std::max<int64_t>(input.delivery_attempt - first_failed_attempt, 0);
   ack_options ack{ack_status::retry, std::move(reason)};
   if (!leaves_delay_to_queue())
     ack.delay = worker_delay(options, earlier_failures);

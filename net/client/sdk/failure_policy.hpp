@@ -25,6 +25,9 @@ queue_traits read_queue_traits(json_view options);
 struct failure_policy {
   const worker_options& options;
   queue_traits traits;
+  /// The delivery of the message's first failure. Earlier ones may have been
+  /// due to other messages of its partition.
+  int64_t first_failed_attempt = 1;
 
   /// After an error that another attempt may avoid.
   ack_options failed(const message& input, std::string reason) const;

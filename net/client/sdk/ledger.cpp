@@ -1,7 +1,5 @@
 #include "net/client/sdk/ledger.hpp"
 
-#include "net/client/sdk/row_reader.hpp"
-
 #include <fmt/format.h>
 
 #include <utility>
@@ -40,6 +38,7 @@ bool ledger::prepare_step() {
   if (access_.is_wanted())
     rows_.clear(); // the previous holder may change them
   is_in_handler_ = !access_.is_wanted() || access_.acquire();
+  reads_ = {steady::now() + worker_.options.timeout};
   return is_in_handler_;
 }
 
@@ -47,7 +46,7 @@ row_value ledger::read(const row_id& row) {
   // Loaded even if a write is staged: if a rejected transaction is split, the
   // row's version is needed.
   if (!rows_.contains(row)) {
-    auto loaded = load_row(link_, row);
+    auto loaded = load_row(link_, row, reads_);
     if (auto* response = std::get_if<http::response>(&loaded)) {
       auto rejection = error_of(*response);
       if (is_misconfiguration(*response))
@@ -91,14 +90,19 @@ void ledger::finish(effects staged) {
 
 void ledger::fail(const ack_options& ack) {
   auto& input = messages_.at(next_index());
-  if (!worker_.options.on_dead_letter ||
-      !worker_.failures().dead_letters(input, ack))
+  if (!worker_.options.on_dead_letter)
+    return flush(ack);
+  // The hook must run for exactly the failure that exhausts the current limit.
+  if (ack.status == ack_status::failed && !worker_.refresh_traits())
+    return flush(ack_options{ack_status::retry, ack.error, ack.delay});
+  if (!worker_.failures(input).dead_letters(input, ack))
     return flush(ack);
   auto generation = generation_;
   flush();
   if (closed_ || generation != generation_)
     return;
   auto began = steady::now();
+  reads_ = {began + worker_.options.timeout};
   auto outcome = hook_.run(input, ack.error,
                            [this](const row_id& row) { return read(row); });
   access_.record_run(steady::now() - began);
@@ -134,8 +138,8 @@ void ledger::flush(const std::optional<ack_options>& last_ack) {
   discard_finished();
   auto& input = messages_[committed_];
   fail(worker_.options.dead_letter_oversized && can_never_commit(*rejection)
-         ? worker_.failures().unprocessable(input, reason)
-         : worker_.failures().failed(input, reason));
+         ? worker_.failures(input).unprocessable(input, reason)
+         : worker_.failures(input).failed(input, reason));
 }
 
 std::optional<error>
@@ -163,7 +167,11 @@ ledger::commit(const effects& staged, size_t count,
                      !is_in_handler_ && !hook_.has_abandoned_call()};
   // Several steps are split first, so that only the one without room waits.
   if (operations.ack_count() == 1)
-    plan.on_wait_for_room = [this] { access_.leave_turns(); };
+    plan.on_wait_for_room = [this] {
+      // The consumer of that queue may need the same rows to make room.
+      access_.release();
+      link_.on_wait_for_room();
+    };
   auto response = sender_.send(operations, plan);
   auto result = is_transient(response) || response.is_foreign
                   ? json_view{}

@@ -7,6 +7,7 @@
 #include "net/client/sdk/commit_sender.hpp"
 #include "net/client/sdk/dead_letter_hook.hpp"
 #include "net/client/sdk/exclusive_access.hpp"
+#include "net/client/sdk/row_reader.hpp"
 
 #include <deque>
 
@@ -39,6 +40,9 @@ public:
   /// The row as the finished steps leave it. Throws `error` if it cannot be
   /// loaded; the batch is closed if that is not the handler's fault.
   row_value read(const row_id& row);
+  /// Whether a read of the latest handler has met an outage, so that a timeout
+  /// is not the message's fault.
+  bool read_met_outage() const { return reads_.met_outage; }
   /// Adds the step of message `next_index()`, and commits if that is due.
   void finish(effects staged);
   /// Settles message `next_index()` with `ack`, after `on_dead_letter` if that
@@ -84,6 +88,7 @@ private:
   std::deque<effects> finished_;
   effects combined_; // of `finished_`
   steady::time_point oldest_finished_at_;
+  read_budget reads_; // of the latest handler or hook
   size_t committed_ = 0;
   size_t singly_until_ = 0; // earlier messages commit one by one
   size_t generation_ = 0;

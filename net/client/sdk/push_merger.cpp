@@ -105,13 +105,14 @@ push_merger::push(const queue& target, const std::vector<new_message>& items) {
     }
     return count <= items_max && bytes <= bytes_max && !repeats_id;
   };
-  lane_of(target.name)
-    ->submit(
-      call, [] {}, fits,
-      [this](const lane::group& calls) {
-        send(calls);
-        return calls.size();
-      });
+  if (!core_.has_token_function())
+    lane_of(target.name)
+      ->submit(
+        call, [] {}, fits,
+        [this](const lane::group& calls) {
+          send(calls);
+          return calls.size();
+        });
   if (!call.results && !call.failure)
     send({&call});
   if (call.failure)

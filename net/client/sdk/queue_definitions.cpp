@@ -4,9 +4,9 @@ namespace queen::sdk {
 
 std::optional<http::response>
 queue_definitions::ensure(const std::string& name,
-                          const std::string& queue_options,
-                          const sender& send) {
-  if (std::lock_guard lock{mutex_}; existing_.contains(name))
+                          const std::string& queue_options, const sender& send,
+                          const std::string& identity) {
+  if (std::lock_guard lock{mutex_}; existing_.contains({name, identity}))
     return std::nullopt;
   auto configure = [&](std::string_view mode) {
     return send({"POST", "/api/v1/configure",
@@ -31,21 +31,22 @@ queue_definitions::ensure(const std::string& name,
   else
     for (auto warning : json_view{response.body}["warnings"].elements())
       options_.logger(warning.string());
-  remember(name);
+  remember(name, identity);
   return std::nullopt;
 }
 
-void queue_definitions::remember(const std::string& name) {
+void queue_definitions::remember(const std::string& name,
+                                 const std::string& identity) {
   constexpr size_t names_max = 10000; // a forgotten name costs one request
   std::lock_guard lock{mutex_};
   if (existing_.size() >= names_max)
     existing_.clear();
-  existing_.insert(name);
+  existing_.emplace(name, identity);
 }
 
 void queue_definitions::forget(const std::string& name) {
   std::lock_guard lock{mutex_};
-  existing_.erase(name);
+  std::erase_if(existing_, [&](auto& entry) { return entry.first == name; });
 }
 
 } // namespace queen::sdk

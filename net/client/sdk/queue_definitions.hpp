@@ -22,14 +22,16 @@ public:
   /// creation, if any.
   std::optional<http::response> ensure(const std::string& name,
                                        const std::string& queue_options,
-                                       const sender& send);
-  void remember(const std::string& name);
+                                       const sender& send,
+                                       const std::string& identity = "");
+  void remember(const std::string& name, const std::string& identity = "");
   void forget(const std::string& name);
 
 private:
   const client_options& options_;
   std::mutex mutex_;
-  std::set<std::string> existing_;
+  /// By name and identity, since callers may belong to different tenants.
+  std::set<std::pair<std::string, std::string>> existing_;
 };
 
 } // namespace queen::sdk

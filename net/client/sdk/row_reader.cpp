@@ -7,6 +7,7 @@ namespace queen::sdk {
 struct read_call {
   size_t slot;
   const row_id& row;
+  read_budget& budget;
   retry_condition should_retry;
   std::optional<stored_row> result = {};
 };
@@ -36,6 +37,9 @@ void send_reads(const batch_link& link, const std::vector<read_call*>& calls) {
     operations_request("/api/v1/kv",
                        fmt::format("{}", fmt::join(operations, ","))),
     calls);
+  if (is_transient(response))
+    for (auto* call : calls)
+      call->budget.met_outage = true;
   if (!response.good() || is_transient(response))
     return;
   auto results = json_view{response.body}["results"].elements();
@@ -54,13 +58,9 @@ void send_reads(const batch_link& link, const std::vector<read_call*>& calls) {
       call->result = row->second;
 }
 
-} // namespace
-
-std::variant<stored_row, http::response> load_row(const batch_link& link,
-                                                  const row_id& row) {
+void submit_read(const batch_link& link, read_call& call) {
   constexpr size_t keys_max = 256;
   auto& pacer = link.worker.pacer;
-  read_call call{link.slot, row, [&](auto&) { return !link.lease_lost; }};
   size_t keys = 0;
   pacer.enter(link.slot, slot_pacer::phase::reading);
   link.worker.reads.submit(
@@ -71,10 +71,24 @@ std::variant<stored_row, http::response> load_row(const batch_link& link,
       return calls.size();
     });
   pacer.record_wake_up(link.slot);
+}
+
+} // namespace
+
+std::variant<stored_row, http::response>
+load_row(const batch_link& link, const row_id& row, read_budget& budget) {
+  read_call call{link.slot, row, budget, [&](const http::response&) {
+                   budget.met_outage = true;
+                   return !link.lease_lost && steady::now() < budget.deadline;
+                 }};
+  if (!link.worker.core.has_token_function())
+    submit_read(link, call);
   if (call.result)
     return std::move(*call.result);
-  auto response = link.send(operations_request(
-    "/api/v1/kv", kv_operation("get", row.first, row.second).finish()));
+  auto response = link.send(
+    operations_request("/api/v1/kv",
+                       kv_operation("get", row.first, row.second).finish()),
+    call.should_retry);
   if (!response.good() || is_transient(response))
     return response;
   auto result = only_result(response);

@@ -7,8 +7,15 @@
 
 namespace queen::sdk {
 
+/// Shared by the reads of one handler call.
+struct read_budget {
+  /// Until then, a read waits out an outage.
+  steady::time_point deadline = {};
+  bool met_outage = false;
+};
+
 /// The row, or the response that failed.
-std::variant<stored_row, http::response> load_row(const batch_link& link,
-                                                  const row_id& row);
+std::variant<stored_row, http::response>
+load_row(const batch_link& link, const row_id& row, read_budget& budget);
 
 } // namespace queen::sdk

@@ -78,16 +78,27 @@ void slot::enqueue(leased_batch batch) {
   if (worker_.broker_has_steps && !worker_.options.before_pop)
     on_next = [this](leased_batch next) { enqueue(std::move(next)); };
   next_ = std::make_shared<batch_run>(worker_, link_, index_, alarm_,
-                                      std::move(batch), std::move(on_next));
+                                      std::move(batch), std::move(on_next),
+                                      [this] { release_gate(); });
+}
+
+/// The consumer of a full queue may need the gate to make room.
+void slot::release_gate() {
+  gate_.reset();
+  if (!next_gate_)
+    return;
+  std::exchange(next_, nullptr)->hand_back();
+  next_gate_.reset();
 }
 
 void slot::run_next() {
   auto batch = std::exchange(next_, nullptr);
-  auto gate = std::exchange(next_gate_, nullptr);
-  if (gate)
-    gate->await_isolation([this] { return worker_.stopping.load(); });
+  gate_ = std::exchange(next_gate_, nullptr);
+  if (gate_)
+    gate_->await_isolation([this] { return worker_.stopping.load(); });
   set_current(batch);
   batch->run();
+  gate_.reset();
   set_current(nullptr);
 }
 
@@ -109,6 +120,7 @@ void slot::run() {
     }
   } catch (...) {
     next_.reset();
+    gate_.reset();
     next_gate_.reset();
     set_current(nullptr);
     worker_.fail(std::current_exception());

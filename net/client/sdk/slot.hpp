@@ -18,6 +18,7 @@ public:
   void abort();
 
 private:
+  void release_gate();
   void run_next();
   /// Starts renewing the batch's lease, and makes it the next to run.
   void enqueue(leased_batch batch);
@@ -34,6 +35,7 @@ private:
   channel link_;
   // A commit sets these, under the lock of the current batch.
   std::shared_ptr<batch_run> next_;
+  std::unique_ptr<suspect_gate> gate_;      // of the running batch
   std::unique_ptr<suspect_gate> next_gate_; // held if `next_` is a suspect
   std::mutex mutex_;
   std::shared_ptr<batch_run> current_;

@@ -70,10 +70,12 @@ token_source::~token_source() {
     has_hung_call ? helper.detach() : helper.join();
 }
 
-std::string token_source::get(bool was_rejected, steady::time_point deadline,
+std::string token_source::get(token_thread thread, bool was_rejected,
+                              steady::time_point deadline,
                               const std::function<bool()>& gives_up) {
   if (calls_)
-    return call_function(deadline, gives_up);
+    return thread == token_thread::caller ? calls_->function()
+                                          : call_function(deadline, gives_up);
   return file_.empty() ? "" : read_file(was_rejected);
 }
 

@@ -1,6 +1,4 @@
-// The bearer token of a client: from its file, or from its function, which runs
-// on a helper thread so that a hung call cannot outlast a timeout or a stop.
-// Thread-safe.
+// The bearer token of a client, from its file or its function. Thread-safe.
 
 #pragma once
 
@@ -11,6 +9,12 @@
 
 namespace queen::sdk {
 
+/// Where the token function runs.
+enum class token_thread : uint8_t {
+  caller, // for client calls, whose token may be thread-local
+  helper  // for workers, so that a hung call cannot outlast a timeout or a stop
+};
+
 class token_source {
 public:
   explicit token_source(const client_options& options);
@@ -19,9 +23,10 @@ public:
   token_source& operator=(const token_source&) = delete;
 
   /// Empty if the client has no token. `was_rejected` reads the file again.
-  /// Throws std::runtime_error if there is none by `deadline`, or when
+  /// Throws if there is none. A helper is awaited until `deadline`, or until
   /// `gives_up` returns true.
-  std::string get(bool was_rejected, steady::time_point deadline,
+  std::string get(token_thread thread, bool was_rejected,
+                  steady::time_point deadline,
                   const std::function<bool()>& gives_up);
 
 private:

@@ -103,11 +103,12 @@ void worker_context::load_traits() {
                         http::path({"/api/v1/resources/queues/", source.name})};
   request.stop = &aborting;
   request.expected_member = "options";
-  auto response = core.read(std::move(request));
+  traits_requested_at_ = steady::now();
+  auto response = core.read(std::move(request), {}, token_thread::helper);
   if (response.good() && !is_transient(response))
     traits_ = read_queue_traits(json_view{response.body}["options"]);
   traits_are_final_ = traits_are_final_ || !is_transient(response);
-  traits_loaded_at_ = steady::now();
+  traits_met_outage_ = is_transient(response);
 }
 
 queue_traits worker_context::source_traits() {
@@ -117,14 +118,27 @@ queue_traits worker_context::source_traits() {
   return traits_;
 }
 
-failure_policy worker_context::failures() {
+failure_policy worker_context::failures(const message& input) {
+  // Ids sort by creation time. A forgotten message starts its backoff again.
+  constexpr size_t remembered_max = 10000;
+  auto traits = source_traits();
+  std::lock_guard lock{mutex_};
+  auto& attempts = first_failed_attempts_;
+  if (attempts.size() >= remembered_max && !attempts.contains(input.id))
+    attempts.erase(attempts.begin());
+  auto& first =
+    attempts.try_emplace(input.id, input.delivery_attempt).first->second;
+  first = std::min<int64_t>(first, input.delivery_attempt);
+  return {options, traits, first};
+}
+
+bool worker_context::refresh_traits() {
+  auto called_at = steady::now();
   std::lock_guard lock{traits_mutex_};
-  // The hook must run for exactly the failure that exhausts the current limit.
-  if (!traits_are_final_ ||
-      (options.on_dead_letter &&
-       steady::now() > traits_loaded_at_ + std::chrono::seconds{1}))
+  // Slots that wait here together share the next request.
+  if (traits_requested_at_ < called_at)
     load_traits();
-  return {options, traits_};
+  return !traits_met_outage_;
 }
 
 void worker_context::begin_stop() {

@@ -73,7 +73,10 @@ public:
   /// Call it only after a delivery. The first call may ask the broker, because
   /// the queue may have been created or made unordered after the start.
   queue_traits source_traits();
-  failure_policy failures();
+  /// Call it only for a message that has failed.
+  failure_policy failures(const message& input);
+  /// Asks the broker for the current traits. Returns false during an outage.
+  bool refresh_traits();
   /// Stops the worker; `run` throws the first such failure.
   void fail(std::exception_ptr failure);
   void rethrow_failure();
@@ -89,10 +92,12 @@ private:
   std::mutex mutex_;
   std::condition_variable stop_begun_;
   std::exception_ptr failure_;
+  std::map<std::string, int64_t> first_failed_attempts_; // by message id
   std::mutex traits_mutex_;
   queue_traits traits_;
   bool traits_are_final_ = false;
-  steady::time_point traits_loaded_at_;
+  steady::time_point traits_requested_at_;
+  bool traits_met_outage_ = false;
 };
 
 } // namespace queen::sdk

@@ -19,9 +19,9 @@ namespace queen::sdk {
 struct client_options {
   /// The nodes of one cluster: "http://a:6632".
   std::vector<std::string> urls;
-  /// Called for every request, from any thread, so it may return a new token. A
-  /// call that outlasts the request's time limit is abandoned, and may then
-  /// outlive the client.
+  /// Called for every request, so it may return a new token. A client call runs
+  /// it on the caller's thread. A worker runs it on other threads, and abandons
+  /// a call that outlasts its request, which may then outlive the client.
   std::function<std::string()> token = {};
   header_map headers = {};
   std::chrono::milliseconds timeout{30000};
