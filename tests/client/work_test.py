@@ -216,6 +216,17 @@ def test_an_outage_behind_a_proxy_spends_no_retry(work, broker, queue, outage):
     assert broker.dead_letters(queue) == []
 
 
+def test_a_lone_message_that_looks_like_an_outage_is_named_in_a_warning(work, broker, queue, capfd):
+    broker.configure(queue, retryLimit=0)
+    pushed = broker.push(queue, ["slow", "next"])[0]
+    with Endpoint(lambda request: (504, b"", {})) as endpoint:
+        assert set(outcomes(work(endpoint.url), 3)) == {"retry"}
+    warnings = capfd.readouterr().err
+    assert f"message {pushed['message_id']} in {queue}/{queue} keeps failing (HTTP 504)" in warnings
+    assert "--timeout" in warnings
+    assert broker.dead_letters(queue) == []
+
+
 def test_a_message_that_fails_while_others_are_served_spends_its_retries(work, broker, queue):
     broker.configure(queue, retryLimit=1, retryDelay=1)
     broker.push(queue, ["poison"])

@@ -10,6 +10,8 @@ constexpr std::chrono::milliseconds outage_backoff_min{1000};
 constexpr std::chrono::milliseconds outage_backoff_max{30000};
 constexpr size_t failure_records_max = 10000;
 constexpr unsigned evidence_needed = 3;
+constexpr unsigned interruptions_before_warning = 3;
+constexpr unsigned interruptions_between_warnings = 10;
 
 std::chrono::milliseconds next_backoff(std::chrono::milliseconds previous) {
   return std::clamp(2 * previous, outage_backoff_min, outage_backoff_max);
@@ -96,6 +98,10 @@ endpoint_health::verdict endpoint_health::report(const admission& attempt,
       outcome.spends_retry = true;
       return outcome;
     }
+    if (result == attempt_result::interrupted)
+      outcome.is_stalled =
+        ++record.interruptions % interruptions_between_warnings ==
+        interruptions_before_warning;
     suggests_outage = !lone_failure_.empty() && lone_failure_ != message_id;
     lone_failure_ = message_id;
     break;

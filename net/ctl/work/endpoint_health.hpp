@@ -40,6 +40,9 @@ public:
     /// For `interrupted`, if no retry is spent: the message's backoff.
     milliseconds delay{0};
     bool begins_outage = false;
+    /// The message keeps being interrupted, and nothing shows whether it or an
+    /// outage is the cause. Set at intervals, for a warning.
+    bool is_stalled = false;
   };
 
   /// When a slot may pop next; nothing if it must wait for another slot's
@@ -59,6 +62,7 @@ private:
     uint64_t outages_ended = 0;
     /// Grows when the endpoint serves another message between two failures.
     unsigned evidence = 0;
+    unsigned interruptions = 0; // that spent no retry
     milliseconds backoff{0};
     uint64_t passed_over_in_round = 0;
   };

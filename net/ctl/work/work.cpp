@@ -45,8 +45,14 @@ public:
     if (verdict.begins_outage)
       warn(fmt::format(
         "the endpoint is unavailable ({}); probing with one message at a time",
-        response.status == 0 ? response.why
-                             : fmt::format("HTTP {}", response.status)));
+        describe_failure(response)));
+    if (verdict.is_stalled)
+      warn(fmt::format(
+        "message {} in {}/{} keeps failing ({}) and blocks its partition. This "
+        "looks like an outage, so it spends no retry. If the message is the "
+        "cause, make the endpoint respond to it with 500, or set --timeout "
+        "below the proxy's timeout; both spend retries",
+        input.id, input.queue, input.partition, describe_failure(response)));
     throw_unless_success(response, verdict, pause);
     if (!commits_steps_)
       return;
@@ -82,6 +88,11 @@ private:
   };
 
   static int64_t now_s() { return wall_clock() / 1'000'000; }
+
+  static std::string describe_failure(const client::response& response) {
+    return response.status == 0 ? response.why
+                                : fmt::format("HTTP {}", response.status);
+  }
 
   static std::string_view outcome_name(const sdk::worker_event& event) {
     using kind = sdk::worker_event::kind;
