@@ -19,8 +19,8 @@ inline constexpr format_level newest_level = 8;
 
 /// The oldest queend that reads `level`, which must not exceed `newest_level`.
 constexpr const char* version_reading(format_level level) {
-  constexpr const char* versions[] = {"0.1.0", "0.1.0", "0.2.0", "0.3.0",
-                                      "0.4.0", "0.5.0", "0.6.0", "0.8.0",
+  constexpr const char* versions[] = {"0.1.0", "0.1.0", "0.2.0", "0.3.0", // 0-3
+                                      "0.4.0", "0.5.0", "0.6.0", "0.8.0", // 4-7
                                       "0.9.0"};
   return versions[level];
 }
