@@ -181,6 +181,22 @@ def test_retry_forever_keeps_the_place_and_backs_off_to_the_ceiling(sdk, broker,
     assert (broker.payloads(out), broker.dead_payloads(queue)) == (["stuck", "next"], ["invalid"])
 
 
+def test_retry_forever_starts_each_message_at_the_initial_backoff(sdk, broker, queue):
+    failures = ["first", "first", "second"]
+
+    def handler(message, step):
+        if message.data in failures:
+            failures.remove(message.data)
+            fail(message, step)
+
+    broker.push(queue, ["first", "second"])
+    worker = sdk.worker(queue, handler, retryForever=True, backoffMs=1000)
+    for count, longest_ms in enumerate([1000, 2000, 1000], 1):
+        worker.wait_for("retried", count)
+        assert 0.8 * longest_ms <= broker.skip_retry_delay(queue) <= longest_ms
+    worker.wait_for("committed", 2)
+
+
 @pytest.mark.parametrize("cause", ["retries", "non_retryable", "rejected commit"])
 def test_on_dead_letter_commits_its_effects_with_the_dead_letter(
     sdk, broker, queue, out, counter, cause
@@ -231,6 +247,20 @@ def test_on_dead_letter_runs_after_a_timeout(sdk, broker, queue, out):
     eventually(dead_lettered)
     (error,) = broker.payloads(out)
     assert "time" in error and len(broker.dead_letters(queue)) == 1
+
+
+def test_on_dead_letter_follows_a_lowered_retry_limit(sdk, broker, queue, out):
+    def handler(message, step):
+        broker.configure(queue, retryLimit=0)
+        fail(message, step)
+
+    def compensate(message, error, step):
+        step.push(out, "compensated")
+
+    broker.configure(queue, retryLimit=5)
+    broker.push(queue, [1])
+    sdk.worker(queue, handler, onDeadLetter=compensate).wait_for("dead_lettered")
+    assert (broker.dead_payloads(queue), broker.payloads(out)) == ([1], ["compensated"])
 
 
 def test_a_failing_on_dead_letter_keeps_the_message(sdk, broker, queue, out):

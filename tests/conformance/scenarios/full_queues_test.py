@@ -136,3 +136,50 @@ def test_a_worker_can_push_to_the_full_queue_that_it_drains(sdk, broker, full):
     worker = sdk.worker(full, handler)
     worker.wait_for("committed", 2)
     assert (broker.payloads(full), worker.kinds()) == (["follow-up"], {"committed"})
+
+
+def test_a_step_without_room_gives_up_its_contended_keys(sdk, broker, queue, full):
+    """The step that needs the key could be the one that makes room."""
+    runs, other = [], queue + ".other"
+
+    def producer(message, step):
+        runs.append(step.get(queue, "stock"))
+        if len(runs) <= 2:
+            broker.put(queue, "stock", 100 * len(runs))
+        else:
+            step.push(full, "produced", partition="p")
+        step.put(queue, "stock", (runs[-1] or 0) + 1)
+
+    def consumer(message, step):
+        step.put(queue, "stock", step.get(queue, "stock") - 10)
+
+    broker.push(queue, [1])
+    waiting = sdk.worker(defined(queue, retryLimit=0), producer)
+    waiting.wait_for("queue_full")
+    broker.push(other, [1])
+    sdk.worker(other, consumer).wait_for("committed")
+    broker.make_room(full)
+    waiting.wait_for("committed")
+    assert (broker.value(queue, "stock"), broker.payloads(full)) == (191, ["produced"])
+
+
+def test_a_suspect_without_room_lets_other_suspects_run(sdk, broker, queue, out, full, forward):
+    other = queue + ".other"
+    for source, target in (queue, full), (other, out):
+        broker.configure(source, deliveryLimit=5)
+        broker.push(source, [target])
+        assert len(broker.take(source)) == 1
+    broker.expire_leases(other)
+    waiting = sdk.worker(queue, forward)
+    waiting.wait_for("queue_full")
+    worker = sdk.worker(other, forward)
+
+    def committed():
+        if broker.states(other) == ["retry delay"]:
+            broker.advance(1000)
+        return worker.reported("committed")
+
+    eventually(committed)
+    broker.make_room(full)
+    waiting.wait_for("committed")
+    assert (broker.payloads(out), broker.payloads(full)) == ([out], [full])

@@ -96,6 +96,19 @@ def test_a_long_outage_of_reads_spends_no_retry(sdk, broker, proxy, queue, out):
     assert (broker.payloads(out), broker.dead_letters(queue)) == ([True], [])
 
 
+def test_a_read_that_waits_past_the_timeout_hands_its_message_back(sdk, broker, proxy, queue):
+    def handed_back():
+        # On a busy machine the handler can time out before its read has met the outage.
+        if broker.states(queue) == ["retry delay"]:
+            broker.advance(300_000)
+        return any(b'"retry"' in request.body for request in proxy.requests)
+
+    proxy.rule = lambda request: foreign(502) if request.route == "kv" else None
+    broker.push(queue, [{"ops": [{"op": "step.once", "key": queue}]}])
+    sdk.worker(defined(queue, retryLimit=100), timeoutMs=300)
+    eventually(handed_back)
+
+
 @pytest.mark.feature("queenctl work")
 def test_an_outage_of_its_endpoint_spends_no_retry_of_queenctl_work(processes, plain_broker, queue):
     def respond(request):
