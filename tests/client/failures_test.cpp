@@ -106,13 +106,14 @@ TEST_CASE("a hung token function blocks neither its caller nor later calls") {
                               return std::string{"token"};
                             }}};
   auto never = sdk::steady::time_point::max();
-  CHECK_THROWS_AS(tokens.get(false, never,
+  CHECK_THROWS_AS(tokens.get(sdk::token_thread::helper, false, never,
                              [&] {
                                return entered.wait_for(0s) ==
                                       std::future_status::ready;
                              }),
                   std::runtime_error);
-  CHECK(tokens.get(false, never, [] { return false; }) == "token");
+  CHECK(tokens.get(sdk::token_thread::helper, false, never,
+                   [] { return false; }) == "token");
   state->released.set_value();
 }
 

@@ -55,6 +55,20 @@ def test_a_token_file_is_read_again_after_a_401(processes, library, queue, tmp_p
     assert node.payloads(queue, "Default") == [2]
 
 
+def test_each_thread_pushes_and_creates_the_queue_with_its_own_token(library, broker):
+    with Endpoint(lambda request: forward(broker, request)) as front:
+        assert library("tenants", "even", "odd", server=front.url).exit_code() == 0
+
+    def sent(path):
+        matching = (request for request in front.requests if request.path == "/api/v1/" + path)
+        return [(request.headers["Authorization"], request.json) for request in matching]
+
+    tokens = ["Bearer even", "Bearer odd"]
+    assert [bearer for bearer, _ in sent("configure")] == tokens
+    pushes = [([item["payload"] for item in body["items"]], key) for key, body in sent("push")]
+    assert sorted(pushes) == [([number], tokens[number % 2]) for number in range(20)]
+
+
 def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
     trace = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "baggage": "a=b"}
     broker.push(queue, [1], headers=trace)

@@ -3,6 +3,7 @@
 //
 //   library_user <url> <queue> calls|jobs|flow|pushes|forward
 //   library_user <url> <queue> token <file>
+//   library_user <url> <queue> tenants <token>...
 
 #include "net/client/include/queen/worker.hpp"
 #include "net/client/json_text.hpp"
@@ -216,6 +217,23 @@ void check_token_file(const std::string& url, const std::string& name,
   broker.push_one(name, {"2"});
 }
 
+/// Each thread pushes its number, with a token of its own.
+void push_as_tenants(const std::string& url, const std::string& name,
+                     const std::vector<std::string>& tokens) {
+  static thread_local std::string token;
+  client broker{{.urls = {url}, .token = [] { return token; }}};
+  const queue target{name, {.retry_limit = 7}};
+  auto push = [&](size_t number) {
+    token = tokens.at(number % tokens.size());
+    broker.push_one(target, {std::to_string(number)});
+  };
+  for (size_t number = 0; number < tokens.size(); ++number)
+    push(number);
+  std::vector<std::jthread> threads;
+  for (size_t number = tokens.size(); number < 20; ++number)
+    threads.emplace_back(push, number);
+}
+
 } // namespace
 
 int main(int argc, char** argv) try {
@@ -233,6 +251,9 @@ int main(int argc, char** argv) try {
     push_concurrently(broker, name);
   else if (mode == "token")
     check_token_file(arguments.at(0), name, arguments.at(3));
+  else if (mode == "tenants")
+    push_as_tenants(arguments.at(0), name,
+                    {arguments.begin() + 3, arguments.end()});
   else
     run_forwarder(broker, name);
 } catch (const error& rejection) {
