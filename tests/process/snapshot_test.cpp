@@ -93,6 +93,9 @@ public:
       if (other != id) {
         n->on_peer_connected(id);
         nodes_[id]->on_peer_connected(other);
+        // A connection opens with an announcement; this one stays at level 1.
+        n->on_announcement(id, "");
+        nodes_[id]->on_announcement(other, "");
       }
   }
 
