@@ -25,9 +25,10 @@ result<void> log::remove_spares(disk& on, const std::string& directory) {
                 directory.substr(directory.rfind('/') + 1)) == siblings.end())
     return {};
   const auto names = TRY(on.list(directory));
+  const auto prefix = directory + "/";
   for (const auto& name : names)
     if (is_spare_name(name))
-      TRY(on.remove(directory + "/" + name));
+      TRY(on.remove(prefix + name));
   return {};
 }
 

@@ -76,6 +76,8 @@ def test_queenctl_lists_and_verifies_backups(start_node, tmp_path):
     listed = json.loads(backup("list").stdout)
     assert [(row["name"], row["complete"]) for row in listed] == [
         ("monday", True), ("unfinished", False)]
+    # Only a node can tell whose a backup is.
+    assert [row.pop("foreign") for row in listed][0] is False
     assert json.loads(backup("list", backups).stdout) == listed
     for arguments in ([], ["monday"], [backups / "monday"]):
         assert backup("verify", *arguments).returncode == 0
