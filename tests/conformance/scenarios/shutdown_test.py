@@ -1,7 +1,7 @@
 """Stopping a worker, signals, and the health of a worker."""
 
 import pytest
-from harness.proxy import foreign
+from harness.proxy import foreign, is_commit, on_first
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, eventually
 
@@ -20,6 +20,26 @@ def test_stop_lets_the_running_handler_commit_and_hands_back_the_rest(sdk, broke
     gate.open()
     worker.run.wait()
     assert (worker.reported("committed"), pending(broker, queue)) == ([0], [("ready", 2)])
+
+
+def test_a_batch_that_arrives_with_a_commit_after_the_stop_is_handed_back(
+    sdk, broker, proxy, queue, gate
+):
+    def delay_response(request):
+        response = request.forward()
+        gate.hold()
+        return response
+
+    proxy.rule = on_first(is_commit, delay_response)
+    broker.push(queue, range(2))
+    worker = sdk.worker(queue, lambda message, step: None, concurrency=1, batch=1, graceMs=3600_000)
+    gate.wait_for_arrivals()
+    assert pending(broker, queue) == [("leased", 1)]
+    worker.begin_stop()
+    eventually(lambda: worker.health()["state"] == "stopping")
+    gate.open()
+    worker.run.wait()
+    assert (worker.reported("committed"), pending(broker, queue)) == ([0], [("ready", 1)])
 
 
 def test_after_grace_a_handler_is_aborted_and_spends_no_retry(sdk, broker, queue, counter):

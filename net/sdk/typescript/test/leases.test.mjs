@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test } from 'node:test'
 import { dataOf, eventually, runWorker, secured, testBroker, token } from './support/helpers.mjs'
 
@@ -20,6 +21,28 @@ test('the keeper renews over TLS with a refreshed token', async (t) => {
     .run()
   await tlsBroker.settle()
   assert.deepEqual(dataOf(await tlsBroker.messages('renewed.out')), [1])
+})
+
+test('a pop that is written over TLS just before the stop leaves no lease', async (t) => {
+  const broker = await testBroker(secured())
+  t.after(() => broker.stop())
+  const queue = broker.queen.queue('stopped')
+  await queue.push(1)
+  const worker = broker.client().worker('stopped', { group: 'g', concurrency: 1 }, () => {})
+  const pops = []
+  const stopAfterWrite = ({ request }) => {
+    if (!request.path.includes('/pop/')) return
+    pops.push(request)
+    // Node reports a TLS write as finished only in a later phase of the event loop.
+    process.nextTick(() => void worker.stop())
+  }
+  subscribe('http.client.request.start', stopAfterWrite)
+  await worker.run().finally(() => unsubscribe('http.client.request.start', stopAfterWrite))
+  assert.deepEqual(
+    pops.map((request) => request.res?.statusCode),
+    [200],
+  )
+  assert.deepEqual(dataOf(await queue.group('g').wait(false).pop()), [1])
 })
 
 test('a batch whose lease ended while the event loop was blocked starts no handler', async (t) => {

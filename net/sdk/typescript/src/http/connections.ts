@@ -3,7 +3,7 @@ import * as https from 'node:https'
 import { isIP } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
 import { NetworkError, toError } from '../errors.js'
-import { halfClose, reset, TlsAgent } from './sockets.js'
+import { halfClose, isEstablished, reset, TlsAgent } from './sockets.js'
 
 /** PEM material for `https` URLs. */
 export interface TlsOptions {
@@ -90,7 +90,7 @@ export class Connections {
       }
       let timer = setTimeout(expire, timeoutMillis)
       const abort = () => {
-        if (!drainOnAbort || !request.socket || !request.writableFinished) {
+        if (!drainOnAbort || !request.socket || !isEstablished(request.socket)) {
           fail(new Error('request aborted'))
           request.destroy()
           return

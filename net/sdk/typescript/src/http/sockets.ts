@@ -4,6 +4,7 @@ import type { ClientRequestArgs } from 'node:http'
 import * as https from 'node:https'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { TLSSocket } from 'node:tls'
 
 const tcpSockets = new WeakMap<Duplex, Socket>()
 const halfClosed = new Set<Socket>()
@@ -17,6 +18,13 @@ export class TlsAgent extends https.Agent {
     return secured
   }
 }
+
+/**
+ * Whether data written to the socket may have reached the peer. `writableFinished` cannot tell,
+ * because Node reports a TLS write as finished some time after it has sent the bytes.
+ */
+export const isEstablished = (socket: Socket): boolean =>
+  !socket.connecting && (!(socket instanceof TLSSocket) || Boolean(socket.getPeerFinished()))
 
 export function reset(socket: Socket): void {
   const tcp = tcpSockets.get(socket) ?? socket
