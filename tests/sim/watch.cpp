@@ -31,6 +31,13 @@ complaints watch::voted(raft::node_id from, group& in, raft::term_t term,
           " in term " + std::to_string(term)};
 }
 
+void watch::lost_tail(raft::node_id node) {
+  for (auto& [number, in] : groups_)
+    std::erase_if(in.votes, [node](const auto& vote) {
+      return vote.first.second == node && vote.second == node;
+    });
+}
+
 complaints watch::appended(raft::node_id from, group& in,
                            const raft::append_request& m) {
   complaints out;

@@ -24,6 +24,10 @@ public:
   std::vector<raft::node_id> leaders_since(uint32_t group,
                                            raft::term_t after) const;
 
+  /// The node may forget that it was a candidate. A restart ends a candidacy,
+  /// so another vote in that term is harmless; two leaders are still detected.
+  void lost_tail(raft::node_id node);
+
 private:
   struct seen_entry {
     raft::term_t before = 0; // of the entry before it

@@ -164,6 +164,7 @@ void world::corrupt_tail(raft::node_id machine_id, uint64_t which,
     return;
   tell("n" + std::to_string(machine_id) + " loses the tail of its log");
   at_node(machine_id).corrupt_tail(which);
+  watch_->lost_tail(machine_id);
   network_->replaced(machine_id);
 }
 
