@@ -50,6 +50,8 @@ core::core(options given, restored from)
     set_aside_ = from.set_aside;
     // A leader of an earlier term may lack entries of that log.
     state_.term = std::max(state_.term, set_aside_->term);
+    // Entries of that term would otherwise reach the disk before the term does.
+    state_changed_ = true;
   }
   mute_until_ = now_ + options_.election_ticks * 3 / 2;
   restored_term_ = state_.term;

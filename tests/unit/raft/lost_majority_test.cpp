@@ -157,6 +157,17 @@ TEST_CASE("the peers of a growing node form no majority of their own before it "
   }
 }
 
+TEST_CASE("a member under repair stores its term before it copies entries") {
+  restored disk;
+  disk.members = full_group(3);
+  disk.nothing = true;
+  disk.set_aside = log_position{3, 70};
+  core node{{.self = 2}, std::move(disk)};
+  const auto out = node.take_output();
+  CHECK(out.state == hard_state{3, forgotten_vote});
+  CHECK(out.origin == log_origin::rejoining);
+}
+
 TEST_CASE("a member that has copied only part of the data is no source") {
   using part = voter_log::part;
   const data_status rejoining{log_origin::rejoining},
