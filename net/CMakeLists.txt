@@ -23,6 +23,6 @@ endif()
 add_executable(queen_docs daemon/queen_docs.cpp)
 target_link_libraries(queen_docs PRIVATE queen_net)
 
-add_subdirectory(client)
+add_subdirectory(sdk/cpp)
 add_subdirectory(ctl)
 add_subdirectory(console)

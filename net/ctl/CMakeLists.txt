@@ -7,6 +7,7 @@ target_link_libraries(queenctl PRIVATE queen_ctl)
 # It reads backup manifests but opens no store, so it need not load RocksDB.
 target_link_options(queenctl PRIVATE -Wl,--as-needed)
 # The path that earlier releases documented.
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/net/client)
 set_target_properties(queenctl PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/net/client)
 

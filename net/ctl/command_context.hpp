@@ -3,12 +3,12 @@
 
 #pragma once
 
-#include "net/client/client.hpp"
 #include "net/ctl/arguments.hpp"
 #include "net/ctl/config_file.hpp"
 #include "net/ctl/input.hpp"
 #include "net/ctl/output.hpp"
 #include "net/ctl/time_format.hpp"
+#include "net/sdk/cpp/client.hpp"
 
 #include <atomic>
 #include <map>

@@ -1,7 +1,7 @@
 #include "net/ctl/encoding.hpp"
 
-#include "net/client/json.hpp"
 #include "net/ctl/arguments.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <rapidjson/encodings.h>
 #include <rapidjson/stringbuffer.h>

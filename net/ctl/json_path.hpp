@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "net/client/json.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <string>
 #include <string_view>

@@ -3,8 +3,8 @@
 
 #pragma once
 
-#include "net/client/json.hpp"
 #include "net/ctl/arguments.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <cstdio>
 #include <optional>

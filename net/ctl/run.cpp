@@ -1,9 +1,9 @@
 #include "net/ctl/run.hpp"
 
 #include "config/version.hpp"
-#include "net/client/json_checks.hpp"
 #include "net/ctl/help.hpp"
 #include "net/ctl/terminal_text.hpp"
+#include "net/sdk/cpp/json_checks.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "net/client/json.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <functional>
 #include <map>

@@ -1,7 +1,7 @@
 #include "net/ctl/suggested_command.hpp"
 
-#include "net/client/json.hpp"
 #include "net/ctl/terminal_text.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <fmt/format.h>
 

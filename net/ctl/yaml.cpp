@@ -1,8 +1,8 @@
 #include "net/ctl/yaml.hpp"
 
-#include "net/client/json_checks.hpp"
 #include "net/ctl/arguments.hpp"
 #include "net/ctl/terminal_text.hpp"
+#include "net/sdk/cpp/json_checks.hpp"
 
 #include <fmt/format.h>
 #include <yaml-cpp/yaml.h>

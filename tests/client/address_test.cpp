@@ -1,4 +1,4 @@
-#include "net/client/address.hpp"
+#include "net/sdk/cpp/address.hpp"
 
 #include <catch2/catch.hpp>
 

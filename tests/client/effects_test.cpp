@@ -1,6 +1,6 @@
 // How the steps of a batch collapse into one transaction.
 
-#include "net/client/sdk/effects.hpp"
+#include "net/sdk/cpp/src/effects.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -2,7 +2,7 @@
 
 #include "tests/client/mock_server.hpp"
 
-#include "net/client/client.hpp"
+#include "net/sdk/cpp/client.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,8 +1,8 @@
 // How the library classifies responses, and describes and acks failures.
 
-#include "net/client/sdk/error_text.hpp"
-#include "net/client/sdk/failure_policy.hpp"
-#include "net/client/sdk/token_source.hpp"
+#include "net/sdk/cpp/src/error_text.hpp"
+#include "net/sdk/cpp/src/failure_policy.hpp"
+#include "net/sdk/cpp/src/token_source.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,4 +1,4 @@
-"""The examples of net/client/README.md and of earlier releases, against the installed library."""
+"""The examples of net/sdk/cpp/README.md and of earlier releases, against the installed library."""
 
 import os
 import pathlib
@@ -9,7 +9,10 @@ import pytest
 from processes import Broker, eventually
 
 HERE = pathlib.Path(__file__).parent
-PAGES = {"current": HERE.parents[1] / "net/client/README.md", "0.8.0": HERE / "81fff62/examples.md"}
+PAGES = {
+    "current": HERE.parents[1] / "net/sdk/cpp/README.md",
+    "0.8.0": HERE / "81fff62/examples.md",
+}
 
 
 def blocks(page, language):

@@ -1,7 +1,7 @@
-#include "net/client/json.hpp"
 #include "net/ctl/arguments.hpp"
 #include "net/ctl/json_path.hpp"
 #include "net/ctl/yaml.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <catch2/catch.hpp>
 

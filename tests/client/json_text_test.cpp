@@ -1,5 +1,5 @@
-#include "net/client/base64.hpp"
-#include "net/client/json_text.hpp"
+#include "net/sdk/cpp/base64.hpp"
+#include "net/sdk/cpp/json_text.hpp"
 
 #include <catch2/catch.hpp>
 

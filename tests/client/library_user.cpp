@@ -5,8 +5,8 @@
 //   library_user <url> <queue> token <file>
 //   library_user <url> <queue> tenants <token>...
 
-#include "net/client/include/queen/worker.hpp"
-#include "net/client/json_text.hpp"
+#include "net/sdk/cpp/include/queen/worker.hpp"
+#include "net/sdk/cpp/json_text.hpp"
 
 #include <algorithm>
 #include <array>

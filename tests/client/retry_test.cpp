@@ -1,4 +1,4 @@
-#include "net/client/retry.hpp"
+#include "net/sdk/cpp/retry.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
-#include "net/client/json.hpp"
 #include "net/ctl/suggested_command.hpp"
 #include "net/ctl/terminal_text.hpp"
+#include "net/sdk/cpp/json.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,7 +1,7 @@
 // The `kv` commands.
 
-#include "net/client/json_checks.hpp"
 #include "net/ctl/command_context.hpp"
+#include "net/sdk/cpp/json_checks.hpp"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "net/ctl/commands/queue_document.hpp"
 
-#include "net/client/json_checks.hpp"
 #include "net/ctl/arguments.hpp"
 #include "net/ctl/quantities.hpp"
+#include "net/sdk/cpp/json_checks.hpp"
 
 #include <fmt/format.h>
 

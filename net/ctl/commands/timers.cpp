@@ -1,8 +1,8 @@
 // The `timers` commands.
 
-#include "net/client/base64.hpp"
 #include "net/ctl/command_context.hpp"
 #include "net/ctl/encoding.hpp"
+#include "net/sdk/cpp/base64.hpp"
 
 #include <fmt/format.h>
 

@@ -1,6 +1,6 @@
 #include "net/ctl/work/endpoint_response.hpp"
 
-#include "net/client/json_text.hpp"
+#include "net/sdk/cpp/json_text.hpp"
 
 #include <fmt/format.h>
 

@@ -2,10 +2,10 @@
 
 #pragma once
 
-#include "net/client/connection.hpp"
 #include "net/ctl/work/endpoint_health.hpp"
+#include "net/sdk/cpp/connection.hpp"
 
-#include "net/client/include/queen/worker.hpp"
+#include "net/sdk/cpp/include/queen/worker.hpp"
 
 namespace queen::ctl {
 

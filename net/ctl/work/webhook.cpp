@@ -1,8 +1,8 @@
 #include "net/ctl/work/webhook.hpp"
 
-#include "net/client/base64.hpp"
-#include "net/client/sdk/wire.hpp"
 #include "net/ctl/arguments.hpp"
+#include "net/sdk/cpp/base64.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
 #include <openssl/hmac.h>

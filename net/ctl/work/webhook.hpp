@@ -3,9 +3,9 @@
 
 #pragma once
 
-#include "net/client/connection.hpp"
+#include "net/sdk/cpp/connection.hpp"
 
-#include "net/client/include/queen/types.hpp"
+#include "net/sdk/cpp/include/queen/types.hpp"
 
 namespace queen::ctl {
 

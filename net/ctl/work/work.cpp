@@ -1,10 +1,10 @@
 // `queenctl work`: a worker whose handler is an HTTP endpoint.
 
-#include "net/client/sdk/wire.hpp"
 #include "net/ctl/command_context.hpp"
 #include "net/ctl/work/circuit_breaker.hpp"
 #include "net/ctl/work/endpoint_response.hpp"
 #include "net/ctl/work/webhook.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
 

@@ -104,7 +104,7 @@ def python(checkout):
 
 
 def cpp(checkout):
-    headers = sorted((checkout / "net/client/include/queen").glob("*.hpp"))
+    headers = sorted((checkout / "net/sdk/cpp/include/queen").glob("*.hpp"))
     text = re.sub("//.*", "", "".join(header.read_text() for header in headers))
     areas = {
         area: [member for name in names for member in _cpp_members(text, name)]

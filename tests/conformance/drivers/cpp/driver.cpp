@@ -1,8 +1,8 @@
 // The C++ driver of the conformance suite. ../../README.md has the protocol. It
 // uses the library's public API, and its internal JSON helpers for the pipe.
 
-#include "net/client/include/queen/worker.hpp"
-#include "net/client/sdk/wire.hpp"
+#include "net/sdk/cpp/include/queen/worker.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
 

@@ -1,0 +1,120 @@
+#include "net/sdk/cpp/address.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace queen::client {
+
+std::string server::text() const {
+  auto url_host = host.find(':') == host.npos ? host : "[" + host + "]";
+  return fmt::format("{}://{}:{}{}", tls ? "https" : "http", url_host, port,
+                     prefix);
+}
+
+namespace {
+
+bool cut_prefix(std::string_view& text, std::string_view prefix) {
+  if (text.substr(0, prefix.size()) != prefix)
+    return false;
+  text.remove_prefix(prefix.size());
+  return true;
+}
+
+error invalid_address(std::string_view text) {
+  return {errc::bad_request,
+          fmt::format("invalid broker address \"{}\"; expected "
+                      "http://host:6632 or https://host",
+                      text)};
+}
+
+bool is_port(std::string_view text) {
+  return !text.empty() && text.size() <= 5 &&
+         std::all_of(text.begin(), text.end(),
+                     [](char c) { return c >= '0' && c <= '9'; }) &&
+         std::stoi(std::string{text}) > 0 &&
+         std::stoi(std::string{text}) < 65536;
+}
+
+result<server> read_server(std::string_view text) {
+  auto rest = text;
+  server out;
+  out.tls = cut_prefix(rest, "https://");
+  if (!out.tls)
+    cut_prefix(rest, "http://");
+  auto slash = rest.find('/');
+  if (slash != rest.npos) {
+    out.prefix = rest.substr(slash);
+    while (!out.prefix.empty() && out.prefix.back() == '/')
+      out.prefix.pop_back();
+    rest = rest.substr(0, slash);
+  }
+  out.port = out.tls ? "443" : "6632";
+  // In "[::1]:6632", colons inside the brackets are part of the host.
+  auto bracket = rest.find(']');
+  auto colon = rest.find(':', bracket == rest.npos ? 0 : bracket);
+  if (colon != rest.npos) {
+    out.port = rest.substr(colon + 1);
+    rest = rest.substr(0, colon);
+  }
+  if (bracket != rest.npos) {
+    if (rest.front() != '[' || bracket + 1 != rest.size())
+      return invalid_address(text);
+    rest = rest.substr(1, bracket - 1);
+  }
+  out.host = rest;
+  auto is_forbidden = [](unsigned char c) {
+    return c <= ' ' || c == 127 || c == '@';
+  };
+  if (out.host.empty() || !is_port(out.port) ||
+      std::any_of(text.begin(), text.end(), is_forbidden))
+    return invalid_address(text);
+  return out;
+}
+
+} // namespace
+
+result<std::vector<server>> read_servers(std::string_view text) {
+  std::vector<server> out;
+  for (;;) {
+    auto comma = text.find(',');
+    auto parsed = read_server(text.substr(0, comma));
+    if (!parsed)
+      return parsed.reason();
+    out.push_back(std::move(*parsed));
+    if (comma == text.npos)
+      return out;
+    text.remove_prefix(comma + 1);
+  }
+}
+
+std::string percent_encode(std::string_view text) {
+  std::string out;
+  for (unsigned char c : text)
+    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+        (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.' || c == '~')
+      out += static_cast<char>(c);
+    else
+      out += fmt::format("%{:02X}", c);
+  return out;
+}
+
+std::string path(std::initializer_list<std::string_view> parts) {
+  std::string out;
+  bool is_parameter = false;
+  for (auto part : parts) {
+    out += is_parameter ? percent_encode(part) : std::string{part};
+    is_parameter = !is_parameter;
+  }
+  return out;
+}
+
+query& query::add(std::string_view name, std::string_view value) {
+  if (value.empty())
+    return *this;
+  target_ += target_.find('?') == target_.npos ? '?' : '&';
+  target_.append(name).append("=").append(percent_encode(value));
+  return *this;
+}
+
+} // namespace queen::client

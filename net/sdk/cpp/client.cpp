@@ -1,0 +1,111 @@
+#include "net/sdk/cpp/client.hpp"
+
+#include "net/sdk/cpp/json.hpp"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <random>
+#include <thread>
+
+namespace queen::client {
+
+std::string new_idempotency_key() {
+  std::random_device random;
+  return fmt::format("{:08x}{:08x}{:08x}{:08x}", random(), random(), random(),
+                     random());
+}
+
+client::client(options config)
+  : options_(std::move(config)), connections_(options_.servers.size()) {}
+
+static attempt to_attempt(const response& reply) {
+  attempt out{reply.how, reply.status, {}, {}};
+  if (reply.status < 400)
+    return out;
+  if (auto body = read_json(reply.body))
+    out.code = text_at(*body, "code");
+  auto header = reply.header("retry-after");
+  int seconds = 0;
+  if (std::from_chars(header.data(), header.data() + header.size(), seconds)
+        .ptr != header.data())
+    out.retry_after = std::chrono::seconds{seconds};
+  return out;
+}
+
+static std::string describe_failure(const response& reply, const server& from) {
+  if (reply.status == 0)
+    return reply.why;
+  if (auto body = read_json(reply.body);
+      body && text_at(*body, "code") == "queue_full")
+    return text_at(*body, "error");
+  return fmt::format("{} returned HTTP {}", from.text(), reply.status);
+}
+
+bool client::sleep_unless_stopped(milliseconds delay) const {
+  auto until = clock::now() + delay;
+  auto stopped = [&] {
+    return options_.connect.stop && *options_.connect.stop;
+  };
+  for (auto now = clock::now(); now < until && !stopped(); now = clock::now())
+    std::this_thread::sleep_for(
+      std::min<clock::duration>(until - now, milliseconds{50}));
+  return !stopped();
+}
+
+response client::send(connection& link, request& req) {
+  auto reply = link.send(req);
+  if (reply.status != 401 || !options_.reload_token)
+    return reply;
+  auto fresh = options_.reload_token();
+  if (!fresh || *fresh == options_.token)
+    return reply;
+  options_.token = std::move(*fresh);
+  req.headers["Authorization"] = "Bearer " + options_.token;
+  return link.send(req);
+}
+
+response client::call(request req) {
+  if (!options_.token.empty())
+    req.headers.emplace("Authorization", "Bearer " + options_.token);
+  if (!options_.worker.empty())
+    req.headers.emplace("Queen-Worker", options_.worker);
+  auto safety = retry_safety_of(req.method, req.target);
+  if (safety == retry_safety::with_key)
+    req.headers.emplace("Idempotency-Key", new_idempotency_key());
+  auto began = clock::now();
+  auto patience = std::max(options_.patience, req.patience);
+  auto deadline = began + patience;
+  for (unsigned attempts = 1;; ++attempts) {
+    auto& connection = connections_[server_index_];
+    if (!connection)
+      connection = std::make_unique<queen::client::connection>(
+        current(), options_.connect);
+    auto reply = send(*connection, req);
+    has_responded_ = has_responded_ || reply.status != 0;
+    auto outcome = to_attempt(reply);
+    auto now = clock::now();
+    auto remaining = std::chrono::duration_cast<milliseconds>(deadline - now);
+    if (outcome.code == "queue_full" && req.full_queue_patience) {
+      remaining = *req.full_queue_patience -
+                  std::chrono::duration_cast<milliseconds>(now - began);
+      // Nothing has been written so far, so a later outage starts afresh.
+      deadline = now + patience;
+    }
+    auto servers = static_cast<unsigned>(options_.servers.size());
+    auto next = req.retried
+                  ? plan_retry(outcome, safety,
+                               {attempts, servers, has_responded_, remaining})
+                  : std::nullopt;
+    if (!next || (options_.connect.stop && *options_.connect.stop))
+      return reply;
+    if (options_.on_wait)
+      options_.on_wait(describe_failure(reply, current()));
+    if (next->other_server)
+      server_index_ = (server_index_ + 1) % options_.servers.size();
+    if (!sleep_unless_stopped(next->wait))
+      return reply;
+  }
+}
+
+} // namespace queen::client

@@ -1,0 +1,61 @@
+// An HTTP client for a broker or cluster. It retries a request, on the same or
+// the next server, until the outcome is known. A request that is not idempotent
+// carries an Idempotency-Key; if its route does not support one, it is not
+// resent after an unknown outcome.
+//
+// A client keeps one connection per server and is not thread-safe.
+
+#pragma once
+
+#include "net/sdk/cpp/connection.hpp"
+
+#include <functional>
+#include <vector>
+
+namespace queen::client {
+
+struct options {
+  std::vector<server> servers;
+  std::string token;
+  /// Identifies this client as the holder of its leases.
+  std::string worker;
+  connection_options connect;
+  /// The time limit of a request including retries. It must stay well below the
+  /// ten minutes for which a broker remembers idempotency keys.
+  milliseconds patience{30000};
+  /// Called with the cause before each retry.
+  std::function<void(const std::string& reason)> on_wait;
+  /// Reads the token's file again, after a 401. Nothing if the file holds no
+  /// valid token at the moment. Any thread may call it.
+  std::function<std::optional<std::string>()> reload_token = {};
+};
+
+class client {
+public:
+  explicit client(options config);
+
+  response call(request req);
+  response get(std::string target) { return call({"GET", std::move(target)}); }
+  response post(std::string target, std::string body) {
+    return call({"POST", std::move(target), std::move(body)});
+  }
+
+  /// The server that receives the next request.
+  const server& current() const { return options_.servers[server_index_]; }
+  const options& how() const { return options_; }
+
+private:
+  /// One attempt, and a second one if the token was rejected and has changed.
+  response send(connection& link, request& req);
+  bool sleep_unless_stopped(milliseconds delay) const;
+
+  options options_;
+  size_t server_index_ = 0;
+  std::vector<std::unique_ptr<connection>> connections_; // one per server
+  bool has_responded_ = false;
+};
+
+/// Returns a random 128-bit key in hexadecimal.
+std::string new_idempotency_key();
+
+} // namespace queen::client

@@ -1,0 +1,100 @@
+#include "net/sdk/cpp/retry.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace queen::client {
+
+namespace {
+
+bool has_prefix(std::string_view text, std::string_view affix) {
+  return text.substr(0, affix.size()) == affix;
+}
+
+bool has_suffix(std::string_view text, std::string_view affix) {
+  return text.size() >= affix.size() &&
+         text.substr(text.size() - affix.size()) == affix;
+}
+
+/// Routes that store the first response under the key and replay it.
+bool supports_idempotency_key(std::string_view path) {
+  constexpr std::array exact_paths = {
+    "/api/v1/transaction", "/api/v1/push", "/api/v1/ack",
+    "/api/v1/ack/batch",   "/api/v1/kv",   "/api/v1/timers",
+    "/api/v1/locks"};
+  return std::find(exact_paths.begin(), exact_paths.end(), path) !=
+           exact_paths.end() ||
+         has_prefix(path, "/api/v1/kv/") || has_prefix(path, "/api/v1/timers/");
+}
+
+/// POST routes that only read or are naturally idempotent.
+bool is_idempotent_post(std::string_view path) {
+  constexpr std::array exact_paths = {
+    "/api/v1/kv/watch",      "/api/v1/resources/kv/list", "/api/v1/fetch",
+    "/api/v1/fetch/offsets", "/api/v1/configure",         "/api/v1/dlq/replay",
+    "/api/v1/stats/refresh", "/api/v1/admin/format"};
+  return std::find(exact_paths.begin(), exact_paths.end(), path) !=
+           exact_paths.end() ||
+         has_prefix(path, "/api/v1/system/raft/membership") ||
+         has_prefix(path, "/api/v1/consumer-groups/") ||
+         (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend")) ||
+         (has_prefix(path, "/api/v1/dlq/") && has_suffix(path, "/replay")) ||
+         (has_prefix(path, "/api/v1/messages/") && has_suffix(path, "/retry"));
+}
+
+} // namespace
+
+retry_safety retry_safety_of(std::string_view method, std::string_view target) {
+  auto query_start = target.find('?');
+  auto path = target.substr(0, query_start);
+  if (method == "GET" || method == "HEAD" || is_idempotent_post(path) ||
+      (query_start != target.npos &&
+       target.find("explain=true", query_start) != target.npos))
+    return retry_safety::idempotent;
+  if (supports_idempotency_key(path))
+    return retry_safety::with_key;
+  return method == "PUT" || method == "DELETE" ? retry_safety::idempotent
+                                               : retry_safety::unsafe;
+}
+
+std::optional<retry_plan> plan_retry(const attempt& outcome,
+                                     retry_safety safety,
+                                     const retry_state& state) {
+  using end = attempt::end;
+  auto round_done = state.attempts % state.servers == 0;
+  // Doubles with each round over the servers, from 50 ms to 800 ms.
+  auto round = std::min(state.attempts / state.servers, 5U);
+  auto backoff =
+    round_done ? std::min(milliseconds{25} * (1 << round), milliseconds{1000})
+               : milliseconds{0};
+  auto retry = [&](bool switch_server,
+                   milliseconds wait) -> std::optional<retry_plan> {
+    if (wait >= state.remaining)
+      return std::nullopt;
+    return retry_plan{switch_server && state.servers > 1, wait};
+  };
+  switch (outcome.how) {
+  case end::not_sent:
+    if (round_done && !state.has_responded)
+      return std::nullopt;
+    return retry(true, backoff);
+  case end::lost:
+    return safety == retry_safety::unsafe ? std::nullopt : retry(true, backoff);
+  case end::answered:
+    break;
+  }
+  // The request was rejected before it had any effect, so any route may retry.
+  if (outcome.status == 429)
+    return retry(false, outcome.retry_after.value_or(milliseconds{1000}));
+  if (outcome.code == "shutting_down")
+    return retry(true, backoff);
+  // A proxy also returns these when the broker does not respond.
+  auto unknown =
+    outcome.status == 502 || outcome.status == 503 || outcome.status == 504;
+  if (!unknown || safety == retry_safety::unsafe)
+    return std::nullopt;
+  return retry(true,
+               round_done ? outcome.retry_after.value_or(backoff) : backoff);
+}
+
+} // namespace queen::client

@@ -1,0 +1,151 @@
+#include "net/sdk/cpp/src/batch_run.hpp"
+
+#include "net/sdk/cpp/src/error_text.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::sdk {
+
+static bool is_valid_kv_key(const std::string& key) {
+  return !key.empty() && key.size() <= kv_key_bytes_max &&
+         key.find('\0') == key.npos;
+}
+
+batch_run::batch_run(worker_context& worker, channel& connection, size_t slot,
+                     alarm& timer, leased_batch batch,
+                     next_batch_handler on_next,
+                     std::function<void()> on_wait_for_room)
+  : worker_(worker), alarm_(timer),
+    messages_(std::move(batch.messages)), link_{worker, connection, slot,
+                                                lease_lost_,
+                                                std::move(on_wait_for_room)},
+    ledger_(link_, messages_, std::move(batch.rows), std::move(on_next)) {
+  worker_.core.renewer().keep(messages_.front(), worker_.options.lease, [this] {
+    lease_lost_ = true;
+    abort(abort_reason::lease_lost);
+  });
+}
+
+batch_run::~batch_run() {
+  worker_.core.renewer().forget(messages_.front());
+}
+
+void batch_run::abort(abort_reason reason) {
+  if (cancel_.request(reason))
+    alarm_.ring_by(steady::now());
+}
+
+row_value batch_run::read(const row_id& row, size_t generation) {
+  std::lock_guard lock{mutex_};
+  if (ledger_.is_closed() || ledger_.generation() != generation)
+    throw error{0, "aborted", "this step can no longer commit"};
+  return ledger_.read(row);
+}
+
+std::optional<ack_options> batch_run::call_handler(step_context& context) {
+  auto& input = context.input;
+  try {
+    if (worker_.source.schema)
+      worker_.source.schema(input.data);
+  } catch (...) {
+    return worker_.failures(input).unprocessable(
+      input, "the payload fails its schema: " + describe_exception());
+  }
+  if (worker_.options.state && !is_valid_kv_key(input.partition))
+    return worker_.failures(input).unprocessable(
+      input, "the partition name is not a valid state key: it needs "
+             "1 to 512 bytes without NUL");
+  try {
+    context.run([&](step& current) {
+      if (worker_.options.state)
+        current.state(); // the commit checks its version even if it is not used
+      worker_.handle(input, current);
+    });
+    return std::nullopt;
+  } catch (const non_retryable&) {
+    return ack_options{ack_status::dlq, describe_exception()};
+  } catch (const retry_after& request) {
+    return ack_options{ack_status::retry, describe_exception(), request.delay};
+  } catch (...) {
+    return worker_.failures(input).failed(input, describe_exception());
+  }
+}
+
+void batch_run::settle_abort() {
+  if (cancel_.reason() == abort_reason::lease_lost)
+    return ledger_.abandon("the lease could not be renewed");
+  // After a conflict the next message is an earlier one, which is not at fault.
+  if (cancel_.reason() == abort_reason::timeout && running_ &&
+      running_->generation == ledger_.generation() && !ledger_.is_closed() &&
+      !ledger_.read_met_outage()) {
+    auto& input = messages_[ledger_.next_index()];
+    ledger_.fail(worker_.failures(input).failed(
+      input, fmt::format("the handler timed out after {} ms",
+                         worker_.options.timeout.count())));
+  }
+  // A conflict discards the finished steps, so a second round has none.
+  while (!ledger_.is_closed())
+    ledger_.flush(ack_options{ack_status::retry, "handed back unfinished"});
+}
+
+void batch_run::on_alarm() {
+  std::lock_guard lock{mutex_};
+  if (!running_ || ledger_.is_closed())
+    return;
+  if (steady::now() >= running_->deadline)
+    abort(abort_reason::timeout);
+  if (cancel_.is_requested())
+    return settle_abort();
+  if (auto began = steady::now(); began >= ledger_.flush_deadline()) {
+    ledger_.flush();
+    // The handler can neither read nor finish while a commit waits, for example
+    // for a full queue, so that time does not count against its timeout.
+    running_->deadline += steady::now() - began;
+  }
+  if (ledger_.is_closed())
+    abort(abort_reason::lease_lost);
+  else
+    alarm_.ring_by(std::min(running_->deadline, ledger_.flush_deadline()));
+}
+
+void batch_run::hand_back() const {
+  link_.try_send(hand_back_request(messages_.front()));
+}
+
+void batch_run::run() {
+  run_steps();
+  ledger_.join_hooks();
+}
+
+void batch_run::run_steps() {
+  std::unique_lock lock{mutex_};
+  while (!ledger_.is_closed()) {
+    if (worker_.stopping || cancel_.is_requested())
+      return settle_abort();
+    if (!ledger_.prepare_step())
+      continue;
+    const auto generation = ledger_.generation();
+    const auto began = steady::now();
+    step_context context{
+      worker_, messages_[ledger_.next_index()],
+      [this, generation](const row_id& row) { return read(row, generation); },
+      cancel_};
+    running_ = {began + worker_.options.timeout, generation};
+    alarm_.ring_by(std::min(running_->deadline, ledger_.flush_deadline()));
+    lock.unlock();
+    auto failure = call_handler(context);
+    lock.lock();
+    ledger_.end_handler(steady::now() - began);
+    if (cancel_.is_requested())
+      settle_abort();
+    running_.reset();
+    if (ledger_.is_closed() || ledger_.generation() != generation)
+      continue;
+    if (failure && !context.is_repeat)
+      ledger_.fail(*failure);
+    else
+      ledger_.finish(context.take_effects());
+  }
+}
+
+} // namespace queen::sdk

@@ -1,0 +1,189 @@
+#include "net/sdk/cpp/src/batch_source.hpp"
+
+#include "net/sdk/cpp/src/suspect_gate.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <climits>
+
+#include <unistd.h>
+
+namespace queen::sdk {
+
+struct pop_call {
+  size_t slot;
+  leased_batch batch = {};
+};
+
+namespace {
+
+std::string worker_name() {
+  std::array<char, 256> host{};
+  ::gethostname(host.data(), host.size() - 1);
+  return fmt::format("{}:{}", http::percent_encode(host.data()), ::getpid());
+}
+
+void name_worker(http::request& request) {
+  static const auto name = worker_name();
+  request.headers["Queen-Worker"] = name;
+}
+
+int messages_for(const worker_context& worker, size_t partitions) {
+  return static_cast<int>(std::min<int64_t>(
+    worker.batch * static_cast<int64_t>(partitions), INT_MAX));
+}
+
+http::request batch_pop_request(const worker_context& worker, size_t partitions,
+                                bool has_steps, bool waits) {
+  auto& options = worker.options;
+  auto request = pop_request(worker.source.name,
+                             {.group = options.group,
+                              .batch = messages_for(worker, partitions),
+                              .partitions = static_cast<int>(partitions),
+                              .wait = std::chrono::seconds{waits ? 25 : 0},
+                              .lease = options.lease,
+                              .from = options.from,
+                              .where = options.where});
+  if (partitions > 1)
+    request.target += fmt::format("&perPartition={}", worker.batch.load());
+  if (options.state && has_steps)
+    request.target += "&state=" + http::percent_encode(options.state->ns);
+  name_worker(request);
+  // An in-flight response holds a lease that must be released, so a stop waits
+  // briefly for it before resetting the connection.
+  request.stop = &worker.stopping;
+  request.grace = std::chrono::seconds{1};
+  return request;
+}
+
+/// Returns how many calls are complete: those with a batch, and the first.
+size_t send_pop(worker_context& worker, channel& connection,
+                const std::vector<pop_call*>& calls) {
+  auto stopping = [&] { return worker.stopping.load(); };
+  if (stopping())
+    return calls.size();
+  const bool has_steps = worker.broker_has_steps;
+  // A long poll could not tell that an outage has ended.
+  const bool waits = !worker.in_outage();
+  auto response = worker.send(
+    connection,
+    batch_pop_request(worker, has_steps ? calls.size() : 1, has_steps, waits),
+    [&](const http::response& failed) {
+      return !waits || failed.status == 429;
+    });
+  if (has_steps && rejects_format(response)) {
+    worker.suspend_steps();
+    return calls.size();
+  }
+  if (is_transient(response))
+    sleep_unless(with_jitter(milliseconds{100}), stopping);
+  if (is_transient(response) || response.status == 204)
+    return 1;
+  auto batches = read_batches(worker, body_of(response));
+  for (size_t i = 0; i < batches.size(); ++i) {
+    calls.at(i)->batch = std::move(batches[i]);
+    worker.pacer.enter(calls[i]->slot, slot_pacer::phase::running);
+  }
+  if (batches.empty())
+    return 1;
+  worker.record_delivery(calls.front()->batch.messages.front());
+  return worker.broker_has_steps ? batches.size() : calls.size();
+}
+
+} // namespace
+
+leased_batch pop_batch(worker_context& worker, channel& connection,
+                       size_t slot) {
+  auto await_gate = [&] {
+    sleep_unless(std::chrono::minutes{1}, [&] {
+      return !suspect_gate::pauses_pops() || worker.stopping;
+    });
+  };
+  pop_call call{slot};
+  // `before_pop` decides for each slot, and without `perPartition` one pop
+  // could not share its messages fairly.
+  if (worker.options.before_pop ||
+      (worker.has_received && !worker.broker_has_steps)) {
+    await_gate();
+    send_pop(worker, connection, {&call});
+    return std::move(call.batch);
+  }
+  size_t partitions = 0;
+  worker.pops.submit(
+    call,
+    [&] {
+      worker.pacer.await_slots(false);
+      await_gate();
+    },
+    [&](const pop_call&) { return ++partitions <= leased_partitions_max; },
+    [&](const std::vector<pop_call*>& calls) {
+      return send_pop(worker, connection, calls);
+    });
+  return std::move(call.batch);
+}
+
+http::request steps_request(const worker_context& worker,
+                            std::string_view steps, size_t partitions,
+                            bool is_strict) {
+  auto& options = worker.options;
+  object_builder body;
+  body.json("steps", fmt::format("[{}]", steps));
+  if (is_strict)
+    body.json("strict", "true");
+  if (partitions > 0) {
+    object_builder next;
+    next.text("queue", worker.source.name)
+      .optional_text("consumerGroup", options.group)
+      .number("batch", messages_for(worker, partitions))
+      .number("partitions", static_cast<int64_t>(partitions))
+      .number("perPartition", worker.batch.load())
+      .number("leaseSeconds", options.lease.count())
+      .optional_text(start_parameter(options.from), options.from)
+      .optional_text("where", options.where);
+    if (options.state)
+      next.text("state", options.state->ns);
+    body.json("next", next.finish());
+  }
+  http::request request{.method = "POST",
+                        .target = "/api/v1/steps",
+                        .body = body.finish(),
+                        .expected_member = "results",
+                        .optional_field = "strict"};
+  name_worker(request);
+  return request;
+}
+
+std::vector<leased_batch> read_batches(const worker_context& worker,
+                                       json_view pop) {
+  std::vector<leased_batch> batches;
+  std::map<std::string, size_t> positions; // by partition name
+  for (auto& input : read_messages(pop["messages"])) {
+    auto [position, is_new] =
+      positions.emplace(input.partition, batches.size());
+    if (is_new)
+      batches.emplace_back();
+    batches[position->second].messages.push_back(std::move(input));
+  }
+  if (!worker.options.state)
+    return batches;
+  for (auto row : pop["state"].elements()) {
+    auto position = positions.find(row["key"].string());
+    if (position == positions.end())
+      continue;
+    auto& stored = batches[position->second]
+                     .rows[{worker.options.state->ns, position->first}];
+    if (row["found"].is_true())
+      stored = {std::string{row["value"].text()},
+                row["version"].integer().value()};
+  }
+  return batches;
+}
+
+http::request hand_back_request(const message& first,
+                                std::optional<milliseconds> delay) {
+  return {"POST", "/api/v1/ack",
+          ack_fields(first, {ack_status::retry, {}, delay}).finish()};
+}
+
+} // namespace queen::sdk

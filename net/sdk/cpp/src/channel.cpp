@@ -1,0 +1,117 @@
+#include "net/sdk/cpp/src/channel.hpp"
+
+#include "net/sdk/cpp/client.hpp"
+
+#include <algorithm>
+#include <random>
+#include <thread>
+
+namespace queen::sdk {
+
+milliseconds with_jitter(milliseconds length, double share) {
+  thread_local std::minstd_rand random{std::random_device{}()};
+  auto most =
+    std::chrono::floor<milliseconds>(length * std::clamp(share, 0.0, 1.0));
+  return length - milliseconds{std::uniform_int_distribution<int64_t>{
+                    0, most.count()}(random)};
+}
+
+bool sleep_unless(milliseconds length,
+                  const std::function<bool()>& ends_early) {
+  auto until = steady::now() + length;
+  while (!ends_early()) {
+    if (steady::now() >= until)
+      return true;
+    std::this_thread::sleep_until(
+      std::min(until, steady::now() + milliseconds{50}));
+  }
+  return false;
+}
+
+/// The node works, but has no capacity for the request.
+static bool is_throttled(const http::response& response) {
+  return response.status == 429 || response.status == 507;
+}
+
+channel::channel(const client_options& options, node_selector& nodes,
+                 token_source& tokens)
+  : options_(options), nodes_(nodes), tokens_(tokens) {
+  for (size_t node = 0; node < nodes.size(); ++node)
+    connections_.push_back(nodes.connect(node));
+}
+
+void channel::log_ignored_fields(const http::request& request,
+                                 const http::response& response) const {
+  if (auto ignored = response.header("queen-ignored");
+      !ignored.empty() && ignored != request.optional_field)
+    options_.logger("the broker ignored " + ignored);
+}
+
+http::response channel::send_once(http::request request) {
+  request.headers.insert(options_.headers.begin(), options_.headers.end());
+  auto deadline = steady::now() + request.patience;
+  auto stopped = [&] { return request.stop && *request.stop; };
+  auto node = nodes_.current();
+  http::response response;
+  std::string token;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    std::string fresh;
+    try {
+      // A request with a grace period is still worth sending after a stop.
+      auto grace_end = steady::now() + request.grace;
+      fresh = tokens_.get(token_thread_, attempt > 0, deadline, [&] {
+        return stopped() && steady::now() >= grace_end;
+      });
+    } catch (const std::exception& failure) {
+      // An identity provider can be down like any server.
+      response = {};
+      response.why = std::string{"cannot get a token: "} + failure.what();
+      return response;
+    }
+    if (token_thread_ == token_thread::caller) // the call had no time limit
+      deadline = steady::now() + request.patience;
+    if (attempt > 0 && fresh == token)
+      break;
+    token = fresh;
+    if (!token.empty())
+      request.headers["Authorization"] = "Bearer " + token;
+    request.patience =
+      std::chrono::ceil<milliseconds>(deadline - steady::now());
+    response = connections_[node].send(request);
+    if (response.status != 401)
+      break;
+  }
+  response.is_foreign = is_foreign(request, response);
+  if (!response.was_interrupted)
+    nodes_.report(node, !is_transient(response) || is_throttled(response));
+  log_ignored_fields(request, response);
+  return response;
+}
+
+http::response channel::send(http::request request,
+                             const retry_condition& should_retry,
+                             bool with_key) {
+  if (with_key && http::retry_safety_of(request.method, request.target) ==
+                    http::retry_safety::with_key)
+    request.headers.emplace("Idempotency-Key", http::new_idempotency_key());
+  auto stopped = [&] { return request.stop && *request.stop; };
+  milliseconds backoff{50};
+  bool may_have_applied = false;
+  for (size_t attempts = 1;; ++attempts) {
+    auto response = send_once(request);
+    may_have_applied = may_have_applied || has_unknown_outcome(response);
+    response.may_have_applied = may_have_applied;
+    if (!is_transient(response) || stopped() || !should_retry(response))
+      return response;
+    if (attempts % connections_.size() != 0 && !is_throttled(response))
+      continue; // the next server has not been tried in this round
+    auto retry_after_text = response.header("retry-after");
+    auto retry_after_s = std::clamp<int64_t>(
+      json_view{retry_after_text}.integer().value_or(0), 0, 60);
+    sleep_unless(std::chrono::seconds{retry_after_s} + with_jitter(backoff),
+                 stopped);
+    backoff = std::min(2 * backoff, milliseconds{1000});
+  }
+}
+
+} // namespace queen::sdk

@@ -1,0 +1,49 @@
+// One connection to a cluster, for one thread at a time. It adds credentials,
+// fails over, and resends a request until its outcome is known.
+
+#pragma once
+
+#include "net/sdk/cpp/src/node_selector.hpp"
+#include "net/sdk/cpp/src/token_source.hpp"
+
+namespace queen::sdk {
+
+using retry_condition = std::function<bool(const http::response&)>;
+
+/// `length`, less a random part of at most `share` of it.
+milliseconds with_jitter(milliseconds length, double share = 0.5);
+/// Returns false if `ends_early` returned true, which it checks every 50 ms.
+bool sleep_unless(milliseconds length, const std::function<bool()>& ends_early);
+
+class channel {
+public:
+  /// The arguments must outlive the channel.
+  channel(const client_options& options, node_selector& nodes,
+          token_source& tokens);
+
+  /// One attempt, and a second one if the token was rejected and has changed.
+  /// After an outage the next request goes to another node.
+  http::response send_once(http::request request);
+
+  /// Resends the same bytes under the same Idempotency-Key while the response
+  /// is transient, `should_retry` returns true and the request's stop flag is
+  /// not set.
+  http::response send(http::request request,
+                      const retry_condition& should_retry,
+                      bool with_key = true);
+
+  void set_token_thread(token_thread thread) { token_thread_ = thread; }
+  size_t server_count() const { return connections_.size(); }
+
+private:
+  void log_ignored_fields(const http::request& request,
+                          const http::response& response) const;
+
+  const client_options& options_;
+  node_selector& nodes_;
+  token_source& tokens_;
+  token_thread token_thread_ = token_thread::helper;
+  std::vector<http::connection> connections_; // opened on first use
+};
+
+} // namespace queen::sdk

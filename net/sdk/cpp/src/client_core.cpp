@@ -1,0 +1,124 @@
+#include "net/sdk/cpp/src/client_core.hpp"
+
+#include "net/sdk/cpp/client.hpp"
+
+#include <cstdio>
+#include <utility>
+
+namespace queen::sdk {
+
+static thread_local bool thread_is_in_handler = false;
+
+handler_scope::handler_scope(bool inside_handler)
+  : outer_(std::exchange(thread_is_in_handler, inside_handler)) {}
+
+handler_scope::~handler_scope() {
+  thread_is_in_handler = outer_;
+}
+
+/// The logger is called on threads where an exception would end the process.
+static client_options with_safe_logger(client_options options) {
+  options.logger = [logger =
+                      std::move(options.logger)](const std::string& text) {
+    try {
+      if (logger)
+        return logger(text);
+    } catch (...) {
+      // The text goes to stderr instead.
+    }
+    std::fprintf(stderr, "queen: %s\n", text.c_str());
+  };
+  return options;
+}
+
+client_core::client_core(client_options options)
+  : options_(with_safe_logger(std::move(options))) {}
+
+void client_core::apply_attempt_timeout(http::request& request) const {
+  // A long poll has already added its wait time to the default.
+  request.patience += options_.attempt_timeout.value_or(options_.timeout) -
+                      http::request{}.patience;
+}
+
+http::response client_core::read(http::request request,
+                                 const retry_condition& is_final,
+                                 token_thread thread) {
+  std::unique_ptr<channel> link;
+  if (std::lock_guard lock{mutex_}; !idle_.empty()) {
+    link = std::move(idle_.back());
+    idle_.pop_back();
+  }
+  if (!link)
+    link = std::make_unique<channel>(open_channel());
+  link->set_token_thread(thread);
+  auto deadline = steady::now() + request.patience + options_.timeout -
+                  http::request{}.patience;
+  apply_attempt_timeout(request);
+  auto repeat = http::retry_safety_of(request.method, request.target);
+  auto should_retry = [&](const http::response& response) {
+    return steady::now() < deadline && response.status != 507 &&
+           (!has_unknown_outcome(response) ||
+            repeat != http::retry_safety::unsafe) &&
+           !(is_final && is_final(response));
+  };
+  auto response = link->send(request, should_retry);
+  if (repeat == http::retry_safety::with_key && rejects_format(response) &&
+      !response.may_have_applied) {
+    // The cluster cannot store keys yet, and without one a resend is not safe.
+    repeat = http::retry_safety::unsafe;
+    response = link->send(request, should_retry, false);
+  }
+  std::lock_guard lock{mutex_};
+  idle_.push_back(std::move(link));
+  return response;
+}
+
+void client_core::require_outside_handler() const {
+  if (thread_is_in_handler)
+    throw std::logic_error(
+      "a write through the client would not commit with the step; stage it on "
+      "the step, or wrap it in step.outside()");
+}
+
+http::response client_core::write(http::request request) {
+  require_outside_handler();
+  return read(std::move(request));
+}
+
+std::string client_core::caller_identity() const {
+  if (!options_.token)
+    return "";
+  try {
+    return std::to_string(std::hash<std::string>{}(options_.token()));
+  } catch (const std::exception&) {
+    // It matches no earlier caller, and the request reports the failure.
+    return http::new_idempotency_key();
+  }
+}
+
+void client_core::create_if_absent(const queue& definition) {
+  create_if_absent(transaction{}.define(definition));
+}
+
+void client_core::create_if_absent(const transaction& operations) {
+  for (auto& [name, options] : operations.definitions())
+    if (auto failed = definitions_.ensure(
+          name, options,
+          [this](http::request request) { return write(std::move(request)); },
+          caller_identity()))
+      throw error_of(*failed);
+}
+
+lease_renewer& client_core::renewer() {
+  std::lock_guard lock{mutex_};
+  if (!renewer_)
+    renewer_ = std::make_unique<lease_renewer>(open_channel());
+  return *renewer_;
+}
+
+void client_core::log_warnings(json_view response) const {
+  for (auto warning : response["warnings"].elements())
+    log(warning.string());
+}
+
+} // namespace queen::sdk

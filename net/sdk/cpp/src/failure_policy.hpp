@@ -1,0 +1,44 @@
+// The ack that a failed step gets. Pure, but for the jitter of its delay.
+
+#pragma once
+
+#include "net/sdk/cpp/src/wire.hpp"
+
+#include "net/sdk/cpp/include/queen/worker.hpp"
+
+namespace queen::sdk {
+
+/// The options of the source queue that change how a worker behaves.
+struct queue_traits {
+  bool is_unordered = false;
+  int64_t retry_limit = 3;
+  int64_t delivery_limit = 0;
+  milliseconds retry_delay{0};
+  double retry_backoff = 1;
+  milliseconds retry_delay_max{0}; // 0: none
+  double retry_jitter = 0;
+};
+
+/// `options` is the member of that name in a queue's description.
+queue_traits read_queue_traits(json_view options);
+
+struct failure_policy {
+  const worker_options& options;
+  queue_traits traits;
+  /// The delivery of the message's first failure. Earlier ones may have been
+  /// due to other messages of its partition.
+  int64_t first_failed_attempt = 1;
+
+  /// After an error that another attempt may avoid.
+  ack_options failed(const message& input, std::string reason) const;
+  /// After one that it cannot: a failed schema, or a step over a limit.
+  ack_options unprocessable(const message& input, std::string reason) const;
+  /// Keeps the message in its place for the backoff, and spends no retry.
+  ack_options held(const message& input, std::string reason) const;
+  bool dead_letters(const message& input, const ack_options& ack) const;
+
+private:
+  bool leaves_delay_to_queue() const;
+};
+
+} // namespace queen::sdk

@@ -1,0 +1,172 @@
+#include "net/sdk/cpp/src/worker_context.hpp"
+
+#include "net/sdk/cpp/src/error_text.hpp"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <utility>
+
+namespace queen::sdk {
+
+static void count_event(worker_health& health, worker_event::kind type) {
+  using kind = worker_event::kind;
+  health.committed += type == kind::committed ? 1 : 0;
+  health.retried += type == kind::retried ? 1 : 0;
+  health.dead_lettered += type == kind::dead_lettered ? 1 : 0;
+  health.leases_lost += type == kind::lease_lost ? 1 : 0;
+}
+
+void worker_context::emit(const worker_event& event) const {
+  constexpr std::array names{"committed", "retried", "dead-lettered",
+                             "lease lost", "connection"};
+  monitor.update(
+    [&](worker_health& health) { count_event(health, event.type); });
+  try {
+    if (options.on_event)
+      return options.on_event(event);
+  } catch (...) {
+    return core.log("on_event failed: " + describe_exception());
+  }
+  if (event.type == worker_event::kind::committed)
+    return;
+  auto subject = event.input
+                   ? fmt::format("{}/{} offset {}", source.name,
+                                 event.input->partition, event.input->offset)
+                   : source.name;
+  core.log(fmt::format("{}: {}: {}", subject,
+                       names.at(static_cast<size_t>(event.type)),
+                       event.detail));
+}
+
+void worker_context::set_outage(bool is_down, const std::string& detail) {
+  if (in_outage_.exchange(is_down) == is_down)
+    return;
+  monitor.update(
+    [this](worker_health& health) { health.connected = !in_outage_; });
+  emit({.type = worker_event::kind::connection, .detail = detail});
+}
+
+void worker_context::report_full_queue(const message& input,
+                                       const http::response& response) const {
+  emit({.type = worker_event::kind::connection,
+        .input = &input,
+        .detail = fmt::format("{}; retrying", error_of(response).what()),
+        .is_queue_full = true});
+}
+
+http::response worker_context::send(channel& link, http::request request,
+                                    const retry_condition& should_retry) {
+  core.apply_attempt_timeout(request);
+  auto response =
+    link.send(std::move(request), [&](const http::response& failed) {
+      if (!is_queue_full(failed))
+        set_outage(true, fmt::format("{}; retrying", error_of(failed).what()));
+      return should_retry(failed);
+    });
+  if (!is_transient(response) && in_outage_)
+    set_outage(false, "the broker is reachable again");
+  return response;
+}
+
+void worker_context::suspend_strict() {
+  strict_from_ = steady::now() + std::chrono::minutes{1};
+}
+
+void worker_context::suspend_steps() {
+  steps_from_ = steady::now() + std::chrono::minutes{1};
+  broker_has_steps = false;
+}
+
+void worker_context::record_delivery(const message& input) {
+  // `retryCount` came with steps, but a node that is held at an older format
+  // level may send it too.
+  broker_has_steps = input.retry_count && steady::now() >= steps_from_.load();
+  has_received = true;
+}
+
+void worker_context::disable_claims() {
+  if (use_claims.exchange(false))
+    core.log(
+      "the token does not cover the KV namespace queen-claims, so a step "
+      "on a contended key can be overtaken by other processes");
+}
+
+void worker_context::set_initial_traits(queue_traits initial) {
+  std::lock_guard lock{traits_mutex_};
+  traits_ = initial;
+  traits_are_final_ = initial.is_unordered;
+}
+
+void worker_context::load_traits() {
+  http::request request{"GET",
+                        http::path({"/api/v1/resources/queues/", source.name})};
+  request.stop = &aborting;
+  request.expected_member = "options";
+  traits_requested_at_ = steady::now();
+  auto response = core.read(std::move(request), {}, token_thread::helper);
+  if (response.good() && !is_transient(response))
+    traits_ = read_queue_traits(json_view{response.body}["options"]);
+  traits_are_final_ = traits_are_final_ || !is_transient(response);
+  traits_met_outage_ = is_transient(response);
+}
+
+queue_traits worker_context::source_traits() {
+  std::lock_guard lock{traits_mutex_};
+  if (!traits_are_final_)
+    load_traits();
+  return traits_;
+}
+
+failure_policy worker_context::failures(const message& input) {
+  // Ids sort by creation time. A forgotten message starts its backoff again.
+  constexpr size_t remembered_max = 10000;
+  auto traits = source_traits();
+  std::lock_guard lock{mutex_};
+  auto& attempts = first_failed_attempts_;
+  if (attempts.size() >= remembered_max && !attempts.contains(input.id))
+    attempts.erase(attempts.begin());
+  auto& first =
+    attempts.try_emplace(input.id, input.delivery_attempt).first->second;
+  first = std::min<int64_t>(first, input.delivery_attempt);
+  return {options, traits, first};
+}
+
+bool worker_context::refresh_traits() {
+  auto called_at = steady::now();
+  std::lock_guard lock{traits_mutex_};
+  // Slots that wait here together share the next request.
+  if (traits_requested_at_ < called_at)
+    load_traits();
+  return !traits_met_outage_;
+}
+
+void worker_context::begin_stop() {
+  const std::lock_guard lock{mutex_};
+  stopping = true;
+  monitor.update([](worker_health& health) {
+    health.state = std::max(health.state, worker_health::phase::stopping);
+  });
+  stop_begun_.notify_all();
+}
+
+// Not std::atomic::wait: under ThreadSanitizer, a thread that is blocked in it
+// never runs its signal handler.
+void worker_context::await_stop() {
+  std::unique_lock lock{mutex_};
+  stop_begun_.wait(lock, [this] { return stopping.load(); });
+}
+
+void worker_context::fail(std::exception_ptr failure) {
+  if (std::lock_guard lock{mutex_}; !failure_)
+    failure_ = std::move(failure);
+  stop.request_stop();
+}
+
+void worker_context::rethrow_failure() {
+  std::lock_guard lock{mutex_};
+  if (failure_)
+    std::rethrow_exception(failure_);
+}
+
+} // namespace queen::sdk
