@@ -36,3 +36,16 @@ export function isCalledBy(owner: object): boolean {
   const call = handlerScope.getStore()?.call
   return call !== undefined && call.running && call.owners.includes(owner)
 }
+
+/** Is set in the function of an inbox transaction. Tasks that it starts may outlive it. */
+export const inboxScope = new AsyncLocalStorage<{ running: boolean }>()
+
+export const stagedInInbox = (): QueenError =>
+  new QueenError(
+    'the function of inbox.transaction() must not use the step, because a redelivery skips it; return a result and stage afterwards',
+    'STAGED_IN_INBOX',
+  )
+
+export function assertMayStage(): void {
+  if (inboxScope.getStore()?.running) throw stagedInInbox()
+}

@@ -14,6 +14,7 @@ from ..client.kv import Number
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
+from ..inbox_scope import check_may_stage
 from ..message import Message
 from ..queues import Queue, as_queue
 from ..round_trip import encode_plain
@@ -62,6 +63,7 @@ class Staging:
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""
+        check_may_stage()
         if not self.running:
             raise QueenError("the handler has ended, so its step can stage nothing", "step_ended")
         self.signal.raise_if_aborted()

@@ -9,7 +9,7 @@ import type { Lock } from '../client/lock.js'
 import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { QueenError } from '../errors.js'
-import { allowWrites } from '../handler-scope.js'
+import { allowWrites, assertMayStage } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
@@ -338,6 +338,7 @@ export class StagedStep implements Step<unknown> {
   }
 
   #assertRunning(): void {
+    assertMayStage()
     if (this.#ended)
       throw new QueenError('this step has ended; await all work inside the handler', 'STEP_ENDED')
   }
