@@ -14,6 +14,6 @@ endif()
 add_subdirectory(support)
 foreach(layer tidy unit wire sim process fuzz client console packaging monitoring
     model compatibility deployment acceptance sdk/typescript sdk/python
-    conformance)
+    conformance postgres)
   add_subdirectory(${layer})
 endforeach()

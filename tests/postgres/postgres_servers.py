@@ -1,0 +1,208 @@
+"""PostgreSQL and PgBouncer servers on loopback, run from the packages' unpacked programs."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import secrets
+import shutil
+import signal
+import subprocess
+import tempfile
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import psycopg
+from processes import DEADLINE_S, eventually, free_port
+
+SCHEMA = (Path(__file__).parents[2] / "net/ctl/outbox/schema.sql").read_text()
+PASSWORD = secrets.token_hex(12)
+# What an application, its relay and its inbox need together.
+GRANTS = """
+    GRANT USAGE ON SCHEMA queen TO app;
+    GRANT SELECT ON queen.meta TO app;
+    GRANT SELECT, INSERT, DELETE ON queen.outbox, queen.outbox_rejected TO app;
+    GRANT SELECT, INSERT, UPDATE, DELETE ON queen.inbox TO app;
+"""
+
+
+@dataclass(frozen=True)
+class Database:
+    """The address of a database, for the superuser `postgres` or the unprivileged role `app`."""
+
+    port: int
+    name: str = "postgres"
+    user: str = "postgres"
+
+    @property
+    def url(self) -> str:
+        return f"postgresql://{self.user}:{PASSWORD}@127.0.0.1:{self.port}/{self.name}"
+
+    def as_app(self) -> Database:
+        return replace(self, user="app")
+
+    def through(self, server: Postgres | PgBouncer) -> Database:
+        return replace(self, port=server.port)
+
+    def connect(self, autocommit: bool = False) -> psycopg.Connection[Any]:
+        # Prepared statements do not survive PgBouncer's transaction mode.
+        return psycopg.connect(self.url, autocommit=autocommit, prepare_threshold=None)
+
+    def execute(self, sql: str, *parameters: object) -> list[Any]:
+        """Commits `sql` on a new connection, and returns its rows."""
+        with self.connect(autocommit=True) as connection:
+            cursor = connection.execute(sql, parameters or None)
+            return cursor.fetchall() if cursor.description else []
+
+    def value(self, sql: str, *parameters: object) -> Any:
+        return self.execute(sql, *parameters)[0][0]
+
+
+class Installation:
+    """A temporary copy of the programs, with the data and the processes of its servers.
+
+    The servers refuse to run as root, and `nobody` may be unable to read root's home directory.
+    """
+
+    def __init__(self) -> None:
+        cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+        source = cache / "queen-tools/postgres/usr"
+        assert source.exists(), "PostgreSQL is missing; run config/scripts/install-packages tests"
+        self.folder = Path(tempfile.mkdtemp(prefix="queen-postgres-", dir="/tmp"))
+        unused = shutil.ignore_patterns("bitcode", "locale", "doc", "man")
+        shutil.copytree(source, self.folder / "usr", symlinks=True, ignore=unused)
+        self._started: list[subprocess.Popen[bytes]] = []
+        self._user: dict[str, Any] = {}
+        if os.geteuid() == 0:
+            nobody = pwd.getpwnam("nobody")
+            self._user = {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
+            os.chown(self.folder, nobody.pw_uid, nobody.pw_gid)
+
+    def __enter__(self) -> Installation:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for process in self._started:
+            process.send_signal(signal.SIGQUIT)
+            process.wait(DEADLINE_S)
+        shutil.rmtree(self.folder)
+
+    def write(self, name: str, text: str) -> Path:
+        path = self.folder / name
+        path.write_text(text)
+        path.chmod(0o644)
+        return path
+
+    def run(self, program: str, *arguments: str | Path) -> None:
+        assert self._start(program, *arguments).wait(DEADLINE_S) == 0, self._log_tail()
+
+    def serve(self, port: int, program: str, *arguments: str | Path) -> subprocess.Popen[bytes]:
+        """Starts a server, and waits until it accepts connections."""
+        process = self._start(program, *arguments)
+
+        def accepts_connections() -> bool:
+            assert process.poll() is None, self._log_tail()
+            return psycopg.pq.PGconn.ping(Database(port).url.encode()) == psycopg.pq.Ping.OK
+
+        eventually(accepts_connections)
+        return process
+
+    def _start(self, program: str, *arguments: str | Path) -> subprocess.Popen[bytes]:
+        with open(self.folder / "log", "ab") as log:
+            process = subprocess.Popen(
+                [max(self.folder.glob(f"usr/**/*bin/{program}")), *arguments],
+                cwd=self.folder,
+                env={"PGPASSWORD": PASSWORD},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                **self._user,
+            )
+        self._started.append(process)
+        return process
+
+    def _log_tail(self) -> str:
+        return (self.folder / "log").read_text(errors="replace")[-4000:]
+
+
+class Postgres:
+    """A running server. With `primary`, it is a streaming standby of that server."""
+
+    def __init__(
+        self, installation: Installation, primary: Postgres | None = None, **settings: str
+    ) -> None:
+        self.installation = installation
+        self.port = free_port()
+        self.admin = Database(self.port)
+        self.data = installation.folder / f"data{self.port}"
+        self.settings = {
+            "port": str(self.port),
+            "listen_addresses": "127.0.0.1",
+            "unix_socket_directories": "",
+            "shared_buffers": "32MB",
+            "fsync": "off",  # A process crash loses nothing without it.
+            "jit": "off",  # LLVM may not be installed.
+            **settings,
+        }
+        if primary:
+            source = ["-h", "127.0.0.1", "-p", str(primary.port), "-U", "postgres"]
+            installation.run("pg_basebackup", *source, "-NR", "-c", "fast", "-D", self.data)
+        else:
+            password = installation.write("password", PASSWORD)
+            options = ["-U", "postgres", "-A", "md5", "-E", "UTF8", "--no-locale", "--no-sync"]
+            installation.run("initdb", *options, "--pwfile", password, self.data)
+        self.start()
+        if not primary:
+            self.admin.execute(f"CREATE ROLE app LOGIN PASSWORD '{PASSWORD}'")
+
+    def start(self) -> None:
+        options = [f"--{name}={value}" for name, value in self.settings.items()]
+        self.process = self.installation.serve(self.port, "postgres", "-D", self.data, *options)
+
+    def stop(self) -> None:
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait(DEADLINE_S)
+
+    def crash(self) -> None:
+        """Ends all server processes without a checkpoint, so the next start replays the WAL."""
+        self.process.send_signal(signal.SIGQUIT)
+        self.process.wait(DEADLINE_S)
+
+    def promote(self) -> None:
+        assert self.admin.value("SELECT pg_promote()")
+
+    def create_database(self, with_schema: bool = True) -> Database:
+        database = Database(self.port, f"test_{secrets.token_hex(4)}")
+        self.admin.execute(f"CREATE DATABASE {database.name}")
+        if with_schema:
+            database.execute(SCHEMA + GRANTS)
+        return database
+
+    def drop_database(self, database: Database) -> None:
+        self.admin.execute(f"DROP DATABASE {database.name} WITH (FORCE)")
+
+
+class PgBouncer:
+    """Pools all databases of a server in transaction mode."""
+
+    def __init__(self, server: Postgres) -> None:
+        self.port = free_port()
+        installation = server.installation
+        users = installation.write("users", f'"postgres" "{PASSWORD}"\n"app" "{PASSWORD}"\n')
+        lines = [
+            "[databases]",
+            f"* = host=127.0.0.1 port={server.port}",
+            "[pgbouncer]",
+            "listen_addr = 127.0.0.1",
+            f"listen_port = {self.port}",
+            "unix_socket_dir =",
+            "auth_type = md5",
+            f"auth_file = {users}",
+            "pool_mode = transaction",
+            "server_login_retry = 1",
+            # A client that relies on session state fails at once instead of occasionally.
+            "server_reset_query_always = 1",
+        ]
+        config = installation.write(f"pgbouncer{self.port}.ini", "\n".join(lines) + "\n")
+        self.process = installation.serve(self.port, "pgbouncer", config)

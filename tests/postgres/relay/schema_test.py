@@ -1,0 +1,64 @@
+"""The SQL script and `queen.push`."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+import pytest
+from postgres_servers import SCHEMA, Database, PgBouncer
+
+
+def test_the_script_changes_neither_an_existing_nor_a_newer_schema(database: Database) -> None:
+    database.execute("SELECT queen.push('orders', '1')")
+    for version in (1, 2):
+        meta = database.execute("UPDATE queen.meta SET version = %s RETURNING *", version)
+        database.execute(SCHEMA)
+        assert database.execute("TABLE queen.meta") == meta
+        assert database.value("SELECT count(*) FROM queen.outbox") == 1
+
+
+def test_the_owner_of_an_empty_schema_can_run_the_script_concurrently(database: Database) -> None:
+    database.execute("DROP SCHEMA queen CASCADE; CREATE SCHEMA queen AUTHORIZATION app")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(database.as_app().execute, [SCHEMA] * 4))
+    assert database.execute("SELECT version FROM queen.meta") == [(1,)]
+
+
+def test_push_needs_only_the_insert_privilege(database: Database, pgbouncer: PgBouncer) -> None:
+    database.execute("REVOKE SELECT, DELETE ON queen.outbox FROM app")
+    uid = database.as_app().through(pgbouncer).value("SELECT queen.push('orders', '1.10')")
+    rows = database.execute("SELECT uid, queue, partition, payload::text FROM queen.outbox")
+    assert rows == [(uid, "orders", "Default", "1.10")]
+
+
+def test_push_rejects_invalid_arguments(database: Database) -> None:
+    for arguments, message in {
+        "'', '1'": "queue must not be empty",
+        "NULL, '1'": "queue must not be empty",
+        "'q', '1', partition => ''": "partition must not be empty",
+        "'q', '1', partition => NULL": "partition must not be empty",
+        "'q', '1', transaction_id => ''": "transaction_id must not be empty",
+        "'q', '1', serialize => NULL": "serialize must be true or false",
+        "'q', NULL": "payload must not be NULL",
+        "'q', to_json(repeat('x', 1048575))": "payload exceeds 1 MiB",
+        "'q', '1', headers => '[]'": "headers must be a JSON object",
+        "'q', '1', headers => json_build_object('a', '', 'B', '')": '"B" must have a name',
+        "'q', '1', headers => json_build_object(repeat('a', 65), '')": "must have a name",
+        "'q', '1', headers => json_build_object('queen-a', '')": "reserved prefix",
+        "'q', '1', headers => json_build_object('a', 1)": '"a" must have a string value',
+    }.items():
+        with pytest.raises(psycopg.errors.InvalidParameterValue, match=message):
+            database.execute(f"SELECT queen.push({arguments})")
+    with pytest.raises(psycopg.errors.CheckViolation, match="row_at_most_2_mib"):
+        database.execute("SELECT queen.push(repeat('q', 2097152), '1')")
+    database.execute("SELECT queen.push('q', to_json(repeat('x', 1048574)), headers => '{}')")
+    assert database.value("SELECT count(*) FROM queen.outbox") == 1
+
+
+def test_the_status_view_reports_rows_and_open_transactions(database: Database) -> None:
+    assert database.execute("TABLE queen.outbox_status") == [(0, None, 0, None)]
+    database.execute("SELECT queen.push('orders', '1')")
+    with database.connect() as uncommitted:
+        uncommitted.execute("SELECT queen.push('orders', '2')")
+        [(waiting, row_age, _, transaction_age)] = database.execute("TABLE queen.outbox_status")
+    assert waiting == 1
+    assert row_age.total_seconds() > 0 and transaction_age.total_seconds() > 0
