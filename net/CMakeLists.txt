@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED)
 queen_library(queen_net
-  FOLDERS api auth daemon gateway http json metrics openapi peer scheduler
+  FOLDERS api auth daemon gateway http metrics peer scheduler
   EXCLUDE daemon/allocator.cpp daemon/queend.cpp daemon/queen_docs.cpp
   LIBS queen_actors Boost::url OpenSSL::SSL spdlog::spdlog ZLIB::ZLIB
     ${PROMETHEUS_LIBRARY} ${ZSTD_LIBRARY})

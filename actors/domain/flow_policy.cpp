@@ -1,6 +1,6 @@
 #include "actors/domain/flow_policy.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 

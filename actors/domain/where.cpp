@@ -1,6 +1,6 @@
 #include "actors/domain/where.hpp"
 
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -5,9 +5,9 @@
 
 #pragma once
 
-#include "actors/domain/json_decimal.hpp"
-#include "actors/domain/json_reader.hpp"
 #include "config/error.hpp"
+#include "config/json/json_decimal.hpp"
+#include "config/json/json_reader.hpp"
 
 #include <string>
 #include <string_view>

@@ -1,7 +1,7 @@
 #include "actors/kv/kv_locks.hpp"
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_text.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,10 +1,10 @@
 #include "actors/kv/kv_state.hpp"
 
-#include "actors/domain/json_number.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/meta_rows.hpp"
 #include "actors/runtime/slew.hpp"
 #include "config/ensure.hpp"
+#include "config/json/json_number.hpp"
 
 #include <algorithm>
 

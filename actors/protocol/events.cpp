@@ -1,7 +1,7 @@
 #include "actors/protocol/events.hpp"
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,7 +1,7 @@
 #include "actors/tenant_group/audit_events.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/tenant_group/option_fields.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <fmt/format.h>
 

@@ -5,11 +5,10 @@
 
 #include "actors/domain/replies.hpp"
 #include "net/api/request_context.hpp"
+#include "net/metrics/operation_names.hpp"
 
 namespace queen::net {
 
-/// The name in responses: `rejected_ack`, `payload_too_large`, ...
-std::string_view to_string(domain::abort_reason reason);
 std::string_view to_string(domain::kv_reason reason);
 
 /// The reply's error message, or the name of its reason if it has none.

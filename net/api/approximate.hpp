@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::net {
 

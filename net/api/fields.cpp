@@ -1,7 +1,8 @@
 #include "net/api/fields.hpp"
 
+#include "actors/domain/request_structures.hpp"
+#include "net/api/times.hpp"
 #include "net/http/encodings.hpp"
-#include "net/json/times.hpp"
 
 namespace queen::net {
 
@@ -157,7 +158,7 @@ result<json_value> read_body(const request_context& request,
   bool empty = !request.body || request.body->empty();
   auto body =
     empty ? empty_is_object ? empty_object : empty_body : request.body;
-  auto parse_result = json_document::parse(body);
+  auto parse_result = json_document::parse(body, domain::is_request_structure);
   if (auto* failure = std::get_if<json_error>(&parse_result)) {
     auto format_hint = diagnose_non_json(*body);
     return error{errc::bad_body,

@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "actors/domain/json_reader.hpp"
+#include "config/json/json_reader.hpp"
 #include "net/api/request_context.hpp"
 
 namespace queen::net {

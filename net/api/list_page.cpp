@@ -1,6 +1,7 @@
 #include "net/api/list_page.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "actors/domain/request_structures.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/http/base64.hpp"
 
 #include <algorithm>
@@ -69,7 +70,8 @@ std::optional<sort_key> read_cursor(std::string text) {
   if (!json)
     return std::nullopt;
   auto parse_result =
-    json_document::parse(std::make_shared<const std::string>(std::move(*json)));
+    json_document::parse(std::make_shared<const std::string>(std::move(*json)),
+                         domain::is_request_structure);
   auto document = std::get_if<json_document>(&parse_result);
   if (!document || !document->root().is(json_kind::array))
     return std::nullopt;
@@ -103,8 +105,8 @@ struct candidate {
 
 std::optional<json_document>
 serialize(const std::function<std::string()>& write) {
-  auto parse_result =
-    json_document::parse(std::make_shared<const std::string>(write()));
+  auto parse_result = json_document::parse(
+    std::make_shared<const std::string>(write()), domain::is_request_structure);
   auto document = std::get_if<json_document>(&parse_result);
   return document ? std::optional{std::move(*document)} : std::nullopt;
 }

@@ -1,6 +1,6 @@
 #include "net/api/names.hpp"
 
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 
 #include <fmt/format.h>
 

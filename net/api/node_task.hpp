@@ -43,7 +43,7 @@ struct node_services {
   actors::environment& env;
   persistence::disk& disk;
   const config::settings& settings;
-  class node_metrics& numbers;
+  node_metrics& metrics;
   /// Submits a command as if a client had sent it. `on_reply` always runs, on
   /// the I/O thread, even without a leader or after a timeout. A timeout of 0
   /// selects the default.

@@ -1,8 +1,8 @@
 #include "net/api/peer_queries.hpp"
 
 #include "actors/node/node.hpp"
-#include "net/api/analytics/gather_flows.hpp"
 #include "net/api/analytics/gather_history.hpp"
+#include "net/api/analytics/gather_traffic.hpp"
 #include "net/api/cluster/raft_nodes.hpp"
 
 namespace queen::net {
@@ -68,10 +68,10 @@ void serve_peer_query(const node_services& services, const std::string& query,
                       std::function<void(std::string)> respond) {
   if (query == member_status_query)
     serve_member_status(services, std::move(respond));
-  else if (query.starts_with(flow_query_prefix))
-    serve_flow_query(services,
-                     std::string_view{query}.substr(flow_query_prefix.size()),
-                     respond);
+  else if (query.starts_with(traffic_query_prefix))
+    serve_traffic_query(
+      services, std::string_view{query}.substr(traffic_query_prefix.size()),
+      respond);
   else if (query.starts_with(history_query_prefix))
     serve_history_query(
       services, std::string_view{query}.substr(history_query_prefix.size()),

@@ -1,7 +1,7 @@
 #include "net/api/request_context.hpp"
 
-#include "actors/domain/json_text.hpp"
-#include "net/json/times.hpp"
+#include "config/json/json_text.hpp"
+#include "net/api/times.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -4,9 +4,9 @@
 #pragma once
 
 #include "actors/domain/ids.hpp"
-#include "actors/domain/json_reader.hpp"
 #include "actors/domain/replies.hpp"
 #include "config/error.hpp"
+#include "config/json/json_reader.hpp"
 #include "net/auth/identity.hpp"
 #include "net/http/http_response.hpp"
 #include "net/http/url.hpp"

@@ -2,7 +2,7 @@
 
 #include "config/error.hpp"
 #include "config/settings.hpp"
-#include "net/openapi/document.hpp"
+#include "net/api/openapi/document.hpp"
 
 #include <cstdio>
 #include <fstream>

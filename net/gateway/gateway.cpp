@@ -248,7 +248,7 @@ void gateway::admit(const route& target, const request_context& context,
                       "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"}));
   if (disk_full_)
     request->command = with_storage_full(std::move(request->command));
-  services_.numbers.record_command(pushed_items(*request->command));
+  services_.metrics.record_command(pushed_items(*request->command));
   request->bytes = bytes;
   request->reservation = std::move(memory);
   request->target = &target;
@@ -481,7 +481,7 @@ void gateway::respond(response_queue::item reply) {
     if (request.on_reply)
       return request.on_reply(result);
     auto elapsed_us = env_.steady_us() - request.start_us;
-    services_.numbers.record_reply(
+    services_.metrics.record_reply(
       *request.command, result, request.group, now(request.group),
       static_cast<uint64_t>(elapsed_us), request.client_address);
     hide_names_outside(request.scope, reply.reply);

@@ -1,6 +1,6 @@
 #include "net/gateway/health_reporter.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "config/version.hpp"
 #include "net/api/cluster/service.hpp"
 #include "net/metrics/node_metrics.hpp"

@@ -1,6 +1,6 @@
 #include "net/http/http_response.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::net {
 

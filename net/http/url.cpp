@@ -1,6 +1,6 @@
 #include "net/http/url.hpp"
 
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 
 namespace queen::net {
 

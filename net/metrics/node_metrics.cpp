@@ -1,8 +1,7 @@
 #include "net/metrics/node_metrics.hpp"
 
-#include "net/api/abort_reasons.hpp"
-#include "net/api/kv/operation_names.hpp"
 #include "net/metrics/committed_transaction.hpp"
+#include "net/metrics/operation_names.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <spdlog/spdlog.h>
@@ -106,7 +105,7 @@ void node_metrics::record_reply(const domain::command& command,
                                 const domain::reply& reply, uint32_t group,
                                 domain::time_us now, uint64_t elapsed_us,
                                 std::string_view client_address) {
-  const flow_time time{parts_.env.steady_us() / 1'000'000, now};
+  const traffic_time time{parts_.env.steady_us() / 1'000'000, now};
   auto& store = parts_.node.store(group);
   std::lock_guard lock{mutex_};
   auto count_pop = [&](const domain::pop& pop, const domain::pop_reply* batch,
@@ -114,7 +113,7 @@ void node_metrics::record_reply(const domain::command& command,
     if (!batch)
       return;
     usage_.count(pop, *batch, now, waited_us / 1000);
-    flows_.count(pop, *batch, client_address, time);
+    pipeline_.count(pop, *batch, client_address, time);
   };
   auto count_write = [&](const domain::transaction& transaction,
                          const domain::transaction_reply* outcome) {
@@ -143,11 +142,11 @@ void node_metrics::record_reply(const domain::command& command,
 bool node_metrics::count_transaction(const domain::transaction& command,
                                      const domain::transaction_reply& reply,
                                      const persistence::store& store,
-                                     flow_time time) {
+                                     traffic_time time) {
   if (command.explain)
     return false;
   usage_.count(command, reply, store);
-  flows_.count(
+  pipeline_.count(
     command, reply,
     [this, &store](domain::partition_id id) -> const std::string& {
       return usage_.partitions().queue_of(id, store);
@@ -169,17 +168,18 @@ bool node_metrics::count_transaction(const domain::transaction& command,
 }
 
 void node_metrics::count_internal_pushes() {
-  const flow_time time{parts_.env.steady_us() / 1'000'000};
+  const traffic_time time{parts_.env.steady_us() / 1'000'000};
   for (uint32_t g = 0; g < parts_.node.groups(); ++g)
     for (auto& [key, messages] : parts_.node.status(g).own_pushes.take()) {
       usage_.count_internal(key.first, key.second, messages);
-      flows_.count_internal(key.first, key.second, messages, time);
+      pipeline_.count_internal(key.first, key.second, messages, time);
     }
 }
 
-flow_report node_metrics::flows(const domain::uuid& tenant) const {
+traffic_report
+node_metrics::pipeline_traffic(const domain::uuid& tenant) const {
   std::lock_guard lock{mutex_};
-  return flows_.report(tenant, parts_.env.steady_us() / 1'000'000);
+  return pipeline_.report(tenant, parts_.env.steady_us() / 1'000'000);
 }
 
 // -- once a second ------------------------------------------------------------
@@ -267,7 +267,7 @@ void node_metrics::tick() {
   {
     std::lock_guard lock{mutex_};
     count_internal_pushes();
-    flows_.expire(parts_.env.steady_us() / 1'000'000);
+    pipeline_.expire(parts_.env.steady_us() / 1'000'000);
   }
   if (auto next = minute(); next != current_.start_minute)
     roll_minute(next);

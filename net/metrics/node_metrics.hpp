@@ -5,14 +5,14 @@
 #pragma once
 
 #include "actors/node/node.hpp"
-#include "net/http/server.hpp"
+#include "net/http/server_counters.hpp"
 #include "net/metrics/backlog_scan.hpp"
-#include "net/metrics/flow_counter.hpp"
 #include "net/metrics/history.hpp"
 #include "net/metrics/host_stats.hpp"
 #include "net/metrics/http_counts.hpp"
 #include "net/metrics/maintenance_status.hpp"
 #include "net/metrics/rate_window.hpp"
+#include "net/metrics/traffic_counter.hpp"
 #include "net/peer/peer_traffic.hpp"
 
 #include <atomic>
@@ -133,7 +133,7 @@ public:
   const actor_counts& actors() const { return actors_; }
   void set_actor_counts(actor_counts counts) { actors_ = std::move(counts); }
 
-  flow_report flows(const domain::uuid& tenant) const;
+  traffic_report pipeline_traffic(const domain::uuid& tenant) const;
   /// Reads the history on `reader` and calls `on_done` there.
   void read(const history_request& request, const executor& reader,
             std::function<void(node_history)> on_done);
@@ -146,7 +146,7 @@ private:
   /// Returns whether the transaction committed a write.
   bool count_transaction(const domain::transaction& command,
                          const domain::transaction_reply& reply,
-                         const persistence::store& store, flow_time time);
+                         const persistence::store& store, traffic_time time);
   void count_internal_pushes();
   void roll_minute(int64_t next);
   void start_backlog_scan();
@@ -168,7 +168,7 @@ private:
   std::map<std::string, uint64_t> verdicts_;
   operation_counts operations_;
   usage_counter usage_;
-  flow_counter flows_;
+  traffic_counter pipeline_;
 
   period current_; // its rows are in `usage_`
   /// What the previous process stored for the minute in which this one started.

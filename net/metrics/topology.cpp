@@ -13,45 +13,46 @@ constexpr int64_t bottleneck_overdue_us = 5'000'000;
 constexpr int64_t active_worker_us = 60'000'000;
 
 topology_stage stage_of(const actors::queries::group_backlog& backlog,
-                        const flow_report& flows, const stage_id& id,
+                        const traffic_report& observed, const stage_id& id,
                         domain::time_us now) {
   topology_stage out{backlog};
-  auto found = flows.stages.find(id);
-  if (found == flows.stages.end())
+  auto found = observed.stages.find(id);
+  if (found == observed.stages.end())
     return out;
-  out.flow = found->second.counts;
-  for (auto& [worker, flow] : found->second.workers)
-    out.workers += now - flow.last_seen < active_worker_us;
+  out.traffic = found->second.counts;
+  for (auto& [worker, traffic] : found->second.workers)
+    out.workers += now - traffic.last_seen < active_worker_us;
   return out;
 }
 
 bottleneck describe_bottleneck(const stage_id& id, const topology_stage& stage,
-                               const flow_count& inflow) {
-  auto& flow = stage.flow;
+                               const traffic_count& inflow) {
+  auto& traffic = stage.traffic;
   if (stage.backlog.paused)
     return {id, bottleneck_reason::paused, "The consumer group is paused."};
-  if (flow.failed.recent > flow.acked.recent)
+  if (traffic.failed.recent > traffic.acked.recent)
     return {id, bottleneck_reason::failing,
             fmt::format("Messages fail at {:.1f}/s and are acked at {:.1f}/s.",
-                        flow.failed.per_second(), flow.acked.per_second())};
-  if (flow.acked.recent == 0)
+                        traffic.failed.per_second(),
+                        traffic.acked.per_second())};
+  if (traffic.acked.recent == 0)
     return {id, bottleneck_reason::stalled,
-            flow.popped.recent == 0 && stage.backlog.processing == 0
+            traffic.popped.recent == 0 && stage.backlog.processing == 0
               ? "No consumer is popping messages."
               : "Consumers hold messages but have not acked any recently."};
   return {id,
-          inflow.recent >= flow.acked.recent ? bottleneck_reason::slow
-                                             : bottleneck_reason::draining,
+          inflow.recent >= traffic.acked.recent ? bottleneck_reason::slow
+                                                : bottleneck_reason::draining,
           fmt::format("Messages arrive at {:.1f}/s and are acked at {:.1f}/s.",
-                      inflow.per_second(), flow.acked.per_second())};
+                      inflow.per_second(), traffic.acked.per_second())};
 }
 
 /// Finds the holders of leases whose rows have no worker name.
 class unnamed_holders {
 public:
-  explicit unnamed_holders(const flow_report& flows) {
-    for (auto& [stage, flow] : flows.stages)
-      for (auto& [id, worker] : flow.workers) {
+  explicit unnamed_holders(const traffic_report& observed) {
+    for (auto& [stage, traffic] : observed.stages)
+      for (auto& [id, worker] : traffic.workers) {
         for (auto& lease : worker.leases)
           by_lease_.emplace(lease, id);
         if (!id.name.empty())
@@ -76,24 +77,24 @@ private:
 } // namespace
 
 topology build_topology(const actors::queries::pipeline_backlog& backlog,
-                        const flow_report& flows, domain::time_us now) {
+                        const traffic_report& observed, domain::time_us now) {
   topology out;
-  out.truncated = backlog.truncated || flows.truncated;
+  out.truncated = backlog.truncated || observed.truncated;
   for (auto& [name, queue] : backlog.queues) {
-    auto flow = flows.queues.find(name);
+    auto traffic = observed.queues.find(name);
     out.queues[name] = {queue.name_space,
                         queue.task,
-                        flow == flows.queues.end() ? queue_flow{}
-                                                   : flow->second,
+                        traffic == observed.queues.end() ? queue_traffic{}
+                                                         : traffic->second,
                         queue.pending,
                         queue.dead_letters,
                         queue.approximate};
     for (auto& [group, lag] : queue.groups) {
       const stage_id id{name, group};
-      out.stages[id] = stage_of(lag, flows, id, now);
+      out.stages[id] = stage_of(lag, observed, id, now);
     }
   }
-  for (auto& [id, edge] : flows.edges) {
+  for (auto& [id, edge] : observed.edges) {
     const bool awaits_timer = id.via_timer && !backlog.truncated;
     if (!out.stages.contains(id.from) ||
         !(awaits_timer || backlog.queues.contains(id.to)))
@@ -132,12 +133,12 @@ std::optional<bottleneck> find_bottleneck(const topology& graph) {
   for (auto& [id, stage] : graph.stages) {
     if (stage.backlog.overdue_us < bottleneck_overdue_us)
       continue;
-    auto& inflow = graph.queues.at(id.queue).flow.pushed;
+    auto& inflow = graph.queues.at(id.queue).traffic.pushed;
     // A backlog that shrinks ranks like one that stays, so that an unused group
     // does not hide it.
     const auto growth =
       std::max<int64_t>(0, static_cast<int64_t>(inflow.recent) -
-                             static_cast<int64_t>(stage.flow.acked.recent));
+                             static_cast<int64_t>(stage.traffic.acked.recent));
     const std::pair rank{growth, stage.backlog.lag};
     if (out && rank <= worst)
       continue;
@@ -148,13 +149,13 @@ std::optional<bottleneck> find_bottleneck(const topology& graph) {
 }
 
 worker_list
-join_workers(const flow_report& flows,
+join_workers(const traffic_report& observed,
              const std::vector<actors::queries::live_lease>& leases) {
   worker_list out;
-  for (auto& [stage, flow] : flows.stages)
-    for (auto& [id, worker] : flow.workers)
-      out[{stage, id}].flow = worker;
-  const unnamed_holders unnamed{flows};
+  for (auto& [stage, traffic] : observed.stages)
+    for (auto& [id, worker] : traffic.workers)
+      out[{stage, id}].traffic = worker;
+  const unnamed_holders unnamed{observed};
   for (auto& lease : leases) {
     const stage_id stage{lease.queue, lease.group};
     auto& holder =

@@ -1,38 +1,38 @@
 // A tenant's pipeline as a graph of queues and consumer groups, its bottleneck,
-// and its workers. Pure functions of the flow report and of stored state.
+// and its workers. Pure functions of the traffic report and of stored state.
 
 #pragma once
 
 #include "actors/query/live_leases.hpp"
 #include "actors/query/pipeline_backlog.hpp"
-#include "net/metrics/flow_report.hpp"
+#include "net/metrics/traffic_report.hpp"
 
 namespace queen::net {
 
 struct topology_queue {
   std::string name_space = {}, task = {};
-  queue_flow flow = {};
+  queue_traffic traffic = {};
   uint64_t pending = 0, dead_letters = 0;
   bool approximate = false;
 };
 
 struct topology_stage {
   actors::queries::group_backlog backlog = {};
-  consumption flow = {};
+  consumption traffic = {};
   uint64_t workers = 0; // seen in the last minute
 };
 
 struct topology {
   std::map<std::string, topology_queue> queues;
   std::map<stage_id, topology_stage> stages;
-  std::map<edge_id, edge_flow> edges; // both ends are in the maps above
+  std::map<edge_id, edge_traffic> edges; // both ends are in the maps above
   bool truncated = false;
 };
 
 /// Traffic of queues and groups that `backlog` lacks is dropped, except that a
 /// timer's queue need not exist yet.
 topology build_topology(const actors::queries::pipeline_backlog& backlog,
-                        const flow_report& flows, domain::time_us now);
+                        const traffic_report& observed, domain::time_us now);
 
 /// Keeps a namespace's queues and groups, their edges, and the other ends of
 /// those edges.
@@ -57,7 +57,7 @@ struct bottleneck {
 std::optional<bottleneck> find_bottleneck(const topology& graph);
 
 struct worker_status {
-  worker_flow flow = {};
+  worker_traffic traffic = {};
   uint64_t leases = 0, leased_messages = 0;
   domain::time_us lease_expires_at = 0; // the earliest
 };
@@ -65,7 +65,7 @@ using worker_list = std::map<std::pair<stage_id, worker_id>, worker_status>;
 
 /// Joins the workers that the nodes have seen with the leases that they hold.
 worker_list
-join_workers(const flow_report& flows,
+join_workers(const traffic_report& observed,
              const std::vector<actors::queries::live_lease>& leases);
 
 } // namespace queen::net

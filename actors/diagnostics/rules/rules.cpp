@@ -2,8 +2,8 @@
 
 #include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
-#include "actors/domain/json_writer.hpp"
 #include "actors/protocol/events.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 #include <tuple>

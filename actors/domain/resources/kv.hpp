@@ -21,12 +21,6 @@ enum class kv_op_kind : uint8_t {
   check
 };
 
-/// A JSON number: exact while both sides are integers.
-struct number {
-  bool integral = true;
-  int64_t integer = 0;
-  double real = 0;
-};
 template <class Codec>
 void describe(Codec& field, number& x) {
   field(x.integral);

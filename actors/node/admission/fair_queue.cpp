@@ -6,15 +6,15 @@ namespace queen::actors {
 
 void fair_queue::push(const entry& request) {
   const auto& profile = request.profile;
-  auto& flow = flows_[profile.flow];
+  auto& queue_class = classes_[profile.queue_class];
   auto& client = clients_[request.client];
-  auto& tenant_flows = flows_by_tenant_[profile.tenant];
-  tenant_flows += flow.ids.empty();
-  // Each of a tenant's flows advances more slowly the more flows it has.
-  flow.last_finish =
-    std::max(virtual_time_, flow.last_finish) + profile.cost * tenant_flows;
-  client.last_finish = std::max(client.last_finish, flow.last_finish);
-  flow.ids.insert(request.id);
+  auto& tenant_classes = classes_by_tenant_[profile.tenant];
+  tenant_classes += queue_class.ids.empty();
+  // Each of a tenant's classes advances more slowly the more classes it has.
+  queue_class.last_finish = std::max(virtual_time_, queue_class.last_finish) +
+                            profile.cost * tenant_classes;
+  client.last_finish = std::max(client.last_finish, queue_class.last_finish);
+  queue_class.ids.insert(request.id);
   client.ids.insert(request.id);
   queued_.emplace(request.id, queued_request{request, client.last_finish});
   order_.emplace(client.last_finish, request.id);
@@ -42,18 +42,19 @@ void fair_queue::erase(uint64_t id) {
     return ids.empty() && backlogs.erase(key) > 0;
   };
   leave(clients_, request.client);
-  if (leave(flows_, request.profile.flow) &&
-      --flows_by_tenant_.at(request.profile.tenant) == 0)
-    flows_by_tenant_.erase(request.profile.tenant);
+  if (leave(classes_, request.profile.queue_class) &&
+      --classes_by_tenant_.at(request.profile.tenant) == 0)
+    classes_by_tenant_.erase(request.profile.tenant);
 }
 
 int64_t fair_queue::oldest_arrival_us() const {
   return queued_.begin()->second.request.arrival_us;
 }
 
-std::optional<int64_t> fair_queue::oldest_arrival_us(uint64_t flow) const {
-  const auto found = flows_.find(flow);
-  if (found == flows_.end())
+std::optional<int64_t>
+fair_queue::oldest_arrival_us(uint64_t queue_class) const {
+  const auto found = classes_.find(queue_class);
+  if (found == classes_.end())
     return std::nullopt;
   return queued_.at(*found->second.ids.begin()).request.arrival_us;
 }

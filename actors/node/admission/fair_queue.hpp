@@ -1,6 +1,6 @@
 // Orders waiting requests so that tenants get equal shares of the cost, and a
-// tenant's flows get equal parts of its share (self-clocked fair queueing). The
-// requests of one client keep their order. Pure.
+// tenant's classes get equal parts of its share (self-clocked fair queueing).
+// The requests of one client keep their order. Pure.
 
 #pragma once
 
@@ -33,8 +33,8 @@ public:
   bool empty() const { return queued_.empty(); }
   size_t clients() const { return clients_.size(); }
   bool has_client(uint64_t client) const { return clients_.contains(client); }
-  /// Empty if no request of the flow is queued.
-  std::optional<int64_t> oldest_arrival_us(uint64_t flow) const;
+  /// Empty if no request of the class is queued.
+  std::optional<int64_t> oldest_arrival_us(uint64_t queue_class) const;
 
 private:
   struct queued_request {
@@ -50,8 +50,8 @@ private:
   std::map<uint64_t, queued_request> queued_;     // by id
   std::set<std::pair<uint64_t, uint64_t>> order_; // finish, id
   // These have no entries without queued requests.
-  std::unordered_map<uint64_t, backlog> flows_, clients_;
-  std::unordered_map<uint64_t, uint64_t> flows_by_tenant_;
+  std::unordered_map<uint64_t, backlog> classes_, clients_;
+  std::unordered_map<uint64_t, uint64_t> classes_by_tenant_;
 };
 
 } // namespace queen::actors

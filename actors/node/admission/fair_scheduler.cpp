@@ -9,7 +9,7 @@ namespace {
 constexpr int64_t shared_slack_us = 2'000, exclusive_slack_us = 50'000;
 constexpr int64_t shared_for_us = 2'000'000, observe_interval_us = 100'000;
 
-// A small request of a flow without a backlog does not wait for a large one to
+// A small request of a class without a backlog does not wait for a large one to
 // leave the window.
 constexpr uint32_t express_request_max = 256, express_total_max = 1024;
 
@@ -45,7 +45,7 @@ fair_scheduler::offer(const fair_queue::entry& request) {
     if (profile.cost == 0 || !has_leader_ ||
         (queue_.empty() && window_.has_capacity()))
       return start(profile.cost, now_us);
-    const auto backlog_since_us = queue_.oldest_arrival_us(profile.flow);
+    const auto backlog_since_us = queue_.oldest_arrival_us(profile.queue_class);
     if (!backlog_since_us && profile.cost <= express_request_max &&
         express_cost_ + profile.cost <= express_total_max) {
       express_cost_ += profile.cost;

@@ -1,7 +1,7 @@
 // Decides when the requests for one Raft group go to its actors. Requests
 // beyond the in-flight window wait in a fair queue, where a light client
 // overtakes a heavy one. When many clients have waited too long for some time,
-// new requests of the delayed flows are shed. Pure; belongs to one io thread.
+// new requests of the delayed classes are shed. Pure; belongs to one io thread.
 
 #pragma once
 

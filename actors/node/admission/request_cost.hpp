@@ -11,10 +11,10 @@ struct request_profile {
   /// poll or an operator's command.
   uint32_t cost = 0;
   uint64_t tenant = 0;
-  /// Requests of one flow queue behind each other. A tenant has a flow for its
-  /// pops, one for its acks, and one for the pushes to each queue.
-  uint64_t flow = 0;
-  /// Like `flow`, but a tenant's pops and acks count as one workload.
+  /// Requests of one class queue behind each other. A tenant has a class for
+  /// its pops, one for its acks, and one for the pushes to each queue.
+  uint64_t queue_class = 0;
+  /// Like `queue_class`, but a tenant's pops and acks count as one workload.
   uint64_t workload = 0;
   /// False if it acknowledges messages: that work reduces the load.
   bool may_shed = false;

@@ -45,7 +45,7 @@ void count_actors(const node_services& services) {
   actors::actor_query core;
   core.limit = node.core.size();
   auto publish = [out, post = services.post,
-                  &metrics = services.numbers](const auto& groups) {
+                  &metrics = services.metrics](const auto& groups) {
     add_loaded(*out, groups);
     post([out, &metrics] { metrics.set_actor_counts(std::move(*out)); });
   };

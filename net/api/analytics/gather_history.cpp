@@ -1,6 +1,6 @@
 #include "net/api/analytics/gather_history.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/peer_queries.hpp"
 #include "net/metrics/node_metrics.hpp"
 
@@ -116,7 +116,7 @@ void gather_history(const node_services& services, const time_window& window,
         else
           missing.push_back(id);
       }
-      services.numbers.read(
+      services.metrics.read(
         query, services.read, [=, post = services.post](node_history own) {
           auto all_nodes = nodes;
           all_nodes.insert(all_nodes.begin(), std::move(own));
@@ -132,7 +132,7 @@ void gather_history(const node_services& services, const time_window& window,
 void serve_history_query(const node_services& services, std::string_view query,
                          std::function<void(std::string)> respond) {
   if (auto decoded = decode_history_request(query))
-    services.numbers.read(*decoded, services.read,
+    services.metrics.read(*decoded, services.read,
                           [respond = std::move(respond)](const auto& history) {
                             respond(encode(history));
                           });

@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/node_task.hpp"
 #include "net/metrics/period.hpp"
 #include "raft/types.hpp"

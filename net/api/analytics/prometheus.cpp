@@ -232,7 +232,7 @@ void add_limit_counters(families& out, const actors::node& node) {
 // -- client requests ----------------------------------------------------------
 
 void add_http(families& out, const node_services& services) {
-  auto counts = services.numbers.http();
+  auto counts = services.metrics.http();
   auto pattern = [](uint16_t route) {
     return route < routes().size() ? std::string{routes()[route].pattern}
                                    : std::string{"other"};
@@ -262,7 +262,7 @@ void add_http(families& out, const node_services& services) {
       http_counts::bucket_bounds_us, histogram.counts, 1e-6,
       number(histogram.sum_us) / 1e6, {{"route", route}});
   out.gauge("queen_http_connections", "Open client connections",
-            number(services.numbers.server_totals().connections_open));
+            number(services.metrics.server_totals().connections_open));
   auto load = services.load();
   out.gauge("queen_http_parked_pops", "Pops waiting for messages",
             number(load.parked));
@@ -289,7 +289,7 @@ void add_votes(families& out, const actors::node& node) {
 }
 
 void add_work(families& out, const node_services& services) {
-  auto& metrics = services.numbers;
+  auto& metrics = services.metrics;
   for (auto& [verdict, count] : metrics.verdicts())
     out.counter("queen_transactions_total", "Transactions by outcome",
                 number(count), {{"verdict", verdict}});
@@ -390,7 +390,7 @@ void add_raft(families& out, const node_services& services,
     "queen_raft_disk_slow",
     "1 if the log's syncs are so slow that the node gives up its leaderships",
     services.node.log_stats().monitor.is_slow(services.env.steady_us()));
-  auto& traffic = services.numbers.traffic();
+  auto& traffic = services.metrics.traffic();
   for (size_t i = 0; i < channel_names.size(); ++i)
     for (auto [direction, counts] :
          {std::pair{"sent", &traffic.sent}, {"received", &traffic.received}})
@@ -466,18 +466,18 @@ node_task show_prometheus() {
   return [](const node_services& services, const response_callback& respond) {
     view_groups(services, [services, respond](const views& groups) {
       families output;
-      add_groups(output, services.numbers);
-      add_queues(output, services.numbers);
-      add_queue_sizes(output, services.numbers);
+      add_groups(output, services.metrics);
+      add_queues(output, services.metrics);
+      add_queue_sizes(output, services.metrics);
       add_limit_counters(output, services.node);
       add_http(output, services);
       add_work(output, services);
       add_log(output, services.node.log_stats());
       add_raft(output, services, groups);
-      add_actors(output, services.numbers.actors());
+      add_actors(output, services.metrics.actors());
       count_actors(services); // for the next scrape
-      add_machine(output, services.numbers);
-      add_maintenance(output, services.numbers.maintenance());
+      add_machine(output, services.metrics);
+      add_maintenance(output, services.metrics.maintenance());
       http_response out{200, output.text(), {}};
       out.headers.emplace_back("Content-Type",
                                "text/plain; version=0.0.4; charset=utf-8");

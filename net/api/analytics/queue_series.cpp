@@ -7,7 +7,7 @@
 #include "net/api/route.hpp"
 #include "net/metrics/commit_latency.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include <fmt/format.h>
 
 #include <algorithm>

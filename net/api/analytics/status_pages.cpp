@@ -1,9 +1,9 @@
 // GET /api/v1/status and the routes below it: the current state of queues.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/depth.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/queues/configure.hpp"

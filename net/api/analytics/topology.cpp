@@ -2,9 +2,9 @@
 
 #include "net/metrics/topology.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/runtime/environment.hpp"
-#include "net/api/analytics/gather_flows.hpp"
+#include "config/json/json_writer.hpp"
+#include "net/api/analytics/gather_traffic.hpp"
 #include "net/api/response_cache.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/rolling_count.hpp"
@@ -19,25 +19,25 @@ namespace {
 
 constexpr size_t scanned_leases_max = 50'000;
 
-void write_flow_rate(json_writer& out, std::string_view name,
-                     const flow_count& count) {
+void write_traffic_rate(json_writer& out, std::string_view name,
+                        const traffic_count& count) {
   out.raw(name, fmt::format("{:.2f}", count.per_second()));
 }
 
 void write_consumption(json_writer& out, const consumption& counts) {
-  write_flow_rate(out, "poppedPerSecond", counts.popped);
-  write_flow_rate(out, "ackedPerSecond", counts.acked);
-  write_flow_rate(out, "failedPerSecond", counts.failed);
+  write_traffic_rate(out, "poppedPerSecond", counts.popped);
+  write_traffic_rate(out, "ackedPerSecond", counts.acked);
+  write_traffic_rate(out, "failedPerSecond", counts.failed);
 }
 
-void begin_flow_response(json_writer& out, domain::time_us now,
-                         const gathered_flows& flows, bool truncated) {
+void begin_traffic_response(json_writer& out, domain::time_us now,
+                            const gathered_traffic& observed, bool truncated) {
   out.begin_object()
     .time("capturedAt", now)
     .number("windowSeconds", rolling_count::window_s)
     .key("nodesMissing")
     .begin_array();
-  for (auto id : flows.missing)
+  for (auto id : observed.missing)
     out.number(id);
   out.end_array().boolean("truncated", truncated);
 }
@@ -66,8 +66,8 @@ void write_topology_queue(json_writer& out, const std::string& name,
     .text("name", name)
     .text("namespace", queue.name_space)
     .text("task", queue.task);
-  write_flow_rate(out, "pushedPerSecond", queue.flow.pushed);
-  write_flow_rate(out, "externalPerSecond", queue.flow.external);
+  write_traffic_rate(out, "pushedPerSecond", queue.traffic.pushed);
+  write_traffic_rate(out, "externalPerSecond", queue.traffic.external);
   out.number("pending", queue.pending)
     .number("deadLetters", queue.dead_letters)
     .boolean("approximate", queue.approximate)
@@ -82,7 +82,7 @@ void write_topology_stage(json_writer& out, const stage_id& id,
     .text("group", id.group)
     .boolean("paused", backlog.paused)
     .number("workers", stage.workers);
-  write_consumption(out, stage.flow);
+  write_consumption(out, stage.traffic);
   out.number("lag", backlog.lag)
     .number("processing", backlog.processing)
     .number("lagSeconds", static_cast<uint64_t>(backlog.lag_us / 1'000'000))
@@ -92,22 +92,22 @@ void write_topology_stage(json_writer& out, const stage_id& id,
 }
 
 void write_topology_edge(json_writer& out, const edge_id& id,
-                         const edge_flow& edge) {
+                         const edge_traffic& edge) {
   out.begin_object()
     .text("from", id.from.queue)
     .text("group", id.from.group)
     .text("to", id.to)
     .text("kind", id.via_timer ? "timer" : "push");
-  write_flow_rate(out, "perSecond", edge.messages);
+  write_traffic_rate(out, "perSecond", edge.messages);
   out.number("messages", edge.messages.total)
     .time("lastSeenAt", edge.last_seen)
     .end_object();
 }
 
 http_response render_topology(const topology& graph, domain::time_us now,
-                              const gathered_flows& flows) {
+                              const gathered_traffic& observed) {
   json_writer out{4096};
-  begin_flow_response(out, now, flows, graph.truncated);
+  begin_traffic_response(out, now, observed, graph.truncated);
   out.key("queues").begin_array();
   for (auto& [name, queue] : graph.queues)
     write_topology_queue(out, name, queue);
@@ -139,13 +139,13 @@ struct topology_request {
 /// The queues of a namespace, and those that share an edge with one of them.
 std::set<std::string> neighbourhood(const persistence::store& store,
                                     const topology_request& request,
-                                    const flow_report& flows) {
+                                    const traffic_report& observed) {
   std::set<std::string> inside;
   for (auto& queue : actors::queries::queues_of(store, request.tenant))
     if (queue.name_space == request.name_space)
       inside.insert(queue.name);
   auto out = inside;
-  for (auto& [id, edge] : flows.edges)
+  for (auto& [id, edge] : observed.edges)
     if (inside.contains(id.from.queue) || inside.contains(id.to))
       out.insert({id.from.queue, id.to});
   return out;
@@ -153,15 +153,15 @@ std::set<std::string> neighbourhood(const persistence::store& store,
 
 topology read_topology(const persistence::store& store,
                        const topology_request& request,
-                       const flow_report& flows) {
+                       const traffic_report& observed) {
   std::set<std::string> selected;
   if (request.name_space)
-    selected = neighbourhood(store, request, flows);
+    selected = neighbourhood(store, request, observed);
   auto backlog = actors::queries::read_pipeline_backlog(
     store, request.now, request.tenant, [&](auto& queue) {
       return !request.name_space || selected.contains(queue.name);
     });
-  auto graph = build_topology(backlog, flows, request.now);
+  auto graph = build_topology(backlog, observed, request.now);
   return request.name_space
            ? within_namespace(std::move(graph), *request.name_space)
            : graph;
@@ -171,15 +171,16 @@ topology read_topology(const persistence::store& store,
 void compute_topology(const node_services& services,
                       const topology_request& request,
                       const response_cache::fill_callback& on_done) {
-  gather_flows(services, request.tenant, [=](gathered_flows flows) {
-    services.read([request, on_done, flows = std::move(flows),
+  gather_traffic(services, request.tenant, [=](gathered_traffic observed) {
+    services.read([request, on_done, observed = std::move(observed),
                    &env = services.env,
                    store = services.store_of(request.tenant)] {
       const auto started_us = env.steady_us();
       http_response response;
       try {
-        response = render_topology(read_topology(*store, request, flows.report),
-                                   request.now, flows);
+        response =
+          render_topology(read_topology(*store, request, observed.report),
+                          request.now, observed);
       } catch (const persistence::read_failure& failure) {
         // Other requests may be waiting for this one in the cache.
         response = render_error({errc::internal, failure.what()});
@@ -222,38 +223,38 @@ struct workers_request {
 
 void write_worker(json_writer& out, const stage_id& stage, const worker_id& id,
                   const worker_status& worker) {
-  auto& flow = worker.flow;
+  auto& traffic = worker.traffic;
   out.begin_object()
     .text_or_null("name", id.name)
-    .text_or_null("address", flow.address)
+    .text_or_null("address", traffic.address)
     .text("queue", stage.queue)
     .text("group", stage.group)
     .number("leases", worker.leases)
     .number("leasedMessages", worker.leased_messages)
     .time("leaseExpiresAt", worker.lease_expires_at);
-  write_consumption(out, flow.counts);
-  out.number("popped", flow.counts.popped.total)
-    .number("acked", flow.counts.acked.total)
-    .number("failed", flow.counts.failed.total)
-    .text_or_null("lastError", flow.last_error)
-    .time("lastSeenAt", flow.last_seen)
+  write_consumption(out, traffic.counts);
+  out.number("popped", traffic.counts.popped.total)
+    .number("acked", traffic.counts.acked.total)
+    .number("failed", traffic.counts.failed.total)
+    .text_or_null("lastError", traffic.last_error)
+    .time("lastSeenAt", traffic.last_seen)
     .end_object();
 }
 
 http_response render_workers(const persistence::store& store,
                              const workers_request& request,
-                             const gathered_flows& flows) {
+                             const gathered_traffic& observed) {
   auto held = actors::queries::list_live_leases(
     store, request.now, request.tenant, scanned_leases_max);
-  auto workers = join_workers(flows.report, held.leases);
+  auto workers = join_workers(observed.report, held.leases);
   std::erase_if(workers, [&](auto& worker) {
     auto& stage = worker.first.first;
     return (request.queue && *request.queue != stage.queue) ||
            (request.group && *request.group != stage.group);
   });
   json_writer out{4096};
-  begin_flow_response(out, request.now, flows,
-                      flows.report.truncated || held.truncated);
+  begin_traffic_response(out, request.now, observed,
+                         observed.report.truncated || held.truncated);
   out.number("total", workers.size()).key("workers").begin_array();
   size_t listed = 0;
   for (auto& [key, worker] : workers)
@@ -270,10 +271,10 @@ parsed<node_task> list_workers(const request_context& context) {
   TRY(in.status());
   return node_task{
     [request](const node_services& services, const response_callback& respond) {
-      gather_flows(services, request.tenant, [=](gathered_flows flows) {
-        services.read([request, respond, flows = std::move(flows),
+      gather_traffic(services, request.tenant, [=](gathered_traffic observed) {
+        services.read([request, respond, observed = std::move(observed),
                        store = services.store_of(request.tenant)] {
-          respond(render_workers(*store, request, flows));
+          respond(render_workers(*store, request, observed));
         });
       });
     }};

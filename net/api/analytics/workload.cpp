@@ -1,9 +1,9 @@
 // GET /api/v1/analytics/workload and /retention: activity per queue, or summed
 // by namespace or task.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/positions.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/route.hpp"
 

@@ -1,8 +1,8 @@
 #include "net/api/cluster/backups.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/backup/backup_actor.hpp"
 #include "actors/node/node.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/node_metrics.hpp"
@@ -71,7 +71,7 @@ void back_up(const std::string& target, const node_services& services,
       const std::string& directory) {
       return persistence::free_space_below(directory, high_percent);
     };
-  auto& maintenance = services.numbers.maintenance();
+  auto& maintenance = services.metrics.maintenance();
   order.on_done = [target, node = services.node.self(), &maintenance,
                    started = maintenance.now(), respond = std::move(respond)](
                     const result<actors::backup_report>& outcome) {
@@ -158,7 +158,7 @@ http_response render_schedule(const node_services& services) {
       return render_error(listed.reason());
     backups = std::move(*listed);
   }
-  const auto status = services.numbers.maintenance().backups();
+  const auto status = services.metrics.maintenance().backups();
   json_writer out;
   out.begin_object()
     .number("node", services.node.self())

@@ -1,8 +1,8 @@
 // Reports which encryption keys the stored data still needs.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/key_usage.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/route.hpp"
 
 namespace queen::net {

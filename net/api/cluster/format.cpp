@@ -2,7 +2,7 @@
 // members all support it. Requests that need a higher level also raise it.
 // Afterwards no node can be downgraded to a version without that level.
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 #include "persistence/format_level.hpp"

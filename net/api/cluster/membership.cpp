@@ -1,9 +1,9 @@
 // Routes that read and change cluster membership. Every change is applied to
 // all Raft groups.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
 #include "actors/replication/raft/members_plan.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/cluster/raft_nodes.hpp"
 #include "net/api/diagnostics/events.hpp"
 #include "net/api/fields.hpp"

@@ -1,7 +1,7 @@
 #include "net/api/cluster/node_report.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
+#include "config/json/json_writer.hpp"
 #include "config/version.hpp"
 #include "net/metrics/node_metrics.hpp"
 
@@ -31,7 +31,7 @@ void write_store(json_writer& out, const node_services& services) {
   uint64_t used = 0;
   for (uint32_t g = 0; g < services.node.groups(); ++g)
     used += services.node.store(g).size().disk_bytes;
-  auto& disk = services.numbers.machine();
+  auto& disk = services.metrics.machine();
   auto full = disk.disk_total_bytes * services.settings.disk_high_percent / 100;
   auto capacity = used + full - std::min(full, disk.disk_used_bytes);
   out.key("store")
@@ -45,13 +45,13 @@ void write_store(json_writer& out, const node_services& services) {
 }
 
 void write_host(json_writer& out, const node_services& services) {
-  auto& host = services.numbers.machine();
+  auto& host = services.metrics.machine();
   auto high = services.settings.disk_high_percent;
   out.key("host")
     .begin_object()
     .number("cpus", host.cpus)
-    .number("cpuPct", rounded((services.numbers.rate(node_metrics::user_us) +
-                               services.numbers.rate(node_metrics::system_us)) /
+    .number("cpuPct", rounded((services.metrics.rate(node_metrics::user_us) +
+                               services.metrics.rate(node_metrics::system_us)) /
                               1e4))
     .number("cpuWindowSeconds", window_s)
     .number("rssBytes", host.resident_bytes)
@@ -172,7 +172,7 @@ std::string report_node(const node_services& services,
   if (with_cluster)
     out.id_or_null("clusterId", services.node.cluster()).text("engine", "raft");
   out.text("version", version)
-    .text("hostname", services.numbers.hostname())
+    .text("hostname", services.metrics.hostname())
     .number("nodeId", view.self);
   if (with_cluster)
     out.number("self", view.self);
@@ -188,7 +188,7 @@ std::string report_node(const node_services& services,
   out.boolean("local", form != report_form::other_member)
     .boolean("reachable", true)
     .null("error")
-    .number("uptimeSeconds", static_cast<uint64_t>(services.numbers.uptime_s()))
+    .number("uptimeSeconds", static_cast<uint64_t>(services.metrics.uptime_s()))
     .number("lastLogIndex", view.last)
     .number("committedIndex", view.committed)
     .number("appliedIndex", view.applied)
@@ -206,9 +206,9 @@ std::string report_node(const node_services& services,
     .end_object();
   write_store(out, services);
   write_host(out, services);
-  write_traffic(out, services.numbers);
-  write_work(out, services.numbers);
-  write_maintenance(out, services.numbers.maintenance());
+  write_traffic(out, services.metrics);
+  write_work(out, services.metrics);
+  write_maintenance(out, services.metrics.maintenance());
   return out.end_object().take();
 }
 

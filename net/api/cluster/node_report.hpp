@@ -2,8 +2,8 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/node_task.hpp"
 
 namespace queen::net {

@@ -1,8 +1,8 @@
 #include "net/api/cluster/service.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
+#include "net/api/openapi/document.hpp"
 #include "net/api/route.hpp"
-#include "net/openapi/document.hpp"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
 // GET /api/v1/analytics/dlq-signatures: dead letters grouped by error
 // signature.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/query/dead_letters.hpp"
 #include "actors/query/signature.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"
 

@@ -1,6 +1,6 @@
 #include "net/api/diagnostics/clock.hpp"
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 

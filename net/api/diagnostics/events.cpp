@@ -1,8 +1,8 @@
 #include "net/api/diagnostics/events.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/event_list.hpp"
+#include "config/json/json_writer.hpp"
 #include "config/version.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/node_metrics.hpp"
@@ -157,7 +157,7 @@ void node_events::poll() {
   if (!restarted.empty())
     add("restarted",
         "restarted the actors of Raft group " + restarted + " after a failure");
-  if (auto quarantine = services_.numbers.maintenance().take_repair())
+  if (auto quarantine = services_.metrics.maintenance().take_repair())
     add("repaired", "replaced its corrupt data with a copy from its peers; the "
                     "corrupt data is in " +
                       *quarantine);

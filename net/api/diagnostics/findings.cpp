@@ -1,8 +1,8 @@
 // GET /api/v1/needs: active problems, with explanations and suggested actions.
 
 #include "actors/diagnostics/rules/rules.hpp"
-#include "actors/domain/json_writer.hpp"
 #include "actors/node/node.hpp"
+#include "config/json/json_writer.hpp"
 #include "config/loopback.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/cluster/raft_nodes.hpp"
@@ -87,7 +87,7 @@ diagnostics::node_facts local_node_facts(const node_services& services) {
   diagnostics::node_facts out;
   out.id = services.node.self();
   out.responded = true;
-  auto& host = services.numbers.machine();
+  auto& host = services.metrics.machine();
   out.disk_high_percent =
     static_cast<unsigned>(services.settings.disk_high_percent);
   if (host.disk_total_bytes != 0)
@@ -96,7 +96,7 @@ diagnostics::node_facts local_node_facts(const node_services& services) {
   out.rejects_writes = services.node.status(0).storage_full.load();
   for (uint32_t g = 0; g < services.node.groups(); ++g)
     out.restarts += services.node.status(g).restarts.load();
-  auto& maintenance = services.numbers.maintenance();
+  auto& maintenance = services.metrics.maintenance();
   if (auto backups = maintenance.backups(); backups.due != 0)
     out.backup = {backups.last_success, backups.due, backups.last_error};
   out.certificates = maintenance.certificates();

@@ -1,7 +1,7 @@
 // Sets, shows and removes the flow policy of a consumer group on a queue.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/text.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/messages/pop.hpp"

@@ -1,6 +1,6 @@
 // Seeks, pauses, resubscribes and deletes consumer groups.
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/route.hpp"
 #include "net/api/where.hpp"
 

@@ -1,8 +1,8 @@
 // Lists consumer groups, their positions and their lag.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/flow/flow_holds.hpp"
 #include "actors/query/explanation.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/groups/gather_holds.hpp"
 #include "net/api/list_page.hpp"

@@ -1,7 +1,7 @@
 // Lists KV namespaces and their keys.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/query/keys.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"

@@ -1,7 +1,7 @@
 // Reads and writes keys, singly or in a batch. Each request becomes one
 // transaction of KV operations.
 
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 #include "net/api/abort_reasons.hpp"
 #include "net/api/kv/operations.hpp"
 #include "net/api/route.hpp"

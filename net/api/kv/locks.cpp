@@ -1,10 +1,10 @@
 // Locks and semaphores. A permit is a key, so each request becomes a
 // transaction of KV operations.
 
-#include "net/api/kv/operation_names.hpp"
+#include "net/metrics/operation_names.hpp"
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/kv/kv_locks.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/abort_reasons.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
@@ -27,12 +27,6 @@ constexpr uint32_t permits_of_get = 1000;
 struct lock_error {
   std::string reason, detail;
 };
-
-constexpr std::pair<std::string_view, lock_kind> lock_op_names[] = {
-  {"acquire", lock_kind::acquire},
-  {"renew", lock_kind::renew},
-  {"release", lock_kind::release},
-  {"get", lock_kind::get}};
 
 /// Reads one operation and records the first problem.
 class lock_reader {
@@ -333,13 +327,6 @@ constexpr route locks_routes[] = {
 };
 
 } // namespace
-
-std::string_view name_of(lock_kind kind) {
-  for (const auto& [name, candidate] : lock_op_names)
-    if (candidate == kind)
-      return name;
-  return "";
-}
 
 resource locks_resource() {
   return {locks_routes, locks_schemas};

@@ -1,6 +1,6 @@
 #include "net/api/kv/operations.hpp"
 
-#include "net/api/kv/operation_names.hpp"
+#include "net/metrics/operation_names.hpp"
 
 #include "net/api/abort_reasons.hpp"
 
@@ -15,16 +15,6 @@ using domain::kv_op_kind;
 
 constexpr size_t kv_key_bytes_max = 512;
 constexpr int64_t prefix_limit_max = 1000;
-
-constexpr std::pair<std::string_view, kv_op_kind> kv_op_names[] = {
-  {"get", kv_op_kind::get},
-  {"getMany", kv_op_kind::get_many},
-  {"getPrefix", kv_op_kind::get_prefix},
-  {"put", kv_op_kind::put},
-  {"putIfAbsent", kv_op_kind::put_if_absent},
-  {"delete", kv_op_kind::erase},
-  {"incr", kv_op_kind::incr},
-  {"check", kv_op_kind::check}};
 
 bool is_write(kv_op_kind kind) {
   return kind == kv_op_kind::put || kind == kv_op_kind::put_if_absent ||
@@ -376,13 +366,6 @@ void write_kv_result(json_writer& out, const domain::kv_result& result) {
   if (result.applied && result.kind != kv_op_kind::erase &&
       result.kind != kv_op_kind::check)
     out.time("expiresAt", result.expires_at);
-}
-
-std::string_view name_of(kv_op_kind kind) {
-  for (const auto& [name, candidate] : kv_op_names)
-    if (candidate == kind)
-      return name;
-  return "";
 }
 
 http_response render_kv_error(const kv_error& failure) {

@@ -1,8 +1,8 @@
 #include "net/api/messages/ack.hpp"
 
 #include "actors/domain/ack_rejections.hpp"
-#include "actors/domain/json_text.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_text.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/abort_reasons.hpp"
 #include "net/api/route.hpp"
 

@@ -1,6 +1,7 @@
 #include "net/api/messages/binary.hpp"
 
-#include "actors/domain/json_text.hpp"
+#include "actors/domain/request_structures.hpp"
+#include "config/json/json_text.hpp"
 #include "net/api/messages/headers.hpp"
 #include "net/http/zstd.hpp"
 
@@ -211,7 +212,8 @@ private:
       return bad_binary_body("has malformed headers");
     // Apply the same validation as for JSON bodies.
     auto document =
-      json_document::parse(std::make_shared<const std::string>(text.take()));
+      json_document::parse(std::make_shared<const std::string>(text.take()),
+                           domain::is_request_structure);
     if (auto* failure = std::get_if<json_error>(&document))
       return bad_binary_body("has headers that are " +
                              std::string{failure->message});

@@ -1,7 +1,7 @@
 // Lists and shows messages without consuming them.
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/query/messages.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/messages/headers.hpp"
 #include "net/api/messages/replay_of.hpp"
 #include "net/api/queues/configure.hpp"

@@ -1,6 +1,6 @@
 // Reads partitions by offset, and finds offsets by time.
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/messages/headers.hpp"
 #include "net/api/route.hpp"

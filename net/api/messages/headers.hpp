@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/request_context.hpp"
 
 namespace queen::net {

@@ -1,7 +1,7 @@
 // Extends a lease.
 
-#include "actors/domain/json_text.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_text.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 

@@ -1,7 +1,7 @@
 #include "net/api/messages/pop.hpp"
 
-#include "actors/domain/json_text.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_text.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/kv/operations.hpp"

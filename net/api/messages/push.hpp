@@ -2,8 +2,8 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/replies.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 
 namespace queen::net {

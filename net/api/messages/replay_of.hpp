@@ -2,9 +2,9 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "config/ensure.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::net {
 

@@ -2,7 +2,7 @@
 // messages.
 
 #include "actors/query/traces.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"

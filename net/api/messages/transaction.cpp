@@ -1,13 +1,13 @@
 #include "net/api/messages/transaction.hpp"
 
 #include "net/api/abort_reasons.hpp"
-#include "net/api/kv/operation_names.hpp"
 #include "net/api/kv/operations.hpp"
 #include "net/api/messages/binary.hpp"
 #include "net/api/messages/push.hpp"
 #include "net/api/messages/transaction_body.hpp"
 #include "net/api/route.hpp"
 #include "net/api/timers/operations.hpp"
+#include "net/metrics/operation_names.hpp"
 
 #include <algorithm>
 

@@ -3,8 +3,8 @@
 
 #pragma once
 
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/replies.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::net {
 

@@ -1,9 +1,9 @@
 // Backlog counts by queue, partition, namespace and task.
 
 #include "actors/query/depth.hpp"
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/list_page.hpp"

@@ -1,6 +1,6 @@
 #include "net/api/timers/operations.hpp"
 
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 #include "net/api/messages/headers.hpp"
 #include "net/api/timers/recurrence.hpp"
 #include "net/http/base64.hpp"

@@ -2,7 +2,7 @@
 
 #include "actors/domain/cron.hpp"
 #include "net/api/request_context.hpp"
-#include "net/json/times.hpp"
+#include "net/api/times.hpp"
 
 namespace queen::net {
 

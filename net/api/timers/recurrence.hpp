@@ -2,9 +2,9 @@
 
 #pragma once
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_writer.hpp"
 #include "actors/domain/recurrence.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::net {
 

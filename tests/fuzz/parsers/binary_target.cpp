@@ -1,7 +1,7 @@
 // Binary bodies of pushes and transactions.
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_text.hpp"
 #include "net/api/messages/binary.hpp"
 #include "tests/fuzz/parsers/target.hpp"
 #include "tests/support/binary_body.hpp"

@@ -1,7 +1,7 @@
 // Cron lines, and their next runs around both changes of the clocks.
 
 #include "actors/domain/cron.hpp"
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 #include "tests/fuzz/parsers/target.hpp"
 
 namespace queen::fuzz {

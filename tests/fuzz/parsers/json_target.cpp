@@ -1,8 +1,9 @@
 // Differential test of the JSON reader's modes against each other, and against
 // RapidJSON as an independent reference.
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_text.hpp"
+#include "actors/domain/request_structures.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_text.hpp"
 #include "tests/fuzz/parsers/target.hpp"
 
 #include <rapidjson/document.h>
@@ -106,7 +107,7 @@ void check(const std::string& text) {
     if (valid)
       compare_with_reference(body, path, reference);
   }
-  auto document = json_document::parse(body);
+  auto document = json_document::parse(body, domain::is_request_structure);
   if (!valid)
     return;
   ++accepted_inputs;

@@ -1,8 +1,8 @@
 // Filters. An input is a filter, then a line break and a payload.
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_text.hpp"
 #include "actors/domain/where.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_text.hpp"
 #include "tests/fuzz/parsers/target.hpp"
 
 namespace queen::fuzz {

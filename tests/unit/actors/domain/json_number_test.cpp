@@ -1,4 +1,4 @@
-#include "actors/domain/json_number.hpp"
+#include "config/json/json_number.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
 // Reading one value of stored JSON by its path.
 
-#include "actors/domain/json_reader.hpp"
+#include "config/json/json_reader.hpp"
 
 #include <catch2/catch.hpp>
 

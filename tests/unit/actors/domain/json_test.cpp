@@ -1,7 +1,8 @@
 // The fast paths of the JSON reader and writer.
 
-#include "actors/domain/json_reader.hpp"
-#include "actors/domain/json_writer.hpp"
+#include "actors/domain/request_structures.hpp"
+#include "config/json/json_reader.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -13,7 +14,8 @@ namespace {
 
 json_document read(std::string text) {
   return std::get<json_document>(
-    json_document::parse(std::make_shared<const std::string>(std::move(text))));
+    json_document::parse(std::make_shared<const std::string>(std::move(text)),
+                         domain::is_request_structure));
 }
 
 std::string member(std::string text, std::string_view name) {

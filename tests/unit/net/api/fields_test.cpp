@@ -1,5 +1,6 @@
 // Views of a request's text members, with and without escapes.
 
+#include "actors/domain/request_structures.hpp"
 #include "net/api/fields.hpp"
 
 #include <catch2/catch.hpp>
@@ -9,10 +10,11 @@ namespace fields_test {
 using namespace queen;
 
 struct fixture {
-  const json_document document = std::get<json_document>(
-    json_document::parse(std::make_shared<const std::string>(
+  const json_document document = std::get<json_document>(json_document::parse(
+    std::make_shared<const std::string>(
       R"({"plain":"orders","escaped":"a\/b\u0021","empty":"","none":null,)"
-      R"("number":7,"broken":"\ud800"})")));
+      R"("number":7,"broken":"\ud800"})"),
+    domain::is_request_structure));
   net::fields in{document.root(), {"items", 2}};
 };
 

@@ -1,6 +1,6 @@
 // Rules that apply to every request: names, hosts, browsers and memory.
 
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 #include "config/loopback.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/names.hpp"

@@ -1,9 +1,9 @@
-// Counting flows, and the graph, bottleneck and workers derived from them.
+// Counting traffic, and the graph, bottleneck and workers derived from them.
 
 #include "net/metrics/topology.hpp"
 
 #include "net/metrics/commit_latency.hpp"
-#include "net/metrics/flow_counter.hpp"
+#include "net/metrics/traffic_counter.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -41,7 +41,7 @@ struct step {
       reply.pushes.emplace_back();
     }
   }
-  void count(flow_counter& counter, int64_t second = 100) const {
+  void count(traffic_counter& counter, int64_t second = 100) const {
     counter.count(
       command, reply,
       [](domain::partition_id) -> const std::string& { return billing.queue; },
@@ -52,7 +52,7 @@ struct step {
   domain::transaction_reply reply;
 };
 
-void count_pop(flow_counter& counter, const std::string& name,
+void count_pop(traffic_counter& counter, const std::string& name,
                std::string_view address, uint8_t lease) {
   domain::pop command;
   command.tenant = tenant;
@@ -70,9 +70,9 @@ void count_pop(flow_counter& counter, const std::string& name,
 /// Adds a queue with the group `g`; rates are per ten seconds.
 topology_stage& add_stage(topology& graph, const std::string& queue,
                           uint64_t pushed, uint64_t acked, int64_t overdue_s) {
-  graph.queues[queue].flow.pushed.recent = pushed;
+  graph.queues[queue].traffic.pushed.recent = pushed;
   auto& stage = graph.stages[{queue, "g"}];
-  stage.flow.acked.recent = acked;
+  stage.traffic.acked.recent = acked;
   stage.backlog.lag = 10;
   stage.backlog.overdue_us = overdue_s * 1'000'000;
   return stage;
@@ -95,7 +95,7 @@ TEST_CASE("a rolling count covers the last ten complete seconds") {
 }
 
 TEST_CASE("a transaction links its acks to its pushes and timers") {
-  flow_counter counter;
+  traffic_counter counter;
   step committed{{"invoices", "invoices", "invoices", "mail"}};
   committed.reply.pushes[1].duplicate = true;
   committed.reply.acks[0].also_completed = 5;
@@ -106,15 +106,15 @@ TEST_CASE("a transaction links its acks to its pushes and timers") {
   committed.count(counter);
   auto report = counter.report(tenant, 101);
   CHECK(report.edges.size() == 3);
-  CHECK(report.edges.at(to_invoices).messages == flow_count{2, 2});
+  CHECK(report.edges.at(to_invoices).messages == traffic_count{2, 2});
   CHECK(report.edges.at({billing, "reminders", true}).messages.total == 1);
   CHECK(report.stages.at(billing).counts.acked.total == 7);
-  CHECK(report.queues.at("invoices") == queue_flow{{2, 2}, {}});
-  CHECK(counter.report(lease_of(9), 101) == flow_report{});
+  CHECK(report.queues.at("invoices") == queue_traffic{{2, 2}, {}});
+  CHECK(counter.report(lease_of(9), 101) == traffic_report{});
 }
 
 TEST_CASE("a short reply counts like a full one") {
-  flow_counter full, abridged;
+  traffic_counter full, abridged;
   step committed{{"invoices"}};
   committed.reply.acks[1].also_completed = 3;
   committed.count(full);
@@ -125,7 +125,7 @@ TEST_CASE("a short reply counts like a full one") {
 }
 
 TEST_CASE("aborted, explained and resent transactions are not counted") {
-  flow_counter counter;
+  traffic_counter counter;
   step uncounted{{"invoices"}};
   SECTION("aborted") {
     uncounted.reply.reason = domain::abort_reason::rejected_ack;
@@ -137,11 +137,11 @@ TEST_CASE("aborted, explained and resent transactions are not counted") {
     uncounted.reply.first_request_id = lease_of(201);
   }
   uncounted.count(counter);
-  CHECK(counter.report(tenant, 101) == flow_report{});
+  CHECK(counter.report(tenant, 101) == traffic_report{});
 }
 
-TEST_CASE("flows are bounded, and expiry frees the space") {
-  flow_counter counter{{.streams = 4, .edges = 2, .workers = 1}};
+TEST_CASE("traffic counts are bounded, and expiry frees the space") {
+  traffic_counter counter{{.streams = 4, .edges = 2, .workers = 1}};
   step{{"a", "b", "c", "d", "e"}}.count(counter);
   count_pop(counter, "first", "", 1);
   count_pop(counter, "second", "", 2);
@@ -152,15 +152,15 @@ TEST_CASE("flows are bounded, and expiry frees the space") {
   CHECK(report.stages.at(billing).workers.size() == 1);
   CHECK(report.stages.at(billing).counts.popped.total == 4);
 
-  const int64_t later = 100 + flow_counter::idle_s;
+  const int64_t later = 100 + traffic_counter::idle_s;
   counter.expire(later);
-  CHECK(counter.report(tenant, later) == flow_report{});
+  CHECK(counter.report(tenant, later) == traffic_report{});
   step{{"d", "e"}}.count(counter, later);
   CHECK(counter.report(tenant, later).edges.size() == 2);
 }
 
 TEST_CASE("acks count for the worker that holds the lease") {
-  flow_counter counter;
+  traffic_counter counter;
   count_pop(counter, "named", "10.0.0.1", 1);
   count_pop(counter, "", "10.0.0.2", 2);
   count_pop(counter, "", "10.0.0.3", 3);
@@ -178,12 +178,12 @@ TEST_CASE("acks count for the worker that holds the lease") {
                   {lease_of(4), "orders", "billing", "", 2, 60}});
   REQUIRE(workers.size() == 4);
   auto& named = workers.at({billing, {"named"}});
-  CHECK(named.flow.address == "10.0.0.1");
+  CHECK(named.traffic.address == "10.0.0.1");
   CHECK(named.leases == 2);
   CHECK(named.leased_messages == 3);
   CHECK(named.lease_expires_at == 50);
-  CHECK(named.flow.counts.acked.total == 0);
-  auto& failed = workers.at({billing, {"", "10.0.0.2"}}).flow;
+  CHECK(named.traffic.counts.acked.total == 0);
+  auto& failed = workers.at({billing, {"", "10.0.0.2"}}).traffic;
   CHECK(failed.counts == consumption{{2, 2}, {1, 1}, {1, 1}});
   CHECK(failed.last_error == "card declined");
   CHECK(workers.at({billing, {"", "10.0.0.3"}}).leases == 1);
@@ -191,9 +191,9 @@ TEST_CASE("acks count for the worker that holds the lease") {
 }
 
 TEST_CASE("released leases do not displace the holders of open ones") {
-  flow_limits limits;
+  traffic_limits limits;
   limits.leases = 4;
-  flow_counter counter{limits};
+  traffic_counter counter{limits};
   count_pop(counter, "slow", "", 1);
   for (uint8_t lease = 2; lease < 50; ++lease) {
     count_pop(counter, "fast", "", lease);
@@ -203,23 +203,23 @@ TEST_CASE("released leases do not displace the holders of open ones") {
   }
   step{{}, 1}.count(counter);
   const auto workers = join_workers(counter.report(tenant, 101), {});
-  CHECK(workers.at({billing, {"fast"}}).flow.counts.acked.total == 96);
-  CHECK(workers.at({billing, {"slow"}}).flow.counts.acked.total == 2);
+  CHECK(workers.at({billing, {"fast"}}).traffic.counts.acked.total == 96);
+  CHECK(workers.at({billing, {"slow"}}).traffic.counts.acked.total == 2);
 }
 
-TEST_CASE("flow reports survive encoding and add up") {
-  flow_counter counter;
+TEST_CASE("traffic reports survive encoding and add up") {
+  traffic_counter counter;
   count_pop(counter, "", "10.0.0.2", 1);
   step{{"invoices"}}.count(counter);
   auto report = counter.report(tenant, 101);
   auto bytes = encode(report);
-  auto decoded = decode_flow_report(bytes);
+  auto decoded = decode_traffic_report(bytes);
   REQUIRE(decoded);
   CHECK(*decoded == report);
   for (size_t size = 0; size < bytes.size(); ++size)
-    CHECK_FALSE(decode_flow_report(std::string_view{bytes}.substr(0, size)));
+    CHECK_FALSE(decode_traffic_report(std::string_view{bytes}.substr(0, size)));
   report.merge(*decoded);
-  CHECK(report.edges.at(to_invoices).messages == flow_count{2, 2});
+  CHECK(report.edges.at(to_invoices).messages == traffic_count{2, 2});
   CHECK(report.stages.at(billing).workers.begin()->second.counts.acked.total ==
         4);
 }
@@ -230,12 +230,12 @@ TEST_CASE("the graph has only edges whose ends exist") {
   backlog.queues["orders"].groups["billing"];
   backlog.queues["invoices"] = {"finance"};
   backlog.queues["logs"] = {"ops"};
-  flow_report flows;
-  flows.edges[to_invoices];
-  flows.edges[{billing, "deleted", false}];
-  flows.edges[{billing, "not-yet", true}];
-  flows.edges[{{"orders", "deleted"}, "invoices", false}];
-  auto graph = build_topology(backlog, flows, 0);
+  traffic_report observed;
+  observed.edges[to_invoices];
+  observed.edges[{billing, "deleted", false}];
+  observed.edges[{billing, "not-yet", true}];
+  observed.edges[{{"orders", "deleted"}, "invoices", false}];
+  auto graph = build_topology(backlog, observed, 0);
   CHECK(graph.edges.size() == 2);
   CHECK(graph.queues.contains("not-yet"));
 
@@ -266,11 +266,11 @@ TEST_CASE("the bottleneck has a reason") {
   auto& stage = add_stage(graph, "q", 100, 0, 5);
   auto reason = [&] { return find_bottleneck(graph).value().reason; };
   CHECK(reason() == bottleneck_reason::stalled);
-  stage.flow.acked.recent = 50;
+  stage.traffic.acked.recent = 50;
   CHECK(reason() == bottleneck_reason::slow);
-  stage.flow.acked.recent = 150;
+  stage.traffic.acked.recent = 150;
   CHECK(reason() == bottleneck_reason::draining);
-  stage.flow.failed.recent = 151;
+  stage.traffic.failed.recent = 151;
   CHECK(reason() == bottleneck_reason::failing);
   stage.backlog.paused = true;
   CHECK(reason() == bottleneck_reason::paused);

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "net/api/diagnostics/events.hpp"
-#include "net/gateway/http_worker.hpp"
+#include "net/daemon/http_worker.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/signal_set.hpp>

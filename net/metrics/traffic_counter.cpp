@@ -1,4 +1,4 @@
-#include "net/metrics/flow_counter.hpp"
+#include "net/metrics/traffic_counter.hpp"
 
 #include "net/metrics/committed_transaction.hpp"
 
@@ -28,7 +28,7 @@ using stream_lookup =
 using worker_lookup = key_view<std::string_view, std::string_view>;
 using edge_lookup = key_view<std::string_view, bool>;
 
-flow_count read_count(const rolling_count& count, int64_t second) {
+traffic_count read_count(const rolling_count& count, int64_t second) {
   return {count.total(), count.recent(second)};
 }
 
@@ -66,23 +66,23 @@ ack_run sum_acks(const domain::transaction& command,
 
 } // namespace
 
-consumption flow_counter::consumption_counts::read(int64_t second) const {
+consumption traffic_counter::consumption_counts::read(int64_t second) const {
   return {read_count(popped, second), read_count(acked, second),
           read_count(failed, second)};
 }
 
 // -- finding entries ----------------------------------------------------------
 
-bool flow_counter::within(size_t used, size_t limit, flow_time time) {
+bool traffic_counter::within(size_t used, size_t limit, traffic_time time) {
   if (used >= limit)
     skipped_at_ = time.second;
   return used < limit;
 }
 
-flow_counter::stream* flow_counter::stream_for(const domain::uuid& tenant,
-                                               std::string_view queue,
-                                               std::string_view group,
-                                               flow_time time) {
+traffic_counter::stream* traffic_counter::stream_for(const domain::uuid& tenant,
+                                                     std::string_view queue,
+                                                     std::string_view group,
+                                                     traffic_time time) {
   if (queue.empty())
     return nullptr;
   auto found = streams_.find(stream_lookup{{tenant, queue, group}});
@@ -97,10 +97,10 @@ flow_counter::stream* flow_counter::stream_for(const domain::uuid& tenant,
   return &found->second;
 }
 
-flow_counter::worker* flow_counter::worker_for(stream& stage,
-                                               std::string_view name,
-                                               std::string_view address,
-                                               flow_time time) {
+traffic_counter::worker* traffic_counter::worker_for(stream& stage,
+                                                     std::string_view name,
+                                                     std::string_view address,
+                                                     traffic_time time) {
   if (!name.empty())
     address = {};
   auto found = stage.workers.find(worker_lookup{{name, address}});
@@ -118,10 +118,9 @@ flow_counter::worker* flow_counter::worker_for(stream& stage,
   return &found->second;
 }
 
-flow_counter::worker* flow_counter::lease_holder(stream& stage,
-                                                 const domain::ack_item& ack,
-                                                 bool released,
-                                                 flow_time time) {
+traffic_counter::worker*
+traffic_counter::lease_holder(stream& stage, const domain::ack_item& ack,
+                              bool released, traffic_time time) {
   auto lease = ack.lease_id ? domain::parse_uuid(*ack.lease_id) : std::nullopt;
   if (!lease)
     return nullptr;
@@ -138,8 +137,8 @@ flow_counter::worker* flow_counter::lease_holder(stream& stage,
   return nullptr;
 }
 
-void flow_counter::remember_lease(const domain::pop_reply& reply,
-                                  worker& holder) {
+void traffic_counter::remember_lease(const domain::pop_reply& reply,
+                                     worker& holder) {
   if (leases_.size() >= limits_.leases) {
     leases_.swap(previous_leases_);
     leases_.clear();
@@ -156,9 +155,10 @@ void flow_counter::remember_lease(const domain::pop_reply& reply,
 
 // -- counting -----------------------------------------------------------------
 
-void flow_counter::count(const domain::pop& command,
-                         const domain::pop_reply& reply,
-                         std::string_view client_address, flow_time time) {
+void traffic_counter::count(const domain::pop& command,
+                            const domain::pop_reply& reply,
+                            std::string_view client_address,
+                            traffic_time time) {
   if (command.explain)
     return;
   auto count_pop = [&](std::string_view queue, uint64_t messages) {
@@ -191,9 +191,10 @@ void flow_counter::count(const domain::pop& command,
   }
 }
 
-void flow_counter::count_acks(const domain::transaction& command,
-                              const domain::transaction_reply& reply,
-                              const queue_lookup& queue_of, flow_time time) {
+void traffic_counter::count_acks(const domain::transaction& command,
+                                 const domain::transaction_reply& reply,
+                                 const queue_lookup& queue_of,
+                                 traffic_time time) {
   auto& acks = command.acks;
   // Most requests ack one batch, which is looked up and counted as a whole.
   for (size_t begin = 0, end = 0; begin < acks.size(); begin = end) {
@@ -226,8 +227,8 @@ void flow_counter::count_acks(const domain::transaction& command,
   }
 }
 
-void flow_counter::count_output(std::string_view queue, bool via_timer,
-                                uint64_t messages, flow_time time) {
+void traffic_counter::count_output(std::string_view queue, bool via_timer,
+                                   uint64_t messages, traffic_time time) {
   for (auto* input : inputs_) {
     auto found = input->edges.find(edge_lookup{{queue, via_timer}});
     if (found == input->edges.end()) {
@@ -241,9 +242,9 @@ void flow_counter::count_output(std::string_view queue, bool via_timer,
   }
 }
 
-void flow_counter::count(const domain::transaction& command,
-                         const domain::transaction_reply& reply,
-                         const queue_lookup& queue_of, flow_time time) {
+void traffic_counter::count(const domain::transaction& command,
+                            const domain::transaction_reply& reply,
+                            const queue_lookup& queue_of, traffic_time time) {
   if (!newly_committed(command, reply))
     return;
   inputs_.clear();
@@ -271,16 +272,16 @@ void flow_counter::count(const domain::transaction& command,
   }
 }
 
-void flow_counter::count_internal(const domain::uuid& tenant,
-                                  std::string_view queue, uint64_t messages,
-                                  flow_time time) {
+void traffic_counter::count_internal(const domain::uuid& tenant,
+                                     std::string_view queue, uint64_t messages,
+                                     traffic_time time) {
   if (auto* output = stream_for(tenant, queue, {}, time))
     output->pushed.add(messages, time.second);
 }
 
 // -- reading ------------------------------------------------------------------
 
-void flow_counter::expire(int64_t second) {
+void traffic_counter::expire(int64_t second) {
   if (second - expired_at_ < 60)
     return;
   expired_at_ = second;
@@ -298,9 +299,9 @@ void flow_counter::expire(int64_t second) {
   });
 }
 
-flow_report flow_counter::report(const domain::uuid& tenant,
-                                 int64_t second) const {
-  flow_report out;
+traffic_report traffic_counter::report(const domain::uuid& tenant,
+                                       int64_t second) const {
+  traffic_report out;
   out.truncated = skipped_at_ && second - *skipped_at_ < worker_idle_s;
   const std::string_view none;
   for (auto it = streams_.lower_bound(stream_lookup{{tenant, none, none}});

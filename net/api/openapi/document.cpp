@@ -1,9 +1,9 @@
-#include "net/openapi/document.hpp"
+#include "net/api/openapi/document.hpp"
 
 #include "config/ensure.hpp"
 #include "config/version.hpp"
+#include "net/api/openapi/shape.hpp"
 #include "net/api/routes.hpp"
-#include "net/openapi/shape.hpp"
 
 #include <rapidjson/prettywriter.h>
 #include <rapidjson/stringbuffer.h>

@@ -1,4 +1,4 @@
-#include "net/json/times.hpp"
+#include "net/api/times.hpp"
 
 #include <algorithm>
 #include <charconv>

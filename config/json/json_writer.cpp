@@ -1,7 +1,7 @@
-#include "actors/domain/json_writer.hpp"
+#include "config/json/json_writer.hpp"
 
-#include "actors/domain/json_plain.hpp"
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_plain.hpp"
+#include "config/json/json_text.hpp"
 
 #include <charconv>
 

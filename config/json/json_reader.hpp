@@ -7,8 +7,7 @@
 
 #pragma once
 
-#include "actors/domain/commands.hpp"
-#include "actors/domain/ids.hpp"
+#include "config/scalars.hpp"
 
 #include <optional>
 #include <string>
@@ -32,11 +31,11 @@ class json_value;
 
 class json_document {
 public:
+  using member_filter = bool (*)(std::string_view name);
   /// Records the children of the root, of elements of recorded arrays, and of
-  /// members that some route reads as a structure (`operations`, `items`, ...).
-  /// All other containers are opaque.
+  /// members that `is_structure` accepts. All other containers are opaque.
   static std::variant<json_document, json_error>
-  parse(std::shared_ptr<const std::string> body);
+  parse(std::shared_ptr<const std::string> body, member_filter is_structure);
 
   /// For text that the broker has accepted before: any nesting depth is valid
   /// and the encoding is not checked. Records `depth` levels below the root.
@@ -79,12 +78,14 @@ private:
   }
   struct stored_scope;
   static std::variant<json_document, json_error>
-  scan(std::shared_ptr<const std::string> text, const stored_scope* scope);
+  scan(std::shared_ptr<const std::string> text, const stored_scope* scope,
+       member_filter is_structure = nullptr);
   void add_unread(const json_value& container, const std::string& path,
                   size_t limit, std::vector<std::string>& out) const;
 
   std::shared_ptr<const std::string> body_;
   std::vector<node> nodes_;
+  member_filter is_structure_ = nullptr; // null for stored text
   size_t path_steps_ = 0;
   uint32_t members_ = 0; // recorded object members
   mutable uint32_t members_read_ = 0;

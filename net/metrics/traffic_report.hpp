@@ -14,25 +14,25 @@
 
 namespace queen::net {
 
-inline constexpr format_level flow_report_level = 7;
+inline constexpr format_level traffic_report_level = 7;
 
-struct flow_count {
+struct traffic_count {
   uint64_t total = 0;  // since the node started
   uint64_t recent = 0; // in the last rolling_count::window_s seconds
 
   double per_second() const;
-  void add(const flow_count& other);
-  bool operator==(const flow_count&) const = default;
+  void add(const traffic_count& other);
+  bool operator==(const traffic_count&) const = default;
 };
 
-struct queue_flow {
-  flow_count pushed = {};
-  flow_count external = {}; // pushed by requests without acks
-  bool operator==(const queue_flow&) const = default;
+struct queue_traffic {
+  traffic_count pushed = {};
+  traffic_count external = {}; // pushed by requests without acks
+  bool operator==(const queue_traffic&) const = default;
 };
 
 struct consumption {
-  flow_count popped = {}, acked = {}, failed = {};
+  traffic_count popped = {}, acked = {}, failed = {};
   void add(const consumption& other);
   bool operator==(const consumption&) const = default;
 };
@@ -50,10 +50,10 @@ struct edge_id {
   auto operator<=>(const edge_id&) const = default;
 };
 
-struct edge_flow {
-  flow_count messages = {};
+struct edge_traffic {
+  traffic_count messages = {};
   domain::time_us last_seen = 0;
-  bool operator==(const edge_flow&) const = default;
+  bool operator==(const edge_traffic&) const = default;
 };
 
 /// Exactly one member is set, unless neither is known.
@@ -62,7 +62,7 @@ struct worker_id {
   auto operator<=>(const worker_id&) const = default;
 };
 
-struct worker_flow {
+struct worker_traffic {
   consumption counts = {};
   std::string address = {}; // of its last pop
   std::string last_error = {};
@@ -70,27 +70,27 @@ struct worker_flow {
   /// The newest leases of a worker without a name, since their rows do not
   /// identify it.
   std::vector<domain::uuid> leases = {};
-  bool operator==(const worker_flow&) const = default;
+  bool operator==(const worker_traffic&) const = default;
 };
 
-struct stage_flow {
+struct stage_traffic {
   consumption counts = {};
-  std::map<worker_id, worker_flow> workers = {};
-  bool operator==(const stage_flow&) const = default;
+  std::map<worker_id, worker_traffic> workers = {};
+  bool operator==(const stage_traffic&) const = default;
 };
 
-struct flow_report {
-  std::map<std::string, queue_flow> queues;
-  std::map<stage_id, stage_flow> stages;
-  std::map<edge_id, edge_flow> edges;
+struct traffic_report {
+  std::map<std::string, queue_traffic> queues;
+  std::map<stage_id, stage_traffic> stages;
+  std::map<edge_id, edge_traffic> edges;
   bool truncated = false; // a node reached a limit and skipped some traffic
 
-  void merge(const flow_report& other);
-  bool operator==(const flow_report&) const = default;
+  void merge(const traffic_report& other);
+  bool operator==(const traffic_report&) const = default;
 };
 
-std::string encode(const flow_report& report);
+std::string encode(const traffic_report& report);
 /// Errors: damaged.
-result<flow_report> decode_flow_report(std::string_view bytes);
+result<traffic_report> decode_traffic_report(std::string_view bytes);
 
 } // namespace queen::net

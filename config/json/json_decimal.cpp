@@ -1,6 +1,6 @@
-#include "actors/domain/json_decimal.hpp"
+#include "config/json/json_decimal.hpp"
 
-#include "actors/domain/json_number.hpp"
+#include "config/json/json_number.hpp"
 
 #include <algorithm>
 #include <limits>

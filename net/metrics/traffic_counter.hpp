@@ -6,8 +6,8 @@
 #pragma once
 
 #include "actors/domain/replies.hpp"
-#include "net/metrics/flow_report.hpp"
 #include "net/metrics/rolling_count.hpp"
+#include "net/metrics/traffic_report.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
@@ -18,41 +18,41 @@
 
 namespace queen::net {
 
-struct flow_time {
+struct traffic_time {
   int64_t second = 0;      // by the steady clock
   domain::time_us now = 0; // by the broker's clock, for reports
 };
 
 /// Per node, over all tenants.
-struct flow_limits {
+struct traffic_limits {
   size_t streams = 20'000; // queues, and consumer groups on queues
   size_t edges = 10'000, workers = 10'000;
   /// An ack counts for a worker if its lease is among this many newest ones.
   size_t leases = 50'000;
 };
 
-class flow_counter {
+class traffic_counter {
 public:
   static constexpr int64_t worker_idle_s = 600, idle_s = 3600;
 
-  explicit flow_counter(flow_limits limits = {}) : limits_(limits) {}
+  explicit traffic_counter(traffic_limits limits = {}) : limits_(limits) {}
 
   /// Returns the name of a partition's queue, or an empty name.
   using queue_lookup = std::function<const std::string&(domain::partition_id)>;
 
   void count(const domain::transaction& command,
              const domain::transaction_reply& reply,
-             const queue_lookup& queue_of, flow_time time);
+             const queue_lookup& queue_of, traffic_time time);
   void count(const domain::pop& command, const domain::pop_reply& reply,
-             std::string_view client_address, flow_time time);
+             std::string_view client_address, traffic_time time);
   /// Counts messages that the broker pushed itself.
   void count_internal(const domain::uuid& tenant, std::string_view queue,
-                      uint64_t messages, flow_time time);
+                      uint64_t messages, traffic_time time);
 
   /// Forgets workers, edges and streams that have been idle for long. Does
   /// the work at most once a minute.
   void expire(int64_t second);
-  flow_report report(const domain::uuid& tenant, int64_t second) const;
+  traffic_report report(const domain::uuid& tenant, int64_t second) const;
 
 private:
   struct consumption_counts {
@@ -61,14 +61,14 @@ private:
   };
   struct edge {
     rolling_count messages;
-    flow_time last;
+    traffic_time last;
   };
   using worker_ref = std::shared_ptr<const worker_id>;
   struct worker {
     worker_ref id;
     consumption_counts counts;
     std::string address, last_error;
-    flow_time last;
+    traffic_time last;
     domain::time_us last_failed = 0;
     std::vector<domain::uuid> leases; // a ring; only without a name
     size_t next_lease = 0;
@@ -99,22 +99,22 @@ private:
 
   // These find or add an entry, and return null at the limit.
   stream* stream_for(const domain::uuid& tenant, std::string_view queue,
-                     std::string_view group, flow_time time);
+                     std::string_view group, traffic_time time);
   worker* worker_for(stream& stage, std::string_view name,
-                     std::string_view address, flow_time time);
+                     std::string_view address, traffic_time time);
   /// `released`: the acks end the lease of their partition.
   worker* lease_holder(stream& stage, const domain::ack_item& ack,
-                       bool released, flow_time time);
-  bool within(size_t used, size_t limit, flow_time time);
+                       bool released, traffic_time time);
+  bool within(size_t used, size_t limit, traffic_time time);
 
   void count_acks(const domain::transaction& command,
                   const domain::transaction_reply& reply,
-                  const queue_lookup& queue_of, flow_time time);
+                  const queue_lookup& queue_of, traffic_time time);
   void count_output(std::string_view queue, bool via_timer, uint64_t messages,
-                    flow_time time);
+                    traffic_time time);
   void remember_lease(const domain::pop_reply& reply, worker& holder);
 
-  flow_limits limits_;
+  traffic_limits limits_;
   /// By tenant, queue and group.
   std::map<std::tuple<domain::uuid, std::string, std::string>, stream,
            std::less<>>

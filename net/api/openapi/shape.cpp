@@ -1,4 +1,4 @@
-#include "net/openapi/shape.hpp"
+#include "net/api/openapi/shape.hpp"
 
 #include <algorithm>
 #include <cctype>

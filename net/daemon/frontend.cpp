@@ -1,4 +1,4 @@
-#include "net/gateway/frontend.hpp"
+#include "net/daemon/frontend.hpp"
 
 #include "actors/protocol/payload_encryption.hpp"
 #include "net/api/peer_queries.hpp"
@@ -46,8 +46,8 @@ frontend::frontend(asio::io_context& io, size_t threads, worker_pool& workers,
     threads_.push_back(std::move(thread));
   }
   primary_.server().share_with(std::move(servers));
-  services_.numbers.run_with(services_.read, services_.post);
-  services_.numbers.tick();
+  services_.metrics.run_with(services_.read, services_.post);
+  services_.metrics.tick();
   services_.node.set_query_handler(
     [&services = services_](auto query, auto respond) {
       services.post(
@@ -180,7 +180,7 @@ void frontend::verify_encryption_keys() {
 void frontend::poll_external_state() {
   if (auto used = services_.disk.used_percent(services_.settings.directory))
     disk_used_percent_ = *used;
-  services_.numbers.tick();
+  services_.metrics.tick();
   events_.poll();
   if (auth_)
     auth_->keys->tick(std::chrono::steady_clock::now());
@@ -202,7 +202,7 @@ void frontend::tick() {
   timer_.async_wait([this, due = timer_.expiry()](auto failure) {
     if (failure)
       return;
-    services_.numbers.record_loop_lag(
+    services_.metrics.record_loop_lag(
       std::chrono::duration_cast<std::chrono::milliseconds>(
         std::chrono::steady_clock::now() - due));
     tick();

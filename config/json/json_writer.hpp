@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "actors/domain/ids.hpp"
+#include "config/scalars.hpp"
 
 #include <cstring>
 #include <string>

@@ -1,4 +1,4 @@
-#include "net/metrics/flow_report.hpp"
+#include "net/metrics/traffic_report.hpp"
 
 #include "actors/domain/field_codec.hpp"
 #include "net/metrics/rolling_count.hpp"
@@ -27,13 +27,13 @@ static void describe_map(Field& field, std::map<Key, Value>& entries) {
 }
 
 template <class Field>
-static void describe(Field& field, flow_count& x) {
+static void describe(Field& field, traffic_count& x) {
   field(x.total);
   field(x.recent);
 }
 
 template <class Field>
-static void describe(Field& field, queue_flow& x) {
+static void describe(Field& field, queue_traffic& x) {
   field(x.pushed);
   field(x.external);
 }
@@ -59,7 +59,7 @@ static void describe(Field& field, edge_id& x) {
 }
 
 template <class Field>
-static void describe(Field& field, edge_flow& x) {
+static void describe(Field& field, edge_traffic& x) {
   field(x.messages);
   field(x.last_seen);
 }
@@ -71,7 +71,7 @@ static void describe(Field& field, worker_id& x) {
 }
 
 template <class Field>
-static void describe(Field& field, worker_flow& x) {
+static void describe(Field& field, worker_traffic& x) {
   field(x.counts);
   field(x.address);
   field(x.last_error);
@@ -81,13 +81,13 @@ static void describe(Field& field, worker_flow& x) {
 }
 
 template <class Field>
-static void describe(Field& field, stage_flow& x) {
+static void describe(Field& field, stage_traffic& x) {
   field(x.counts);
   describe_map(field, x.workers);
 }
 
 template <class Field>
-static void describe(Field& field, flow_report& x) {
+static void describe(Field& field, traffic_report& x) {
   field.version(1);
   describe_map(field, x.queues);
   describe_map(field, x.stages);
@@ -95,7 +95,7 @@ static void describe(Field& field, flow_report& x) {
   field(x.truncated);
 }
 
-static void merge_worker(worker_flow& into, const worker_flow& other) {
+static void merge_worker(worker_traffic& into, const worker_traffic& other) {
   into.counts.add(other.counts);
   if (other.last_seen > into.last_seen) {
     into.last_seen = other.last_seen;
@@ -109,11 +109,11 @@ static void merge_worker(worker_flow& into, const worker_flow& other) {
                      other.leases.end());
 }
 
-double flow_count::per_second() const {
+double traffic_count::per_second() const {
   return static_cast<double>(recent) / rolling_count::window_s;
 }
 
-void flow_count::add(const flow_count& other) {
+void traffic_count::add(const traffic_count& other) {
   total += other.total;
   recent += other.recent;
 }
@@ -124,7 +124,7 @@ void consumption::add(const consumption& other) {
   failed.add(other.failed);
 }
 
-void flow_report::merge(const flow_report& other) {
+void traffic_report::merge(const traffic_report& other) {
   for (auto& [name, queue] : other.queues) {
     auto& sum = queues[name];
     sum.pushed.add(queue.pushed);
@@ -133,8 +133,8 @@ void flow_report::merge(const flow_report& other) {
   for (auto& [id, stage] : other.stages) {
     auto& sum = stages[id];
     sum.counts.add(stage.counts);
-    for (auto& [worker, flow] : stage.workers)
-      merge_worker(sum.workers[worker], flow);
+    for (auto& [worker, traffic] : stage.workers)
+      merge_worker(sum.workers[worker], traffic);
   }
   for (auto& [id, edge] : other.edges) {
     auto& sum = edges[id];
@@ -144,18 +144,18 @@ void flow_report::merge(const flow_report& other) {
   truncated = truncated || other.truncated;
 }
 
-std::string encode(const flow_report& report) {
+std::string encode(const traffic_report& report) {
   domain::field_writer out{1024};
   out(report);
   return out.done();
 }
 
-result<flow_report> decode_flow_report(std::string_view bytes) {
+result<traffic_report> decode_traffic_report(std::string_view bytes) {
   domain::field_reader in{bytes};
-  flow_report out;
+  traffic_report out;
   in(out);
   if (!in.done())
-    return error{errc::damaged, "cannot decode another node's flow report"};
+    return error{errc::damaged, "cannot decode another node's traffic report"};
   return out;
 }
 

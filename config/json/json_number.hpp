@@ -2,7 +2,7 @@
 
 #pragma once
 
-#include "actors/domain/commands.hpp"
+#include "config/scalars.hpp"
 
 namespace queen::domain {
 

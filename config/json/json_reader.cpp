@@ -1,7 +1,7 @@
-#include "actors/domain/json_reader.hpp"
+#include "config/json/json_reader.hpp"
 
-#include "actors/domain/json_plain.hpp"
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_plain.hpp"
+#include "config/json/json_text.hpp"
 
 #include <boost/container/small_vector.hpp>
 
@@ -25,35 +25,8 @@ constexpr size_t nodes_max = 4'000'000;
 // repeat.
 constexpr uint32_t any_name = UINT32_MAX;
 
-// The structure names of all commands, separated by spaces.
-constexpr std::string_view structures =
-#define COMMAND(name, number, since, grows, structures) " " structures
-#include "actors/domain/operations.def"
-  " ";
-constexpr auto structures_max = std::count(structures.begin(), // an upper bound
-                                           structures.end(), ' ');
-
-constexpr auto structure_names = [] {
-  std::array<std::string_view, structures_max> out;
-  auto next = out.begin();
-  for (size_t from = 0; from < structures.size();) {
-    auto end = std::min(structures.find(' ', from), structures.size());
-    auto word = structures.substr(from, end - from);
-    if (!word.empty() && std::find(out.begin(), next, word) == next)
-      *next++ = word;
-    from = end + 1;
-  }
-  return out;
-}();
-
 // Windows editors write it, and RFC 8259 allows a parser to ignore it.
 constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-
-bool is_structure(std::string_view name) {
-  return !name.empty() &&
-         std::find(structure_names.begin(), structure_names.end(), name) !=
-           structure_names.end();
-}
 
 /// Member names are too short to repay a call of memcmp.
 bool same_bytes(const char* bytes, std::string_view name) {
@@ -259,9 +232,9 @@ private:
     if (!parent.open || !parent.object)
       return parent.open;
     if (!key_escaped_)
-      return is_structure(raw_key());
+      return document_->is_structure_(raw_key());
     auto name = unescape(raw_key());
-    return name && is_structure(*name);
+    return name && document_->is_structure_(*name);
   }
 
   /// Advances to the next value, closing containers on the way.
@@ -413,8 +386,9 @@ private:
 };
 
 std::variant<json_document, json_error>
-json_document::parse(std::shared_ptr<const std::string> body) {
-  return scan(std::move(body), nullptr);
+json_document::parse(std::shared_ptr<const std::string> body,
+                     member_filter is_structure) {
+  return scan(std::move(body), nullptr, is_structure);
 }
 
 std::variant<json_document, json_error>
@@ -433,8 +407,9 @@ json_document::parse_path(std::shared_ptr<const std::string> text,
 
 std::variant<json_document, json_error>
 json_document::scan(std::shared_ptr<const std::string> text,
-                    const stored_scope* scope) {
+                    const stored_scope* scope, member_filter is_structure) {
   json_document document;
+  document.is_structure_ = is_structure;
   document.body_ = std::move(text);
   if (document.body_->size() >= UINT32_MAX)
     return json_error{0, "body too large"};

@@ -1,6 +1,6 @@
+#include "net/api/openapi/document.hpp"
+#include "net/api/openapi/shape.hpp"
 #include "net/api/routes.hpp"
-#include "net/openapi/document.hpp"
-#include "net/openapi/shape.hpp"
 
 #include "tests/support/source_dir.hpp"
 

@@ -1,6 +1,6 @@
-#include "actors/domain/json_text.hpp"
+#include "config/json/json_text.hpp"
 
-#include "actors/domain/json_plain.hpp"
+#include "config/json/json_plain.hpp"
 
 #include <cstdint>
 

@@ -1,4 +1,4 @@
-#include "net/gateway/http_worker.hpp"
+#include "net/daemon/http_worker.hpp"
 
 #include "config/loopback.hpp"
 #include "net/daemon/wiring.hpp"
@@ -69,12 +69,12 @@ http_worker::http_worker(asio::io_context& io, worker_pool& workers,
     });
   server_->set_iteration_hook([this] { end_iteration(); });
   server_->set_response_observer(
-    [&metrics = services.numbers](auto route, auto status, auto duration) {
+    [&metrics = services.metrics](auto route, auto status, auto duration) {
       metrics.record_response(
         route, status,
         std::chrono::duration_cast<std::chrono::microseconds>(duration));
     });
-  services.numbers.add_server(server_->counters());
+  services.metrics.add_server(server_->counters());
 }
 
 http_worker::~http_worker() {
@@ -174,7 +174,7 @@ void http_worker::serve_health(const http_request& request,
     auto respond = [this, client, health = request.path() == "/health"] {
       auto& reporter = shared_.health();
       client.send(health ? reporter.health()
-                         : reporter.metrics(shared_.services().numbers));
+                         : reporter.metrics(shared_.services().metrics));
     };
     return primary_ ? respond() : shared_.services().post(respond);
   }
