@@ -2,6 +2,9 @@ cmake_minimum_required(VERSION 3.25)
 # Lines and function names are what a backtrace and a profile need; all of -g
 # takes a third more of the compiler's time.
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "")
+# README's commands: the request path is as fast as the package's, and the rest
+# compiles sooner.
+set(CMAKE_CXX_FLAGS_QUICK "-O2 -DNDEBUG" CACHE STRING "")
 project(queen VERSION 0.9.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)

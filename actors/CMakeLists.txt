@@ -1,6 +1,7 @@
 queen_library(queen_actors LIBS queen_raft CAF::core absl::time)
-# Only headers of packages, so that no change of ours invalidates it.
-target_precompile_headers(queen_actors PRIVATE
-  <algorithm> <chrono> <deque> <functional> <map> <memory> <optional> <set>
-  <string> <unordered_map> <variant> <vector>
-  <caf/send.hpp> <caf/typed_actor.hpp> <caf/typed_event_based_actor.hpp>)
+queen_unit(queen_actors node COLD node)
+queen_unit(queen_actors domain domain protocol runtime flow node/admission)
+queen_unit(queen_actors delivery consumer_group lease partition)
+queen_unit(queen_actors transactions transaction kv timer_wheel janitor dead_letter)
+queen_unit(queen_actors replication replication)
+queen_unit(queen_actors queries COLD query diagnostics)

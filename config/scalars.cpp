@@ -127,7 +127,6 @@ uuid make_uuid_v7(int64_t unix_ms, uint64_t random_high, uint64_t random_low) {
 }
 
 std::string to_iso(time_us at) {
-  constexpr int64_t second_us = 1'000'000;
   const int64_t micros = (at % second_us + second_us) % second_us;
   const auto civil =
     absl::CivilSecond{1970} + (at / second_us - (at % second_us < 0));

@@ -14,6 +14,7 @@
 namespace queen::domain {
 
 using time_us = int64_t; // microseconds since the Unix epoch, leader's clock
+inline constexpr time_us second_us = 1'000'000;
 
 /// Microseconds to `2026-07-30T11:02:44.512873Z`, and back (fractions of 0 to
 /// 9 digits, `Z` or a numeric zone; nullopt for anything else).

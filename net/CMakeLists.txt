@@ -4,13 +4,13 @@ queen_library(queen_net
   EXCLUDE daemon/allocator.cpp daemon/queend.cpp daemon/queen_docs.cpp
   LIBS queen_actors Boost::url OpenSSL::SSL spdlog::spdlog ZLIB::ZLIB
     ${PROMETHEUS_LIBRARY} ${ZSTD_LIBRARY})
-target_precompile_headers(queen_net PRIVATE
-  <algorithm> <chrono> <deque> <functional> <map> <memory> <optional> <set>
-  <string> <unordered_map> <variant> <vector>
-  <boost/asio.hpp> <caf/send.hpp> <caf/typed_actor.hpp> <fmt/format.h>)
-# Its coroutine holds a file-local type, which GCC accepts only in a main file.
-set_source_files_properties(peer/host_lookup.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+queen_unit(queen_net api api)
+queen_unit(queen_net api_admin COLD api/cluster api/dead_letters api/groups api/queues
+  api/openapi)
+queen_unit(queen_net api_reports COLD api/analytics api/diagnostics)
+queen_unit(queen_net gateway gateway metrics scheduler)
+queen_unit(queen_net daemon COLD daemon)
+queen_unit(queen_net peer peer auth)
 
 add_executable(queend daemon/queend.cpp daemon/allocator.cpp)
 target_link_libraries(queend PRIVATE queen_net)

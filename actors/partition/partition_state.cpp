@@ -12,7 +12,6 @@ using namespace domain;
 
 namespace {
 
-constexpr time_us second = 1000000;
 // A batch becomes one response in memory, so its size is bounded whatever the
 // pop allows.
 constexpr size_t batch_bytes_max = 32 << 20;
@@ -90,8 +89,9 @@ bool partition_state::load_dedup_window(uint32_t window_seconds, time_us now,
                                         uint32_t rows_max) {
   int64_t rows_left = rows_max;
   indexes_ = true;
-  index_.keep(int64_t{std::max(indexed_seconds_, window_seconds)} * second);
-  auto since = now - int64_t{window_seconds} * second;
+  index_.keep(int64_t{std::max(indexed_seconds_, window_seconds)} *
+              domain::second_us);
+  auto since = now - int64_t{window_seconds} * domain::second_us;
   auto known_from = index_.first(row().next);
   bool complete = true;
   if (known_from > row().rows_from)
@@ -148,8 +148,8 @@ partition_state::prepare_pushes(const transaction& request,
   push_decision out;
   bool deduplicates = options.dedup_window_seconds > 0;
   if (indexes_)
-    index_.forget_before(now - int64_t{indexed_seconds_} * second);
-  auto since = now - int64_t{options.dedup_window_seconds} * second;
+    index_.forget_before(now - int64_t{indexed_seconds_} * domain::second_us);
+  auto since = now - int64_t{options.dedup_window_seconds} * domain::second_us;
   out.pushes.reserve(items.size());
   append added{subject_.queue, subject_.partition, {}};
   added.messages.reserve(items.size());
@@ -316,7 +316,7 @@ offset_t partition_state::deliverable_end(const batch_request& request,
     return end;
   // Redeliveries are not held back; new messages wait until the oldest has been
   // buffered for the window.
-  auto window = int64_t{options.window_buffer} * second;
+  auto window = int64_t{options.window_buffer} * domain::second_us;
   auto undelivered_from = std::max(from, request.undelivered_from);
   if (window > 0 && undelivered_from < end) {
     auto oldest = holding(undelivered_from);
@@ -325,7 +325,7 @@ offset_t partition_state::deliverable_end(const batch_request& request,
       end = undelivered_from;
     }
   }
-  auto delay = int64_t{options.delayed_processing} * second;
+  auto delay = int64_t{options.delayed_processing} * domain::second_us;
   if (delay > 0) {
     auto young = [&](const append_block& block) {
       return block.created_at() + delay > request.now;

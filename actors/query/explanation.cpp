@@ -14,7 +14,6 @@ using persistence::store;
 namespace {
 
 constexpr size_t partitions_max = 1000; // per reply
-constexpr time_us second = 1'000'000;
 
 /// Also matches queues whose names only start with `name`.
 std::string queue_prefix(const uuid& tenant,
@@ -76,7 +75,7 @@ hold_of(const queue_record& queue,
   auto consider_age = [&](hold_reason reason, offset_t offset,
                           time_us seconds) {
     if (auto block = seconds > 0 ? blocks.holding(offset) : nullptr)
-      consider(reason, block->created_at() + seconds * second);
+      consider(reason, block->created_at() + seconds * domain::second_us);
   };
   consider_age(hold_reason::delayed, first, queue.options.delayed_processing);
   // The window starts with the oldest undelivered message, whether or not the

@@ -18,11 +18,10 @@ namespace {
 
 constexpr size_t fires_max = 256; // in flight
 constexpr size_t near_max = 65536;
-constexpr domain::time_us second = 1000000;
-constexpr domain::time_us for_ever = 100ll * 365 * 86400 * second;
-constexpr domain::time_us backoff_max = 60 * second;
+constexpr domain::time_us for_ever = 100ll * 365 * 86400 * domain::second_us;
+constexpr domain::time_us backoff_max = 60 * domain::second_us;
 constexpr uint32_t attempts_max = 5;
-constexpr domain::time_us full_queue_backoff_max = 10 * second;
+constexpr domain::time_us full_queue_backoff_max = 10 * domain::second_us;
 // Ids of the wheel's own entries; the tenant group's count up from 1.
 constexpr sequence_number own_calls = sequence_number{1} << 62;
 
@@ -225,7 +224,7 @@ void running_wheel::ended(const fire_ended& what) {
   fires_.erase(i);
   auto reply = std::get_if<domain::transaction_reply>(&what.answer);
   if (!reply) {
-    state_.again(fire.which, context_->now() + second);
+    state_.again(fire.which, context_->now() + domain::second_us);
   } else if (reply->reason == domain::abort_reason::internal) {
     // Another call was faster; what is stored now says when.
     if (auto record = state_.stored(fire.which))
@@ -278,7 +277,7 @@ running_wheel::record_refusal(const refused_fire& what) {
     auto shift = std::min<uint32_t>(record->attempts - 1, 6);
     record->deliver_at =
       now + std::min(what.queue_full ? full_queue_backoff_max : backoff_max,
-                     second << shift);
+                     domain::second_us << shift);
     entry->effects.push_back(
       domain::put_timer{which.tenant, std::move(*record)});
   }

@@ -1,10 +1,10 @@
 # Finds every package; config/scripts/install-packages installs them.
 find_program(CCACHE ccache)
 if(CCACHE)
-  # Precompiled headers are cached too, and a clone in another folder finds
-  # what this one compiled.
+  # A clone in another folder finds what this one compiled. Huge pages halve the
+  # compiler's system time.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_NOHASHDIR=1
+    GLIBC_TUNABLES=glibc.malloc.hugetlb=1 CCACHE_NOHASHDIR=1
     CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
 endif()
 find_program(MOLD mold)

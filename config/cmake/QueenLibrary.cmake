@@ -2,25 +2,28 @@
 set(QUEEN_SANITIZE "" CACHE STRING "address,undefined or thread")
 option(QUEEN_WERROR "Treat warnings as errors, as the presets and CI do" OFF)
 add_library(queen_options INTERFACE)
-# ccache understands a precompiled header only with the last of these.
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   # Warnings are checked with GCC, and by clang-tidy.
-  target_compile_options(queen_options INTERFACE -w -fpch-instantiate-templates)
+  target_compile_options(queen_options INTERFACE -w)
 else()
-target_compile_options(queen_options INTERFACE -Wall -Wextra
-  $<$<BOOL:${QUEEN_WERROR}>:-Werror>
-  -fpch-preprocess
-  # GCC 12 reports its own std::string's operator+ when it comes out of a
-  # precompiled header (GCC bug 105329).
-  -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow)
+  target_compile_options(queen_options INTERFACE -Wall -Wextra
+    $<$<BOOL:${QUEEN_WERROR}>:-Werror>
+    # GCC 12 reports its own std::string's operator+ (GCC bug 105329).
+    -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow
+    # In a unit, GCC takes sources for headers, which must not have local types.
+    -Wno-subobject-linkage
+    # Below -O2 and with sanitizers, an empty std::optional looks uninitialized.
+    $<$<OR:$<CONFIG:Quick>,$<BOOL:${QUEEN_SANITIZE}>>:-Wno-maybe-uninitialized>
+    # The compiler collects no garbage below 1 GiB.
+    --param=ggc-min-heapsize=1048576)
 endif()
+# With relative names in __FILE__, clones share the compiler cache.
+target_compile_options(queen_options INTERFACE -fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
 target_compile_definitions(queen_options INTERFACE
   BOOST_ASIO_NO_DEPRECATED RAPIDJSON_HAS_STDSTRING=1)
 target_include_directories(queen_options INTERFACE ${CMAKE_SOURCE_DIR})
 target_include_directories(queen_options SYSTEM INTERFACE ${RapidJSON_INCLUDE_DIRS})
 if(QUEEN_SANITIZE)
-  # Instrumented, an empty std::optional looks uninitialized to GCC 12.
-  target_compile_options(queen_options INTERFACE -Wno-maybe-uninitialized)
   target_compile_options(queen_options INTERFACE
     -fsanitize=${QUEEN_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(queen_options INTERFACE -fsanitize=${QUEEN_SANITIZE})
@@ -37,7 +40,7 @@ endif()
 
 # queen_unity_build(<target>): compiles the sources of each folder as one unit,
 # because parsing headers takes most of the time of a single file. File-local
-# names must therefore be unique within a folder. Each test file has its own
+# names must therefore be unique within a unit. Each test file has its own
 # namespace for that reason.
 option(QUEEN_UNITY_BUILD "Compile the sources of a folder together" ON)
 function(queen_unity_build target)
@@ -51,6 +54,28 @@ function(queen_unity_build target)
     string(MAKE_C_IDENTIFIER ${folder} group)
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
+endfunction()
+
+# queen_unit(<target> <name> [COLD] <path>...): compiles the given folders and files
+# as one unit, whatever an earlier call said about them. Each unit spends about eight
+# seconds on headers, and should stay under a minute so that an edit rebuilds quickly.
+# COLD marks code off the request path, which a Quick build optimizes less.
+function(queen_unit target name)
+  cmake_parse_arguments(UNIT COLD "" "" ${ARGN})
+  foreach(path ${UNIT_UNPARSED_ARGUMENTS})
+    cmake_path(ABSOLUTE_PATH path NORMALIZE)
+    if(NOT EXISTS ${path})
+      message(FATAL_ERROR "unit ${name} of ${target} names ${path}, which does not exist")
+    elseif(IS_DIRECTORY ${path})
+      file(GLOB_RECURSE path ${path}/*.cpp)
+    endif()
+    set_source_files_properties(${path} PROPERTIES UNITY_GROUP ${name})
+  endforeach()
+  if(UNIT_COLD)
+    set_source_files_properties(
+      ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${name}_cxx.cxx
+      PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Quick>:-O1>)
+  endif()
 endfunction()
 
 # queen_library(<name> [FOLDERS <folder>...] [EXCLUDE <source>...] LIBS <library>...):
@@ -75,15 +100,6 @@ function(queen_test_program name)
   add_executable(${name} ${T_SOURCES})
   queen_unity_build(${name})
   target_link_libraries(${name} PRIVATE catch_main ${T_LIBS} queen_options)
-  if(QUEEN_SANITIZE)
-    # GCC 12 takes what the sanitizers add to std::regex and std::optional for
-    # reads of nothing.
-    target_compile_options(${name} PRIVATE -Wno-maybe-uninitialized)
-  endif()
-  # Optimizing Catch2's macros would take longer than running the tests.
-  if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
-    target_compile_options(${name} PRIVATE -O0)
-  endif()
 endfunction()
 
 # queen_test_run(<name> COMMAND <program> <argument>... LABELS <label>...

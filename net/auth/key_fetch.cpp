@@ -2,11 +2,12 @@
 
 #include "config/version.hpp"
 
+#include <boost/asio/connect.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ssl.hpp>
-#include <boost/beast/core.hpp>
-#include <boost/beast/http.hpp>
-#include <boost/beast/ssl.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/beast/http/parser.hpp>
+#include <boost/beast/http/string_body.hpp>
 #include <boost/url/parse.hpp>
 #include <boost/url/url.hpp>
 #include <fmt/format.h>
@@ -70,6 +71,8 @@ std::optional<key_set_address> address_of(const boost::urls::url_view& url) {
   return out;
 }
 
+/// Feeds Beast's parser itself: Beast's asynchronous reads and writes, for two
+/// stream types, would take most of a minute to compile.
 class key_set_request : public std::enable_shared_from_this<key_set_request> {
 public:
   key_set_request(asio::io_context& io, key_set_address address,
@@ -77,7 +80,8 @@ public:
                   int redirects = 0)
     : io_(io), redirects_(redirects), address_(std::move(address)),
       done_(std::move(done)), resolver_(io),
-      tls_(asio::ssl::context::tls_client), stream_(io, tls_) {
+      tls_(asio::ssl::context::tls_client), stream_(io, tls_), timer_(io) {
+    parser_.eager(true);
     parser_.body_limit(response_bytes_max);
     parser_.header_limit(response_header_bytes_max);
   }
@@ -89,60 +93,76 @@ public:
     stream_.set_verify_mode(asio::ssl::verify_peer);
     stream_.set_verify_callback(
       asio::ssl::host_name_verification{bare_host(address_.host)});
-    tcp_stream().expires_at(deadline);
+    timer_.expires_at(deadline);
+    timer_.async_wait([self = shared_from_this()](auto cancelled) {
+      if (!cancelled)
+        self->finish(beast::error::timeout);
+    });
     SSL_set_tlsext_host_name(stream_.native_handle(), address_.host.c_str());
     resolver_.async_resolve(
       bare_host(address_.host), address_.port,
       [self = shared_from_this()](auto failure, const auto& endpoints) {
-        if (failure)
+        if (failure || self->finished_)
           return self->finish(failure);
-        self->tcp_stream().async_connect(
-          endpoints,
+        asio::async_connect(
+          self->stream_.next_layer(), endpoints,
           [self](auto failure, const auto&) { self->connected(failure); });
       });
   }
 
 private:
-  beast::tcp_stream& tcp_stream() { return beast::get_lowest_layer(stream_); }
-
   void connected(beast::error_code failure) {
-    if (failure)
-      return finish(failure);
-    if (!address_.tls)
-      return send_request(tcp_stream());
+    if (failure || !address_.tls)
+      return send_request(failure);
     stream_.async_handshake(asio::ssl::stream_base::client,
                             [self = shared_from_this()](auto failure) {
-                              if (failure)
-                                return self->finish(failure);
-                              self->send_request(self->stream_);
+                              self->send_request(failure);
                             });
   }
 
-  template <class Stream>
-  void send_request(Stream& stream) {
-    request_ = {http::verb::get, address_.path, 11};
-    request_.set(http::field::host, authority_of(address_));
-    request_.set(http::field::user_agent, "queen/" + std::string{version});
-    request_.set(http::field::accept,
-                 "application/jwk-set+json, application/json");
-    http::async_write(
-      stream, request_,
-      [self = shared_from_this(), &stream](auto failure, size_t) {
-        if (failure)
-          return self->finish(failure);
-        self->read_response(stream);
-      });
+  void send_request(beast::error_code failure) {
+    if (failure)
+      return finish(failure);
+    request_ =
+      fmt::format("GET {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: queen/{}\r\n"
+                  "Accept: application/jwk-set+json, application/json\r\n\r\n",
+                  address_.path, authority_of(address_), version);
+    auto on_sent = [self = shared_from_this()](auto failure, size_t) {
+      self->received(failure, 0);
+    };
+    if (address_.tls)
+      asio::async_write(stream_, asio::buffer(request_), on_sent);
+    else
+      asio::async_write(stream_.next_layer(), asio::buffer(request_), on_sent);
   }
 
-  template <class Stream>
-  void read_response(Stream& stream) {
-    http::async_read(stream, buffer_, parser_,
-                     [self = shared_from_this()](auto failure, size_t) {
-                       self->finish(failure);
-                     });
+  void received(beast::error_code failure, size_t bytes) {
+    unparsed_.append(chunk_.data(), bytes);
+    if (failure == asio::error::eof && parser_.got_some())
+      parser_.put_eof(failure);
+    while (!failure && !parser_.is_done() && !unparsed_.empty())
+      unparsed_.erase(0, parser_.put(asio::buffer(unparsed_), failure));
+    if (failure == http::error::need_more)
+      failure = {};
+    if (unparsed_.size() > response_bytes_max)
+      failure = http::error::buffer_overflow;
+    if (failure || parser_.is_done())
+      return finish(failure);
+    auto on_read = [self = shared_from_this()](auto failure, size_t bytes) {
+      self->received(failure, bytes);
+    };
+    if (address_.tls)
+      stream_.async_read_some(asio::buffer(chunk_), on_read);
+    else
+      stream_.next_layer().async_read_some(asio::buffer(chunk_), on_read);
   }
 
   void finish(beast::error_code failure) {
+    if (std::exchange(finished_, true))
+      return;
+    timer_.cancel();
+    beast::error_code ignored;
+    stream_.next_layer().close(ignored);
     if (failure)
       return done_(error{errc::io_failed, failure.message()});
     auto response = parser_.release();
@@ -173,10 +193,12 @@ private:
   std::function<void(result<std::string>)> done_;
   tcp::resolver resolver_;
   asio::ssl::context tls_;
-  beast::ssl_stream<beast::tcp_stream> stream_;
-  http::request<http::empty_body> request_;
+  asio::ssl::stream<tcp::socket> stream_;
+  asio::steady_timer timer_;
+  std::string request_, unparsed_;
+  std::array<char, 16 << 10> chunk_{};
   http::response_parser<http::string_body> parser_;
-  beast::flat_buffer buffer_;
+  bool finished_ = false;
 };
 
 } // namespace

@@ -1,4 +1,5 @@
 find_package(yaml-cpp REQUIRED)
+add_compile_options($<$<CONFIG:Quick>:-Og>)
 queen_library(queen_ctl EXCLUDE queenctl.cpp
   LIBS queen_client queen_config queen_persistence yaml-cpp absl::time absl::strings Boost::url)
 

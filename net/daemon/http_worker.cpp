@@ -128,8 +128,7 @@ void http_worker::handle(http_request&& request, responder client) {
     else
       serve(shared_request, match, std::get<0>(std::move(decision)), client);
   };
-  constexpr int64_t second_us = 1'000'000;
-  request_time now{shared_.services().env.wall_us() / second_us,
+  request_time now{shared_.services().env.wall_us() / domain::second_us,
                    std::chrono::steady_clock::now()};
   authorizer_->authorize(*shared_request, required_level, now, on_decision);
 }

@@ -34,13 +34,12 @@ shared_services::shared_services(boost::asio::io_context& primary_io,
     port->post(std::move(work));
   };
   services_.read = [this](auto work) { reads_.submit({std::move(work)}); };
-  constexpr int64_t second_us = 1'000'000;
-  services_.needs =
-    std::make_shared<response_cache>(2 * second_us, 600 * second_us);
+  services_.needs = std::make_shared<response_cache>(2 * domain::second_us,
+                                                     600 * domain::second_us);
   services_.topologies =
-    std::make_shared<response_cache>(second_us, 10 * second_us);
+    std::make_shared<response_cache>(domain::second_us, 10 * domain::second_us);
   services_.queue_lists =
-    std::make_shared<response_cache>(second_us, 10 * second_us);
+    std::make_shared<response_cache>(domain::second_us, 10 * domain::second_us);
 }
 
 void shared_services::stop() {

@@ -25,7 +25,7 @@ std::string checksum_of(std::string_view text) {
   return sum.take();
 }
 
-error damaged(std::string_view reason) {
+error corrupt_manifest(std::string_view reason) {
   return {errc::damaged,
           fmt::format("{}: {}", backup_manifest::file_name, reason)};
 }
@@ -162,14 +162,14 @@ result<backup_manifest> decode_manifest(std::string_view text) {
 result<backup_manifest> decode_incomplete_manifest(std::string_view text) {
   auto checksum_at = text.rfind(checksum_prefix);
   if (checksum_at == text.npos)
-    return damaged("the checksum at its end is missing");
+    return corrupt_manifest("the checksum at its end is missing");
   auto stored = text.substr(checksum_at + checksum_prefix.size());
   if (!stored.starts_with(checksum_of(text.substr(0, checksum_at)) + "\""))
-    return damaged("the file is corrupt: checksum mismatch");
+    return corrupt_manifest("the file is corrupt: checksum mismatch");
   rapidjson::Document root;
   root.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
   if (root.HasParseError())
-    return damaged("invalid JSON");
+    return corrupt_manifest("invalid JSON");
   reader fields{root};
   backup_manifest out;
   auto level = fields.number("level");

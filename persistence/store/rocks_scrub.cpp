@@ -15,8 +15,8 @@ namespace {
 constexpr size_t scrub_piece_bytes = 1 << 20;
 
 /// Empty if the pacer ended the scrub.
-result<std::optional<std::string>> checksum_of(file& source,
-                                               const scrubbable::pacer& pace) {
+result<std::optional<std::string>>
+table_checksum_of(file& source, const scrubbable::pacer& pace) {
   const auto generator =
     rocksdb::GetFileChecksumGenCrc32cFactory()->CreateFileChecksumGenerator({});
   std::string piece(scrub_piece_bytes, '\0');
@@ -81,7 +81,7 @@ result<void> scrub_files(rocksdb::DB& db, const scrubbable::pacer& pace) {
     const auto data = TRY(open_data_file(db, number));
     if (!data.source || expected.empty())
       continue;
-    const auto actual = TRY(checksum_of(*data.source, pace));
+    const auto actual = TRY(table_checksum_of(*data.source, pace));
     if (!actual)
       return {};
     if (*actual != expected)

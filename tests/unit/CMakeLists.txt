@@ -5,7 +5,10 @@ foreach(library config persistence raft actors net)
     LABELS unit)
 endforeach()
 target_link_libraries(unit_net PRIVATE test_support)
-target_precompile_headers(unit_actors PRIVATE <catch2/catch.hpp> <caf/all.hpp>)
-target_precompile_headers(unit_net PRIVATE <catch2/catch.hpp> <boost/asio.hpp>)
+queen_unit(unit_persistence persistence persistence)
+queen_unit(unit_actors participants actors)
+queen_unit(unit_actors replication actors/replication actors/node actors/runtime
+  actors/tenant_group actors/protocol)
+queen_unit(unit_net net net)
 queen_test(unit_bench SOURCES bench/report_test.cpp
   ${PROJECT_SOURCE_DIR}/bench/report.cpp LIBS fmt::fmt LABELS unit)

@@ -25,14 +25,14 @@ bool take_number(std::string_view& text, Number& out, bool expect_dot) {
   return dot;
 }
 
-bool is_digit(char c) {
+bool is_decimal_digit(char c) {
   return c >= '0' && c <= '9';
 }
 
 /// Consumes the leading digits and returns them without leading zeros.
 std::string_view take_digits(std::string_view& text) {
   size_t end = 0;
-  while (end < text.size() && is_digit(text[end]))
+  while (end < text.size() && is_decimal_digit(text[end]))
     ++end;
   auto out = text.substr(0, end);
   text.remove_prefix(end);
@@ -78,7 +78,7 @@ std::optional<list_position> parse_list_position(std::string_view text) {
 
 bool id_before(std::string_view a, std::string_view b) {
   while (!a.empty() && !b.empty()) {
-    if (is_digit(a.front()) && is_digit(b.front())) {
+    if (is_decimal_digit(a.front()) && is_decimal_digit(b.front())) {
       auto x = take_digits(a), y = take_digits(b);
       if (x != y)
         return x.size() != y.size() ? x.size() < y.size() : x < y;

@@ -24,7 +24,6 @@ using queries::position;
 
 constexpr int64_t lagging_after_s = 300;
 constexpr size_t lagging_max = 1000;
-constexpr int64_t second_us = 1'000'000;
 
 /// The totals of a consumer group on one queue.
 struct group_totals {
@@ -45,7 +44,7 @@ bool has_acked(const position& progress) {
                                  progress.cursor.cursor > progress.start);
 }
 
-void write_membership(json_writer& out) {
+void write_group_membership(json_writer& out) {
   out.null("liveMembers").null("lastSeenAt").null("inactiveSeconds");
 }
 
@@ -85,9 +84,9 @@ void write_group(json_writer& out, const persistence::store& store,
       summary.lag += progress.pending();
       summary.lagging_partitions += progress.pending() > 0;
       summary.acked = summary.acked || has_acked(progress);
-      summary.lag_s =
-        std::max(summary.lag_s,
-                 queries::lag_us(store, now, queue.id, progress) / second_us);
+      summary.lag_s = std::max(summary.lag_s,
+                               queries::lag_us(store, now, queue.id, progress) /
+                                 domain::second_us);
     });
   out.begin_object()
     .text("name", name)
@@ -105,7 +104,7 @@ void write_group(json_writer& out, const persistence::store& store,
     .number("members", summary.cursors)
     .boolean("conflation", subscription && subscription->conflation);
   write_subscription(out, subscription);
-  write_membership(out);
+  write_group_membership(out);
   write_filter(out, subscription);
   write_approximate(out, summary.approximate);
   out.text("storage", "segments").end_object();
@@ -179,7 +178,7 @@ void write_position(json_writer& out, const persistence::store& store,
   out.begin_object()
     .text("partition", progress.name)
     .number("offsetLag", progress.pending())
-    .number("timeLagSeconds", static_cast<uint64_t>(lag / second_us))
+    .number("timeLagSeconds", static_cast<uint64_t>(lag / domain::second_us))
     .boolean("leaseActive", progress.leased)
     .key("workerId");
   if (progress.leased)
@@ -274,7 +273,7 @@ void write_positions(json_writer& out, const persistence::store& store,
         .begin_object()
         .text("kind", "queen")
         .boolean("conflation", subscription && subscription->conflation);
-      write_membership(out);
+      write_group_membership(out);
       write_filter(out, subscription);
       out.key("partitions").begin_array();
     }
@@ -335,10 +334,10 @@ void write_lagging(json_writer& out, const persistence::store& store,
                 progress.leased ? progress.cursor.lease_id : domain::uuid{})
     .number("offset_lag", progress.pending())
     .number("time_lag_seconds",
-            static_cast<uint64_t>(lagging.lag_us / second_us))
+            static_cast<uint64_t>(lagging.lag_us / domain::second_us))
     .raw("lag_hours",
-         fmt::format("{:.2f}",
-                     static_cast<double>(lagging.lag_us) / (3600. * second_us)))
+         fmt::format("{:.2f}", static_cast<double>(lagging.lag_us) /
+                                 (3600. * domain::second_us)))
     .time("oldest_unconsumed_at", now - lagging.lag_us)
     .null("last_consumed_at");
   write_holder(out, store, now, *lagging.reader, progress);
@@ -366,7 +365,7 @@ parsed<node_task> list_lagging(const request_context& request) {
                      const response_callback& respond) {
     services.read([=, &services, store = services.store_of(tenant)] {
       auto listed =
-        most_lagging(*store, now, tenant, scope, min_lag_s * second_us);
+        most_lagging(*store, now, tenant, scope, min_lag_s * domain::second_us);
       auto readers = distinct_readers(listed);
       auto render = [store, now, partitions = std::move(listed)] {
         json_writer out{4096};

@@ -58,7 +58,7 @@ render_failed_precondition(const domain::transaction_reply& reply) {
   return {200, out.take(), {}};
 }
 
-size_t expected_bytes(const domain::transaction_reply& reply) {
+size_t expected_kv_bytes(const domain::transaction_reply& reply) {
   size_t bytes = 64;
   for (const auto& result : reply.kv) {
     bytes += 160 + result.key.size() + result.value.size();
@@ -96,7 +96,7 @@ http_response render_kv(const domain::transaction_reply& reply) {
     return render_failed_precondition(reply);
   if (reply.reason != domain::abort_reason::none)
     return render_operation_abort(reply);
-  json_writer out{expected_bytes(reply)};
+  json_writer out{expected_kv_bytes(reply)};
   out.begin_object().key("results").begin_array();
   for (size_t i = 0; i < reply.kv.size(); ++i) {
     out.begin_object().number("index", i);
@@ -150,7 +150,7 @@ parsed<domain::transaction> parse_kv_delete(const request_context& request,
 http_response render_kv_single(const domain::transaction_reply& reply) {
   if (reply.reason != domain::abort_reason::none || reply.kv.empty())
     return render_operation_abort(reply);
-  json_writer out{expected_bytes(reply)};
+  json_writer out{expected_kv_bytes(reply)};
   const auto& result = reply.kv.front();
   out.begin_object();
   write_kv_result(out, result);

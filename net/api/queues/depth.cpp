@@ -23,7 +23,6 @@ namespace queries = actors::queries;
 using domain::queue_record;
 
 constexpr size_t listed_max = 1000;
-constexpr int64_t second_us = 1'000'000;
 
 http_response queue_not_found(const std::string& name) {
   return error_response(errc::not_found, "no queue is named " + name);
@@ -120,8 +119,9 @@ int64_t lag_s(const persistence::store& store, domain::time_us now,
   auto block =
     actors::stored_blocks{store, backlog.queue, backlog.depth.partition}
       .holding(backlog.depth.oldest);
-  return block ? std::max<int64_t>(0, now - block->created_at()) / second_us
-               : 0;
+  return block
+           ? std::max<int64_t>(0, now - block->created_at()) / domain::second_us
+           : 0;
 }
 
 std::string write_partition_backlog(const persistence::store& store,
@@ -297,7 +297,7 @@ http_response write_overview(const persistence::store& store,
 }
 
 parsed<node_task> show_overview(const request_context& request) {
-  time_window window{request.now - 60 * second_us, request.now, 1};
+  time_window window{request.now - 60 * domain::second_us, request.now, 1};
   history_request history_query;
   history_query.tenant = request.tenant;
   return node_task{

@@ -1,6 +1,7 @@
 # The client library, which queenctl uses too. It links no library of the broker,
 # so that it can be installed by itself.
 queen_library(queen_client)
+target_compile_options(queen_client PRIVATE $<$<CONFIG:Quick>:-Og>)
 set(linked OpenSSL::SSL fmt::fmt Threads::Threads)
 target_link_libraries(queen_client PRIVATE Boost::headers ${linked})
 # Warning flags and header-only dependencies are not passed on to applications.
