@@ -5,6 +5,7 @@ add_library(client_parts STATIC mock_server.cpp queenctl_runner.cpp)
 target_link_libraries(client_parts PUBLIC catch_main queen_options Boost::headers)
 target_compile_definitions(client_parts PRIVATE
   QUEENCTL_BINARY="$<TARGET_FILE:queenctl>")
+queen_unity_build(client_parts)
 add_dependencies(client_parts queenctl)
 queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   arguments_test.cpp terminal_text_test.cpp help_test.cpp server_checks_test.cpp json_text_test.cpp

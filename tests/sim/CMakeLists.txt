@@ -1,4 +1,6 @@
 # The simulator: checkers know nothing of the product, the rest runs it.
+# Optimized, because the linker also gives the product these copies of templates.
+add_compile_options(-O1)
 file(GLOB checkers CONFIGURE_DEPENDS checkers/*.cpp)
 set(checker_tests ${checkers})
 list(FILTER checkers EXCLUDE REGEX "_test\\.cpp$")
@@ -9,38 +11,29 @@ queen_unity_build(sim_checkers)
 queen_test(sim_checkers_test SOURCES ${checker_tests} LIBS sim_checkers
   LABELS sim)
 
-# Workloads are many small files over the same headers: together they compile in
-# the time of two.
 file(GLOB workloads CONFIGURE_DEPENDS workloads/*.cpp)
 add_library(sim_workloads STATIC ${workloads})
-set_target_properties(sim_workloads PROPERTIES UNITY_BUILD ON
-  UNITY_BUILD_BATCH_SIZE 0)
+queen_unity_build(sim_workloads)
 target_link_libraries(sim_workloads PUBLIC sim_checkers queen_options CAF::core)
 
 file(GLOB world CONFIGURE_DEPENDS *.cpp)
 list(FILTER world EXCLUDE REGEX "(_test|queen_sim)\\.cpp$")
 add_library(sim_world STATIC ${world})
-set_target_properties(sim_world PROPERTIES UNITY_BUILD ON
-  UNITY_BUILD_BATCH_SIZE 5)
+queen_unity_build(sim_world)
 target_link_libraries(sim_world PUBLIC sim_workloads queen_actors test_storage)
 target_link_libraries(sim_workloads PUBLIC sim_world)
-
-# What a run costs is the product's code, not this.
-foreach(part sim_checkers sim_workloads sim_world)
-  target_compile_options(${part} PRIVATE -O1)
-endforeach()
 
 add_executable(queen_sim queen_sim.cpp)
 target_link_libraries(queen_sim PRIVATE sim_world)
 if(NOT QUEEN_SANITIZE)
-  target_link_libraries(queen_sim PRIVATE
+  target_link_libraries(sim_world PUBLIC
     "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
 endif()
-queen_test(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp
-  LIBS sim_world LABELS sim)
-queen_test(sim_disasters SOURCES disaster_test.cpp LIBS sim_world LABELS sim)
-queen_test(sim_proportion SOURCES proportion_test.cpp LIBS sim_world
-  LABELS sim)
+queen_test_program(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp disaster_test.cpp
+  proportion_test.cpp LIBS sim_world)
+queen_test_run(sim COMMAND sim "-#" "~[#disaster_test]~[#proportion_test]~[.]" LABELS sim)
+queen_test_run(sim_disasters COMMAND sim "-#" "[#disaster_test]~[.]" LABELS sim)
+queen_test_run(sim_proportion COMMAND sim "-#" "[#proportion_test]~[.]" LABELS sim)
 
 # A fault of mutations/ whose code has changed could not be tried any more.
 find_package(Git)

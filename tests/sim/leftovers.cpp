@@ -38,7 +38,7 @@ bool stays(std::string_view key) {
 }
 
 template <class Visit>
-void each_row(const persistence::store& store, const std::string& prefix,
+void each_key(const persistence::store& store, const std::string& prefix,
               Visit visit) {
   auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())
@@ -48,12 +48,12 @@ void each_row(const persistence::store& store, const std::string& prefix,
 std::vector<domain::command> deletions(world& cluster,
                                        const persistence::store& store) {
   std::vector<domain::command> out;
-  each_row(store, domain::key::all_queues(), [&](std::string_view key) {
+  each_key(store, domain::key::all_queues(), [&](std::string_view key) {
     domain::delete_queue request;
     if (domain::key::parse_queue(key, request.tenant, request.queue))
       out.push_back(std::move(request));
   });
-  each_row(store, "k", [&](std::string_view key) {
+  each_key(store, "k", [&](std::string_view key) {
     if (is_event(key))
       return;
     domain::transaction request;
@@ -85,7 +85,7 @@ complaints check_leftovers(world& cluster) {
   for (uint32_t group = 0; group < cluster.groups(); ++group)
     if (auto leader = cluster.leader_of(group)) {
       std::map<char, size_t> left;
-      each_row(leader->node()->store(group), "", [&](std::string_view key) {
+      each_key(leader->node()->store(group), "", [&](std::string_view key) {
         if (!stays(key))
           ++left[key.front()];
       });

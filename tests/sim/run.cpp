@@ -20,7 +20,7 @@ constexpr int64_t answer_us = 10 * second, finish_us = 300 * second;
 // What a client that went had taken is free again within this time.
 constexpr int64_t free_us = 2 * second;
 // So long after the last fault nothing of it is left.
-constexpr int64_t settled_us = 3 * second;
+constexpr int64_t quiet_end_us = 3 * second;
 constexpr uint32_t calls_in_calm = 50;
 // Nodes have what is committed, and apply it, within this time.
 constexpr int64_t whole_us = 30 * second;
@@ -143,7 +143,7 @@ void cluster::until_finished() {
 // Everybody works a little longer while nothing is wrong, and is looked at more
 // strictly.
 void cluster::in_calm() {
-  world_.run_until(std::max(world_.now_us(), healed_ + settled_us));
+  world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.begin_calm();
   for (auto& w : workloads_)
     w->start_again(calls_in_calm);

@@ -14,7 +14,7 @@ namespace queen::sim {
 namespace {
 
 // The daemon's shutdown timeouts.
-constexpr int64_t transfer_us = second / 2, settled_us = 3 * second,
+constexpr int64_t transfer_us = second / 2, settle_timeout_us = 3 * second,
                   poll_interval_us = 5000;
 
 // Without faults, nodes catch up and elect their leaders within this time.
@@ -256,7 +256,7 @@ void world::transfer_leadership(raft::node_id machine_id,
 }
 
 void world::settle(raft::node_id machine_id, std::function<void()> then) {
-  auto deadline = now_ + settled_us;
+  auto deadline = now_ + settle_timeout_us;
   poll_until(
     machine_id,
     [this, machine_id, deadline] {

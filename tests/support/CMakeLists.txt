@@ -2,10 +2,13 @@
 add_library(test_support STATIC binary_body.cpp http_client.cpp tokens.cpp)
 target_link_libraries(test_support PUBLIC queen_options Boost::headers OpenSSL::Crypto
   ${ZSTD_LIBRARY})
+queen_unity_build(test_support)
 
 # A store and a disk in memory, for unit tests and the simulator.
 add_library(test_storage STATIC memory_store.cpp simulated_disk.cpp)
 target_link_libraries(test_storage PUBLIC queen_persistence)
+target_compile_options(test_storage PRIVATE -O2) # a large part of a simulated run
+queen_unity_build(test_storage)
 
 # A real node, started and killed: for the wire and the process tests.
 add_library(test_broker STATIC broker.cpp cluster.cpp released.cpp script.cpp
