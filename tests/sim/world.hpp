@@ -175,7 +175,7 @@ private:
     raft::node_id entry_node = 0;
     size_t wait = 0; // in waits_
     bool sent = false, answered = false;
-    raft::node_id refused_by = 0; // the leader, if its disk has no room
+    uint64_t full_term = 0; // the current term, if its leader's disk is full
   };
 
   void post(raft::node_id from, raft::node_id to, const std::string& address,

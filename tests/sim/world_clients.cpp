@@ -142,7 +142,7 @@ void world::arrive(uint64_t id) {
   c.sent = true;
   if (auto leader = leader_of(group_of(*c.what));
       leader && leader->disk_high_for(gate_closes_us))
-    c.refused_by = leader->id();
+    c.full_term = leader->node()->status(group_of(*c.what)).term;
   clients->submit(group_of(*c.what), c.what, id);
 }
 
@@ -194,7 +194,9 @@ void world::check_batch(const domain::pop& asked,
 
 void world::check_answer(const call& of, const domain::reply& answer) {
   auto leader = leader_of(group_of(*of.what));
-  if (of.refused_by && leader && leader->id() == of.refused_by &&
+  // In a term between two of this node's, another leader may have accepted it.
+  if (leader &&
+      leader->node()->status(group_of(*of.what)).term == of.full_term &&
       leader->disk_high_for(gate_closes_us) && domain::grows(*of.what) &&
       heard{answer, {}}.end() == fate::done)
     complain("a " + name_of_call(*of.what) +

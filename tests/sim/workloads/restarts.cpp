@@ -27,7 +27,6 @@ public:
         return;
     rolling_ = true;
     operate();
-    push();
   }
 
   complaints check() override { return std::move(failures_); }
@@ -42,10 +41,14 @@ private:
 
   client operate() {
     client_scope scope{*this};
-    // A node that lost its disk may not have caught up yet.
+    // A node that lost its disk may not have caught up yet. If it restarted
+    // meanwhile, its group may need five election timeouts to serve again.
     for (auto deadline = in_.now_us() + healthy_within_us;
          !all_healthy() && in_.now_us() < deadline;)
       co_await in_.sleep(second / 10);
+    if (!all_healthy())
+      failures_.push_back("a node is not healthy a minute after the faults");
+    push();
     for (raft::node_id id = 1; id <= in_.nodes(); ++id) {
       if (!in_.at_node(id).up())
         continue;
