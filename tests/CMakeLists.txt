@@ -14,3 +14,19 @@ foreach(layer tidy unit wire sim process fuzz client console packaging monitorin
     conformance postgres)
   add_subdirectory(${layer})
 endforeach()
+
+# What config/scripts/check builds and runs. Its small runs exist only with `ctest -C check`.
+set(whole unit_config unit_persistence unit_raft unit_actors unit_net client_units wire)
+add_custom_target(check_programs DEPENDS ${whole} queen_sim)
+function(queen_check name)
+  add_test(NAME check_${name} CONFIGURATIONS check COMMAND ${ARGN})
+  set_tests_properties(check_${name} PROPERTIES LABELS check TIMEOUT 600
+    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
+endfunction()
+foreach(program ${whole})
+  queen_check(${program} ${program})
+endforeach()
+queen_check(model /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+  ${CMAKE_CURRENT_SOURCE_DIR}/model/model_test.py -k all_features)
+queen_check(sim queen_sim --seeds 1..60)
+queen_check(sim_disasters queen_sim --disasters --seeds 1..30)
