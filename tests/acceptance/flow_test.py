@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import pytest
-from harness import FULL_SIZE, GROUP, Deployment, ack, in_parallel, repeating, to_micros
-from processes import DEADLINE_S, Processes, eventually
+from queen_testing import DEADLINE_S, FULL_SIZE, Cluster, Processes, eventually
+from queen_testing.jobs import GROUP, JobClient, ack, to_micros
+from queen_testing.threads import in_parallel, repeating
 
 from queen_sdk import QueenError
 
@@ -25,7 +26,7 @@ class Delivery(NamedTuple):
 def cluster(tmp_path_factory):
     """Order is approximate after an election, so load on the machine must not cause one."""
     with Processes(tmp_path_factory.mktemp("cluster")) as processes:
-        yield Deployment(processes, 3, QUEEN_RAFT_ELECTION_MS="3000")
+        yield Cluster(processes, 3, QUEEN_RAFT_ELECTION_MS="3000")
 
 
 def key_of(partition):
@@ -89,12 +90,12 @@ def test_no_interval_exceeds_the_rate_across_leader_kills(deploy, connect):
     per_second, burst, lease_s = 50, 5, 3600
     # A new leader adds this skew to older leases, whose expiry would then not tell their grant.
     deployment = deploy(3, secure=True, QUEEN_RAFT_MAX_CLOCK_SKEW_MS="0")
-    api, queen = deployment.api(), connect(deployment)
+    api, queen = JobClient(deployment), connect(deployment)
     api.configure("calls", unordered=True, leaseTime=lease_s)
     api.set_flow("calls", rate={"messages": per_second})
     assert api.flow("calls")["flow"]["rate"]["burst"] == burst
     api.push("calls", range(20_000 if FULL_SIZE else 5000))
-    observers = [deployment.api(worker) for worker in range(20)]
+    observers = [JobClient(deployment, worker) for worker in range(20)]
     seen_by_workers, granted_at = [], []
 
     def work(worker):
@@ -126,7 +127,7 @@ def test_workers_never_hold_more_leases_than_allowed_through_expiries_and_kills(
     kills, per_leader = (5, 300) if FULL_SIZE else (1, 50)
     lease_s = 2
     deployment = deploy(3)
-    api, queen = deployment.api(), connect(deployment)
+    api, queen = JobClient(deployment), connect(deployment)
     limit_concurrency(api, lease_s)
     for key in range(8):
         api.push("calls", range(2000 if FULL_SIZE else 600), f"key{key}")
@@ -158,12 +159,12 @@ def test_workers_never_hold_more_leases_than_allowed_through_expiries_and_kills(
 
 def test_a_new_leader_counts_the_leases_that_are_still_held(deploy):
     deployment = deploy(3)
-    api = deployment.api()
+    api = JobClient(deployment)
     limit_concurrency(api, lease_s=3600)
     held = []
 
     def pop_with_all_workers():
-        for messages in in_parallel(64, lambda worker: deployment.api(worker).pop("calls", 1)):
+        for messages in in_parallel(64, lambda node: JobClient(deployment, node).pop("calls", 1)):
             held.extend(messages)
         return len(held)
 
@@ -185,7 +186,7 @@ def test_a_new_leader_counts_the_leases_that_are_still_held(deploy):
 
 
 def test_a_key_with_a_large_backlog_does_not_hide_another(cluster):
-    api = cluster.api()
+    api = JobClient(cluster)
     api.configure("crowded", unordered=True)
     api.set_flow("crowded", keySeparator="/")
     api.push("crowded", range(200_000 if FULL_SIZE else 5000), "large")
@@ -209,7 +210,7 @@ def test_a_key_with_a_large_backlog_does_not_hide_another(cluster):
 
 def test_keys_share_messages_in_proportion_to_their_weights(cluster):
     total = 10_000 if FULL_SIZE else 1000
-    api = cluster.api()
+    api = JobClient(cluster)
     api.configure("weighted")
     keys = {"heavy": {"weight": 3}, "light": {"weight": 1}}
     api.set_flow("weighted", keySeparator="/", keys=keys)
@@ -228,14 +229,14 @@ def test_keys_share_messages_in_proportion_to_their_weights(cluster):
             own.commit([ack(each) for each in messages])
 
     # One worker finishes, because the pops in flight at the end are a large share of a small run.
-    in_parallel(6, lambda worker: work_until(cluster.api(worker), total - 100))
+    in_parallel(6, lambda worker: work_until(JobClient(cluster, worker), total - 100))
     work_until(api, total)
     assert delivered.count("heavy") / delivered.count("light") == pytest.approx(3, rel=0.05)
 
 
 def test_no_lower_key_is_served_while_an_urgent_key_has_messages(cluster):
     rounds, urgent, workers = (10, 300, 8) if FULL_SIZE else (3, 60, 8)
-    api = cluster.api()
+    api = JobClient(cluster)
     api.configure("ranked", unordered=True)
     # The largest weight must not help a key of lower priority.
     keys = {"urgent": {"priority": 9}, "high": {"priority": 8, "weight": 1000}}
@@ -244,7 +245,7 @@ def test_no_lower_key_is_served_while_an_urgent_key_has_messages(cluster):
         api.push("ranked", range(rounds * workers), key)
 
     def work_until_a_lower_key(worker):
-        own, deliveries = cluster.api(worker), []
+        own, deliveries = JobClient(cluster, worker), []
         while not deliveries or deliveries[-1].key == "urgent":
             requested_at = time.monotonic()
             [message] = eventually(lambda: own.pop("ranked", 1))
@@ -265,7 +266,7 @@ def test_no_lower_key_is_served_while_an_urgent_key_has_messages(cluster):
 @pytest.mark.parametrize("scope", ["group", "key"])
 def test_a_waiting_pop_is_answered_when_its_token_accrues(deploy, connect, scope):
     deployment = deploy(QUEEN_CLOCK="manual")
-    api, node, queen = deployment.api(), deployment.nodes[0], connect(deployment)
+    api, node, queen = JobClient(deployment), deployment.nodes[0], connect(deployment)
     api.configure("calls", unordered=True, leaseTime=3600)
     limit = {"rate": {"messages": 2, "perMs": 60_000}}
     api.set_flow("calls", keySeparator="/", **(limit if scope == "group" else {"perKey": limit}))

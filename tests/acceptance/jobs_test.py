@@ -6,8 +6,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import FULL_SIZE, GROUP, MIB, ack, increment, repeating, to_micros
-from processes import DEADLINE_S, eventually
+from queen_testing import DEADLINE_S, FULL_SIZE, MIB, eventually
+from queen_testing.jobs import GROUP, JobClient, ack, increment, to_micros
+from queen_testing.threads import repeating
 
 from queen_sdk import HttpError, Item, Retry429
 
@@ -18,7 +19,7 @@ TURNOVER_JOBS = int(os.environ.get("QUEEN_TURNOVER_JOBS", 5_000_000))
 def test_fifty_jobs_run_at_once_and_a_failing_job_delays_no_other(deploy, connect):
     jobs, workers = 1000 if FULL_SIZE else 200, 50
     deployment = deploy(secure=True, QUEEN_CLOCK="manual")
-    api, queen = deployment.api(), connect(deployment)
+    api, queen = JobClient(deployment), connect(deployment)
     api.configure("jobs", unordered=True, retryLimit=3)
     queen.queue("jobs").push(["fails", *range(jobs)])
     all_busy = threading.Barrier(workers, timeout=DEADLINE_S)
@@ -54,7 +55,7 @@ def test_fifty_jobs_run_at_once_and_a_failing_job_delays_no_other(deploy, connec
 def test_retry_delays_double_up_to_their_ceiling_across_kills(deploy, connect):
     """The manual clock needs a single node, which is therefore the leader that is killed."""
     deployment = deploy(QUEEN_CLOCK="manual")
-    api, queen = deployment.api(), connect(deployment)
+    api, queen = JobClient(deployment), connect(deployment)
     api.configure("jobs", retryDelay=1000, retryBackoff=2, retryDelayMax=5000, retryLimit=5)
     api.advance(HOUR_MS)  # so that the machine's time at a restart is not ahead of the clock
     queen.queue("jobs").push("job")
@@ -75,7 +76,7 @@ def test_retry_delays_double_up_to_their_ceiling_across_kills(deploy, connect):
 
 def test_a_new_leader_keeps_every_jittered_delay(deploy):
     deployment = deploy(3)
-    api = deployment.api()
+    api = JobClient(deployment)
     api.configure("jobs", unordered=True, retryDelay=10 * HOUR_MS, retryJitter=0.25)
     api.push("jobs", range(20))
 
@@ -102,10 +103,10 @@ def test_a_new_leader_keeps_every_jittered_delay(deploy):
 def test_jobs_that_are_pushed_twice_count_once_across_leader_kills(deploy):
     jobs, kills = (100_000, 10) if FULL_SIZE else (3000, 3)
     deployment = deploy(3, secure=True)
-    api = deployment.api()
+    api = JobClient(deployment)
     # A lease that a kill orphans must expire soon, and must not make a dead letter.
     api.configure("jobs", unordered=True, leaseTime=3, deliveryLimit=0)
-    workers, progress = [deployment.api(node) for node in range(3)], threading.Event()
+    workers, progress = [JobClient(deployment, node) for node in range(3)], threading.Event()
 
     def work(number):
         if messages := workers[number].pop("jobs", wait="true", timeout=500):
@@ -115,7 +116,7 @@ def test_jobs_that_are_pushed_twice_count_once_across_leader_kills(deploy):
             progress.set()
 
     def produce(node, numbers):
-        producer = deployment.api(node)
+        producer = JobClient(deployment, node)
         for first in range(0, len(numbers), 100):
             producer.push("jobs", numbers[first : first + 100])
 
@@ -145,7 +146,7 @@ def test_partitions_stay_level_once_the_dedup_window_is_full_and_then_return_to_
     rounds = jobs // per_round
     round_ms, rounds_in_window = 310_000, 3
     deployment = deploy(QUEEN_CLOCK="manual")
-    api, node = deployment.api(), deployment.nodes[0]
+    api, node = JobClient(deployment), deployment.nodes[0]
     api.configure("jobs", unordered=True, completedRetentionSeconds=60, dedupWindowSeconds=900)
 
     def settled_summary(limit):
@@ -161,10 +162,10 @@ def test_partitions_stay_level_once_the_dedup_window_is_full_and_then_return_to_
         api.advance(round_ms)
         expected = min(number + 1, rounds_in_window - 1) * per_round
         assert settled_summary(expected)["partitions"] == expected
-        usage.append((node.resident_mib(), node.disk_mib()))
+        usage.append((node.process.resident_mib(), node.disk_mib()))
         print(
             f"{(number + 1) * per_round} jobs: {expected} partitions, {usage[-1][0]:.0f} MiB "
-            f"resident, {usage[-1][1]:.0f} MiB on disk, {node.cpu_seconds():.0f} s of CPU"
+            f"resident, {usage[-1][1]:.0f} MiB on disk, {node.process.cpu_seconds():.0f} s of CPU"
         )
 
     api.advance(rounds_in_window * round_ms)
@@ -178,7 +179,7 @@ def test_partitions_stay_level_once_the_dedup_window_is_full_and_then_return_to_
 
 def test_a_full_queue_refuses_its_producer_until_retention_makes_room(deploy, connect):
     deployment = deploy(QUEEN_CLOCK="manual")
-    api, queen = deployment.api(), connect(deployment, retry_429=Retry429(max_attempts=1))
+    api, queen = JobClient(deployment), connect(deployment, retry_429=Retry429(max_attempts=1))
     limits = {"maxStoredBytes": MIB, "completedRetentionSeconds": 60, "dedupWindowSeconds": 900}
     api.configure("jobs", unordered=True, **limits)
     payload, accepted, refusals = "x" * 16_384, [], []

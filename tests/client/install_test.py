@@ -6,7 +6,7 @@ import re
 import subprocess
 
 import pytest
-from processes import Broker, eventually
+from queen_testing import Broker, eventually
 
 HERE = pathlib.Path(__file__).parent
 PAGES = {
@@ -49,7 +49,7 @@ def test_an_empty_project_builds_and_runs_the_examples(processes, prefix, tmp_pa
     build = tmp_path / "build"
     cmake("-S", tmp_path, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
     cmake("--build", build)
-    broker = Broker(processes).wait_until_healthy()
+    broker = Broker(processes)
     broker.push("readings", [300, 300, -1], "meter-7")
     metering = processes.start(build / "metering", broker.url)
     eventually(lambda: broker.dead_letters("readings"))

@@ -7,15 +7,15 @@ import signal
 import threading
 
 import pytest
-from endpoints import Endpoint, forward
-from processes import DEADLINE_S, Broker, eventually
+from queen_testing import DEADLINE_S, Broker, eventually
+from queen_testing.endpoints import Endpoint, forward
 
 GROUP = "g/1"
 
 
 @pytest.fixture
 def manual(processes):
-    return Broker(processes, QUEEN_CLOCK="manual").wait_until_healthy()
+    return Broker(processes, QUEEN_CLOCK="manual")
 
 
 @pytest.fixture

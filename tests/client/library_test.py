@@ -3,8 +3,8 @@
 import os
 
 import pytest
-from endpoints import Endpoint, forward
-from processes import JWT_SECRET, Broker, eventually, token
+from queen_testing import JWT_SECRET, Broker, eventually, token
+from queen_testing.endpoints import Endpoint, forward
 
 
 @pytest.fixture
@@ -47,7 +47,7 @@ def test_pushes_that_share_a_request_each_get_their_own_result(library, broker, 
 
 
 def test_a_token_file_is_read_again_after_a_401(processes, library, queue, tmp_path):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET).wait_until_healthy()
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
     (tmp_path / "token").write_text("expired\n")
     (tmp_path / "token.new").write_text(token("admin") + "\n")
     program = library("token", tmp_path / "token", server=node.url)
@@ -81,7 +81,7 @@ def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
 
 
 def test_a_worker_drains_a_broker_that_is_held_below_the_level_of_steps(processes, library, queue):
-    node = Broker(processes, QUEEN_FORMAT_HOLD="6").wait_until_healthy()
+    node = Broker(processes, QUEEN_FORMAT_HOLD="6")
     program = library("forward", server=node.url)
     for number in range(3):
         node.push(queue, [number])

@@ -9,8 +9,8 @@ import subprocess
 import termios
 
 import pytest
-from endpoints import Endpoint
-from processes import JWT_SECRET, Broker, eventually, token
+from queen_testing import JWT_SECRET, Broker, eventually, token
+from queen_testing.endpoints import Endpoint
 
 
 @pytest.fixture
@@ -53,7 +53,7 @@ def test_destructive_commands_name_the_server(ctl, broker, queue):
 
 
 def test_tail_needs_only_a_read_only_token_and_creates_no_group(processes):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET).wait_until_healthy()
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
     node.push("orders", [1, 2], "a")
     node.push("orders", [3], "b")
     result = processes.queenctl(node, "tail", "orders", "--token", token("read-only"))
@@ -102,7 +102,7 @@ def test_applying_a_file_again_moves_no_group(ctl, broker, queue, start, earlier
 
 @pytest.mark.parametrize("default_delay", ["0", "1000"])
 def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes, default_delay):
-    node = Broker(processes, DEFAULT_RETRY_DELAY_MS=default_delay).wait_until_healthy()
+    node = Broker(processes, DEFAULT_RETRY_DELAY_MS=default_delay)
     node.configure("a.b.c")
     options = node.api("resources/queues/a.b.c")["options"]
     del options["encryptionEnabled"]
@@ -320,7 +320,7 @@ def test_a_likely_mistake_gets_a_hint(ctl, command, stdin, code, hint):
 
 
 def test_server_check_names_each_of_several_servers(processes, broker):
-    other = Broker(processes).wait_until_healthy()
+    other = Broker(processes)
     command = ["server", "check", "-o", "table", "--server", f"{broker.url},{other.url}"]
     lines = processes.queenctl(broker, *command).stdout.splitlines()
     assert [line for line in lines if line.startswith("http")] == [

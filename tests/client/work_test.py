@@ -9,17 +9,16 @@ import os
 import shutil
 import signal
 import ssl
-import subprocess
 import threading
 import time
 
 import pytest
-from endpoints import Endpoint, forward
-from processes import DEADLINE_S, JWT_SECRET, Broker, Cluster, eventually, free_port, token
+from queen_testing import DEADLINE_S, FULL_SIZE, JWT_SECRET, Broker, Cluster, eventually
+from queen_testing import free_port, token, write_certificate
+from queen_testing.endpoints import Endpoint, forward
 
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 OK = (200, b"", {})
-FULL_SIZE = bool(os.environ.get("QUEEN_FULL_SIZE"))
 
 
 @pytest.fixture
@@ -181,7 +180,7 @@ def remaining_s(node, queue):
 def test_a_message_waits_before_its_next_attempt(
     processes, work, queue, status, headers, outcome, shortest_s, longest_s
 ):
-    node = Broker(processes, QUEEN_CLOCK="manual").wait_until_healthy()
+    node = Broker(processes, QUEEN_CLOCK="manual")
     node.push(queue, [1])
     with Endpoint(lambda request: (status, b"", headers)) as endpoint:
         assert outcomes(work(endpoint.url, server=node.url), 1) == [outcome]
@@ -454,10 +453,7 @@ def test_a_tls_refusal_spends_no_retry_and_insecure_does_not_apply(
     processes, broker, queue, tmp_path, refuser
 ):
     """In TLS 1.3, the endpoint's refusal arrives after the command's handshake has ended."""
-    files, trust = [tmp_path / "certificate", tmp_path / "key"], {}
-    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=127.0.0.1".split()
-    request += ["-addext", "subjectAltName=IP:127.0.0.1"]
-    subprocess.run([*request, "-out", files[0], "-keyout", files[1]], check=True)
+    files, trust = write_certificate(tmp_path), {}
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*files)
     if refuser == "endpoint":
@@ -474,7 +470,7 @@ def test_a_tls_refusal_spends_no_retry_and_insecure_does_not_apply(
 
 
 def test_exit_codes_tell_mistakes_from_refusals_and_outages(processes, work):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET).wait_until_healthy()
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
     url = f"http://127.0.0.1:{free_port()}"
     assert work(url, server=node.url).exit_code() == 3
     assert work(url, "--token", token("read-only"), server=node.url).exit_code() == 3

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from broker import Broker
+from broker import running
 from corrections import SCHEMA_CORRECTIONS, uncorrected
 from openapi_changes import breaking_changes
 from record_data import ask, questions
@@ -28,7 +28,7 @@ def queend():
 def test_the_wire_scripts_of_the_release_still_hold(queend, script, tmp_path):
     settings, exchanges = read_script(ROOT / script)
     found, values = [], {}
-    with Broker(queend, tmp_path, settings) as broker:
+    with running(queend, tmp_path, settings) as broker:
         for exchange in exchanges:
             captured = values.setdefault(exchange.case, {})
             response = send(broker, exchange, captured)

@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from broker import Broker
+from broker import running
 from releases import ROOT, scripts_of
 from wire_script import check, read_script, send
 
@@ -34,9 +34,9 @@ def fill(program, release, directory, ending):
     settings, exchanges = read_script(own)
     # The last request of each script checks the format level of its own release.
     exchanges += [exchange for script in earlier for exchange in read_script(script)[1][:-1]]
-    with Broker(program, directory, settings) as broker:
+    with running(program, directory, settings) as broker:
         for _ in range(4):
-            broker.call("POST", "/api/v1/admin/clock", json.dumps({"advanceMs": TEN_YEARS_MS}))
+            broker.advance(TEN_YEARS_MS)
         for exchange in read_script(LEVEL_1_SCRIPT)[1] + exchanges:
             if found := list(check(exchange, send(broker, exchange, values), values)):
                 sys.exit(f"{exchange.case}, line {exchange.line}: {found}")
@@ -52,9 +52,9 @@ def ask(program, release, directory, ending, values):
     subprocess.run(["tar", "--zstd", "-xf", archive, "-C", directory], check=True)
     settings, values, responses = read_script(folder / "fill.txt")[0], dict(values), []
     # The second start reads what the first one has made of the data.
-    with Broker(program, directory, settings):
+    with running(program, directory, settings):
         pass
-    with Broker(program, directory, settings) as broker:
+    with running(program, directory, settings) as broker:
         for _, exchange in questions(release):
             response = send(broker, exchange, values)
             responses.append([exchange.line, response.status, json.loads(response.body or "null")])

@@ -5,6 +5,8 @@ import json
 import re
 from dataclasses import dataclass, field
 
+from broker import call
+
 SHAPES = {
     "text": r"(?s).+",
     "digits": r"\d+",
@@ -103,7 +105,7 @@ def differences(expected, actual, values, at="body"):
 
 def send(broker, exchange, values):
     parts = exchange.path, exchange.body, exchange.headers
-    return broker.call(exchange.method, *(with_values(part, values) for part in parts))
+    return call(broker, exchange.method, *(with_values(part, values) for part in parts))
 
 
 def check(exchange, response, values):

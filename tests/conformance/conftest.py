@@ -1,7 +1,6 @@
 """Fixtures. Scenarios share one driver and two brokers, and keep apart by their queues' names."""
 
 import contextlib
-import itertools
 import os
 import sys
 from pathlib import Path
@@ -13,10 +12,9 @@ from harness.brokers import ManualBroker
 from harness.driver import Driver
 from harness.proxy import Proxy
 from harness.sdk import Client
-from processes import Processes
+from queen_testing import Processes
 
 HERE = Path(__file__).resolve().parent
-QUEUE_NUMBERS = itertools.count()
 
 
 def pytest_addoption(parser):
@@ -91,7 +89,7 @@ def plain_broker(session_processes):
 
 @pytest.fixture(scope="session")
 def secured_broker(session_processes):
-    return ManualBroker(session_processes, secured=True)
+    return ManualBroker(session_processes, secure=True, QUEEN_ENCRYPTION_KEY="ab" * 32)
 
 
 @pytest.fixture
@@ -99,12 +97,6 @@ def broker(request):
     """Requires TLS and tokens, unless the scenario needs a proxy, which reads plain HTTP."""
     uses_proxy = "new_proxy" in request.fixturenames
     return request.getfixturevalue("plain_broker" if uses_proxy else "secured_broker")
-
-
-@pytest.fixture
-def queue():
-    """A new name. Scenarios also use it as their KV namespace."""
-    return f"queue{next(QUEUE_NUMBERS)}"
 
 
 @pytest.fixture

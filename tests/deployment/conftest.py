@@ -1,30 +1,13 @@
-"""Nodes and nginx on loopback."""
+"""Containers and nginx on loopback."""
 
 import os
 import ssl
-import subprocess
-from pathlib import Path
 
 import pytest
 from containers import Host
-from deployment import QUEEND, code_blocks, eventually, free_port, http
-
-TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "queen-tools"
-
-
-@pytest.fixture
-def spawn():
-    processes = []
-
-    def start(*command, **options):
-        processes.append(subprocess.Popen(command, **options))
-        return processes[-1]
-
-    yield start
-    for process in processes:
-        process.terminate()
-    for process in processes:
-        process.wait(60)
+from deployment import code_blocks, http
+from queen_testing import eventually, free_port
+from queen_testing.processes import TOOLS
 
 
 @pytest.fixture
@@ -38,21 +21,7 @@ def host(tmp_path):
 
 
 @pytest.fixture
-def start_node(spawn, tmp_path):
-    def start(name="data", **settings):
-        environment = {"PORT": "0", "QUEEN_BIND_ADDR": "127.0.0.1", "LOG_LEVEL": "Error",
-                       "QUEEN_RAFT_DIR": str(tmp_path / name), **settings}
-        node = spawn(QUEEND, env=environment, stdout=subprocess.PIPE, text=True)
-        node.port = int(environment["PORT"]) or int(node.stdout.readline().removeprefix("PORT="))
-        node.environment = environment | {"PORT": str(node.port)}
-        node.url = f"http://127.0.0.1:{node.port}"
-        return node
-
-    return start
-
-
-@pytest.fixture
-def start_nginx(spawn, tmp_path):
+def start_nginx(processes, tmp_path):
     """Runs the guide's configuration with tls.crt of `tmp_path`; returns its URL and a context."""
 
     def start(node_ports):
@@ -68,7 +37,7 @@ def start_nginx(spawn, tmp_path):
         (tmp_path / "nginx.conf").write_text(
             f"daemon off; master_process off; pid {tmp_path}/pid; events {{}} "
             f"http {{ access_log off; {paths} {site} }}")
-        spawn(TOOLS / "usr/sbin/nginx", "-e", "stderr", "-c", tmp_path / "nginx.conf")
+        processes.start(TOOLS / "usr/sbin/nginx", "-e", "stderr", "-c", tmp_path / "nginx.conf")
         url = f"https://127.0.0.1:{port}"
         tls = ssl.create_default_context(cafile=tmp_path / "tls.crt")
         eventually(lambda: http(url + "/health", tls=tls)[0] == 200, "nginx serves")

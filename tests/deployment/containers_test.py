@@ -5,7 +5,8 @@ import json
 
 import pytest
 from containers import IMAGE, run
-from deployment import PACKAGING, compose_project, eventually
+from deployment import PACKAGING, compose_project
+from queen_testing import eventually
 
 
 def check_delivery(source, target, headers=None):

@@ -1,6 +1,5 @@
 """The settings and commands of docs/guides/identity-provider.md, against a mock of Keycloak."""
 
-import base64
 import json
 import os
 import re
@@ -12,14 +11,11 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from containerfile import SOURCE
-from deployment import QUEENCTL, code_blocks, eventually, hs256_token, http, is_healthy
+from deployment import QUEENCTL, code_blocks, http, passes_health_check
+from queen_testing import SOURCE, Broker, eventually
+from queen_testing.credentials import base64url, hs256_token, signing_input
 
 GUIDE = "guides/identity-provider.md"
-
-
-def base64url(data):
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
 def openssl(*arguments, stdin=b""):
@@ -44,8 +40,7 @@ class Realm(BaseHTTPRequestHandler):
                   "sub": "billing", "exp": int(time.time()) + 3600,
                   "realm_access": {"roles": ["admin", "queen-read-write"]},
                   "queen": {"queues": ["orders.*"]}}
-        signed = ".".join(base64url(json.dumps(part).encode())
-                          for part in ({"alg": "RS256", "kid": "1"}, claims))
+        signed = signing_input({"alg": "RS256", "kid": "1"}, claims)
         signature = openssl("dgst", "-sha256", "-sign", self.server.key, stdin=signed.encode())
         self.respond("token", {"access_token": f"{signed}.{base64url(signature)}"})
 
@@ -65,19 +60,18 @@ def provider(tmp_path):
         server.is_down = False
         server.key = tmp_path / "realm.key"
         openssl("genrsa", "-out", server.key, "2048")
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
         yield server
         server.shutdown()
 
 
-def test_the_guide_grants_a_service_its_role_and_scope(start_node, provider, tmp_path):
+def test_the_guide_grants_a_service_its_role_and_scope(processes, provider, tmp_path):
     text = (SOURCE / "docs" / GUIDE).read_text().replace("https://id.example.org", provider.url)
     settings = dict(re.findall(r"^\| `(JWT_\w+)` \| `(.*)` \|$", text, re.M))
     assert settings["JWT_JWKS_URL"].startswith(provider.url)
     for role in "admin", "read-write", "read-only", "write-only":
         settings["JWT_ROLE_" + role.upper().replace("-", "_")] = "queen-" + role
-    node = start_node(**settings)
-    eventually(lambda: is_healthy(node), "the node is healthy")
+    node = Broker(processes, **settings)
     (commands,) = code_blocks(GUIDE, "bash")
     output = subprocess.check_output(
         ["bash", "-euo", "pipefail", "-c", commands + 'echo "$QUEEN_TOKEN"'], text=True,
@@ -100,31 +94,30 @@ def get(node, path, token=None):
     return response.status, response.headers, json.load(response)
 
 
-def test_a_node_without_keys_is_unready_and_rejects_no_token(start_node, provider):
+def test_a_node_without_keys_is_unready_and_rejects_no_token(processes, provider):
     endpoints = f"{provider.url}/realms/acme/protocol/openid-connect"
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"{endpoints}/token", b"grant_type=client_credentials") as issued:
         token = json.load(issued)["access_token"]
     provider.is_down = True
-    node = start_node(JWT_ENABLED="true", JWT_JWKS_URL=f"{endpoints}/certs",
-                      JWT_ROLES_ARRAY_CLAIM="realm_access.roles")
-    eventually(lambda: "JWT_JWKS_URL" in get(node, "/health")[2]["reason"], "only keys are missing")
+    node = Broker(processes, wait=False, JWT_ENABLED="true", JWT_JWKS_URL=f"{endpoints}/certs",
+                  JWT_ROLES_ARRAY_CLAIM="realm_access.roles")
+    eventually(lambda: "JWT_JWKS_URL" in node.health().get("reason", ""), "only keys are missing")
     assert get(node, "/health", token)[0] == 503
     for path in "/api/v1/resources/queues", "/auth/me":
         status, headers, body = get(node, path, token)
         assert (status, headers["Retry-After"], body["code"]) == (503, "1", "keys_unavailable")
     provider.is_down = False
-    eventually(lambda: is_healthy(node), "the node has fetched the keys by itself")
+    eventually(lambda: passes_health_check(node), "the node has fetched the keys by itself")
     assert get(node, "/api/v1/resources/queues", token)[0] == 200
 
 
-def test_role_lists_a_required_scope_as_text_and_challenges(start_node):
+def test_role_lists_a_required_scope_as_text_and_challenges(processes):
     secret = "s" * 32
-    node = start_node(JWT_ENABLED="true", JWT_SECRET=secret, JWT_ROLES_CLAIM="sub",
-                      JWT_ROLE_READ_ONLY="system:serviceaccount:a:x,system:serviceaccount:a:y",
-                      JWT_ROLE_ADMIN="cn=ops,dc=example", JWT_SCOPE_CLAIM="queen_scope",
-                      JWT_REQUIRE_SCOPE="true")
-    eventually(lambda: is_healthy(node), "the node is healthy")
+    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=secret, JWT_ROLES_CLAIM="sub",
+                  JWT_ROLE_READ_ONLY="system:serviceaccount:a:x,system:serviceaccount:a:y",
+                  JWT_ROLE_ADMIN="cn=ops,dc=example", JWT_SCOPE_CLAIM="queen_scope",
+                  JWT_REQUIRE_SCOPE="true")
 
     def code(queue, **claims):
         path = f"/api/v1/resources/queues/{queue}"

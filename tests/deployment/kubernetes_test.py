@@ -4,7 +4,9 @@ mounts and probes."""
 import json
 
 import pytest
-from deployment import code_blocks, eventually, hs256_token
+from deployment import code_blocks
+from queen_testing import eventually
+from queen_testing.credentials import hs256_token
 from stateful_set import Cluster
 
 INSTALL, LIST_BACKUPS, ROLL_OUT, ROTATE, REPLACE_VOLUME, RESTORE, START_RESTORED = code_blocks(

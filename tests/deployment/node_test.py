@@ -1,73 +1,61 @@
-"""Nodes on loopback: free ports, certificates, `queenctl backup`, and the guide's nginx."""
+"""Nodes on loopback: certificates, `queenctl backup`, and the guide's nginx."""
 
 import json
 import os
 import signal
 import socket
-import ssl
 import subprocess
 import time
 
-from deployment import (QUEENCTL, code_blocks, eventually, free_port, http, is_healthy,
-                        write_certificate)
+from deployment import code_blocks, http, passes_health_check
+from queen_testing import Broker, eventually, free_port, write_certificate
+from queen_testing.cluster import peer_tls
 
 DAY_S = 86400
 
 
-def days_left(node, scheme="http", tls=None):
-    _, text = http(f"{scheme}://127.0.0.1:{node.port}/metrics/prometheus", tls=tls)
+def days_left(node):
+    _, text = http(node.url + "/metrics/prometheus", tls=node.tls)
     return {line.split('"')[1]: round((float(line.split()[1]) - time.time()) / DAY_S)
             for line in text.splitlines() if line.startswith("queen_certificate_expiry")}
 
 
-def findings(url, tls=None):
-    report = json.loads(http(url + "/api/v1/needs", tls=tls)[1])
-    return {finding["id"] for finding in report["needs"]}
+def findings(node):
+    return {finding["id"] for finding in node.api("needs")["needs"]}
 
 
-def test_the_expiry_of_the_client_certificate_is_a_metric_and_a_finding(start_node, tmp_path):
+def test_the_expiry_of_the_client_certificate_is_a_metric_and_a_finding(processes, tmp_path):
     certificate, key = write_certificate(tmp_path, 2)
-    node = start_node(QUEEN_TLS_CERT=certificate, QUEEN_TLS_KEY=key)
-    eventually(lambda: is_healthy(node), "the probe passes over TLS")
-    tls = ssl.create_default_context(cafile=certificate)
-    assert days_left(node, "https", tls) == {"QUEEN_TLS_CERT": 2}
-    assert findings(f"https://127.0.0.1:{node.port}", tls) == {
-        "certificate-expiring/1/QUEEN_TLS_CERT"}
+    node = Broker(processes, QUEEN_TLS_CERT=certificate, QUEEN_TLS_KEY=key)
+    eventually(lambda: passes_health_check(node), "the probe passes over TLS")
+    assert days_left(node) == {"QUEEN_TLS_CERT": 2}
+    assert findings(node) == {"certificate-expiring/1/QUEEN_TLS_CERT"}
     write_certificate(tmp_path, 90)
-    tls = ssl.create_default_context(cafile=certificate)
-    eventually(lambda: days_left(node, "https", tls) == {"QUEEN_TLS_CERT": 90}, "it is reloaded")
+    eventually(lambda: days_left(node) == {"QUEEN_TLS_CERT": 90}, "it is reloaded")
 
 
-def test_running_nodes_use_a_new_peer_certificate(start_node, tmp_path):
+def test_running_nodes_use_a_new_peer_certificate(processes, tmp_path):
     certificate, key = write_certificate(tmp_path, 10)
     peers = ",".join(f"{id}=127.0.0.1:{free_port()}/127.0.0.1:1" for id in (1, 2))
-
-    def start(id):
-        return start_node(f"data-{id}", QUEEN_RAFT_NODE_ID=str(id), QUEEN_RAFT_PEERS=peers,
-                          QUEEN_RAFT_TLS_CERT=certificate, QUEEN_RAFT_TLS_KEY=key,
-                          QUEEN_RAFT_TLS_CA=certificate)
-
-    first, second = start(1), start(2)
-    eventually(lambda: "certificate-soon/2/QUEEN_RAFT_TLS_CERT" in findings(first.url),
+    shared = {"QUEEN_RAFT_PEERS": peers, **peer_tls(certificate, key)}
+    first, second = (Broker(processes, wait=False, QUEEN_RAFT_NODE_ID=id, **shared) for id in "12")
+    first.wait_until_healthy()
+    eventually(lambda: "certificate-soon/2/QUEEN_RAFT_TLS_CERT" in findings(first),
                "node 1 reports the certificate of node 2")
     write_certificate(tmp_path, 90)
-    first.send_signal(signal.SIGHUP)
+    first.process.send_signal(signal.SIGHUP)
     eventually(lambda: days_left(first) == {"QUEEN_RAFT_TLS_CERT": 90, "QUEEN_RAFT_TLS_CA": 90},
                "it is reloaded")
-    second.terminate()
-    assert second.wait(60) == 0
-    second = start(2)  # trusts only the new certificate
-    eventually(lambda: is_healthy(second), "the nodes are connected again")
+    second.restart(clean=True)  # trusts only the new certificate
+    eventually(lambda: passes_health_check(second), "the nodes are connected again")
 
 
-def test_queenctl_lists_and_verifies_backups(start_node, tmp_path):
+def test_queenctl_lists_and_verifies_backups(processes, tmp_path):
     backups = tmp_path / "backups"
-    node = start_node(QUEEN_BACKUP_DIR=str(backups))
-    eventually(lambda: is_healthy(node), "the node is healthy")
+    node = Broker(processes, QUEEN_BACKUP_DIR=str(backups))
 
     def backup(*arguments):
-        return subprocess.run([QUEENCTL, "--server", node.url, "backup", *arguments], text=True,
-                              capture_output=True, env={"HOME": str(tmp_path)})
+        return processes.queenctl(node, "backup", *arguments)
 
     assert backup("verify").returncode == 4
     assert backup(backups / "monday").returncode == 0
@@ -83,17 +71,15 @@ def test_queenctl_lists_and_verifies_backups(start_node, tmp_path):
         assert backup("verify", *arguments).returncode == 0
     assert backup("verify", "unfinished").returncode == 2
 
-    node.terminate()
-    node.wait(60)
+    node.stop()
     current = backups / "monday/group-0/CURRENT"
     current.write_bytes(current.read_bytes().swapcase())
     corrupt = backup("verify", backups / "monday")
     assert corrupt.returncode == 2 and f"{current} is corrupt" in corrupt.stderr
 
 
-def test_the_nginx_configuration_of_the_guide(start_node, start_nginx, tmp_path):
-    node = start_node()
-    eventually(lambda: is_healthy(node), "the node is healthy")
+def test_the_nginx_configuration_of_the_guide(processes, start_nginx, tmp_path):
+    node = Broker(processes)
     certificate, _ = write_certificate(tmp_path, 2)
     url, tls = start_nginx([free_port(), node.port, free_port()])  # two nodes are down
     for block in code_blocks("reverse-proxy.md", "bash"):
@@ -106,9 +92,8 @@ def test_the_nginx_configuration_of_the_guide(start_node, start_nginx, tmp_path)
     assert http(url + "/api/v1/admin/backups", {"to": f"{tmp_path}/backup"}, tls=tls)[0] == 403
 
 
-def test_a_half_closed_client_stops_waiting_for_messages_that_commit_on_delivery(start_node):
-    node = start_node()
-    eventually(lambda: is_healthy(node), "the node is healthy")
+def test_a_half_closed_client_stops_waiting_for_messages_that_commit_on_delivery(processes):
+    node = Broker(processes)
     with socket.create_connection(("127.0.0.1", node.port), timeout=50) as client:
         client.sendall(b"GET /api/v1/pop/queue/q?commitOnDelivery=true&wait=true&timeout=60000 "
                        b"HTTP/1.1\r\nHost: localhost\r\n\r\n")

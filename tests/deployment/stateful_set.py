@@ -11,7 +11,8 @@ import subprocess
 import time
 
 from containerfile import SOURCE
-from deployment import eventually, http, kubernetes_objects
+from deployment import http, kubernetes_objects
+from queen_testing import eventually
 
 KUBECTL = """#!/usr/bin/python3 -IS
 import json, os, socket, sys

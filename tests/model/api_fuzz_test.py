@@ -14,7 +14,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 
-from queen_model.node import Node, Setup
+from queen_model.node import Setup, running
 
 API = json.loads((Path(__file__).parents[2] / "docs/openapi.json").read_text())
 REQUESTS = int(os.environ.get("QUEEN_FUZZ_REQUESTS", "1500"))
@@ -398,9 +398,9 @@ def test_no_request_stops_the_node_or_goes_without_a_response(seed):
     """Odd seeds send one request at a time, and even seeds send several to a node with lanes."""
     queend = os.environ.get("QUEEND") or pytest.skip("QUEEND does not name the broker to test")
     cores, concurrency = (1, 1) if seed % 2 else (4, 8)
-    with Node(Setup(queend, encryption=True, cores=cores)) as node:
+    with running(Setup(queend, encryption=True, cores=cores)) as node:
         create_job_queues(node)
         fuzz(node, seed, REQUESTS, concurrency)
         assert node.stop(kill=False) == 0, node.log()
-        log = Path(node.directory, "log").read_text(errors="replace")
+        log = node.broker.process.output.read_text(errors="replace")
         assert not [line for line in log.splitlines() if FAILURE.search(line)]

@@ -1,25 +1,18 @@
 """Scenarios for full and slow disks; see remedies_test.py."""
 
-import base64
-import os
-
-from cluster import eventually
-from lab import MIB
 from node_scenarios import push
+from queen_testing import MIB, eventually
+from queen_testing.jobs import noise
 
 SEGMENT = 64 * MIB
 
 
-def incompressible(size):
-    return base64.b64encode(os.urandom(size * 3 // 4)).decode()
-
-
 def wait_until_accepted(node, queue="orders"):
-    eventually(lambda: push(node, queue) == 201, "pushes are accepted", 120)
+    eventually(lambda: push(node, queue) == 201, "pushes are accepted")
 
 
 def wait_for_leader(lab, holds, what):
-    eventually(lambda: (leader := lab.cluster.leader()) and holds(leader.number), what, 120)
+    eventually(lambda: (leader := lab.cluster.current_leader()) and holds(leader.number), what)
 
 
 def node_with_logs(lab, **settings):
@@ -28,18 +21,18 @@ def node_with_logs(lab, **settings):
     disk = lab.disk(300)
     node = lab.node(QUEEN_RAFT_DISK_HIGH_PCT="75", **settings)
     for _ in range(48):
-        assert push(node, "logs", incompressible(MIB // 2)) == 201
+        assert push(node, "logs", noise(MIB // 2)) == 201
     assert push(node) == 201
-    node.restart()  # which flushes the store
+    node.restart(clean=True)  # which flushes the store
     wait_until_accepted(node)
     eventually(lambda: disk.spare_bytes() == SEGMENT, "the spare segment is complete")
     return node, disk
 
 
 def delete_logs(node):
-    node.client().do("/api/v1/resources/queues/logs", method="DELETE")
+    node.connect().call("/api/v1/resources/queues/logs", method="DELETE")
     wait_until_accepted(node, "later")
-    orders = node.client().do("/api/v1/fetch", {"entries": [{"queue": "orders", "offset": 0}]})
+    orders = node.connect().call("/api/v1/fetch", {"entries": [{"queue": "orders", "offset": 0}]})
     assert len(orders["entries"][0]["records"]) == 2
 
 
@@ -52,8 +45,7 @@ def delete_a_queue_on_a_completely_full_disk(lab):
 
 def boot_on_a_completely_full_disk(lab):
     node, disk = node_with_logs(lab)
-    node.process.kill()
-    node.process.wait()
+    node.kill()
     disk.fill_to(100)
     node.start()
     lab.cluster.wait_until_healthy()
@@ -65,11 +57,11 @@ def enable_retention_on_a_full_disk(lab):
     node, disk = node_with_logs(lab, QUEEN_CLOCK="manual")
     disk.fill_to(100)
     yield node
-    client = node.client()
-    assert client.call("/api/v1/configure", {"queue": "new", "options": {}})[0] == 507
-    client.do("/api/v1/configure",
-              {"queue": "logs", "options": {"retentionEnabled": True, "retentionSeconds": 60}})
-    client.do("/api/v1/admin/clock", {"advanceMs": 3 * 3600 * 1000})
+    client = node.connect()
+    assert client.attempt("/api/v1/configure", {"queue": "new", "options": {}})[0] == 507
+    client.call("/api/v1/configure",
+                {"queue": "logs", "options": {"retentionEnabled": True, "retentionSeconds": 60}})
+    client.call("/api/v1/admin/clock", {"advanceMs": 3 * 3600 * 1000})
     wait_until_accepted(node)
 
 
@@ -80,7 +72,7 @@ def delete_a_queue_beside_a_quiet_raft_group(lab):
     for _ in range(24):
         assert push(node, "logs", "x" * MIB) in (201, 507)
     yield node
-    node.client().do("/api/v1/resources/queues/logs", method="DELETE")
+    node.connect().call("/api/v1/resources/queues/logs", method="DELETE")
     wait_until_accepted(node)
 
 
@@ -112,23 +104,23 @@ def delete_a_queue_while_the_full_member_is_down(lab):
     first, second, full = lab.nodes(3)
     wait_until_accepted(first)
     for _ in range(24):
-        eventually(lambda: push(first, "logs", incompressible(MIB // 2)) == 201, "a push")
-    applied = first.client().do("/health")["raft"]["applied"]
-    eventually(lambda: full.client().call("/health")[1]["raft"]["applied"] >= applied,
+        eventually(lambda: push(first, "logs", noise(MIB // 2)) == 201, "a push")
+    applied = first.connect().call("/health")["raft"]["applied"]
+    eventually(lambda: full.connect().attempt("/health")[1]["raft"]["applied"] >= applied,
                "the member has the messages")
-    full.restart()  # which flushes the store
+    full.restart(clean=True)  # which flushes the store
     lab.cluster.wait_until_healthy()
     disk.fill_to(88)
     yield full
-    full.terminate()
+    full.stop()
     # More than the leader keeps for a lagging member, which then needs a snapshot.
     for _ in range(10):
         eventually(lambda: push(first, "logs", "x" * 7 * MIB) == 201, "a push")
-    first.client().do("/api/v1/resources/queues/logs", method="DELETE")
+    first.connect().call("/api/v1/resources/queues/logs", method="DELETE")
     for node in (first, second):
         eventually(lambda node=node: node.store_bytes() < MIB, "the store shrinks")
     for node in (first, second):
-        node.terminate()  # a running leader keeps even more entries for a while
+        node.stop()  # a running leader keeps even more entries for a while
     for node in (first, second, full):
         node.start()
     lab.cluster.wait_until_healthy()
@@ -139,8 +131,8 @@ def replace_the_slow_disk_of_the_leader(lab):
     wait_for_leader(lab, lambda leader: leader == 1, "the preferred node leads")
 
     def wait_under_load(holds, what):
-        eventually(lambda: push(other) == 201 and (leader := lab.cluster.leader())
-                   and holds(leader.number), what, 120)
+        eventually(lambda: push(other) == 201 and (leader := lab.cluster.current_leader())
+                   and holds(leader.number), what)
 
     slow.slow_syncs(200)
     wait_under_load(lambda leader: leader != 1, "the slow node hands over")

@@ -4,13 +4,13 @@ import ctypes
 import functools
 import os
 import re
+import struct
 import subprocess
 import time
 
 import pytest
-from cluster import Cluster, eventually
+from queen_testing import Broker, Cluster, Processes, eventually
 
-MIB = 1 << 20
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
 
@@ -29,6 +29,24 @@ def require_isolation():
         pytest.skip("this needs root with permission to create mount and network namespaces")
 
 
+class FaultyNode(Broker):
+    """Runs on the machine of tests/support/machine.hpp, whose clock and disk a test controls."""
+
+    def start(self, **overrides):
+        super().start(LD_PRELOAD=os.environ["WORSE_MACHINE_LIBRARY"], LOG_LEVEL="warn",
+                      WORSE_MACHINE=str(self.directory / "machine"), **overrides)
+
+    def set_clock_ahead(self, seconds):
+        self.set_machine(0, seconds)
+
+    def slow_syncs(self, milliseconds):
+        self.set_machine(1, milliseconds)
+
+    def set_machine(self, field, value):
+        with open(self.directory / "machine", "r+b") as machine:
+            os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * field)
+
+
 class Disk:
     """A file system of its own, which really fills."""
 
@@ -37,10 +55,6 @@ class Disk:
         path.mkdir(parents=True)
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "tmpfs", path],
                        check=True)
-
-    def used_percent(self):
-        space = os.statvfs(self.path)
-        return 100 - 100 * space.f_bavail / space.f_blocks
 
     def fill_to(self, percent):
         """With a file that is not the node's."""
@@ -66,7 +80,7 @@ class Metrics:
     """One scrape of all nodes."""
 
     def __init__(self, nodes):
-        scrapes = [node.client().call("/metrics/prometheus") for node in nodes]
+        scrapes = [node.connect().attempt("/metrics/prometheus") for node in nodes]
         self.all_up = all(status == 200 for status, _ in scrapes)
         self.text = "".join(text.decode() for status, text in scrapes if status == 200)
 
@@ -109,16 +123,17 @@ SIGNALS = {
 }
 
 
-class Lab:
+class Lab(Processes):
     def __init__(self, directory):
-        self.directory = directory
+        super().__init__(directory)
         self.cluster = None
         self.disks = {}
 
     def disk(self, mebibytes, node=1):
         """Gives a node that has not started yet a disk of this size."""
         require_isolation()
-        self.disks[node] = Disk(self.directory / str(node) / "data", mebibytes)
+        self.disks[node] = Disk(self.folder / f"node{node}/data", mebibytes)
+        self.callback(self.disks[node].unmount)
         return self.disks[node]
 
     def nodes(self, count, **settings):
@@ -128,7 +143,7 @@ class Lab:
                 self.disk(48, node)
         defaults = {"METRICS_FLUSH_MS": "1000", "QUEEN_RETENTION_INTERVAL_MS": "100",
                     "QUEEN_RAFT_DISK_HIGH_PCT": "85" if is_isolated() else "100"}
-        self.cluster = Cluster(self.directory, count, **{**defaults, **settings})
+        self.cluster = Cluster(self, count, FaultyNode, **{**defaults, **settings})
         return self.cluster.nodes
 
     def node(self, **settings):
@@ -139,7 +154,7 @@ class Lab:
         findings = {}
 
         def holds():
-            status, report = node.client().call("/api/v1/needs")
+            status, report = node.connect().attempt("/api/v1/needs")
             if status != 200:
                 return False
             findings.clear()
@@ -149,11 +164,5 @@ class Lab:
                       for name in alerts]
             return all(state == active for state in states)
 
-        eventually(holds, f"{alerts} {'are raised' if active else 'end'}", 120)
+        eventually(holds, f"{alerts} {'are raised' if active else 'end'}", pause_max_s=0.25)
         return findings
-
-    def close(self):
-        if self.cluster:
-            self.cluster.stop()
-        for disk in self.disks.values():
-            disk.unmount()

@@ -3,13 +3,15 @@
 import json
 import shutil
 import subprocess
-import threading
 import time
 from collections import Counter
 from contextlib import contextmanager
 
 import pytest
-from cluster import BOARD, RULES, Client, Cluster, Prometheus, eventually, tool
+from lab import FaultyNode
+from prometheus import BOARD, RULES, Prometheus, tool
+from queen_testing import Cluster, Processes, eventually
+from queen_testing.threads import repeating
 from workers import Worker
 
 BEGIN = time.time()
@@ -19,17 +21,15 @@ BEGIN = time.time()
 def cluster(tmp_path_factory):
     # Queues are looked at all the time, two large bodies are too many, and a leader
     # stays one whose disk is slow.
-    started = Cluster(tmp_path_factory.mktemp("nodes"), METRICS_FLUSH_MS="1000",
+    with Processes(tmp_path_factory.mktemp("nodes")) as processes:
+        yield Cluster(processes, 3, FaultyNode, METRICS_FLUSH_MS="1000",
                       QUEEN_RAFT_ADMIT_MAX_MB="1", QUEEN_RAFT_ELECTION_MS="4000")
-    yield started
-    started.stop()
 
 
 @pytest.fixture(scope="module")
 def prometheus(cluster, tmp_path_factory):
-    started = Prometheus(tmp_path_factory.mktemp("prometheus") / "here", cluster.nodes)
-    yield started
-    started.stop()
+    with Processes(tmp_path_factory.mktemp("prometheus")) as processes:
+        yield Prometheus(processes, cluster.nodes)
 
 
 @pytest.fixture(scope="module")
@@ -76,13 +76,13 @@ def test_the_numbers_of_three_nodes_add_up_to_what_clients_did(cluster, promethe
                    "Prometheus looks at all nodes")
 
     all_went_on(workers)
-    leader = eventually(cluster.leader, "somebody leads")
+    leader = eventually(cluster.current_leader, "somebody leads")
     other = workers[leader.number - 1]
     # Clients leave a node that is about to end, and Prometheus sees what it did.
     other.pause()
     scraped()
-    leader.terminate()
-    eventually(cluster.leader, "another one leads")
+    leader.stop()
+    eventually(cluster.current_leader, "another one leads")
     all_went_on([worker for worker in workers if worker is not other])
     leader.start()
     cluster.wait_until_healthy()
@@ -98,13 +98,13 @@ def test_the_numbers_of_three_nodes_add_up_to_what_clients_did(cluster, promethe
     assert told["push"] > 0 and told["pop"] > 0 and told["ack"] > 0
     assert {op: counted(prometheus, op) for op in told} == told
     for node in cluster.nodes:
-        client = Client(node.port)
-        _, ops = client.call("/api/v1/analytics/queue-ops?queue=orders")
+        client = node.connect()
+        _, ops = client.attempt("/api/v1/analytics/queue-ops?queue=orders")
         assert ops["nodesMissing"] == []
         assert sum(one["pushMessages"] or 0 for one in ops["series"]) == told["push"]
         assert sum(one["popMessages"] or 0 for one in ops["series"]) == told["pop"]
         assert sum(one["ackSuccess"] or 0 for one in ops["series"]) == told["ack"]
-        _, work = client.call("/api/v1/analytics/worker-metrics")
+        _, work = client.attempt("/api/v1/analytics/worker-metrics")
         assert work["summary"]["totalPushMessages"] == told["push"]
         assert work["summary"]["totalPopMessages"] == told["pop"]
         assert work["summary"]["totalAckMessages"] == told["ack"]
@@ -119,23 +119,13 @@ def items(queue, *payloads):
     return {"items": [{"queue": queue, "payload": payload} for payload in payloads]}
 
 
-@contextmanager
 def too_much(node):
     """Clients whose bodies are more than the node takes at once."""
-    over = threading.Event()
+    def push(_):
+        node.connection.attempt("push", items("films", "x" * 700_000))
+        time.sleep(0.05)
 
-    def push():
-        client = Client(node.port)
-        while not over.is_set():
-            client.call("/api/v1/push", items("films", "x" * 700_000))
-
-    crowd = [threading.Thread(target=push, daemon=True) for _ in range(3)]
-    for one in crowd:
-        one.start()
-    yield
-    over.set()
-    for one in crowd:
-        one.join(60)
+    return repeating(3, push)
 
 
 @contextmanager
@@ -148,48 +138,48 @@ def slow_disks(nodes):
 
 
 def test_alerts_tell_of_groups_and_slow_disks(cluster, prometheus, workers):
-    client = Client(cluster.nodes[1].port)
+    client = cluster.nodes[1].connect()
     # A worker that took one message and nothing since.
-    client.do("/api/v1/push", items("mail", *range(10)))
-    client.do("/api/v1/pop/queue/mail?consumerGroup=sender&subscriptionMode=all&batch=1")
+    client.call("/api/v1/push", items("mail", *range(10)))
+    client.call("/api/v1/pop/queue/mail?consumerGroup=sender&subscriptionMode=all&batch=1")
     # A message that nobody can work on; the queue has been seen without it.
-    client.do("/api/v1/push", items("bills", 1))
+    client.call("/api/v1/push", items("bills", 1))
     eventually(lambda: prometheus.query('queen_dlq_depth_by_queue{queue="bills"}'), "bills is seen")
-    message = client.do("/api/v1/pop/queue/bills?subscriptionMode=all")["messages"][0]
-    client.do("/api/v1/ack", {
+    message = client.call("/api/v1/pop/queue/bills?subscriptionMode=all")["messages"][0]
+    client.call("/api/v1/ack", {
         "transactionId": message["transactionId"], "partitionId": message["partitionId"],
         "leaseId": message["leaseId"], "status": "dlq", "error": "no address"})
     prometheus.wait_for("QueenDeadLettersGrow")
 
-    client.do("/api/v1/timers", {"operations": [
+    client.call("/api/v1/timers", {"operations": [
         {"op": "schedule", "queue": "reminders", "timerKey": str(n), "every": 1000,
          "delayMs": 100 * n, "payload": n} for n in range(10)]})
     with slow_disks(cluster.nodes), too_much(cluster.nodes[1]):
         prometheus.wait_for("QueenLogSyncsSlow", "QueenTimersOverdue", "QueenCallsRefused",
                             "QueenGroupStandsStill", "QueenGroupFarBehind")
-    client.do("/api/v1/consumer-groups/sender/queues/mail/seek", {"toEnd": True})
+    client.call("/api/v1/consumer-groups/sender/queues/mail/seek", {"toEnd": True})
     prometheus.wait_for_end_of("QueenLogSyncsSlow", "QueenTimersOverdue", "QueenCallsRefused",
                                "QueenGroupStandsStill", "QueenGroupFarBehind",
                                "QueenDeadLettersGrow")
 
 
 def test_a_full_queue_is_counted_and_alerts(cluster, prometheus):
-    client = Client(cluster.nodes[0].port)
-    client.do("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 1 << 20}})
+    client = cluster.nodes[0].connect()
+    client.call("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 1 << 20}})
     for _ in range(4):
-        client.do("/api/v1/push", items("uploads", "x" * 300_000))
-    eventually(lambda: client.call("/api/v1/push", items("uploads", 1))[0] == 429, "it is full")
+        client.call("/api/v1/push", items("uploads", "x" * 300_000))
+    eventually(lambda: client.attempt("/api/v1/push", items("uploads", 1))[0] == 429, "it is full")
     eventually(lambda: prometheus.query('queen_queue_full_total{queue="uploads"} >= 1'),
                "the rejection is counted")
     prometheus.wait_for("QueenQueueNearlyFull")
-    client.do("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 0}})
+    client.call("/api/v1/configure", {"queue": "uploads", "options": {"maxStoredBytes": 0}})
     prometheus.wait_for_end_of("QueenQueueNearlyFull")
 
 
 def test_alerts_tell_of_lost_nodes_and_full_disks(cluster, prometheus, workers, tmp_path):
     _, second, third = cluster.nodes
-    second.terminate()
-    third.terminate()
+    second.stop()
+    third.stop()
     prometheus.wait_for("QueenNodeDown", "QueenNoLeader")
     disk = shutil.disk_usage(tmp_path)
     used = 100 * disk.used // (disk.used + disk.free)
@@ -198,7 +188,7 @@ def test_alerts_tell_of_lost_nodes_and_full_disks(cluster, prometheus, workers, 
     prometheus.wait_for("QueenDiskFull", "QueenDiskSoonFull")
     prometheus.wait_for_end_of("QueenNodeDown", "QueenNoLeader")
     for node in (second, third):
-        node.restart()
+        node.restart(clean=True)
         cluster.wait_until_healthy()
     prometheus.wait_for_end_of("QueenDiskFull", "QueenDiskSoonFull")
     eventually(lambda: not prometheus.firing(), "no alert is left")
@@ -225,11 +215,11 @@ def test_every_panel_has_a_title_a_unit_and_a_place_of_its_own():
 
 
 def test_every_query_of_the_board_has_an_answer(cluster, prometheus, workers):
-    client = Client(cluster.nodes[0].port)
-    client.do("/api/v1/transaction", {
+    client = cluster.nodes[0].connect()
+    client.call("/api/v1/transaction", {
         "kv": [{"op": "incr", "ns": "stats", "key": "paid", "delta": 1, "forever": True}],
         "operations": [{"type": "push", "items": [{"queue": "receipts", "payload": 1}]}]})
-    client.do("/api/v1/locks", {"operations": [
+    client.call("/api/v1/locks", {"operations": [
         {"op": "acquire", "name": "report", "owner": "me", "ttlSeconds": 30}]})
 
     def has_answer(query):

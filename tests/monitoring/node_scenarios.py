@@ -1,19 +1,17 @@
 """Scenarios for the alerts about nodes and their settings; see remedies_test.py."""
 
-import subprocess
-
-from cluster import eventually
 from lab import require_isolation
+from queen_testing import eventually, write_certificate
 
 
 def push(node, queue="orders", payload=1):
-    return node.client().call("/api/v1/push", {"items": [{"queue": queue, "payload": payload}]})[0]
+    return node.connect().attempt("push", {"items": [{"queue": queue, "payload": payload}]})[0]
 
 
 def start_again(lab, count, stopped):
     nodes = lab.nodes(count)
     for node in nodes[-stopped:]:
-        node.terminate()
+        node.stop()
     yield nodes[0]
     for node in nodes[-stopped:]:
         node.start()
@@ -46,46 +44,37 @@ def correct_the_wall_clocks(lab):
 def use_the_system_clock(lab):
     node = lab.node(QUEEN_CLOCK="manual")
     yield node
-    node.restart(QUEEN_CLOCK="system")
+    node.restart(clean=True, QUEEN_CLOCK="system")
 
 
 def require_tokens(lab):
     require_isolation()  # so that "every address" is loopback alone
     node = lab.node(QUEEN_BIND_ADDR="0.0.0.0")
     yield node
-    node.restart(JWT_ENABLED="true", JWT_SECRET="known to the node of this test alone",
+    node.restart(clean=True, JWT_ENABLED="true", JWT_SECRET="known to the node of this test alone",
                  JWT_SKIP_PATHS="/health,/api/v1/needs")
     lab.cluster.wait_until_healthy()
     assert push(node) == 401
 
 
 def repair_the_backup_directory(lab):
-    volume = lab.directory / "volume"
+    volume = lab.folder / "volume"
     node = lab.node(QUEEN_BACKUP_DIR=str(volume / "backups"), QUEEN_BACKUP_CRON="@hourly")
-    volume.rename(lab.directory / "detached")
+    volume.rename(lab.folder / "detached")
     volume.touch()
     node.set_clock_ahead(3 * 3600)
-    eventually(lambda: "is failing" in str(node.client().do("/api/v1/needs")), "a backup fails")
+    eventually(lambda: "is failing" in str(node.api("needs")), "a backup fails")
     yield node
     volume.unlink()
-    (lab.directory / "detached").rename(volume)
+    (lab.folder / "detached").rename(volume)
     node.set_clock_ahead(4 * 3600)
     eventually(lambda: list(volume.glob("backups/*/MANIFEST.json")), "a backup is complete")
 
 
 def replace_the_certificate(lab, days):
-    certificate, key = lab.directory / "node.crt", lab.directory / "node.key"
-    subprocess.run(["openssl", "genpkey", "-algorithm", "ed25519", "-out", key], check=True)
-
-    def issue(days):
-        subprocess.run(["openssl", "req", "-x509", "-key", key, "-subj", "/CN=127.0.0.1", "-days",
-                        str(days), "-addext", "subjectAltName=IP:127.0.0.1",
-                        "-out", f"{certificate}.new"], check=True)
-        (lab.directory / "node.crt.new").rename(certificate)
-
-    issue(days)
-    yield lab.node(QUEEN_TLS_CERT=str(certificate), QUEEN_TLS_KEY=str(key))
-    issue(90)
+    certificate, key = write_certificate(lab.folder, days)
+    yield lab.node(QUEEN_TLS_CERT=certificate, QUEEN_TLS_KEY=key)
+    write_certificate(lab.folder, 90)
 
 
 def replace_the_certificate_of_two_days(lab):

@@ -1,6 +1,6 @@
 """Scenarios for the alerts about queues and consumer groups; see remedies_test.py."""
 
-from cluster import eventually
+from queen_testing import eventually
 
 HOUR = 3600
 
@@ -10,29 +10,27 @@ class Queue:
 
     def __init__(self, lab, **options):
         self.node = lab.node(QUEEN_CLOCK="manual")
+        self.api = self.node.api
         self.configure(**options)
 
-    def do(self, path, body=None, method=None):
-        return self.node.client().do("/api/v1" + path, body, method)
-
     def configure(self, **options):
-        self.do("/configure", {"queue": "mail", "options": options})
+        self.node.configure("mail", **options)
 
     def advance(self, seconds):
-        self.do("/admin/clock", {"advanceMs": seconds * 1000})
+        self.node.advance(seconds * 1000)
 
     def push(self, *payloads, partition="a"):
         items = [{"queue": "mail", "partition": partition, "payload": one} for one in payloads]
-        return self.node.client().call("/api/v1/push", {"items": items})[0]
+        return self.node.connect().attempt("/api/v1/push", {"items": items})[0]
 
     def pop(self, more=""):
-        reply = self.do(f"/pop/queue/mail?consumerGroup=sender&subscriptionMode=all&batch=99{more}")
+        reply = self.api(f"pop/queue/mail?consumerGroup=sender&subscriptionMode=all&batch=99{more}")
         return reply["messages"] if reply else []
 
     def ack(self, messages, status="completed"):
         for message in messages:
             ids = {key: message[key] for key in ("transactionId", "partitionId", "leaseId")}
-            self.do("/ack", {**ids, "consumerGroup": "sender", "status": status, "error": "bounce"})
+            self.api("ack", {**ids, "consumerGroup": "sender", "status": status, "error": "bounce"})
 
     def drain(self):
         """Returns the number of messages."""
@@ -45,7 +43,7 @@ class Queue:
     def follow(self, finding, text):
         """Sends the request that a finding suggests."""
         action, = (action for action in finding["actions"] if action["text"] == text)
-        return self.node.client().do(action["path"], action.get("body"), action["method"])
+        return self.node.connect().call(action["path"], action.get("body"), action["method"])
 
     def fill(self):
         assert self.push(*["x" * 100_000] * 11) == 201
@@ -82,13 +80,13 @@ def skip_the_stuck_partition(lab):
     queue.push(3, partition="b")
     findings = yield queue.node
     partition = findings["partitions"]["partition"]
-    queue.do(f"/consumer-groups/sender/queues/mail/partitions/{partition}/seek", method="POST")
+    queue.api(f"consumer-groups/sender/queues/mail/partitions/{partition}/seek", method="POST")
     assert queue.drain() == 1
 
 
 def resume_the_group(lab):
     queue = backlog(lab, 6 * 60)
-    queue.do("/consumer-groups/sender/queues/mail/pause", {"paused": True})
+    queue.api("consumer-groups/sender/queues/mail/pause", {"paused": True})
     findings = yield queue.node
     queue.follow(findings["paused"], "Resume")
     assert queue.drain() == 2
@@ -105,7 +103,7 @@ def replay_the_dead_letters(lab):
     queue.ack(queue.pop()[:1], "dlq")
     findings = yield queue.node
     assert queue.follow(findings["dead-letters"], "Preview a replay")["matched"] == 1
-    queue.do("/dlq/replay", {"queue": "mail", "signature": "bounce"})
+    queue.api("dlq/replay", {"queue": "mail", "signature": "bounce"})
 
 
 def add_a_consumer_group(lab):
@@ -119,14 +117,14 @@ def add_a_consumer_group(lab):
 
 def remove_what_rejects_the_timer(lab):
     queue = Queue(lab)
-    queue.do("/timers", {"operations": [{"op": "schedule", "queue": "mail", "timerKey": "large",
+    queue.api("timers", {"operations": [{"op": "schedule", "queue": "mail", "timerKey": "large",
                                          "delayMs": HOUR * 1000, "data": "x" * 100_000}]})
-    queue.node.restart(QUEEN_RAFT_ENTRY_MAX_BYTES="65536")
+    queue.node.restart(clean=True, QUEEN_RAFT_ENTRY_MAX_BYTES="65536")
     lab.cluster.wait_until_healthy()
     queue.advance(HOUR + 1)
     findings = yield queue.node
     assert "QUEEN_RAFT_ENTRY_MAX_BYTES" in findings["timers"]["why"]
-    queue.node.restart()
+    queue.node.restart(clean=True)
     lab.cluster.wait_until_healthy()
     queue.advance(60)
     eventually(queue.drain, "the timer fires")
@@ -169,7 +167,7 @@ def shorten_the_retention(lab):
 
 def shorten_the_dedup_window(lab):
     queue = full_queue(lab, consumed=True, unordered=True, dedupWindowSeconds=48 * HOUR)
-    eventually(lambda: "Shorten dedupWindowSeconds" in str(queue.do("/needs")), "jobs are removed")
+    eventually(lambda: "Shorten dedupWindowSeconds" in str(queue.api("needs")), "jobs are removed")
     yield queue.node
     queue.configure(dedupWindowSeconds=900)
     queue.wait_for_room()

@@ -13,8 +13,9 @@ import disk_scenarios as disks
 import node_scenarios as nodes
 import pytest
 import queue_scenarios as queues
-from cluster import RULES, SOURCE
 from lab import Lab, is_isolated
+from prometheus import RULES
+from queen_testing import SOURCE
 
 
 class Elsewhere(NamedTuple):
@@ -98,20 +99,17 @@ def test_every_alert_has_a_remedy():
 
 def play(scenario, directory):
     alerts = ALERTS_OF[scenario]
-    lab = Lab(directory)
-    try:
+    with Lab(directory) as lab:
         steps = scenario(lab)
         node = next(steps)
         findings = lab.wait_for(alerts, node, active=True)
         for alert in set(alerts) & set(findings):
             for action in findings[alert]["actions"]:
                 if action["method"] == "GET":
-                    node.client().do(action["path"])
+                    node.connect().call(action["path"])
         with pytest.raises(StopIteration):
             steps.send(findings)
         lab.wait_for(alerts, node, active=False)
-    finally:
-        lab.close()
 
 
 @pytest.fixture(scope="module")

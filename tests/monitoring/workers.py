@@ -5,14 +5,12 @@ import time
 import uuid
 from collections import Counter
 
-from cluster import Client
-
 
 class Worker:
     """Pushes, pops and acks through one node, and counts what it was told."""
 
     def __init__(self, node, queue="orders"):
-        self.client = Client(node.port)
+        self.client = node.connect()
         self.queue = queue
         self.partition = f"of-{node.number}"
         self.done = Counter()
@@ -27,7 +25,7 @@ class Worker:
     def insist(self, path, body=None):
         """Sends a call again while its outcome is not known, as clients do."""
         while True:
-            status, answer = self.client.call(path, body)
+            status, answer = self.client.attempt(path, body)
             if status not in (0, 429, 503, 507):
                 return status, answer
             time.sleep(0.05)
@@ -59,6 +57,7 @@ class Worker:
                 continue
             self.round()
             self.rounds += 1
+            time.sleep(0.05)  # The tests need traffic, not a saturated machine.
 
     def pause(self):
         """Returns when its last call is answered."""

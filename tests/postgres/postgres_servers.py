@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from processes import DEADLINE_S, eventually, free_port
+from queen_testing import DEADLINE_S, eventually, free_port
 
 SCHEMA = (Path(__file__).parents[2] / "net/ctl/outbox/schema.sql").read_text()
 PASSWORD = secrets.token_hex(12)

@@ -11,4 +11,4 @@ queen_unit(unit_actors replication actors/replication actors/node actors/runtime
   actors/tenant_group actors/protocol)
 queen_unit(unit_net net net)
 queen_test(unit_bench SOURCES bench/report_test.cpp
-  ${PROJECT_SOURCE_DIR}/bench/report.cpp LIBS fmt::fmt LABELS unit)
+  ${PROJECT_SOURCE_DIR}/bench/load/report.cpp LIBS fmt::fmt LABELS unit)

@@ -1,15 +1,9 @@
 """Brokers on the manual clock, and what scenarios read from them without an SDK."""
 
 import datetime
-import http.client
-import json
 import math
-import select
-import ssl
-import subprocess
-import threading
 
-import processes
+from queen_testing import Broker
 
 from .waiting import eventually
 
@@ -17,56 +11,18 @@ from .waiting import eventually
 GROUP = "g/1"
 
 
-class ManualBroker(processes.Broker):
-    """With `secured`, it requires TLS and tokens. `client_options` lets a client connect."""
+class ManualBroker(Broker):
+    """`client_options` lets a client connect."""
 
-    def __init__(self, started, secured=False, **settings):
-        self._connections = threading.local()
-        self._tls, self.client_options = None, {}
-        if secured:
-            settings.update(self._secure(started.folder))
+    def __init__(self, processes, **options):
         # Scenarios move the clock by hours between two attempts of a request.
-        settings.update(QUEEN_CLOCK="manual", QUEEN_IDEMPOTENCY_WINDOW_S="2592000")
-        super().__init__(started, **settings)
-        if secured:
-            self.url = self.url.replace("http:", "https:")
-        self.wait_until_healthy()
-
-    def _secure(self, folder):
-        certificate, key, token = (str(folder / name) for name in ("cert", "key", "token"))
-        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
-        names = ["-subj", "/CN=queen", "-addext", "subjectAltName=IP:127.0.0.1"]
-        files = ["-keyout", key, "-out", certificate]
-        subprocess.run([*command.split(), *names, *files], check=True, capture_output=True)
-        (folder / "token").write_text(processes.token("admin"))
-        self._tls = ssl.create_default_context(cafile=certificate)
-        self.client_options = {"caFile": certificate, "tokenFile": token}
-        return {
-            "QUEEN_TLS_CERT": certificate,
-            "QUEEN_TLS_KEY": key,
-            "QUEEN_ENCRYPTION_KEY": "ab" * 32,
-            "JWT_ENABLED": "true",
-            "JWT_SECRET": processes.JWT_SECRET,
-        }
-
-    def request(self, method, path, body=None):
-        """Keeps one connection per thread, because scenarios poll and handshakes are expensive."""
-        headers = {"Authorization": f"Bearer {processes.token('admin')}"}
-        connection = vars(self._connections).pop("idle", None)
-        # An idle connection is readable only if the broker has closed it.
-        if connection is None or connection.sock is None or _is_readable(connection.sock):
-            connection = self._connect()
-        connection.request(method, path, None if body is None else json.dumps(body), headers)
-        response = connection.getresponse()
-        result = response.status, json.loads(response.read() or "{}")
-        self._connections.idle = connection
-        return result
-
-    def _connect(self):
-        address = {"host": "127.0.0.1", "port": self.port, "timeout": processes.DEADLINE_S}
-        if self._tls:
-            return http.client.HTTPSConnection(**address, context=self._tls)
-        return http.client.HTTPConnection(**address)
+        options.update(QUEEN_CLOCK="manual", QUEEN_IDEMPOTENCY_WINDOW_S="2592000")
+        super().__init__(processes, **options)
+        self.client_options = {}
+        if self.token:
+            token_file = self.directory / "token"
+            token_file.write_text(self.token)
+            self.client_options = {"caFile": self.certificate, "tokenFile": str(token_file)}
 
     def push(self, queue, payloads, partition="p", **fields):
         return super().push(queue, list(payloads), partition, **fields)
@@ -79,24 +35,11 @@ class ManualBroker(processes.Broker):
         ]
         return self.api("push", {"items": items})
 
-    def records(self, queue, partition="p"):
-        records = []
-        while True:
-            entry = {"queue": queue, "partition": partition, "offset": len(records)}
-            page = self.api("fetch", {"entries": [entry]})["entries"][0].get("records")
-            if not page:
-                return records
-            records += page
-
     def payloads(self, queue, partition="p"):
         return super().payloads(queue, partition)
 
     def options(self, queue):
         return self.api(f"resources/queues/{queue}")["options"]
-
-    def kv(self, op, ns, key, **fields):
-        operation = {"op": op, "ns": ns, "key": key, **fields}
-        return self.api("kv", {"operations": [operation]})["results"][0]
 
     def put(self, ns, key, value):
         self.kv("put", ns, key, value=value, forever=True)
@@ -126,9 +69,6 @@ class ManualBroker(processes.Broker):
     def make_room(self, queue):
         self.configure(queue, maxStoredBytes=0)
 
-    def advance(self, millis):
-        return self.api("admin/clock", {"advanceMs": millis})
-
     def remaining_ms(self, queue, state):
         """How long the first partition in a state stays in it. Waits until there is one."""
         rows = eventually(lambda: [row for row in self.waiting(queue) if row["state"] == state])
@@ -146,7 +86,3 @@ class ManualBroker(processes.Broker):
     def expire_leases(self, queue):
         """Ends the queue's leases and every shorter one."""
         self.advance(self.remaining_ms(queue, "leased") + 1)
-
-
-def _is_readable(connection):
-    return bool(select.select([connection], [], [], 0)[0])

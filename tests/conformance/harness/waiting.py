@@ -2,10 +2,11 @@
 
 import os
 import threading
-import time
+
+import queen_testing
 
 DEADLINE_S = float(os.environ.get("QUEEN_CONFORMANCE_DEADLINE_S", 120))
-FULL_SIZE = bool(os.environ.get("QUEEN_FULL_SIZE"))
+FULL_SIZE = queen_testing.FULL_SIZE
 
 # Exceptions from the threads of handlers and proxy rules. They fail the running scenario.
 background_failures = []
@@ -17,14 +18,10 @@ def raise_background_failure():
 
 
 def eventually(probe, deadline_s=DEADLINE_S):
-    """Returns the first true result of `probe`."""
-    deadline, pause_s = time.monotonic() + deadline_s, 0.002
-    while not (result := probe()):
-        raise_background_failure()
-        assert time.monotonic() < deadline, "the condition never held"
-        time.sleep(pause_s)
-        pause_s = min(0.05, pause_s * 1.5)
-    return result
+    """Returns the first true result of `probe`, unless a background thread fails first."""
+    return queen_testing.eventually(
+        lambda: probe() or raise_background_failure(), deadline_s=deadline_s, pause_max_s=0.05
+    )
 
 
 class Gate:

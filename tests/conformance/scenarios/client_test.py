@@ -7,7 +7,7 @@ from harness.brokers import GROUP
 from harness.driver import SdkError
 from harness.proxy import DROP, foreign, is_commit, is_push, lose_response, on_first
 from harness.sdk import defined, items
-from processes import token
+from queen_testing import token
 
 
 def test_create_changes_only_the_options_that_it_names(sdk, broker, queue):

@@ -6,7 +6,7 @@ import itertools
 from harness.proxy import is_commit, lose_response
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
-from processes import Cluster
+from queen_testing import Cluster
 
 
 def despite_elections(probe):

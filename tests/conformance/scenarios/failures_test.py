@@ -4,7 +4,7 @@ import pytest
 from harness.driver import SdkError, Throw, non_retryable, retry_after
 from harness.sdk import defined
 from harness.waiting import eventually
-from processes import token
+from queen_testing import token
 
 
 def fail(message, step):

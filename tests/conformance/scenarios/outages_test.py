@@ -3,11 +3,11 @@
 import os
 
 import pytest
-from endpoints import Endpoint
 from harness.brokers import GROUP
 from harness.proxy import DROP, foreign, is_commit, is_pop, lose_response, on_first
 from harness.sdk import defined
 from harness.waiting import eventually
+from queen_testing.endpoints import Endpoint
 
 OUTAGES = {
     "502": foreign(502),

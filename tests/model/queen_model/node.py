@@ -3,22 +3,16 @@
 The client is written on sockets because http.client costs more CPU per request than the broker.
 """
 
-import base64
-import hashlib
-import hmac
+import contextlib
 import json
 import os
 import shutil
 import socket
-import ssl
-import subprocess
 import tempfile
-import time
 from dataclasses import dataclass
+from pathlib import Path
 
-DEADLINE_S = 120
-TOKEN_SECRET = "the-secret-of-the-reference-model"
-TOKEN_SUBJECT = "model"
+from queen_testing import DEADLINE_S, JWT_SECRET, Broker, Processes
 
 
 @dataclass(frozen=True)
@@ -37,27 +31,16 @@ def to_json(value):
     return json.dumps(value, separators=(",", ":"))
 
 
-def admin_token():
-    def encode(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    claims = json.dumps({"sub": TOKEN_SUBJECT, "role": "admin"}).encode()
-    signed = encode(b'{"alg":"HS256","typ":"JWT"}') + b"." + encode(claims)
-    signature = hmac.digest(TOKEN_SECRET.encode(), signed, hashlib.sha256)
-    return (signed + b"." + encode(signature)).decode()
-
-
 class Connection:
-    def __init__(self, port, certificate, token):
-        self.socket = socket.create_connection(("127.0.0.1", port), DEADLINE_S)
+    def __init__(self, broker):
+        self.socket = socket.create_connection(("127.0.0.1", broker.port), DEADLINE_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if certificate:
-            context = ssl.create_default_context(cafile=certificate)
+        if context := broker.tls:
             self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
         self.reader = self.socket.makefile("rb")
         self.headers = "Host: 127.0.0.1\r\n"
-        if token:
-            self.headers += f"Authorization: Bearer {token}\r\n"
+        if broker.token:
+            self.headers += f"Authorization: Bearer {broker.token}\r\n"
 
     def send(self, method, path, body=None):
         data = b"" if body is None else to_json(body).encode()
@@ -80,95 +63,46 @@ class Connection:
         self.socket.close()
 
 
+@contextlib.contextmanager
+def running(setup):
+    # The node is killed but the machine stays up, so a directory in memory loses nothing.
+    in_memory = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= 1 << 30
+    with tempfile.TemporaryDirectory("", "queen-", "/dev/shm" if in_memory else None) as folder:
+        with Processes(Path(folder)) as processes:
+            yield Node(processes, setup)
+
+
 class Node:
-    """Owns one queend process and its data directory. Use it as a context manager."""
+    """A broker with the connection that the steps use."""
 
-    def __init__(self, setup):
+    def __init__(self, processes, setup):
+        settings = {"QUEEN_CLOCK": "manual", "QUEEN_CORES": str(setup.cores), "LOG_LEVEL": "warn"}
+        if setup.tls:
+            settings["QUEEN_TLS_CERT"], settings["QUEEN_TLS_KEY"] = processes.certificate
+        if setup.tokens:
+            settings.update(JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+        if setup.encryption:
+            settings["QUEEN_ENCRYPTION_KEY"] = "5a" * 32
         self.setup = setup
-        # The node is killed but the machine stays up, so a directory in memory loses nothing.
-        memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
-        if memory and shutil.disk_usage(memory).free < 1 << 30:
-            memory = None
-        self.directory = tempfile.mkdtemp(prefix="queen-model-", dir=memory)
-        self.certificate = f"{self.directory}/cert.pem" if setup.tls else None
-        self.process = self.connection = self.port = None
-
-    def __enter__(self):
-        try:
-            if self.setup.tls:
-                self._create_certificate()
-            self.start()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        self.stop(kill=True)
-        shutil.rmtree(self.directory)
-
-    def _create_certificate(self):
-        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
-        command += " -subj /CN=model -addext subjectAltName=IP:127.0.0.1"
-        command += " -keyout key.pem -out cert.pem"
-        subprocess.run(command.split(), cwd=self.directory, check=True, capture_output=True)
-
-    def _environment(self):
-        environment = {name: value for name, value in os.environ.items() if "SAN_OPTIONS" in name}
-        environment.update(
-            PORT=str(self.port),
-            QUEEN_BIND_ADDR="127.0.0.1",
-            QUEEN_RAFT_DIR=f"{self.directory}/data",
-            QUEEN_RAFT_DISK_HIGH_PCT="100",
-            QUEEN_CLOCK="manual",
-            QUEEN_CORES=str(self.setup.cores),
-            LOG_LEVEL="warn",
-        )
-        if self.setup.tls:
-            environment["QUEEN_TLS_CERT"] = self.certificate
-            environment["QUEEN_TLS_KEY"] = f"{self.directory}/key.pem"
-        if self.setup.tokens:
-            environment.update(JWT_ENABLED="true", JWT_SECRET=TOKEN_SECRET)
-        if self.setup.encryption:
-            environment["QUEEN_ENCRYPTION_KEY"] = "5a" * 32
-        return environment
+        self.broker = Broker(processes, program=setup.program, quiet=True, **settings)
+        self.connection = self.connect()
 
     def connect(self):
-        return Connection(self.port, self.certificate, self.setup.tokens and admin_token())
+        return Connection(self.broker)
 
     def start(self):
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
-        with open(f"{self.directory}/log", "ab") as log:
-            self.process = subprocess.Popen(
-                [self.setup.program], env=self._environment(), stdout=log, stderr=log
-            )
-        deadline = time.monotonic() + DEADLINE_S
-        while self.process.poll() is None and time.monotonic() < deadline:
-            try:
-                self.connection = self.connection or self.connect()
-                self.connection.send("GET", "/health")
-                if self.connection.receive()[0] == 200:
-                    return
-            except ConnectionError:
-                self.connection = None
-            time.sleep(0.01)
-        raise ConnectionError(f"the node did not become healthy:\n{self.log()}")
+        self.broker.start()
+        try:
+            self.connection = Connection(self.broker.wait_until_healthy())
+        except AssertionError as error:  # The runner shrinks a script that ends in an OSError.
+            raise ConnectionError(error) from error
 
     def stop(self, kill):
-        """Returns the exit status, or None when no process was started."""
-        if self.connection:
-            self.connection.close()
-            self.connection = None
-        if not self.process:
-            return None
-        if kill:
-            self.process.kill()
-        else:
-            self.process.terminate()
-        return self.process.wait(DEADLINE_S)
+        """Returns the exit status."""
+        self.connection.close()
+        process = self.broker.process
+        (process.kill if kill else process.terminate)()
+        return process.exit_code()
 
     def log(self):
-        with open(f"{self.directory}/log", errors="replace") as log:
-            return log.read()[-4000:]
+        return self.broker.process.output.read_text(errors="replace")[-4000:]

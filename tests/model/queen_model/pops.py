@@ -7,10 +7,11 @@ from dataclasses import dataclass
 from itertools import groupby
 from urllib.parse import quote, urlencode
 
+from queen_testing.credentials import TOKEN_SUBJECT
+
 from . import dead_letters, filters, flow
 from .core import SECOND, Exactly, Skip, expect, iso, require, sometimes, step_kind
 from .cursors import any_group, ensure_cursor, subscription_of
-from .node import TOKEN_SUBJECT
 from .offers import distinct_prefix, legal_sizes, offer, original_of
 from .queues import NAMES, any_queue, any_stored_partition, check_id, check_partition_id, existing
 from .state import QUEUE_MODE, Lease, Subscription

@@ -11,7 +11,7 @@ from . import configuration, explain, flow_policies, long_names, scenarios  # no
 from . import step_batches  # noqa: F401
 from . import clock
 from .core import STEP_KINDS, Context, Difference, Skip
-from .node import Node
+from .node import running
 
 # These have no steps of their own; they change what other steps generate.
 MODIFIERS = ["conflation", "dedup", "delays", "payloads", "poison", "retention", "schedules"]
@@ -42,7 +42,7 @@ def run_step(context, step):
 def execute(setup, season, steps_for, features=()):
     """Runs the steps that `steps_for(context, outcome)` yields on a new node."""
     outcome = Outcome(season)
-    with Node(setup) as node:
+    with running(setup) as node:
         context = Context(node, features)
         clock.start(context, season)
         outcome.requests = context.requests

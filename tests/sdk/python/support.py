@@ -3,8 +3,9 @@
 import asyncio
 import inspect
 import threading
-import time
 from pathlib import Path
+
+from queen_testing import eventually
 
 from queen_sdk import AsyncQueen, Backoff, Queen
 from queen_sdk.runtime.blocking import run_to_end
@@ -13,18 +14,7 @@ ROOT = Path(__file__).resolve().parents[3]
 
 
 def wait_until(condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "the condition did not become true"
-        time.sleep(0.01)
-    return result
-
-
-def is_healthy(queen):
-    try:
-        return queen.admin.health()
-    except Exception:
-        return None
+    return eventually(condition, deadline_s=seconds, pause_max_s=0.02)
 
 
 def payloads(rows):

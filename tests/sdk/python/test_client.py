@@ -1,59 +1,30 @@
 """The client's calls, over plain HTTP and over TLS with tokens."""
 
 import asyncio
-import base64
 import contextvars
-import hmac
 import json
-import ssl
-import subprocess
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 
 import pytest
-from support import App, done, is_healthy, payloads, wait_until
+from queen_testing import Processes, free_port, token
+from queen_testing.node import Node
+from support import App, done, payloads, wait_until
 
 from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
 from queen_sdk import Queue, TransactionError
 from queen_sdk.runtime.batcher import Pacing
 from queen_sdk.testing import Broker
-from queen_sdk.testing.process import BrokerProcess, free_port
 from queen_sdk.transport.transport import Transport
-
-SECRET = "a secret of at least thirty-two bytes"
-
-
-def token(role):
-    def encode(data):
-        return base64.urlsafe_b64encode(data).rstrip(b"=")
-
-    claims = json.dumps({"sub": "test", "role": role, "exp": 4102444800}).encode()
-    signed = encode(b'{"alg":"HS256","typ":"JWT"}') + b"." + encode(claims)
-    return (signed + b"." + encode(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
 
 
 @pytest.fixture(scope="module", params=["http", "https"])
-def node(request, tmp_path_factory):
-    environment, options = {}, {}
-    if request.param == "https":
-        cert, key = (str(tmp_path_factory.mktemp("tls") / name) for name in ("cert", "key"))
-        command = "openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=test -addext"
-        arguments = ["subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key]
-        subprocess.run(command.split() + arguments, check=True, capture_output=True)
-        environment = {"QUEEN_TLS_CERT": cert, "QUEEN_TLS_KEY": key}
-        environment.update(JWT_ENABLED="true", JWT_SECRET=SECRET)
-        options = {"ssl_context": ssl.create_default_context(cafile=cert)}
-        options["bearer_token"] = token("admin")
-    process = BrokerProcess(environment)
-    url = f"{request.param}://127.0.0.1:{process.port}"
-    try:
-        with Queen(url, retry_attempts=1, **options) as queen:
-            wait_until(lambda: is_healthy(queen))
-        yield url, options
-    finally:
-        process.remove()
+def node(request):
+    with Processes() as processes:
+        node = Node(processes, secure=request.param == "https")
+        yield node.url, {"ssl_context": node.tls, "bearer_token": node.token} if node.token else {}
 
 
 @pytest.fixture

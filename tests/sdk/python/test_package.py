@@ -75,6 +75,6 @@ def test_wrong_types_fail_type_checking(project):
 
 
 def test_the_benchmark_runs_every_variant():
-    sizes = ["--messages", "40", "--partitions", "8", "--runs", "1"]
-    output = subprocess.check_output([sys.executable, ROOT / "bench/sdk_python.py", *sizes])
+    sizes = ["messages=40", "partitions=8", "runs=1"]
+    output = subprocess.check_output([ROOT / "bench/run", "sdk-python", *sizes])
     assert len(re.findall(rb"messages/s", output)) == 6

@@ -1,4 +1,4 @@
-#include "bench/report.hpp"
+#include "bench/load/report.hpp"
 
 #include <catch2/catch.hpp>
 
