@@ -5,7 +5,11 @@ import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 
 const dist = process.argv[2] ?? fileURLToPath(new URL('../dist', import.meta.url))
-const entries = { 'queen-sdk': 'index.d.ts', 'queen-sdk/testing': 'testing/index.d.ts' }
+const entries = {
+  'queen-sdk': 'index.d.ts',
+  'queen-sdk/postgres': 'postgres/index.d.ts',
+  'queen-sdk/testing': 'testing/index.d.ts',
+}
 const program = ts.createProgram(
   Object.values(entries).map((file) => join(dist, file)),
   { module: ts.ModuleKind.Node16, types: [], noLib: true },
