@@ -10,6 +10,8 @@ export {
   TransactionError,
 } from './errors.js'
 export { defineQueue } from './queue-definition.js'
+export { defineWorkflow } from './workflow/definition.js'
+export { Cancelled, ResultTimeout, RunFailed, StepFailed } from './workflow/errors.js'
 
 export type {
   Ackable,
@@ -55,3 +57,14 @@ export type {
   StepScheduleOptions,
 } from './worker/step.js'
 export type { Worker } from './worker/worker.js'
+export type { CheckReport } from './workflow/check.js'
+export type { ResultOptions, WorkflowClient, WorkflowWorkerOptions } from './workflow/client.js'
+export type { RunOptions, Signal, WorkflowContext, WorkflowStep } from './workflow/context.js'
+export type {
+  PushTarget,
+  SignalSchemas,
+  StagedCalls,
+  Workflow,
+  WorkflowOptions,
+} from './workflow/definition.js'
+export type { PendingOperation, RunError, RunStatus } from './workflow/formats.js'

@@ -15,8 +15,8 @@ export interface ObservedWorker {
 
 export interface Probe {
   readonly workers: Set<ObservedWorker>
-  /** Called with the first message of each commit before it is sent. */
-  beforeCommit(message: Message<unknown>): Promise<void>
+  /** Called with the first message of each partition in a commit, before it is sent. */
+  beforeCommit(messages: Message<unknown>[]): Promise<void>
   willDropResponse(): boolean
   dropsResponse(path: string): boolean
 }

@@ -11,6 +11,8 @@ import type { WorkerOptions } from '../worker/options.js'
 import type { Handler } from '../worker/step.js'
 import { Turns } from '../worker/turns.js'
 import { Worker } from '../worker/worker.js'
+import { WorkflowClient } from '../workflow/client.js'
+import type { SignalSchemas, Workflow } from '../workflow/definition.js'
 import {
   type Ackable,
   type AckOptions,
@@ -93,6 +95,17 @@ export class Queen {
       toDefinition(queue),
       options as WorkerOptions<unknown>,
       handler as Handler<unknown, unknown>,
+    )
+  }
+
+  /** The runs of a workflow, and their worker. */
+  workflow<Input, Output, Signals extends SignalSchemas>(
+    workflow: Workflow<Input, Output, Signals>,
+  ): WorkflowClient<Input, Output, Signals> {
+    return new WorkflowClient(
+      this.#context,
+      workflow as Workflow,
+      (...rest) => new Worker(this.#context, this.#keeper, this.#turns, ...rest),
     )
   }
 

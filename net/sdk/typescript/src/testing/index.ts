@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { toAck } from '../client/ack.js'
 import type { Message } from '../client/message.js'
 import { type QueenOptions, toBearerToken, toTransportSettings } from '../client/options.js'
@@ -15,6 +16,7 @@ import { sleep } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { Log } from '../support/log.js'
 import { rejectUnknown } from '../support/options.js'
+import { workflowGroup } from '../workflow/formats.js'
 import { BrokerProcess } from './broker-process.js'
 
 /** Options of `startBroker`. */
@@ -42,6 +44,8 @@ export class TestBroker {
   readonly #clients: Queen[] = []
   readonly #workers = new Set<ObservedWorker>()
   readonly #faults = { answers: 0, leases: 0 }
+  #commitsUntilCrash = 0
+  #scenarios = 0
 
   /** @internal */
   constructor(
@@ -62,8 +66,14 @@ export class TestBroker {
       workers: this.#workers,
       willDropResponse: () => this.#faults.answers > 0,
       dropsResponse: (path) => path === route`/transaction` && take('answers'),
-      beforeCommit: async (message: Message) => {
-        if (take('leases'))
+      beforeCommit: async (messages: Message[]) => {
+        const message = take('leases')
+          ? messages[0]
+          : messages.find(
+              ({ consumerGroup }) =>
+                consumerGroup === workflowGroup && --this.#commitsUntilCrash === 0,
+            )
+        if (message)
           await this.#transport.send({
             method: 'POST',
             path: route`/ack`,
@@ -163,6 +173,39 @@ export class TestBroker {
   /** A worker's next commit finds its lease gone, so its handlers run again. */
   loseNextLease(): void {
     this.#faults.leases++
+  }
+
+  /**
+   * Calls `scenario` with a new run id: once undisturbed, and then once for each commit of the
+   * workflow workers. That commit is lost after its functions have executed, as in a crash.
+   * Resolves with the scenario's result, and throws if a crash changes it.
+   */
+  async crashAtEveryOperation<T>(scenario: (id: string) => Promise<T>): Promise<T> {
+    const play = async (crashAt: number) => {
+      await this.settle()
+      this.#commitsUntilCrash = crashAt
+      const result = await scenario(`crash-${++this.#scenarios}`)
+      await this.settle()
+      return result
+    }
+    const expected = await play(0)
+    if (this.#commitsUntilCrash === 0)
+      throw new Error('the scenario ran no workflow in this process')
+    try {
+      // It ends with the first call that has too few commits to reach its crash.
+      for (let commit = 1; this.#commitsUntilCrash <= 0; commit++) {
+        const actual = await play(commit).catch((cause: unknown) => {
+          throw new Error(`the scenario failed after a crash at commit ${commit}`, { cause })
+        })
+        if (!isDeepStrictEqual(actual, expected))
+          throw new Error(
+            `a crash at commit ${commit} changed the result from ${inspect(expected, { depth: 6 })} to ${inspect(actual, { depth: 6 })}`,
+          )
+      }
+    } finally {
+      this.#commitsUntilCrash = 0
+    }
+    return expected
   }
 
   /** Stops the workers, the clients and the broker, and removes its data. Throws if it crashed. */

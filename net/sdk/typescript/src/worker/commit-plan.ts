@@ -6,8 +6,7 @@ import { describeError } from '../errors.js'
 import { encode, encodeWith } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
-  collapseTimers,
-  collapseWrites,
+  absorbEffects,
   type Effects,
   isBounded,
   type KeyId,
@@ -156,22 +155,13 @@ function merge(
   versionOf: VersionOf,
   checksClaim: (id: KeyId) => boolean,
 ): Part | undefined {
-  const keys = new Map<KeyId, Write | undefined>()
-  const timers = new Map<string, TimerOperation>()
-  const pushes: string[] = []
-  const guards: Permit[] = []
-  for (const { effects } of steps) {
-    for (const [id, write] of effects.keys) {
-      try {
-        keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))
-      } catch {
-        return undefined
-      }
-    }
-    for (const [id, timer] of effects.timers) timers.set(id, collapseTimers(timers.get(id), timer))
-    for (const push of effects.pushes) pushes.push(push)
-    for (const guard of effects.guards) if (!guards.includes(guard)) guards.push(guard)
+  const merged = noEffects()
+  try {
+    for (const { effects } of steps) absorbEffects(merged, effects)
+  } catch {
+    return undefined
   }
+  const { keys, timers, pushes, guards } = merged
   const kv: Part['kv'] = []
   const claimChecks: KeyId[] = []
   for (const [id, write] of keys) {

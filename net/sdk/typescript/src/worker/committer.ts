@@ -129,7 +129,9 @@ export class Committer {
       const guards = parts.flatMap((part) => part.guards.map((permit) => permit.guard))
       return { entries, parts, guards, key: uuidV7(), repeated: false }
     })
-    await this.session.transport.probe?.beforeCommit(attempts[0]!.parts[0]!.steps[0]!.message)
+    await this.session.transport.probe?.beforeCommit(
+      transactions.flat().map(({ part }) => part.steps[0]!.message),
+    )
     const verdicts = await this.#sendSteps(attempts, slotsFreed, signal)
     await Promise.all(
       attempts.map(async (attempt, index) =>

@@ -112,3 +112,14 @@ export function collapseTimers(
     first && second.op === 'ensure' && !(first.op === 'ensure' && sameRule(first, second))
   return restarts ? { ...second, op: 'schedule' } : second
 }
+
+/** Adds `later` to `effects`, as if one step had staged both. */
+export function absorbEffects(effects: Effects, later: Effects): void {
+  const { keys, timers } = effects
+  for (const [id, write] of later.keys)
+    keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))
+  for (const [id, timer] of later.timers) timers.set(id, collapseTimers(timers.get(id), timer))
+  for (const push of later.pushes) effects.pushes.push(push)
+  for (const guard of later.guards) if (!effects.guards.includes(guard)) effects.guards.push(guard)
+  for (const target of later.targets) effects.targets.push(target)
+}

@@ -1,12 +1,12 @@
 import { QueenError } from '../errors.js'
 import { type HandlerCall, handlerScope } from '../handler-scope.js'
 import { type Effects, noEffects } from './effects.js'
-import type { CancelReason, StagedStep } from './step.js'
+import type { AbortReason, StagedStep } from './step.js'
 
 export interface ExecutionResult {
   effects: Effects
   failure?: { error: unknown }
-  cancelled?: CancelReason
+  cancelled?: AbortReason
 }
 
 /** One call of application code that stages a step, with its timeout and cancellation. */
@@ -15,12 +15,13 @@ export class Execution implements HandlerCall {
   readonly result: Promise<ExecutionResult>
   /** Resolves when the code ends, which may be long after its cancellation. */
   readonly returned: Promise<void>
-  readonly startedAt = performance.now()
+  /** When the timeout began, or will begin. */
+  startedAt = performance.now()
   /** Whether the code has not returned yet. */
   running = true
   #settled = false
   #resolve!: (result: ExecutionResult) => void
-  readonly #timer: NodeJS.Timeout
+  #timer: NodeJS.Timeout
 
   constructor(
     code: () => unknown,
@@ -35,8 +36,16 @@ export class Execution implements HandlerCall {
     this.returned = this.#run(code)
   }
 
+  /** Restarts the timeout, and adds `millis` to it. */
+  extend(millis: number): void {
+    if (this.#settled) return
+    clearTimeout(this.#timer)
+    this.startedAt = performance.now() + millis
+    this.#timer = setTimeout(() => this.cancel('timeout'), this.timeoutMillis + millis)
+  }
+
   /** Does nothing once there is a result. */
-  cancel(reason: CancelReason): void {
+  cancel(reason: AbortReason): void {
     if (this.#settled) return
     const error = new QueenError(
       `the handler timed out after ${this.timeoutMillis} ms`,

@@ -75,7 +75,10 @@ export interface WorkerSettings {
   state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry }
 }
 
-function toBackoff({ backoff: option }: WorkerOptions<unknown>, queue: QueueOptions): Backoff {
+export function toBackoff(
+  { backoff: option }: Pick<WorkerOptions, 'backoff'>,
+  queue: QueueOptions,
+): Backoff {
   const factor = queue.retryBackoff ?? 1
   const initialDelay = queue.retryDelay ?? 0
   const queueBacksOff = initialDelay > 0 && (queue.unordered || factor > 1)

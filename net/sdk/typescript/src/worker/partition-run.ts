@@ -74,7 +74,7 @@ export class PartitionRun {
     private readonly context: RunContext,
     readonly messages: Message[],
     /** Tells the lease keeper whether a handler is running. */
-    markRunning: (running: boolean) => void,
+    markRunning: (running: boolean, extraMillis?: number) => void,
   ) {
     this.#stored = new KeyCache(context.reader, this.#mutex)
     this.#contention = new Contention(context.turns, context.claims)
@@ -82,6 +82,7 @@ export class PartitionRun {
       context,
       messages[0]!.partition,
       (id) => this.#read(id),
+      (id) => this.#stored.get(id)?.json,
       this.#cancelled,
       markRunning,
     )

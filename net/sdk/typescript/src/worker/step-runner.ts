@@ -11,6 +11,7 @@ import { Execution, type ExecutionResult } from './execution.js'
 import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
+import type { StepHost } from './step-host.js'
 import { type CancelReason, type Handler, type KeySource, StagedStep } from './step.js'
 
 export interface RunnerContext {
@@ -31,6 +32,7 @@ const outageMillis = 1000
 /** Turns one partition's messages into finished steps by calling the handler and `onDeadLetter`. */
 export class StepRunner {
   readonly #stateId: KeyId | undefined
+  readonly #host: StepHost
   /** The spans of steps that have not committed yet. */
   readonly #spans = new Map<Message, StepSpan>()
   /** The latest call, after any earlier ones that outlive their cancellation. */
@@ -40,13 +42,24 @@ export class StepRunner {
     private readonly context: RunnerContext,
     partition: string,
     private readonly keys: KeySource,
+    committed: StepHost['committed'],
     /** Aborts when the run is cancelled. */
     private readonly cancelled: LazyAbort,
     /** Tells the lease keeper whether a handler is running. */
-    private readonly markRunning: (running: boolean) => void,
+    private readonly markRunning: (running: boolean, extraMillis?: number) => void,
   ) {
     const { state } = context.settings
     this.#stateId = state && keyId(state.ns, partition)
+    this.#host = {
+      read: keys,
+      committed,
+      owners: context.owners,
+      hadOutageSince: context.hadOutageSince,
+      extendTimeout: (millis) => {
+        this.#executions.at(-1)?.extend(millis)
+        markRunning(true, millis)
+      },
+    }
   }
 
   get stateId(): KeyId | undefined {
@@ -63,13 +76,16 @@ export class StepRunner {
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
     this.#spans.set(message, span)
+    let staged: StagedStep | undefined
     const { effects, failure, cancelled } = await this.#execute(message, (step) => {
+      staged = step
       const call = (data: unknown) => span.run(() => handler({ ...message, data }, step))
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
     })
     if (cancelled) return handBack(message)
+    if (!failure && staged?.redeliver) return { ...handBack(message), effects }
     if (!failure) return { message, effects, outcome: { status: 'completed' } }
     const error = toError(failure.error)
     return this.fail(message, error, error instanceof NonRetryable, effects)
@@ -130,7 +146,7 @@ export class StepRunner {
       const json = state instanceof Promise ? await state : state
       if (this.cancelled.aborted) return { effects, cancelled: 'shutdown' }
       const { read, metOutage } = new OutageWatch(this.keys, this.context.hadOutageSince)
-      const step = new StagedStep(message, settings, json, read)
+      const step = new StagedStep(message, settings, json, read, this.#host)
       this.markRunning(true)
       const execution = new Execution(
         () => code(step),

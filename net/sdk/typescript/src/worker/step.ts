@@ -8,7 +8,7 @@ import {
 import type { Lock } from '../client/lock.js'
 import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
-import { QueenError } from '../errors.js'
+import { NonRetryable, QueenError } from '../errors.js'
 import { allowWrites, assertMayStage } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
@@ -17,6 +17,7 @@ import { decode, encode, encodeWith } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
+  absorbEffects,
   applyWrite,
   collapseTimers,
   collapseWrites,
@@ -30,6 +31,7 @@ import {
   type Write,
 } from './effects.js'
 import type { WorkerSettings } from './options.js'
+import type { StepHost } from './step-host.js'
 
 /** Handles one message. It may run more than once; what it stages commits once. */
 export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
@@ -42,6 +44,9 @@ export type DeadLetterHandler<S> = (message: Message, error: Error, step: Step<S
 
 /** The reason of an aborted `step.signal`. */
 export type CancelReason = 'lease_lost' | 'timeout' | 'shutdown'
+
+/** A workflow's function is also aborted when its run is cancelled. */
+export type AbortReason = CancelReason | 'cancelled'
 
 /** Options of a staged message. `partition` defaults to the one that the input's producer named. */
 export interface StepPushOptions {
@@ -81,9 +86,9 @@ export interface Step<S = undefined> {
   readonly kv: StepKv
   /** An idempotency key for other systems: the same on every redelivery and replay. */
   readonly key: string
-  /** Aborts with a `CancelReason`. */
+  /** Aborts with a `CancelReason`, or in a workflow also with `'cancelled'`. */
   readonly signal: AbortSignal
-  /** Stages a message. */
+  /** Stages a message, which inherits the input's `traceId`. */
   push<I>(queue: QueueRef<unknown, I>, data: NoInfer<I>, options?: StepPushOptions): void
   /** Stages a timer. A recurring one keeps its next run if its rule is unchanged. */
   schedule<I>(
@@ -111,12 +116,17 @@ interface StepResult {
 }
 
 export class StagedStep implements Step<unknown> {
+  /** Cancels the nested steps. */
+  onAbort?: (reason: AbortReason) => void
+  /** The effects commit, but the message is delivered again. */
+  redeliver = false
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
   readonly #stateId: KeyId | undefined
   readonly #stateJson: string | undefined
   #state: unknown
+  #stateExpiry?: WireExpiry
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
   #unfinishedMarks = 0
@@ -129,14 +139,20 @@ export class StagedStep implements Step<unknown> {
     private readonly settings: WorkerSettings,
     storedState: string | undefined,
     private readonly read: KeySource,
+    readonly host: StepHost,
+    /** Makes this a nested step, which has no state. */
+    private readonly nestedKey?: string,
   ) {
-    if (!settings.state) return
+    if (!settings.state || nestedKey) return
     this.#stateId = keyId(settings.state.ns, message.partition)
     this.#stateJson = storedState ?? settings.state.initialJson
     this.#state = this.#stateJson === undefined ? undefined : decode(this.#stateJson, true)
     this.#effects.keys.set(this.#stateId, undefined)
   }
 
+  get stateId(): KeyId | undefined {
+    return this.#stateId
+  }
   get state(): unknown {
     return this.#state
   }
@@ -146,7 +162,10 @@ export class StagedStep implements Step<unknown> {
     this.#state = value
   }
   get key(): string {
-    return `${this.settings.group}:${this.message.replayOf?.messageId ?? this.message.id}`
+    return (
+      this.nestedKey ??
+      `${this.settings.group}:${this.message.replayOf?.messageId ?? this.message.id}`
+    )
   }
   get signal(): AbortSignal {
     return this.#cancellation.signal
@@ -178,7 +197,11 @@ export class StagedStep implements Step<unknown> {
   push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): void {
     rejectUnknown(options, ['partition', 'headers'], 'step.push()')
     const json = encode(data)
-    this.#effects.pushes.push(encodeWith(this.#address(queue, json, options), 'payload', json))
+    const item = {
+      ...this.#address(queue, json, options),
+      traceId: this.message.traceId ?? undefined,
+    }
+    this.#effects.pushes.push(encodeWith(item, 'payload', json))
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
@@ -219,6 +242,10 @@ export class StagedStep implements Step<unknown> {
 
   once(key: Name, options: Expiry = {}): Promise<boolean> {
     this.#assertRunning()
+    if (this.nestedKey)
+      throw new NonRetryable(
+        'a workflow function has no step.once(); its effects already commit once',
+      )
     rejectUnknown(options, expiryNames, 'step.once()')
     const expiry = toExpiry(options)
     const id = markerId(this.settings.group, toName(key, 'key'))
@@ -244,8 +271,26 @@ export class StagedStep implements Step<unknown> {
     })
   }
 
-  abort(reason: CancelReason): void {
+  /** A step of the same message, whose effects commit only if this step absorbs them. */
+  nest(key: string, read: KeySource): StagedStep {
+    this.#assertRunning()
+    return new StagedStep(this.message, this.settings, undefined, read, this.host, key)
+  }
+
+  absorb(effects: Effects): void {
+    this.#assertRunning()
+    absorbEffects(this.#effects, effects)
+  }
+
+  /** Assigns the state with another lifetime than the worker's. */
+  replaceState(value: unknown, expiry: Expiry): void {
+    this.state = value
+    this.#stateExpiry = toExpiry(expiry)
+  }
+
+  abort(reason: AbortReason): void {
     this.#ended = true
+    this.onAbort?.(reason)
     this.#cancellation.abort(reason)
   }
 
@@ -294,7 +339,7 @@ export class StagedStep implements Step<unknown> {
       this.#stateId,
       json === undefined
         ? { op: 'delete' }
-        : { op: 'put', json, expiry: this.settings.state!.expiry },
+        : { op: 'put', json, expiry: this.#stateExpiry ?? this.settings.state!.expiry },
     )
   }
 

@@ -38,6 +38,13 @@ const repeatsId = (messages: Message[]) =>
 const looksLikeJob = ({ partition, transactionId }: Message) =>
   partition.endsWith(`/${transactionId}`)
 
+/** A background task that lives as long as its worker, and whose error stops the worker. */
+export interface Companion {
+  /** Precedes the first pop. */
+  prepare(session: Session, signal: AbortSignal): Promise<void>
+  run(session: Session, signal: AbortSignal): Promise<void>
+}
+
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
 export class Worker {
   readonly #options: WorkerOptions<unknown>
@@ -65,6 +72,7 @@ export class Worker {
     queue: QueueDefinition,
     options: WorkerOptions<unknown>,
     handler: Handler<unknown, unknown>,
+    private readonly companion?: Companion,
   ) {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
     const settings = toSettings(options, {})
@@ -154,7 +162,11 @@ export class Worker {
     probe?.workers.add(observed)
     try {
       if (!signal.aborted)
-        await Promise.all([this.keeper.start(), this.#configureQueue(this.#context.queue.options)])
+        await Promise.all([
+          this.keeper.start(),
+          this.#configureQueue(this.#context.queue.options),
+          this.#startCompanion(),
+        ])
       quarantine.onResume.add(this.#poller.fillSoon)
       this.#poller.fill()
     } catch (error) {
@@ -167,6 +179,14 @@ export class Worker {
     probe?.workers.delete(observed)
     unlink()
     if (this.#fatal) throw this.#fatal
+  }
+
+  async #startCompanion(): Promise<void> {
+    const { signal } = this.#halted
+    await this.companion?.prepare(this.#session, this.#stopping.signal)
+    this.companion?.run(this.#session, signal).catch((error: unknown) => {
+      if (!signal.aborted) this.#fail(toError(error))
+    })
   }
 
   /** Merges `changes` into the queue's options, and adapts the worker's settings to the result. */
@@ -219,11 +239,12 @@ export class Worker {
   #keep(leaseId: string, partitions: Message[][]): PartitionRun[] {
     const { leaseSeconds, timeoutMillis } = this.#settings
     const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
-    const timeoutNanos = BigInt(timeoutMillis) * 1_000_000n
+    const deadline = (extraMillis: number) =>
+      process.hrtime.bigint() + BigInt(timeoutMillis + extraMillis) * 1_000_000n
     const runs = partitions.map(
       (partition, index) =>
-        new PartitionRun(this.#context, partition, (running) =>
-          Atomics.store(deadlines, index, running ? process.hrtime.bigint() + timeoutNanos : 0n),
+        new PartitionRun(this.#context, partition, (running, extraMillis = 0) =>
+          Atomics.store(deadlines, index, running ? deadline(extraMillis) : 0n),
         ),
     )
     this.#batches++

@@ -1,0 +1,150 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { integerAtLeast, rejectUnknown, toList } from '../support/options.js'
+import { toBackoff } from '../worker/options.js'
+import type { Step } from '../worker/step.js'
+import { type SignalSchemas, Workflow } from './definition.js'
+import { toStored } from './formats.js'
+import type { Replay } from './replay.js'
+
+/** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
+export type WorkflowStep = Omit<Step, 'state' | 'once'>
+
+/** Options of `ctx.run`. */
+export interface RunOptions {
+  /** Default 5. */
+  attempts?: number
+  /** The delay after a failure, which doubles up to `max`. Default `'1s'` to `'5m'`. */
+  backoff?: Duration | { initial?: Duration; max?: Duration }
+  /** Per attempt. Default `'5m'`. */
+  timeout?: Duration
+}
+
+/** A received signal. */
+export type Signal<Signals extends SignalSchemas, N extends keyof Signals> = {
+  [K in N]: { name: K; value: StandardSchemaV1.InferOutput<Signals[K]> }
+}[N]
+
+export interface AttemptPolicy {
+  attempts: number
+  initialMillis: number
+  maxMillis: number
+  timeoutMillis: number
+}
+
+function toPolicy(options: RunOptions): AttemptPolicy {
+  rejectUnknown(options, ['attempts', 'backoff', 'timeout'], 'ctx.run()')
+  const { initialMillis, maxMillis } = toBackoff(options, {})
+  return {
+    attempts: integerAtLeast(1, options.attempts ?? 5, 'attempts'),
+    initialMillis,
+    maxMillis,
+    timeoutMillis: integerAtLeast(
+      1,
+      toTimerMillis(options.timeout ?? '5m', 'timeout'),
+      'timeout in milliseconds',
+    ),
+  }
+}
+
+export const defaultPolicy = toPolicy({})
+
+/** What `ctx.restart` returns. */
+export class Restart {
+  constructor(readonly input: unknown) {}
+}
+
+const toDelay = (duration: Duration, option: string) =>
+  integerAtLeast(0, toMillis(duration, option), `${option} in milliseconds`)
+
+/** The durable operations of a run. Each is identified by its kind, name and occurrence. */
+export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
+  /** The id that the run was started with. */
+  readonly id: string
+  /** The version of the worker that started the run. */
+  readonly version: number
+  readonly #replay: Replay
+
+  /** @internal */
+  constructor(replay: Replay, id: string, version: number) {
+    this.#replay = replay
+    this.id = id
+    this.version = version
+  }
+
+  /** Whether the journal has reached 200 entries or 256 KiB, so that a loop should `restart`. */
+  get shouldRestart(): boolean {
+    return this.#replay.shouldRestart
+  }
+
+  /** The broker's time of the latest event, which is the same on every replay. */
+  now(): Date {
+    return new Date(this.#replay.now)
+  }
+
+  /**
+   * Executes `fn` and records its result as JSON. It may execute more than once; its result and what
+   * it stages commit once. Throws `StepFailed` after `NonRetryable` or the last attempt.
+   */
+  run<T>(name: string, fn: (step: WorkflowStep) => T, options?: RunOptions): Promise<Awaited<T>> {
+    if (typeof fn !== 'function') throw new TypeError('ctx.run() needs a name and a function')
+    return this.#replay.request(name, {
+      kind: 'run',
+      fn,
+      policy: options ? toPolicy(options) : defaultPolicy,
+    })
+  }
+
+  /** Waits without occupying a worker. */
+  sleep(name: string, duration: Duration): Promise<void> {
+    return this.#replay.request(name, {
+      kind: 'sleep',
+      delayMillis: toDelay(duration, 'the length of a sleep'),
+    })
+  }
+
+  /** Consumes the oldest signal with one of these names. Resolves with undefined at the timeout. */
+  receive<N extends keyof Signals & string>(names: N | readonly N[]): Promise<Signal<Signals, N>>
+  receive<N extends keyof Signals & string>(
+    names: N | readonly N[],
+    options: { timeout?: Duration },
+  ): Promise<Signal<Signals, N> | undefined>
+  receive(
+    names: string | readonly string[],
+    options: { timeout?: Duration } = {},
+  ): Promise<unknown> {
+    rejectUnknown(options, ['timeout'], 'ctx.receive()')
+    const signals = [...toList(names)]
+    for (const name of signals) this.#replay.workflow.assertSignal(name)
+    const delayMillis =
+      options.timeout === undefined ? undefined : toDelay(options.timeout, 'timeout')
+    return this.#replay.request(signals.join('|'), { kind: 'receive', signals, delayMillis })
+  }
+
+  /** Starts a child run and resolves with its result. Throws `StepFailed` if it fails or is cancelled. */
+  call<Input, Output, S extends SignalSchemas>(
+    name: string,
+    workflow: Workflow<Input, Output, S>,
+    input: NoInfer<Input>,
+  ): Promise<Output> {
+    if (!(workflow instanceof Workflow))
+      throw new TypeError('ctx.call() needs a name and the result of defineWorkflow()')
+    return this.#replay.request(name, {
+      kind: 'call',
+      workflow: workflow.name,
+      input: toStored(input, "the child's input"),
+    })
+  }
+
+  /** Ends like the first of these operations to end, and cancels the others. A losing `receive` consumes nothing. */
+  race<const T extends readonly Promise<unknown>[]>(
+    operations: T,
+  ): Promise<{ index: number; value: Awaited<T[number]> }> {
+    return this.#replay.operations.race(operations)
+  }
+
+  /** `return ctx.restart(input)` continues with an empty journal. Unconsumed signals carry over. */
+  restart(input?: unknown): Promise<never> {
+    return Promise.resolve(new Restart(toStored(input, 'the input')) as never)
+  }
+}

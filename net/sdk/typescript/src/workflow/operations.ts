@@ -1,0 +1,151 @@
+import type { AttemptPolicy, WorkflowStep } from './context.js'
+import { Cancelled } from './errors.js'
+import { type Entry, isOperationName, limits } from './formats.js'
+
+export interface FunctionRequest {
+  kind: 'run'
+  fn: (step: WorkflowStep) => unknown
+  policy: AttemptPolicy
+}
+
+export type OperationRequest =
+  | FunctionRequest
+  | { kind: 'sleep'; delayMillis: number }
+  | { kind: 'receive'; signals: string[]; delayMillis?: number }
+  | { kind: 'call'; workflow: string; input: unknown }
+
+interface ArrivedSignal {
+  entry: Entry
+  /** The output of its schema. */
+  value: unknown
+  position: number
+}
+
+const ignore = () => undefined
+
+class Operation {
+  resolve!: (value: unknown) => void
+  reject!: (error: Error) => void
+  readonly promise = new Promise((resolve, reject) => {
+    this.resolve = resolve
+    this.reject = reject
+  })
+  /** Its position among the operations that have ended. */
+  endOrder = Infinity
+  consumed?: ArrivedSignal
+  /** Decides the races that it is part of. */
+  onEnd?: (() => void)[]
+
+  constructor(
+    readonly id: string,
+    readonly request: OperationRequest,
+  ) {}
+}
+
+/** The operations that one replay has requested, and the signals that wait for them. */
+export class OperationTable {
+  /** In the order of their requests. */
+  readonly open = new Map<string, Operation>()
+  readonly #all = new Map<string, Operation>()
+  readonly #occurrences = new Map<string, number>()
+  readonly #signals: ArrivedSignal[] = []
+  #clock = 0
+
+  get unconsumedSignals(): Entry[] {
+    return this.#signals.map(({ entry }) => entry)
+  }
+
+  wasRequested(id: string): boolean {
+    return this.#all.has(id)
+  }
+
+  add(name: string, request: OperationRequest): Promise<unknown> {
+    if (!isOperationName(name))
+      throw new TypeError(
+        `the name of ctx.${request.kind}() must be text of 1 to ${limits.nameBytes} bytes`,
+      )
+    const prefix = `${request.kind}:${name}`
+    const occurrence = (this.#occurrences.get(prefix) ?? 0) + 1
+    this.#occurrences.set(prefix, occurrence)
+    const operation = new Operation(`${prefix}#${occurrence}`, request)
+    this.#all.set(operation.id, operation)
+    this.open.set(operation.id, operation)
+    return operation.promise
+  }
+
+  /** Does nothing if the operation has ended. */
+  end(id: string, value: unknown, error?: Error): void {
+    const operation = this.open.get(id)
+    if (!operation) return
+    this.open.delete(id)
+    operation.endOrder = this.#clock++
+    if (error) {
+      // The code may await it in a later turn, or never.
+      operation.promise.catch(ignore)
+      operation.reject(error)
+    } else operation.resolve(value)
+    operation.onEnd?.forEach((decide) => decide())
+  }
+
+  cancelAll(): void {
+    for (const id of this.open.keys()) this.end(id, undefined, new Cancelled())
+  }
+
+  addSignal(entry: Entry, value: unknown): void {
+    this.#signals.push({ entry, value, position: this.#clock++ })
+  }
+
+  /** Gives the oldest awaited signal to its earliest `receive`. Returns whether there was one. */
+  matchSignal(): boolean {
+    if (this.#signals.length === 0) return false
+    const receivers = new Map<string | undefined, Operation>()
+    for (const operation of [...this.open.values()].reverse())
+      if (operation.request.kind === 'receive')
+        for (const name of operation.request.signals) receivers.set(name, operation)
+    const index = this.#signals.findIndex(({ entry }) => receivers.has(entry.signal))
+    if (index < 0) return false
+    const signal = this.#signals.splice(index, 1)[0]!
+    const receiver = receivers.get(signal.entry.signal)!
+    receiver.consumed = signal
+    this.end(receiver.id, { name: signal.entry.signal, value: signal.value })
+    return true
+  }
+
+  race<T>(promises: readonly Promise<unknown>[]): Promise<{ index: number; value: T }> {
+    const known = [...this.#all.values()]
+    const rivals = promises.flatMap(
+      (promise) => known.findLast((operation) => operation.promise === promise) ?? [],
+    )
+    if (rivals.length === 0 || rivals.length < promises.length)
+      throw new TypeError(
+        'ctx.race() needs the promises that ctx.run, sleep, receive or call returned',
+      )
+    const result = new Promise<{ index: number; value: T }>((resolve, reject) => {
+      let decided = false
+      const decide = () => {
+        const winner = rivals.reduce((first, rival) =>
+          rival.endOrder < first.endOrder ? rival : first,
+        )
+        if (decided || winner.endOrder === Infinity) return
+        decided = true
+        for (const rival of rivals) if (rival !== winner) this.#lose(rival)
+        winner.promise.then(
+          (value) => resolve({ index: rivals.indexOf(winner), value: value as T }),
+          reject,
+        )
+      }
+      for (const rival of rivals) (rival.onEnd ??= []).push(decide)
+      decide()
+    })
+    result.catch(ignore)
+    return result
+  }
+
+  #lose(operation: Operation): void {
+    this.end(operation.id, undefined, new Cancelled(`${operation.id} lost its race`))
+    if (!operation.consumed) return
+    this.#signals.push(operation.consumed)
+    this.#signals.sort((a, b) => a.position - b.position)
+    operation.consumed = undefined
+  }
+}

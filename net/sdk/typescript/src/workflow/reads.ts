@@ -1,0 +1,40 @@
+import type { KvGetResult, KvRow } from '../client/kv.js'
+import { route } from '../http/path.js'
+import type { Request, Transport } from '../http/transport.js'
+
+/** Like `kv.get`, with control over the request. */
+export async function readRow<T>(
+  transport: Transport,
+  ns: string,
+  key: string,
+  options: Partial<Request> = {},
+): Promise<KvRow<T> | undefined> {
+  const row = await transport.send<KvGetResult<T>>({
+    ...options,
+    method: 'GET',
+    path: route`/kv/${ns}/${key}`,
+  })
+  return row.found ? row : undefined
+}
+
+export interface Changes<T> {
+  /** A deleted key has no value. */
+  rows: { key: string; value?: T }[]
+  next: number
+  reset?: boolean
+}
+
+export const longPollMillis = 30_000
+
+/** A long poll for the changes after a version. */
+export const watchRequest = (
+  target: { ns: string; key: string } | { ns: string; prefix: string },
+  after: number,
+  waitMillis: number,
+): Request => ({
+  method: 'POST',
+  path: route`/kv/watch`,
+  expects: 'rows',
+  body: { ...target, after, timeoutMs: waitMillis },
+  waitMillis,
+})

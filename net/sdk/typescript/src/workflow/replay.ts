@@ -1,0 +1,182 @@
+import { nextTick } from 'node:process'
+import { NonRetryable, SchemaError } from '../errors.js'
+import { copyDecoded } from '../support/json.js'
+import { Restart, WorkflowContext } from './context.js'
+import type { Workflow } from './definition.js'
+import { Cancelled, StepFailed, toResultError, toRunError } from './errors.js'
+import { type Entry, limits, type RunError, type RunRecord, toStored } from './formats.js'
+import { type OperationRequest, OperationTable } from './operations.js'
+
+export type Ending =
+  | { status: 'completed'; value: unknown; error?: undefined }
+  | { status: 'failed' | 'cancelled'; error: RunError; value?: undefined }
+
+export type Outcome =
+  | Ending
+  | { status: 'running' }
+  | { status: 'blocked'; error: RunError }
+  | { status: 'restarting'; input: unknown }
+
+const blocked = (code: string, reason: unknown): Outcome => ({
+  status: 'blocked',
+  error: toRunError(code, reason),
+})
+
+const strayAwait =
+  'the code awaits something other than a ctx operation; move I/O and timers into ctx.run'
+
+function outcomeOfValue(value: unknown): Outcome {
+  if (value instanceof Restart) return { status: 'restarting', input: value.input }
+  try {
+    return { status: 'completed', value: toStored(value, "the run's result") }
+  } catch (error) {
+    return { status: 'failed', error: toResultError(error) }
+  }
+}
+
+function outcomeOfError(error: unknown): Outcome {
+  if (error instanceof Cancelled)
+    return { status: 'cancelled', error: toRunError('cancelled', error) }
+  if (error instanceof NonRetryable)
+    return { status: 'failed', error: toRunError('non_retryable', error) }
+  if (error instanceof StepFailed)
+    return { status: 'failed', error: { ...toRunError('step_failed', error), op: error.op } }
+  return blocked('error', error)
+}
+
+const resolved = Promise.resolve()
+
+/** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
+export class Replay {
+  readonly operations = new OperationTable()
+  now = 0
+  shouldRestart = false
+  /** A cancellation that arrived after the code had ended. */
+  #missedCancel?: Entry
+  #outcome?: Outcome
+  #phase: 'delivering' | 'paused' | 'closed' = 'paused'
+
+  constructor(
+    readonly workflow: Workflow,
+    private readonly id: string,
+    private readonly version: number,
+  ) {}
+
+  get outcome(): Outcome {
+    if (this.#outcome) return this.#outcome
+    const { size } = this.operations.open
+    if (size === 0) return blocked('idle', strayAwait)
+    if (size <= limits.pending) return { status: 'running' }
+    return blocked(
+      'error',
+      `${size} operations are pending, but the limit is ${limits.pending}; start them in batches`,
+    )
+  }
+
+  /** What a restart must keep. */
+  get carriedEntries(): Entry[] {
+    return [
+      ...this.operations.unconsumedSignals,
+      ...(this.#missedCancel ? [this.#missedCancel] : []),
+    ]
+  }
+
+  /** Brings the code to the state of a stored run. */
+  async restore(entries: readonly Entry[], pending: RunRecord['pending']): Promise<void> {
+    const { oldestVersion } = this.workflow
+    if (this.version < oldestVersion)
+      return this.#block(
+        'version_too_old',
+        `the run has version ${this.version}, but oldestVersion is ${oldestVersion}`,
+      )
+    const ids = Object.keys(pending)
+    await this.deliver(entries, ids.length === 0 && entries.every(({ op }) => !op))
+    for (const id of ids) this.#expectRequested(id)
+  }
+
+  /** Lets the code run until it is idle after each entry. `isNew`: the run has done nothing yet. */
+  async deliver(entries: readonly Entry[], isNew = false): Promise<void> {
+    if (this.#outcome?.status === 'blocked') return
+    const values: unknown[] = []
+    for (const { start, signal, value } of entries) {
+      try {
+        const parsed = start || signal ? this.workflow.parse(value, signal) : copyDecoded(value)
+        values.push(parsed instanceof Promise ? await parsed : parsed)
+      } catch (error) {
+        // A schema that has become stricter must not fail the runs that are under way.
+        if (!start || !isNew || !(error instanceof SchemaError)) return this.#block('error', error)
+        this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
+        return
+      }
+    }
+    await new Promise<void>((done) => this.#drive(entries, values, done))
+  }
+
+  request<T>(name: string, request: OperationRequest): Promise<T> {
+    if (this.#phase === 'closed') return new Promise(() => undefined)
+    if (this.#phase === 'paused')
+      throw new TypeError(
+        `ctx.${request.kind}() cannot be called inside a function of ctx.run, or after other I/O`,
+      )
+    return this.operations.add(name, request) as Promise<T>
+  }
+
+  /** Abandons the suspended code. */
+  close(): void {
+    this.#phase = 'closed'
+  }
+
+  /** Uses callbacks, because a promise for each entry would double the cost of a replay. */
+  #drive(entries: readonly Entry[], values: unknown[], done: () => void): void {
+    let next = 0
+    // A tick that a microtask requests runs only after the microtask queue has drained.
+    const whenIdle = () => nextTick(advance)
+    const advance = () => {
+      if (this.#outcome || !this.operations.matchSignal()) {
+        if (next === entries.length) {
+          this.#phase = 'paused'
+          return done()
+        }
+        this.#apply(entries[next]!, values[next++])
+      }
+      void resolved.then(whenIdle)
+    }
+    this.#phase = 'delivering'
+    advance()
+  }
+
+  #apply(entry: Entry, value: unknown): void {
+    const { op, error } = entry
+    this.shouldRestart ||= entry.shouldRestart ?? false
+    if (op) this.#expectRequested(op)
+    if (entry.signal) this.operations.addSignal(entry, value)
+    if (entry.cancel && this.#outcome) this.#missedCancel = entry
+    if (this.#outcome || (op && !this.operations.open.has(op))) return
+    this.now = entry.at
+    if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
+    else if (entry.cancel) this.operations.cancelAll()
+    else if (entry.start) void this.#call(value)
+  }
+
+  async #call(input: unknown): Promise<void> {
+    let outcome: Outcome
+    try {
+      outcome = outcomeOfValue(
+        await this.workflow.code(new WorkflowContext(this, this.id, this.version), input),
+      )
+    } catch (error) {
+      outcome = outcomeOfError(error)
+    }
+    this.#outcome ??= this.#phase === 'delivering' ? outcome : blocked('idle', strayAwait)
+  }
+
+  #expectRequested(id: string): void {
+    if (!this.operations.wasRequested(id))
+      this.#block('mismatch', `the code did not request "${id}"`)
+  }
+
+  /** The first reason stays, because later ones follow from it. */
+  #block(code: string, reason: unknown): void {
+    if (this.#outcome?.status !== 'blocked') this.#outcome = blocked(code, reason)
+  }
+}

@@ -1,0 +1,52 @@
+// How the functions of one turn share its transaction.
+import { absorbEffects, type Effects, type KeyId, noEffects } from '../worker/effects.js'
+
+/** The rest of a transaction is reserved for the run's record, pages, timers and children. */
+const budget = { 'KV operations': 40, timers: 100, bytes: 2 << 20 }
+
+type Usage = typeof budget
+
+function usageOf({ keys, guards, timers, pushes }: Effects, reads: ReadonlySet<KeyId>): Usage {
+  let operations = keys.size + guards.length
+  let bytes = 0
+  for (const [id, write] of keys) {
+    // An increment has no `expect`, so a read of its key costs a separate check.
+    if (write?.op === 'incr' && reads.has(id)) operations++
+    if (write?.op === 'put') bytes += Buffer.byteLength(write.json)
+  }
+  for (const push of pushes) bytes += Buffer.byteLength(push)
+  for (const { json = '' } of timers.values()) bytes += Buffer.byteLength(json)
+  return { 'KV operations': operations, timers: timers.size, bytes }
+}
+
+const units = Object.keys(budget) as (keyof Usage)[]
+
+/** Describes the limit that one function exceeds on its own. */
+export function exceededBudget(effects: Effects, reads: ReadonlySet<KeyId>): string | undefined {
+  const usage = usageOf(effects, reads)
+  const unit = units.find((unit) => usage[unit] > budget[unit])
+  return unit && `the function staged ${usage[unit]} ${unit}, but the limit is ${budget[unit]}`
+}
+
+/** The effects of a turn's functions, as if they had run one after another. */
+export class SharedEffects {
+  readonly effects = noEffects()
+  readonly #usage: Usage = { 'KV operations': 0, timers: 0, bytes: 0 }
+
+  get kvOperations(): number {
+    return this.#usage['KV operations']
+  }
+
+  /** Returns false, and adds nothing, if the function must run again in the next turn. */
+  add(effects: Effects, reads: ReadonlySet<KeyId>): boolean {
+    for (const [id, write] of effects.keys) {
+      const earlier = this.effects.keys.get(id)
+      if (earlier && (reads.has(id) || (earlier.op === 'put' && write?.op === 'incr'))) return false
+    }
+    const usage = usageOf(effects, reads)
+    if (units.some((unit) => this.#usage[unit] + usage[unit] > budget[unit])) return false
+    for (const unit of units) this.#usage[unit] += usage[unit]
+    absorbEffects(this.effects, effects)
+    return true
+  }
+}

@@ -1,0 +1,260 @@
+import type { Message } from '../client/message.js'
+import { NonRetryable, RetryAfter, toError } from '../errors.js'
+import type { Log } from '../support/log.js'
+import { keyId } from '../worker/effects.js'
+import type { ExecutionResult } from '../worker/execution.js'
+import type { AbortReason, StagedStep } from '../worker/step.js'
+import { Attempt } from './attempt.js'
+import { defaultPolicy } from './context.js'
+import type { Workflow } from './definition.js'
+import { toRunError } from './errors.js'
+import {
+  byteSize,
+  type Entry,
+  hasEnded,
+  isId,
+  limits,
+  newRecord,
+  parseMessage,
+  recordFormat,
+  type RunMessage,
+  type RunRecord,
+} from './formats.js'
+import type { HintWatcher } from './hints.js'
+import { takeIn } from './intake.js'
+import { Journal, pageKeys } from './journal.js'
+import type { FunctionRequest } from './operations.js'
+import type { PageCache } from './page-cache.js'
+import { Replay } from './replay.js'
+import { Run } from './run.js'
+import { SharedEffects } from './shared-effects.js'
+
+/** What the turns of one worker share. */
+export interface TurnContext {
+  workflow: Workflow
+  hints: HintWatcher
+  pages: PageCache
+  log: Log
+}
+
+type Ready = [op: string, request: FunctionRequest][]
+
+const maxFunctions = 16
+/** Beyond this, further signals stay in the queue while the run has functions to execute. */
+const maxUnconsumed = { entries: 100, bytes: 128 << 10 }
+/** The signals that a restart carries over can need the rest of the transaction for their pages. */
+const maxKvBeforeRestart = 20
+
+/** Why this worker must leave a run to a newer one, if it must. */
+export function needsNewerWorker(record: RunRecord, { version }: Workflow): string | undefined {
+  if (record.format > recordFormat)
+    return `the run has record format ${record.format}, which needs a newer SDK`
+  if (hasEnded(record) || (record.version ?? 0) <= version) return undefined
+  return `the run has version ${record.version}, but this code has version ${version}`
+}
+
+/** Handles one message of a run in one step: replays the code, executes its functions and stages the result. */
+export class Turn {
+  readonly #payload: RunMessage
+  readonly #run: Run
+  readonly #shared = new SharedEffects()
+  /** Another message of the run is known to follow, so it needs no `continue`. */
+  #hasSuccessor: boolean
+
+  constructor(
+    private readonly context: TurnContext,
+    private readonly message: Message,
+    private readonly step: StagedStep,
+  ) {
+    const { partition: id, createdAt } = message
+    const record = (step.state === undefined ? newRecord('unstarted') : step.state) as RunRecord
+    if (!isId(id)) throw new NonRetryable(`a run id has at most ${limits.idBytes} bytes`)
+    if (typeof record?.format !== 'number')
+      throw new NonRetryable(`the key "${step.stateId}" is not a workflow record`)
+    const reason = needsNewerWorker(record, context.workflow)
+    if (reason) throw new RetryAfter('1s', reason)
+    this.#payload = parseMessage(message.data)
+    this.#run = new Run(context.workflow, id, record, Date.parse(createdAt), step)
+    this.#hasSuccessor =
+      this.#followsResults && record.status === 'running' && this.#run.hasReadyFunction
+  }
+
+  /** The worker batches a lease's steps, so results of this lease may be uncommitted. No function may see them. */
+  get #followsResults(): boolean {
+    return this.#run.record.resultLease === this.message.leaseId
+  }
+
+  async take(): Promise<void> {
+    const { step, message } = this
+    const { workflow } = this.context
+    const [run, payload] = [this.#run, this.#payload]
+    if (payload.type === 'cancel' || payload.type === 'terminate')
+      step.kv.delete(workflow.resources.hints, run.id)
+    if (payload.type === 'signal' && !hasEnded(run.record)) await this.#validateSignal(payload)
+    const intake = takeIn(run, payload, message.replayOf?.messageId ?? message.id)
+    if (intake.next === 'nothing') return
+    if (intake.next === 'replay') {
+      run.journal ??= new Journal(
+        run.record.pages > 0 ? await this.#loadPages() : [],
+        run.record.tail,
+      )
+      const replay = new Replay(workflow, run.id, run.record.version!)
+      try {
+        await this.#advance(replay, run.journal, intake.entry)
+      } finally {
+        replay.close()
+      }
+    }
+    run.finish(this.#shared.kvOperations)
+    step.replaceState(run.record, run.expiry)
+  }
+
+  async #validateSignal({ name, value }: RunMessage & { type: 'signal' }): Promise<void> {
+    try {
+      this.context.workflow.assertSignal(name)
+    } catch (error) {
+      throw new NonRetryable(toError(error).message)
+    }
+    await this.context.workflow.parse(value, name)
+  }
+
+  #loadPages() {
+    const { pages, workflow } = this.context
+    const keys = pageKeys(this.#run.uid, this.#run.record.pages)
+    return Promise.all(
+      keys.map((key) => pages.load(keyId(workflow.resources.journal, key), this.step.host)),
+    )
+  }
+
+  async #advance(replay: Replay, journal: Journal, entry: Entry | undefined): Promise<void> {
+    const run = this.#run
+    await replay.restore(journal.entries, run.record.pending)
+    const cancelling =
+      this.#stopsFunctions(this.context.hints.get(run.id)) && (await this.#confirmHint())
+    this.#hasSuccessor ||= cancelling
+    if (entry?.signal && !cancelling && this.#isBehind(replay)) {
+      this.step.redeliver = this.#hasSuccessor = true
+    } else if (entry) {
+      if (!journal.fits(entry)) return this.#failFull()
+      run.append(entry)
+      await replay.deliver([entry])
+    }
+    // A child's cancellation must not wait for the functions that compensate for it.
+    const waits = cancelling || this.#followsResults || run.abandonsChild(replay.operations.open)
+    const ready = waits ? [] : this.#readyFunctions(replay)
+    if (ready.length > 0) {
+      if (journal.freeEntries <= 0) return this.#failFull()
+      await replay.deliver(
+        await this.#execute(ready.slice(0, Math.min(maxFunctions, journal.freeEntries))),
+      )
+    }
+    this.#conclude(replay, journal)
+  }
+
+  /** Signals can arrive faster than functions run, and would fill the journal however often it restarts. */
+  #isBehind(replay: Replay): boolean {
+    if (this.#readyFunctions(replay).length === 0) return false
+    const signals = replay.operations.unconsumedSignals
+    return signals.length >= maxUnconsumed.entries || byteSize(signals) >= maxUnconsumed.bytes
+  }
+
+  /** A repeated `cancel` must not interrupt the compensation. */
+  #stopsFunctions(hint: unknown): boolean {
+    return hint === 'terminate' || (hint === 'cancel' && !this.#run.record.cancelled)
+  }
+
+  /** While a hint is stored, its message is still to come. */
+  async #confirmHint(): Promise<boolean> {
+    return this.#stopsFunctions(
+      await this.step.kv.get(this.context.workflow.resources.hints, this.#run.id),
+    )
+  }
+
+  #readyFunctions(replay: Replay): Ready {
+    const ready: Ready = []
+    if (replay.outcome.status !== 'running') return ready
+    for (const [op, { request }] of replay.operations.open)
+      if (request.kind === 'run' && !this.#run.hasTimer(op)) ready.push([op, request])
+    return ready
+  }
+
+  /** Resolves with the entries that it appended, in the order of completion. */
+  async #execute(ready: Ready): Promise<Entry[]> {
+    const { step } = this
+    const run = this.#run
+    const longest = Math.max(...ready.map(([, { policy }]) => policy.timeoutMillis))
+    if (longest > defaultPolicy.timeoutMillis)
+      step.host.extendTimeout(longest - defaultPolicy.timeoutMillis)
+    run.record.resultLease = this.message.leaseId
+    const attempts = ready.map(([op, request]) => new Attempt(op, request, run.uid, step))
+    const abort = (reason: AbortReason) =>
+      attempts.forEach(({ execution }) => execution.cancel(reason))
+    step.onAbort = abort
+    const unlisten = this.context.hints.listen(run.id, (hint) => {
+      if (this.#stopsFunctions(hint)) abort('cancelled')
+    })
+    const entries: Entry[] = []
+    try {
+      await Promise.all(
+        attempts.map((attempt) =>
+          attempt.execution.result.then((result) => this.#record(attempt, result, entries)),
+        ),
+      )
+    } finally {
+      unlisten()
+    }
+    step.absorb(this.#shared.effects)
+    return entries
+  }
+
+  /** A function that was aborted, or that conflicts with an earlier one, stays ready. */
+  #record(attempt: Attempt, result: ExecutionResult, entries: Entry[]): void {
+    if (result.cancelled) return
+    const run = this.#run
+    const { op } = attempt
+    const { verdict, effects } = attempt.judge(result, run.record.pending[op]?.failures ?? 0)
+    if (!this.#shared.add(effects, attempt.reads)) return
+    if (verdict.error) this.#warn(`${op} failed: ${verdict.error.message}`)
+    if (verdict.kind === 'retry') return run.backOff(op, verdict)
+    const entry = { at: run.at, op, value: verdict.value, error: verdict.error }
+    run.append(entry)
+    entries.push(entry)
+  }
+
+  #conclude(replay: Replay, journal: Journal): void {
+    const run = this.#run
+    const { outcome } = replay
+    switch (outcome.status) {
+      case 'running': {
+        if (journal.freeEntries < 0) return this.#failFull()
+        const startedAll = run.waitFor(replay.operations.open)
+        if (!startedAll || (run.hasReadyFunction && !this.#hasSuccessor)) run.continue()
+        return
+      }
+      case 'restarting':
+        if (this.#shared.kvOperations <= maxKvBeforeRestart)
+          run.restart(outcome.input, replay.carriedEntries)
+        return run.continue()
+      case 'blocked':
+        this.#warn(`blocked: ${outcome.error.message}`)
+        return run.block(outcome.error, this.#payload.type === 'retry' && !this.#payload.op)
+      default:
+        return run.end(outcome)
+    }
+  }
+
+  #failFull(): void {
+    const reason =
+      'the journal has reached 1,000 entries or 1 MiB; return ctx.restart() when ctx.shouldRestart is true'
+    this.#run.end({ status: 'failed', error: toRunError('journal_full', reason) })
+  }
+
+  #warn(text: string): void {
+    const fields = { workflow: this.context.workflow.name, run: this.#run.id }
+    this.context.log.write(
+      'warn',
+      `workflow ${fields.workflow}, run "${fields.run}": ${text}`,
+      fields,
+    )
+  }
+}

@@ -1,0 +1,315 @@
+// Workflows on a broker with TLS and tokens. tests/conformance has the scenarios that all SDKs share.
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { after, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  Cancelled,
+  defineWorkflow,
+  NonRetryable,
+  ResultTimeout,
+  RetryAfter,
+  SchemaError,
+} from 'queen-sdk'
+import { z } from 'zod'
+import { dataOf, gate, range, runWorker, secured, testBroker, token } from './support/helpers.mjs'
+
+const broker = await testBroker(secured())
+after(() => broker.stop())
+const { queen } = broker
+const forever = { forever: true }
+let workflows = 0
+
+function define(code, { name = `w${++workflows}`, client = queen, ...options } = {}) {
+  const workflow = defineWorkflow(name, options, code)
+  return Object.assign(client.workflow(workflow), { definition: workflow, name, ns: `wf.${name}` })
+}
+
+function serve(t, runs) {
+  const worker = runs.worker()
+  void worker.run()
+  t.after(() => void worker.stop())
+  return runs
+}
+
+const deploy = (t, code, options) => serve(t, define(code, options))
+const settled = (runs, id = 'a') => broker.settle().then(() => runs.status(id))
+const pushRaw = (runs, partition, payloads) =>
+  queen.queue(runs.ns).partition(partition).push(payloads)
+const signals = (count, name) => range(count).map((value) => ({ type: 'signal', name, value }))
+const reasonOf = (promise) => promise.catch((error) => error.reason)
+
+async function keysOf(ns) {
+  const keys = []
+  for await (const { key } of queen.kv.listAll(ns, '')) keys.push(key)
+  return keys
+}
+
+test('a duplicate start changes nothing, and early signals arrive once and in order', async (t) => {
+  const runs = deploy(t, async (ctx, input) => [
+    input,
+    (await ctx.receive('s')).value,
+    (await ctx.receive(['s', 't'])).value,
+  ])
+  assert.equal(await runs.status('a/b?'), undefined)
+  await runs.signal('a/b?', 's', 1, { key: 'k' })
+  await runs.signal('a/b?', 's', 2, { key: 'k' })
+  assert.equal((await settled(runs, 'a/b?')).status, 'unstarted')
+  assert.deepEqual(await runs.start('a/b?', 'first'), { started: true })
+  assert.deepEqual(await runs.start('a/b?', 'second'), { started: false })
+  await assert.rejects(runs.result('a/b?', { timeout: '0ms' }), ResultTimeout)
+  await runs.signal('a/b?', 't', 3)
+  assert.deepEqual(await runs.execute('a/b?', 'third'), ['first', 1, 3])
+})
+
+test('no function sees a result that is not committed, also within one batch', async (t) => {
+  const seen = []
+  const runs = define(async (ctx) => {
+    // The padding puts the result into a page, which must not be cached before its commit.
+    const [value] = await ctx.run('draw', () => [randomUUID(), 'x'.repeat(5000)])
+    await ctx.run('use', () => seen.push(value))
+    return value
+  })
+  await pushRaw(runs, 'a', [{ type: 'start' }, ...signals(3, 's')])
+  broker.loseNextLease()
+  const result = await serve(t, runs).result('a')
+  const { uid } = await broker.state(runs.ns, 'a')
+  const page = await broker.state(`${runs.ns}.journal`, `${uid}/0`)
+  assert.deepEqual([seen, result], [[page[1].value[0]], page[1].value[0]])
+})
+
+test('a sequential function costs one step', async (t) => {
+  const runs = deploy(t, async (ctx) => {
+    for (const index of range(10)) await ctx.run('f', () => index)
+  })
+  await runs.execute('a')
+  assert.equal((await broker.messages(runs.ns)).length, 10)
+})
+
+test('failed attempts stage nothing and keep their key, and resume ends their backoff', async (t) => {
+  const keys = []
+  const errors = [new RetryAfter('1h'), new Error('down'), new Error('down')]
+  function flaky(step) {
+    step.push('attempts', keys.push(step.key))
+    if (errors.length > 0) throw errors.shift()
+  }
+  const runs = deploy(t, (ctx) => ctx.run('f', flaky, { attempts: 3 }))
+  await runs.start('a')
+  assert.equal((await settled(runs)).pending['run:f#1'].failures, 0)
+  await runs.resume('a')
+  await broker.advance('2999ms')
+  assert.equal((await runs.status('a')).pending['run:f#1'].failures, 2)
+  await broker.advance('1ms')
+  assert.deepEqual(dataOf(await broker.messages('attempts')), [4])
+  assert.equal(new Set(keys).size, 1)
+})
+
+test('a function that breaks a rule fails at once and stages nothing', async (t) => {
+  const cases = [
+    ['invalid_result', () => new Map()],
+    ['too_large', () => 'x'.repeat(32 << 10)],
+    ['too_large', (step) => range(41).forEach((key) => step.kv.put('n', `${key}`, 1, forever))],
+    ['too_large', (step) => step.push('broken', 'x'.repeat(2 << 20))],
+    ['non_retryable', (step) => step.kv.incr('n', 'k', 1, { max: 1, ...forever })],
+    ['non_retryable', (step) => step.once('k', forever)],
+    ['non_retryable', (step) => step.kv.delete(runs.ns, 'a')],
+    ['non_retryable', () => Promise.reject(new NonRetryable('\ud800'.repeat(9000)))],
+  ]
+  const runs = deploy(t, (ctx) =>
+    Promise.all(
+      cases.map(([, fn]) => reasonOf(ctx.run('f', (step) => (step.push('broken', 1), fn(step))))),
+    ),
+  )
+  assert.deepEqual(
+    await runs.execute('a'),
+    cases.map(([reason]) => reason),
+  )
+  assert.deepEqual(await broker.messages('broken'), [])
+})
+
+test('parallel functions lose no update, and spread over turns to fit the limits', async (t) => {
+  async function count(step) {
+    step.kv.put('counts', 'n', ((await step.kv.get('counts', 'n')) ?? 0) + 1, forever)
+  }
+  function fill(step) {
+    for (const key of range(3)) step.kv.put('filled', `${step.key}/${key}`, 1, forever)
+    return 'x'.repeat(31 << 10)
+  }
+  const runs = deploy(t, async (ctx) => {
+    await Promise.all(range(4).map(() => ctx.run('count', count, { attempts: 1 })))
+    await Promise.all(range(20).map(() => ctx.run('fill', fill, { attempts: 1, timeout: '24d' })))
+  })
+  await runs.execute('a')
+  assert.equal(await broker.state('counts', 'n'), 4)
+  assert.equal((await keysOf('filled')).length, 60)
+})
+
+test('128 children with the largest input start, and a failed one is reported', async (t) => {
+  const child = deploy(t, async (_, [index]) => {
+    if (index === 127) throw new NonRetryable('no')
+    return index
+  })
+  const runs = deploy(t, (ctx) =>
+    Promise.all(
+      range(128).map((index) =>
+        reasonOf(ctx.call('c', child.definition, [index, 'x'.repeat(32_700)])),
+      ),
+    ),
+  )
+  assert.deepEqual(await runs.execute('a', undefined, { timeout: '2m' }), [
+    ...range(127),
+    'non_retryable',
+  ])
+})
+
+test("cancel aborts a child's function, and a second cancel spares the compensation", async (t) => {
+  const [working, aborted, undoing, undone] = range(4).map(gate)
+  const child = deploy(t, (ctx) =>
+    ctx.run('hang', async ({ signal }) => {
+      working.open(ctx.id)
+      await once(signal, 'abort')
+      aborted.open(signal.reason)
+    }),
+  )
+  const runs = deploy(t, (ctx) =>
+    ctx
+      .call('c', child.definition)
+      .catch(() => ctx.run('undo', ({ signal }) => (undoing.open(signal), undone))),
+  )
+  await runs.start('a')
+  const childId = await working
+  await runs.cancel('a')
+  const signal = await undoing
+  await runs.cancel('a')
+  assert.equal(await aborted, 'cancelled')
+  await assert.rejects(child.result(childId), Cancelled)
+  undone.open('undone')
+  assert.deepEqual([await runs.result('a'), signal.aborted], ['undone', false])
+})
+
+test('faulty code blocks its run with the reason, until it is terminated', async (t) => {
+  const cases = [
+    [/move I\/O and timers/, () => sleep(1)],
+    [/did not request/, (ctx) => ctx.run(randomUUID(), () => 1).then(() => ctx.run('f', () => 1))],
+    [/limit is 128/, (ctx) => Promise.all(range(129).map(() => ctx.sleep('s', '1d')))],
+    [/must be a duration/, (ctx) => ctx.sleep('s', 5)],
+    [/ctx.race\(\) needs/, (ctx) => ctx.race([Promise.resolve()])],
+    [/must write through its step/, () => queen.kv.put('n', 'k', 1, forever)],
+  ]
+  const runs = deploy(t, (ctx) => cases[ctx.id][1](ctx))
+  for (const [id, [pattern]] of cases.entries()) {
+    await runs.start(id)
+    const { status, error } = await settled(runs, id)
+    assert.equal(status, 'blocked')
+    assert.match(error.message, pattern)
+    await runs.terminate(id)
+    await assert.rejects(runs.result(id), /terminated/)
+  }
+  assert.deepEqual(await keysOf(`${runs.ns}.index`), [])
+  assert.deepEqual((await queen.timer(runs.ns).list()).rows, [])
+})
+
+test('schemas run on both sides, and a stricter one blocks open runs instead of failing them', async (t) => {
+  const code = async (ctx, date) => date.getUTCFullYear() + (await ctx.receive('add')).value
+  const input = z.string().transform(async (text) => new Date(text))
+  const runs = deploy(t, code, { input, signals: { add: z.number() } })
+  await assert.rejects(runs.start('a', 5), SchemaError)
+  await assert.rejects(runs.start('a', 'x'.repeat(40_000)), /limit is 32768/)
+  await assert.rejects(runs.signal('a', 'add', 'one'), SchemaError)
+  await assert.rejects(runs.signal('a', 'typo'), /unknown signal "typo"/)
+  await pushRaw(runs, 'raw', [{ type: 'start', input: 5 }])
+  assert.equal(await reasonOf(runs.result('raw')), 'invalid_input')
+  await runs.start('a', '2000-01-01')
+  await pushRaw(runs, 'a', [
+    ...signals(1, 'typo'),
+    { type: 'signal', name: 'add' },
+    { type: 'constructor' },
+    null,
+  ])
+  await broker.settle()
+  assert.equal((await broker.deadLetters(runs.ns)).length, 4)
+  const report = await define(code, { name: runs.name, input: z.number() }).check()
+  assert.deepEqual([report.byVersion, report.incompatible[0].error.code], [{ 1: 1 }, 'error'])
+  await runs.signal('a', 'add', 1)
+  assert.equal(await runs.result('a'), 2001)
+})
+
+test('a backlog of signals waits in the queue instead of filling the journal', async (t) => {
+  const count = 45
+  const runs = define(
+    async (ctx, next) => {
+      for (; next < count; next++) {
+        assert.equal((await ctx.receive('s')).value[0], next)
+        await ctx.run('f', () => 1)
+        await ctx.run('g', () => 1)
+        if (ctx.shouldRestart) return ctx.restart(next + 1)
+      }
+      return next
+    },
+    { retention: '1m' },
+  )
+  await runs.start('a', 0)
+  await pushRaw(
+    runs,
+    'a',
+    signals(count, 's').map((signal) => ({ ...signal, value: [signal.value, 'x'.repeat(30_000)] })),
+  )
+  assert.equal(await serve(t, runs).result('a', { timeout: '2m' }), count)
+  await broker.advance('1m')
+  assert.deepEqual([await runs.status('a'), await keysOf(`${runs.ns}.journal`)], [undefined, []])
+})
+
+test('within() commits with a step, whose pushes inherit the trace id', async (t) => {
+  const runs = deploy(t, async (ctx, input) => {
+    const { value } = await ctx.receive('s')
+    await ctx.run('f', (step) => step.push('traced', input + value))
+  })
+  runWorker(t, queen, 'requests', {}, (_, step) => {
+    runs.definition.within(step).start('a', 1)
+    runs.definition.within(step).signal('a', 's', 2)
+  })
+  const traceId = randomUUID()
+  broker.loseNextLease()
+  await queen.queue('requests').push({ data: 1, traceId })
+  await runs.result('a')
+  assert.deepEqual(
+    (await broker.messages('traced')).map((message) => [message.data, message.traceId]),
+    [[3, traceId]],
+  )
+})
+
+test('within() returns the result of an asynchronous push', async () => {
+  const outbox = { push: async ({ name }, data, { partition }) => [name, partition, data] }
+  const { definition, ns } = define(async () => {})
+  assert.deepEqual(await definition.within(outbox).cancel(7), [ns, '7', { type: 'cancel' }])
+})
+
+test("a token that is scoped to a workflow's resources is enough", async (t) => {
+  const scope = { queues: ['wf.scoped'], groups: ['workflow'], kv: ['wf.scoped', 'wf.scoped.*'] }
+  const client = broker.client({ bearerToken: token('read-write', scope) })
+  const runs = deploy(t, (ctx) => ctx.sleep('s', '1h'), { name: 'scoped', client })
+  await runs.start('a')
+  await broker.settle()
+  assert.equal((await runs.check()).checked, 1)
+  await runs.resume('a')
+  await runs.cancel('a')
+  await assert.rejects(runs.result('a'), Cancelled)
+})
+
+test('crashAtEveryOperation finds the function that is not idempotent', async (t) => {
+  let charges
+  const runs = deploy(t, async (ctx) => {
+    await ctx.run('safe', () => 1)
+    return ctx.run('charge', () => ++charges)
+  })
+  const scenario = (id) => ((charges = 0), runs.execute(id))
+  await assert.rejects(
+    broker.crashAtEveryOperation(scenario),
+    /commit 2 changed the result from 1 to 2/,
+  )
+  await assert.rejects(
+    broker.crashAtEveryOperation(async () => 1),
+    /ran no workflow/,
+  )
+})
