@@ -91,6 +91,7 @@ ONLY_IN = {
             client_option.structured_logs""",
         "An operation starts when it is awaited, so it is a promise itself.": """
             queue. then catch finally""",
+        "Only this SDK has a workflow engine.": "client.workflow",
     },
     "python": {
         "JavaScript has no decimal type, and C++ passes payloads as text.": """

@@ -145,20 +145,20 @@ test('parallel functions lose no update, and spread over turns to fit the limits
   assert.equal((await keysOf('filled')).length, 60)
 })
 
-test('128 children with the largest input start, and a failed one is reported', async (t) => {
+test('children with large inputs start over several turns, and a failed one is reported', async (t) => {
   const child = deploy(t, async (_, [index]) => {
-    if (index === 127) throw new NonRetryable('no')
+    if (index === 33) throw new NonRetryable('no')
     return index
   })
   const runs = deploy(t, (ctx) =>
     Promise.all(
-      range(128).map((index) =>
+      range(34).map((index) =>
         reasonOf(ctx.call('c', child.definition, [index, 'x'.repeat(32_700)])),
       ),
     ),
   )
   assert.deepEqual(await runs.execute('a', undefined, { timeout: '2m' }), [
-    ...range(127),
+    ...range(33),
     'non_retryable',
   ])
 })

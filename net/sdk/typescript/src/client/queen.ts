@@ -104,7 +104,7 @@ export class Queen {
   ): WorkflowClient<Input, Output, Signals> {
     return new WorkflowClient(
       this.#context,
-      workflow as Workflow,
+      workflow,
       (...rest) => new Worker(this.#context, this.#keeper, this.#turns, ...rest),
     )
   }
