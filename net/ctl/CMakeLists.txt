@@ -3,6 +3,13 @@ add_compile_options($<$<CONFIG:Quick>:-Og>)
 queen_library(queen_ctl EXCLUDE queenctl.cpp
   LIBS queen_client queen_config queen_persistence yaml-cpp absl::time absl::strings Boost::url)
 
+# The outbox commands embed their SQL script, and load libpq at run time.
+file(READ outbox/schema.sql schema_sql)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS outbox/schema.sql)
+configure_file(outbox/schema_script.cpp.in schema_script.cpp @ONLY)
+target_sources(queen_ctl PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/schema_script.cpp)
+target_link_libraries(queen_ctl PRIVATE ${CMAKE_DL_LIBS})
+
 add_executable(queenctl queenctl.cpp)
 target_link_libraries(queenctl PRIVATE queen_ctl)
 # It reads backup manifests but opens no store, so it need not load RocksDB.

@@ -1,0 +1,54 @@
+// Outbox rows, the checkpoint that names them, and the transaction that
+// publishes both. Plain values and pure functions.
+
+#pragma once
+
+#include "net/sdk/cpp/json_text.hpp"
+
+#include <span>
+
+namespace queen::ctl::outbox {
+
+constexpr std::string_view kv_namespace = "queen-outbox";
+/// The checkpoint of this many rows fits the default limit of a KV value.
+constexpr size_t batch_rows_max = 1000;
+constexpr size_t batch_bytes_max = size_t{4} << 20;
+
+struct outbox_row {
+  std::string id, uid, queue, partition;
+  std::string payload; // JSON
+  std::string headers; // JSON, or "" for none
+  std::string transaction_id;
+  /// The broker already has the message, so the row is only checkpointed.
+  bool is_duplicate = false;
+};
+
+/// The last published batch. A promoted standby can allocate an id again, so a
+/// row is identified by its id together with the uid at the same position.
+struct checkpoint {
+  std::string source; // the id in the table `meta`
+  std::vector<std::string> ids = {};
+  std::vector<std::string> uids = {};
+};
+
+checkpoint checkpoint_of(std::string source, std::span<const outbox_row> rows);
+/// Returns nullopt unless `value` is a checkpoint of format 1.
+std::optional<checkpoint> parse_checkpoint(client::json_view value);
+bool contains_any(const checkpoint& published,
+                  std::span<const outbox_row> rows);
+
+/// The number of rows before the first that repeats a transaction id of its
+/// partition. Within one transaction, the broker drops such a repetition even
+/// if deduplication is off.
+size_t distinct_prefix_size(std::span<const outbox_row> rows);
+
+/// Marks the row that became item `index` of the transaction. Returns false if
+/// there is no such item.
+bool mark_duplicate(std::span<outbox_row> rows, size_t index);
+
+/// Pushes `rows` and stores `next`, if the key `name` has `expected_version`.
+std::string transaction_body(std::span<const outbox_row> rows,
+                             std::string_view name, const checkpoint& next,
+                             int64_t expected_version);
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,14 @@
+// Reads a libpq connection string without revealing its password.
+
+#pragma once
+
+#include <string>
+
+namespace queen::ctl::outbox {
+
+/// Throws `command_error` if the file is unreadable or its content is invalid.
+/// libpq quotes hosts, ports, users and databases in its errors, so this also
+/// rejects the mistakes that move part of a password into one of them.
+std::string read_connection_string(const std::string& file);
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,115 @@
+#include "net/ctl/outbox/outbox_broker.hpp"
+
+#include "net/ctl/command_context.hpp"
+#include "net/ctl/outbox/status.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace queen::ctl::outbox {
+
+std::string describe(const client::response& failure) {
+  if (failure.status == 0)
+    return "no response from the broker: " + failure.why;
+  auto body = client::is_json(failure.body) ? client::json_view{failure.body}
+                                            : client::json_view{};
+  if (body["error"].is_null())
+    return fmt::format("unexpected HTTP {} response from the broker or a proxy",
+                       failure.status);
+  return excerpt(fmt::format(
+    "{}: {}", body[body["code"].is_null() ? "reason" : "code"].string(),
+    body[body["detail"].is_null() ? "error" : "detail"].string()));
+}
+
+void throw_failure(const client::response& failure) {
+  if (failure.status == 401 || failure.status == 403)
+    throw command_error{exit_code::unauthorized,
+                        fmt::format("{}; the relay needs a read-write token "
+                                    "for the KV namespaces {} and queen-locks",
+                                    describe(failure), kv_namespace)};
+  throw broker_error{describe(failure)};
+}
+
+client::response outbox_broker::post(std::string target, std::string body) {
+  client::request request{"POST", std::move(target), std::move(body)};
+  request.retried = false;
+  request.patience = std::chrono::seconds{15};
+  request.grace = shutdown_grace;
+  auto response = client_.call(std::move(request));
+  if (response.status == 0 || response.status >= 500) {
+    auto options = client_.how();
+    std::ranges::rotate(options.servers, options.servers.begin() + 1);
+    client_ = client::client{std::move(options)};
+  }
+  return response;
+}
+
+std::string outbox_broker::run_operation(std::string target,
+                                         const std::string& operation,
+                                         std::string_view result_field) {
+  auto response =
+    post(std::move(target), R"({"operations":[)" + operation + "]}");
+  if (response.good() && client::is_json(response.body))
+    for (auto result : client::json_view{response.body}["results"].elements())
+      if (!result[result_field].is_null())
+        return std::string{result.text()};
+  throw_failure(response);
+}
+
+stored_checkpoint outbox_broker::read_checkpoint() {
+  auto text = run_operation("/api/v1/kv",
+                            fmt::format(R"({{"op":"get","ns":"{}","key":{}}})",
+                                        kv_namespace, client::quoted(name_)),
+                            "found");
+  const client::json_view result{text};
+  if (!result["found"].is_true())
+    return {};
+  auto value = parse_checkpoint(result["value"]);
+  auto version = result["version"].integer();
+  if (!value || !version)
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("the key \"{}\" in {} is not a checkpoint of format 1; "
+                  "upgrade queenctl if a newer relay wrote it",
+                  name_, kv_namespace)};
+  return {std::move(*value), *version};
+}
+
+client::response outbox_broker::commit(std::span<const outbox_row> rows,
+                                       const checkpoint& next,
+                                       int64_t expected_version) {
+  return post("/api/v1/transaction",
+              transaction_body(rows, name_, next, expected_version));
+}
+
+std::optional<int64_t> outbox_broker::acquire_lock(const std::string& owner,
+                                                   std::chrono::seconds ttl) {
+  auto text = run_operation(
+    "/api/v1/locks",
+    fmt::format(R"({{"op":"acquire","name":{},"owner":{},"ttlSeconds":{}}})",
+                client::quoted("outbox/" + name_), client::quoted(owner),
+                ttl.count()),
+    "acquired");
+  const client::json_view result{text};
+  return result["acquired"].is_true() ? result["token"].integer()
+                                      : std::nullopt;
+}
+
+void outbox_broker::release_lock(int64_t token) {
+  run_operation("/api/v1/locks",
+                fmt::format(R"({{"op":"release","name":{},"token":{}}})",
+                            client::quoted("outbox/" + name_), token),
+                "released");
+}
+
+void outbox_broker::write_status(const std::string& status) {
+  run_operation(
+    "/api/v1/kv",
+    fmt::format(
+      R"({{"op":"put","ns":"{}","key":{},"value":{},"forever":true}})",
+      kv_namespace, client::quoted(name_ + "/status"), status),
+    "applied");
+}
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,56 @@
+// The broker's side of one outbox: its checkpoint, lock and status. Each
+// request is sent once; after a node has failed, the next request goes to
+// another. Not thread-safe.
+
+#pragma once
+
+#include "net/ctl/outbox/batch.hpp"
+#include "net/sdk/cpp/client.hpp"
+
+#include <stdexcept>
+
+namespace queen::ctl::outbox {
+
+/// A request failed or has an unknown outcome.
+struct broker_error : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+std::string describe(const client::response& failure);
+/// Throws `command_error` for a 401 or 403, and otherwise `broker_error`.
+[[noreturn]] void throw_failure(const client::response& failure);
+
+struct stored_checkpoint {
+  checkpoint value;
+  int64_t version = 0; // 0: there is none
+};
+
+/// All requests but `commit` fail through `throw_failure`.
+class outbox_broker {
+public:
+  outbox_broker(client::options options, std::string name)
+    : client_(std::move(options)), name_(std::move(name)) {}
+
+  const std::string& name() const { return name_; }
+
+  stored_checkpoint read_checkpoint();
+  client::response commit(std::span<const outbox_row> rows,
+                          const checkpoint& next, int64_t expected_version);
+  /// Acquires or extends the lock. Returns its token, or nullopt if it has
+  /// another owner.
+  std::optional<int64_t> acquire_lock(const std::string& owner,
+                                      std::chrono::seconds ttl);
+  void release_lock(int64_t token);
+  void write_status(const std::string& status);
+
+private:
+  client::response post(std::string target, std::string body);
+  /// Returns the result of one KV or lock operation, which has `result_field`.
+  std::string run_operation(std::string target, const std::string& operation,
+                            std::string_view result_field);
+
+  client::client client_;
+  std::string name_;
+};
+
+} // namespace queen::ctl::outbox

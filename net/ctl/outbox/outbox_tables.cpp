@@ -1,0 +1,157 @@
+#include "net/ctl/outbox/outbox_tables.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::ctl::outbox {
+
+namespace {
+
+constexpr std::string_view select_meta = R"(
+  SELECT current_setting('transaction_read_only'), version, id
+  FROM "queen".meta)";
+
+/// Takes the members of a `rejected_filter` as $1 and $2.
+constexpr std::string_view matching_rejected = R"(
+  "queen".outbox_rejected
+  WHERE (cardinality($1::bigint[]) = 0 OR id = ANY($1))
+    AND ($2 = '' OR queue = $2))";
+
+constexpr std::string_view message_columns =
+  "uid, queue, partition, payload, headers, transaction_id";
+
+/// Checks a result that starts with the columns of `select_meta`.
+std::string verified_source(const std::vector<sql_row>& rows) {
+  if (rows.empty())
+    throw setup_error{
+      fmt::format("the table meta is empty; restore its row, or insert one "
+                  "with version {} and pass --adopt",
+                  sql_schema::version)};
+  auto& meta = rows.front();
+  if (meta.at(0) != "off")
+    throw read_only_error();
+  if (meta.at(1) != sql_schema::version)
+    throw setup_error{
+      fmt::format("the outbox schema has version {}, but this queenctl "
+                  "supports version {}; upgrade queenctl",
+                  meta.at(1), sql_schema::version)};
+  return meta.at(2);
+}
+
+} // namespace
+
+std::vector<sql_row>
+outbox_tables::query(std::string_view sql,
+                     const std::vector<std::string>& parameters) {
+  return database_.query(schema_.qualify(sql), parameters);
+}
+
+std::string outbox_tables::verify() {
+  return verified_source(query(select_meta));
+}
+
+void outbox_tables::verify_relay_privileges() {
+  query(R"(
+    EXPLAIN WITH moved AS (DELETE FROM "queen".outbox RETURNING id)
+    INSERT INTO "queen".outbox_rejected (id) TABLE moved RETURNING id)");
+}
+
+// A pooler can switch servers between two statements, so the statement that
+// reads the rows also identifies the server.
+selection outbox_tables::select(const queue_filter& filter, size_t limit) {
+  constexpr std::string_view sql = R"(
+    SELECT meta.*, batch.id, uid, queue, partition, payload, headers,
+      coalesce(transaction_id, uid::text), bytes_with_next > $3
+    FROM ({} LIMIT 1) meta LEFT JOIN (
+      SELECT *, sum(bytes) OVER prefix AS total_bytes,
+        sum(bytes) OVER prefix + lead(bytes) OVER prefix AS bytes_with_next
+      FROM (SELECT * FROM "queen".outbox WHERE queue {} ($1::text[])
+        ORDER BY id LIMIT $2) oldest
+      WINDOW prefix AS (ORDER BY id ROWS UNBOUNDED PRECEDING)
+    ) batch ON total_bytes <= $3
+    ORDER BY batch.id)";
+  auto rows =
+    query(fmt::format(sql, select_meta,
+                      filter.mode == queue_filter::only ? "= ANY" : "<> ALL"),
+          {sql_array(filter.queues), std::to_string(limit),
+           std::to_string(batch_bytes_max)});
+  selection result{verified_source(rows)};
+  for (auto& row : rows)
+    if (!row.at(3).empty())
+      result.rows.push_back({.id = std::move(row[3]),
+                             .uid = std::move(row[4]),
+                             .queue = std::move(row[5]),
+                             .partition = std::move(row[6]),
+                             .payload = std::move(row[7]),
+                             .headers = std::move(row[8]),
+                             .transaction_id = std::move(row[9])});
+  result.is_full = result.rows.size() == limit || rows.back().back() == "t";
+  return result;
+}
+
+// The next batch replaces the checkpoint, so a crash must not undo this delete.
+void outbox_tables::remove(const checkpoint& published) {
+  constexpr std::string_view sql = R"(
+    WITH deleted AS (
+      DELETE FROM "queen".outbox
+      WHERE id = ANY($1::bigint[])
+        AND uid = ($2::uuid[])[array_position($1, id)])
+    SELECT set_config('synchronous_commit', 'on', true))";
+  query(sql, {sql_array(published.ids), sql_array(published.uids)});
+}
+
+void outbox_tables::reject(const outbox_row& row, const std::string& error) {
+  constexpr std::string_view sql = R"(
+    WITH moved AS (
+      DELETE FROM "queen".outbox WHERE id = $1 AND uid = $2 RETURNING *)
+    INSERT INTO "queen".outbox_rejected (id, {0}, created_at, error)
+    SELECT id, {0}, created_at, $3 FROM moved RETURNING id)";
+  query(fmt::format(sql, message_columns), {row.id, row.uid, error});
+}
+
+// The view outbox_status would count the whole backlog.
+table_statistics outbox_tables::statistics() {
+  auto rows = query(R"(
+    SELECT greatest(0, (
+        SELECT extract(epoch FROM clock_timestamp() - created_at)
+        FROM "queen".outbox ORDER BY id LIMIT 1)),
+      (SELECT count(*) FROM "queen".outbox_rejected))");
+  return {std::stod(rows.at(0).at(0)), std::stoll(rows.at(0).at(1))};
+}
+
+std::vector<rejected_row>
+outbox_tables::list_rejected(const rejected_filter& filter, size_t limit) {
+  constexpr std::string_view sql = R"(
+    SELECT id, uid, left(queue, 500), left(partition, 500),
+      left(payload::text, 200), error,
+      (extract(epoch FROM rejected_at) * 1000000)::bigint
+    FROM {} ORDER BY id LIMIT $3)";
+  std::vector<rejected_row> result;
+  for (auto& row :
+       query(fmt::format(sql, matching_rejected),
+             {sql_array(filter.ids), filter.queue, std::to_string(limit)}))
+    result.push_back({std::stoll(row[0]), row[1], row[2], row[3], row[4],
+                      row[5], std::stoll(row[6])});
+  return result;
+}
+
+int64_t outbox_tables::retry_rejected(const rejected_filter& filter) {
+  constexpr std::string_view sql = R"(
+    WITH moved AS (DELETE FROM {0} RETURNING *),
+      inserted AS (
+        INSERT INTO "queen".outbox ({1}) SELECT {1} FROM moved ORDER BY id)
+    SELECT count(*) FROM moved)";
+  auto rows = query(fmt::format(sql, matching_rejected, message_columns),
+                    {sql_array(filter.ids), filter.queue});
+  return std::stoll(rows.at(0).at(0));
+}
+
+int64_t outbox_tables::delete_rejected(const rejected_filter& filter) {
+  constexpr std::string_view sql = R"(
+    WITH deleted AS (DELETE FROM {} RETURNING id)
+    SELECT count(*) FROM deleted)";
+  auto rows = query(fmt::format(sql, matching_rejected),
+                    {sql_array(filter.ids), filter.queue});
+  return std::stoll(rows.at(0).at(0));
+}
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,156 @@
+#include "net/ctl/outbox/publisher.hpp"
+
+#include "net/ctl/outbox/verdict.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace queen::ctl::outbox {
+
+void publisher::verify() {
+  invalidate();
+  source_ = tables_.verify();
+  tables_.verify_relay_privileges();
+  checkpoint_ = broker_.read_checkpoint();
+  if (checkpoint_.version != 0 && checkpoint_.value.source != source_ &&
+      !options_.adopt)
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format(
+        "outbox \"{}\" belongs to another database (id {}; this one has {}); "
+        "choose another name, or pass --adopt if this database replaces it",
+        broker_.name(), checkpoint_.value.source, source_)};
+}
+
+void publisher::recover() {
+  verify();
+  tables_.remove(checkpoint_.value);
+  // Claiming the name at once reveals a clash before either database has rows.
+  if (checkpoint_.value.source != source_)
+    commit_without_rows({source_});
+  options_.adopt = false;
+}
+
+bool publisher::advance() {
+  // The flag stays false if anything below throws.
+  if (!std::exchange(is_recovered_, false))
+    recover();
+  if (auto queue = held_.next_due(client::clock::now()))
+    retry_held(*queue);
+  auto batch = select({queue_filter::except, held_.names()}, row_limit_);
+  const bool is_complete = publish(std::move(batch.rows));
+  is_recovered_ = true;
+  return batch.is_full || !is_complete;
+}
+
+// A request of its own cannot roll back the rows of other queues.
+void publisher::retry_held(const std::string& queue) {
+  if (!publish(select({queue_filter::only, {queue}}, 1).rows))
+    return;
+  held_.release(queue);
+  log_.note(fmt::format("queue \"{}\" is no longer held", excerpt(queue)));
+}
+
+selection publisher::select(const queue_filter& filter, size_t limit) {
+  const auto start = client::clock::now();
+  auto batch = tables_.select(filter, limit);
+  select_duration_ = client::clock::now() - start;
+  if (batch.source != source_)
+    throw database_error{"the id in the table meta has changed"};
+  if (contains_any(checkpoint_.value, batch.rows))
+    throw database_error{
+      "deleted rows are back in the outbox; unless the database failed over, "
+      "remove the trigger or row security policy that keeps them"};
+  return batch;
+}
+
+bool publisher::publish(std::vector<outbox_row> rows) {
+  if (rows.empty())
+    return true;
+  const auto selected_count = rows.size();
+  rows.resize(distinct_prefix_size(rows));
+  // Each repetition has fewer items than the one before.
+  for (bool is_clean = true;; is_clean = false) {
+    auto next = checkpoint_of(source_, rows);
+    auto response = broker_.commit(rows, next, checkpoint_.version);
+    auto result = verdict_of(response);
+    switch (result.outcome) {
+    case verdict::committed:
+      checkpoint_ = {std::move(next), result.version};
+      published_count_ += rows.size();
+      tables_.remove(checkpoint_.value);
+      if (is_clean)
+        row_limit_ = std::min(row_limit_ * 2, options_.batch_rows);
+      return rows.size() == selected_count;
+    case verdict::duplicate: {
+      // A cluster at an old format level does not name the item.
+      if (!result.failed_index && !isolate_fault(rows))
+        return false;
+      if (!mark_duplicate(rows, result.failed_index.value_or(0)))
+        throw_failure(response);
+      // Every duplicate costs a resend of the whole batch.
+      constexpr size_t resend_rows_min = 16;
+      if (row_limit_ > resend_rows_min)
+        row_limit_ = std::max(row_limit_ / 2, resend_rows_min);
+      rows.resize(std::min(rows.size(), row_limit_));
+      break;
+    }
+    case verdict::queue_full:
+      hold(result.queue, "queue_full");
+      return false;
+    case verdict::scope_denied:
+      if (isolate_fault(rows))
+        hold(rows[0].queue, "scope_denied");
+      return false;
+    case verdict::invalid:
+      if (isolate_fault(rows)) {
+        tables_.reject(rows[0], describe(response));
+        log_.warn(fmt::format("moved row {} to outbox_rejected: {}", rows[0].id,
+                              describe(response)));
+      }
+      return false;
+    case verdict::fenced:
+      throw broker_error{
+        "another relay or a delayed request changed the checkpoint"};
+    case verdict::failed:
+      throw_failure(response);
+    }
+  }
+}
+
+void publisher::commit_without_rows(checkpoint next) {
+  auto response = broker_.commit({}, next, checkpoint_.version);
+  auto result = verdict_of(response);
+  if (result.outcome != verdict::committed)
+    throw_failure(response);
+  checkpoint_ = {std::move(next), result.version};
+}
+
+bool publisher::isolate_fault(std::span<const outbox_row> rows) {
+  if (rows.size() > 1) {
+    row_limit_ = rows.size() / 2;
+    return false;
+  }
+  // A broker or proxy that refuses every transaction must not drain the outbox
+  // into outbox_rejected. The row is at fault only if a checkpoint of the same
+  // size commits without it. That also proves that no other relay published it.
+  auto placeholder = checkpoint_of(source_, rows);
+  auto& digit = placeholder.uids.front().front();
+  digit = digit == '0' ? '1' : '0'; // so that it matches no row
+  commit_without_rows(std::move(placeholder));
+  return true;
+}
+
+void publisher::hold(const std::string& queue, const std::string& reason) {
+  const bool was_held = held_.entries().contains(queue);
+  if (!held_.hold(queue, reason, client::clock::now()))
+    throw broker_error{
+      fmt::format("more than {} queues are full or outside the token's scope",
+                  held_queues::capacity)};
+  if (!was_held)
+    log_.warn(fmt::format("holding back the rows of queue \"{}\": {}",
+                          excerpt(queue), reason));
+}
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,69 @@
+// Moves rows from the outbox table to the broker exactly once.
+//
+// A batch commits together with a checkpoint that names its rows, and is
+// deleted afterwards. Invariant: a checkpoint is replaced only by a relay that
+// knows its version and has deleted its rows. Every published row that is still
+// in the table is therefore in the checkpoint, however many relays run.
+
+#pragma once
+
+#include "net/ctl/outbox/outbox_broker.hpp"
+#include "net/ctl/outbox/outbox_tables.hpp"
+#include "net/ctl/output.hpp"
+
+#include <utility>
+
+namespace queen::ctl::outbox {
+
+struct publisher_options {
+  size_t batch_rows = 0;
+  /// Whether to replace the checkpoint of another database, once.
+  bool adopt = false;
+};
+
+class publisher {
+public:
+  publisher(outbox_tables& tables, outbox_broker& broker, output& log,
+            publisher_options options)
+    : tables_(tables), broker_(broker), log_(log), options_(options),
+      row_limit_(options.batch_rows) {}
+
+  /// Checks the database and the checkpoint, and changes neither.
+  void verify();
+  /// Retries one held queue if it is due, and tries one batch. Returns whether
+  /// more rows are waiting. After an exception, the next call recovers first.
+  bool advance();
+  /// Makes `advance` recover first, because another relay may have been active.
+  void invalidate() { is_recovered_ = false; }
+
+  const held_queues& held() const { return held_; }
+  client::clock::duration select_duration() const { return select_duration_; }
+  /// The number of rows published since the previous call.
+  size_t take_published_count() { return std::exchange(published_count_, 0); }
+
+private:
+  void recover();
+  void retry_held(const std::string& queue);
+  selection select(const queue_filter& filter, size_t limit);
+  /// Returns whether all of `rows` were published.
+  bool publish(std::vector<outbox_row> rows);
+  void commit_without_rows(checkpoint next);
+  /// Returns whether `rows` is a single row that causes the broker's refusal.
+  /// For several rows, it halves the next batch instead.
+  bool isolate_fault(std::span<const outbox_row> rows);
+  void hold(const std::string& queue, const std::string& reason);
+
+  outbox_tables& tables_;
+  outbox_broker& broker_;
+  output& log_;
+  publisher_options options_;
+  std::string source_;
+  stored_checkpoint checkpoint_;
+  bool is_recovered_ = false;
+  size_t row_limit_;
+  held_queues held_;
+  client::clock::duration select_duration_{};
+  size_t published_count_ = 0;
+};
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,32 @@
+#include "net/ctl/outbox/verdict.hpp"
+
+#include "net/sdk/cpp/json_text.hpp"
+
+namespace queen::ctl::outbox {
+
+verdict verdict_of(const client::response& response) {
+  // A proxy may respond with any body.
+  auto body = client::is_json(response.body) ? client::json_view{response.body}
+                                             : client::json_view{};
+  if (response.status == 200 && body["success"].is_true())
+    for (auto result : body["results"].elements())
+      if (auto version = result["version"].integer())
+        return {verdict::committed, *version};
+  auto reason = body[body["reason"].is_null() ? "code" : "reason"].string();
+  if (reason == "kv_precondition")
+    return {verdict::fenced};
+  if (reason == "duplicate")
+    return {.outcome = verdict::duplicate,
+            .failed_index = body["failedIndex"].integer()};
+  if (reason == "queue_full" && !body["queue"].is_null())
+    return {.outcome = verdict::queue_full, .queue = body["queue"].string()};
+  if (reason == "scope_denied")
+    return {verdict::scope_denied};
+  if (response.status == 400 || response.status == 413 ||
+      reason == "name_too_long" || reason == "too_large" ||
+      reason == "payload_too_large")
+    return {verdict::invalid};
+  return {verdict::failed};
+}
+
+} // namespace queen::ctl::outbox

@@ -1,0 +1,27 @@
+// Classifies the broker's response to a batch. A pure function.
+
+#pragma once
+
+#include "net/sdk/cpp/connection.hpp"
+
+namespace queen::ctl::outbox {
+
+struct verdict {
+  enum kind : uint8_t {
+    committed,
+    fenced, // the checkpoint has changed
+    duplicate,
+    queue_full,
+    scope_denied, // for a queue, or for the checkpoint
+    invalid,      // a row, the checkpoint, or the size of the request
+    failed        // anything else; the batch may have committed
+  };
+  kind outcome = failed;
+  int64_t version = 0; // of the committed checkpoint
+  std::optional<int64_t> failed_index = {};
+  std::string queue = {}; // the full one
+};
+
+verdict verdict_of(const client::response& response);
+
+} // namespace queen::ctl::outbox
