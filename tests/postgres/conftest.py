@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import pytest
-from postgres_servers import Database, Installation, PgBouncer, Postgres
+from queen_testing.postgres import Database, Installation, PgBouncer, Postgres
 
 
 @pytest.fixture(scope="session")

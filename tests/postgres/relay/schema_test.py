@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from postgres_servers import SCHEMA, Database, PgBouncer
+from queen_testing.postgres import SCHEMA, Database, PgBouncer
 
 
 def test_the_script_changes_neither_an_existing_nor_a_newer_schema(database: Database) -> None:

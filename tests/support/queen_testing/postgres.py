@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pwd
 import secrets
@@ -14,9 +15,11 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from queen_testing import DEADLINE_S, eventually, free_port
 
-SCHEMA = (Path(__file__).parents[2] / "net/ctl/outbox/schema.sql").read_text()
+from .processes import SOURCE, TOOLS, free_port
+from .waiting import DEADLINE_S, eventually
+
+SCHEMA = (SOURCE / "net/ctl/outbox/schema.sql").read_text()
 PASSWORD = secrets.token_hex(12)
 # What an application, its relay and its inbox need together.
 GRANTS = """
@@ -66,8 +69,7 @@ class Installation:
     """
 
     def __init__(self) -> None:
-        cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-        source = cache / "queen-tools/postgres/usr"
+        source = TOOLS / "postgres/usr"
         assert source.exists(), "PostgreSQL is missing; run config/scripts/install-packages tests"
         self.folder = Path(tempfile.mkdtemp(prefix="queen-postgres-", dir="/tmp"))
         unused = shutil.ignore_patterns("bitcode", "locale", "doc", "man")
@@ -168,6 +170,16 @@ class Postgres:
         """Ends all server processes without a checkpoint, so the next start replays the WAL."""
         self.process.send_signal(signal.SIGQUIT)
         self.process.wait(DEADLINE_S)
+
+    def cpu_seconds(self) -> float:
+        """Of the server and all of its child processes, running or ended."""
+        pids = self.admin.execute("SELECT pid FROM pg_stat_activity")
+        ticks = 0
+        for (pid,) in [(self.process.pid,), *pids]:
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+                ticks += sum(map(int, fields[11:15]))  # utime, stime, cutime, cstime
+        return ticks / os.sysconf("SC_CLK_TCK")
 
     def promote(self) -> None:
         assert self.admin.value("SELECT pg_promote()")

@@ -1,0 +1,189 @@
+"""The commands around the relay, and the messages for mistakes in its setup."""
+
+import json
+from unittest.mock import ANY
+
+import pytest
+from queen_testing import eventually, free_port
+from queen_testing.postgres import PASSWORD, SCHEMA
+
+
+def test_the_schema_name_is_a_quoted_identifier(outbox, database):
+    assert outbox.queenctl("postgres", "schema").stdout == SCHEMA
+    name, identifier = "My \"queen\"; '{}' --", '"My ""queen""; \'{}\' --"'
+    database.execute("DROP SCHEMA queen CASCADE")
+    database.execute(outbox.queenctl("postgres", "schema", "--schema", name).stdout)
+    database.execute(f"SELECT {identifier}.push(%s, '1')", outbox.name)
+    outbox.start("--schema", name, url=database.url)
+    assert eventually(outbox.published) == [1]
+
+
+def test_invalid_arguments_are_usage_errors(outbox):
+    for arguments, message in {
+        "postgres schema --schema=": "--schema must have",
+        "postgres schema --schema=$push$": "--schema must have",
+        "postgres schema --schema=" + "s" * 64: "--schema must have",
+        "outbox run shop/status": "an outbox name has",
+        "outbox run shop --batch=0": "--batch must be from 1 to 1000",
+        "outbox run shop --batch=1001": "--batch must be from 1 to 1000",
+        "outbox run shop --poll=0": "--poll must be",
+        "outbox run shop --lock-ttl=0": "--lock-ttl must be",
+        "outbox run shop --database-file=": "must not be empty",
+        "outbox run shop --database-file=absent.url": "cannot read absent.url",
+        f"outbox run shop --database-file={outbox.database.url}": "takes the name of a file",
+        "outbox rejected retry": "select rows",
+        "outbox rejected retry 1 --all": "select rows",
+        "outbox rejected retry one": "a row id is a number",
+        "outbox rejected delete --all --queue= --yes": "--queue must not be empty",
+        "outbox rejected delete --all": "pass --yes",
+    }.items():
+        result = outbox.queenctl(*arguments.split(), **libpq_variables(outbox.database))
+        assert result.returncode == 1 and message in result.stderr, arguments
+        assert PASSWORD not in result.stderr
+
+
+def libpq_variables(database):
+    address = {"PGHOST": "127.0.0.1", "PGPORT": str(database.port), "PGDATABASE": database.name}
+    return {**address, "PGUSER": "app", "PGPASSWORD": PASSWORD}
+
+
+def test_libpq_variables_apply_without_a_file(outbox):
+    result = outbox.queenctl("outbox", "rejected", "list", **libpq_variables(outbox.database))
+    assert json.loads(result.stdout) == []
+
+
+def test_a_malformed_connection_string_is_not_echoed(outbox, database):
+    address = f"127.0.0.1:{database.port}"
+    # With these, even a string that passes the check can reach only the test's server.
+    variables = {**libpq_variables(database), "PGHOSTADDR": "127.0.0.1"}
+    for text in [
+        "",
+        PASSWORD,
+        f"jdbc:{database.url}",
+        f"postgresql://app:%zz{PASSWORD}@{address}/shop",
+        f"postgresql://app:x@{PASSWORD}@{address}/shop",
+        f"postgresql://app:{database.port}/{PASSWORD}@{address}/shop",
+        f"postgresql://app:{PASSWORD}",
+        f"user= password={PASSWORD}",
+        f"password=two {PASSWORD}",
+    ]:
+        result = outbox.queenctl("outbox", "run", "a", "--database-file=-", stdin=text, **variables)
+        assert result.returncode == 1 and "valid connection string; write" in result.stderr
+        assert PASSWORD not in result.stderr
+
+
+def test_a_wrong_connection_string_is_reported_and_read_again(outbox, database):
+    outbox.push([1])
+    relay = outbox.start(url=database.url.replace(f":{database.port}/", f":{free_port()}/"))
+    for cause, next_url in [
+        ("Connection refused", database.url.replace(PASSWORD, PASSWORD + "x")),
+        ("password authentication failed", database.url + "x"),
+        ("does not exist", database.url),
+    ]:
+        relay.wait_for_log(cause)
+        relay.database_file.write_text(next_url)
+    assert outbox.drained() == [1]
+    assert f"check the server and the connection string in {relay.database_file}" in relay.log()
+
+
+@pytest.mark.parametrize(
+    "mistake, cause, fix",
+    [
+        ("ALTER SCHEMA queen RENAME TO other", "schema is missing", "queenctl postgres schema"),
+        ("UPDATE queen.meta SET version = 2", "has version 2", "upgrade queenctl"),
+        ("DELETE FROM queen.meta", "meta is empty", "restore its row"),
+        ("REVOKE USAGE ON SCHEMA queen FROM app", "denied for schema queen", "GRANT"),
+        ("REVOKE DELETE ON queen.outbox FROM app", "denied for table outbox", "GRANT"),
+        ("REVOKE INSERT ON queen.outbox_rejected FROM app", "table outbox_rejected", "GRANT"),
+    ],
+)
+def test_a_wrong_setup_ends_the_relay_before_it_publishes(outbox, mistake, cause, fix):
+    outbox.push([1])
+    outbox.database.execute(mistake)
+    relay = outbox.start()
+    assert relay.exit_code() == 2
+    assert cause in relay.log() and fix in relay.log()
+    assert outbox.published() == []
+
+
+def test_a_running_relay_waits_for_a_revoked_privilege(outbox, database):
+    relay = outbox.start()
+    relay.wait_for_log("publishing")
+    database.execute("REVOKE DELETE ON queen.outbox FROM app")
+    outbox.push([1])
+    relay.wait_for_log("permission denied")
+    database.execute("GRANT DELETE ON queen.outbox TO app")
+    assert outbox.drained() == [1]
+
+
+def test_the_relay_waits_for_a_read_only_server(outbox, database):
+    outbox.push([1])
+    role = f"ROLE app IN DATABASE {database.name}"
+    database.execute(f"ALTER {role} SET default_transaction_read_only = on")
+    outbox.start().wait_for_log("read-only; connect to the primary")
+    assert outbox.published() == []
+    database.execute(f"ALTER {role} RESET ALL")
+    assert outbox.drained() == [1]
+
+
+def test_only_commands_that_connect_need_libpq(outbox, tmp_path):
+    (tmp_path / "libpq.so.5").touch()  # The loader stops at the first file of that name.
+    variables = {**libpq_variables(outbox.database), "LD_LIBRARY_PATH": str(tmp_path)}
+    assert outbox.queenctl("postgres", "schema", **variables).stdout == SCHEMA
+    result = outbox.queenctl("outbox", "run", outbox.name, **variables)
+    assert result.returncode == 1
+    assert "cannot load libpq" in result.stderr and "apt install libpq5" in result.stderr
+
+
+def test_status_exits_with_1_on_a_warning(outbox):
+    def show():
+        return outbox.queenctl("outbox", "status", outbox.name)
+
+    result = show()
+    assert result.returncode == 1 and "has no status" in result.stderr
+    outbox.push([1])
+    relay = outbox.start()
+    status = outbox.status()
+    assert status == {
+        **dict.fromkeys(["host", "rowsPerSecond", "selectMs", "updatedAt"], ANY),
+        "format": 1,
+        "oldestAgeSeconds": 0,
+        "heldQueues": [],
+        "heldQueueCount": 0,
+        "rejectedRows": 0,
+        "lastError": None,
+    }
+    relay.stop()
+    result = show()
+    assert (result.returncode, json.loads(result.stdout)) == (0, outbox.status())
+    for change, warning in [
+        ({"updatedAt": "2020-01-01T00:00:00Z"}, "check that a relay is running"),
+        ({"oldestAgeSeconds": 60}, "the oldest row has waited 1m"),
+        ({"rejectedRows": 2}, "rejected 2 rows"),
+    ]:
+        key = f"{outbox.name}/status"
+        outbox.broker.kv("put", "queen-outbox", key, value=status | change, forever=True)
+        result = show()
+        assert result.returncode == 1 and warning in result.stderr
+
+
+def test_rejected_rows_are_listed_retried_and_deleted(outbox, database):
+    outbox.push([1, 2, 3], partition="p" * 5000)
+    outbox.push([4], queue="other", partition="p" * 5000)
+    relay = outbox.start()
+    assert outbox.drained() == []
+    relay.stop()
+    page = outbox.rejected("list", "--limit=3")
+    rows = json.loads(page.stdout)
+    assert [row["payloadPrefix"] for row in rows] == ["1", "2", "3"] and "more rows" in page.stderr
+
+    assert outbox.rejected("delete", "2", "--yes").stdout == "deleted 1 row\n"
+    assert outbox.rejected("retry", "2").returncode == 4
+    database.execute("UPDATE queen.outbox_rejected SET partition = 'Default'")
+    assert outbox.rejected("retry", "--queue", outbox.name).stdout == "retried 2 rows\n"
+    retried = database.execute("SELECT id, uid::text FROM queen.outbox ORDER BY id")
+    assert retried == [(5, rows[0]["uid"]), (6, rows[2]["uid"])]
+    outbox.start()
+    assert outbox.drained() == [1, 3]
+    eventually(lambda: outbox.status()["rejectedRows"] == 1)
+    assert outbox.rejected("delete", "--all", "--yes").stdout == "deleted 1 row\n"
