@@ -3,10 +3,11 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'
+import { interpret } from './typescript_programs.mjs'
 
-const { Queen, defineQueue, NonRetryable, RetryAfter } = createRequire(import.meta.url)(
-  process.argv[2],
-)
+const load = (path) => createRequire(import.meta.url)(process.argv[2] + path)
+const sdk = load('')
+const { Queen, defineQueue, defineWorkflow, NonRetryable, RetryAfter } = sdk
 
 const forever = { forever: true }
 const objects = new Map()
@@ -87,7 +88,7 @@ async function callBack(callback, args, step) {
     if (command.op === 'return' || command.op === 'throw') {
       inboxes.delete(call)
       if (command.op === 'throw') throw toError(command)
-      return
+      return command.value ?? undefined
     }
     await replyTo(command, step)
   }
@@ -188,6 +189,28 @@ function createWorker(command) {
   return objects.get(command.client).worker(toQueue(command.queue), options, handle)
 }
 
+function createWorkflow({ client, id, program, options: { input, signals, ...options } }) {
+  const schemas = present({
+    input: input ? objectSchema : undefined,
+    signals: signals && Object.fromEntries(signals.map((name) => [name, objectSchema])),
+  })
+  const code = (ctx, input) => interpret(sdk, callBack, ctx, input, program)
+  const definition = defineWorkflow(id, { ...options, ...schemas }, code)
+  return { definition, runs: objects.get(client).workflow(definition) }
+}
+
+function createWorkflowWorker({ workflow, options, withoutResultLease }) {
+  if (withoutResultLease) {
+    const { prototype } = load('/dist/workflow/run.js').Run
+    const { finish } = prototype
+    prototype.finish = function (...args) {
+      this.record.resultLease = null
+      finish.apply(this, args)
+    }
+  }
+  return objects.get(workflow).runs.worker({ ...options, onEvent() {} })
+}
+
 function block({ until }) {
   const cell = new Int32Array(new SharedArrayBuffer(4))
   while (!existsSync(until)) Atomics.wait(cell, 0, 0, 20)
@@ -225,6 +248,14 @@ const commands = {
   'worker.run': ({ worker }) => objects.get(worker).run(),
   'worker.stop': ({ worker }) => objects.get(worker).stop(),
   'worker.health': ({ worker }) => objects.get(worker).health(),
+  workflow: creates(createWorkflow),
+  'workflow.worker': creates(createWorkflowWorker),
+  'workflow.call': ({ workflow, method, args, options }) =>
+    objects.get(workflow).runs[method](...args, options),
+  'step.workflow'({ workflow, method, args }, step) {
+    const calls = objects.get(workflow).definition.within(step)
+    calls[method](...args)
+  },
   block,
   'step.state': (_, step) => step.state,
   'step.setState': ({ value }, step) => void (step.state = value ?? undefined),

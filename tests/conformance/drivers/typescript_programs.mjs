@@ -1,0 +1,71 @@
+// Workflow code that evaluates a scenario's program. README.md defines the language.
+import { randomUUID } from 'node:crypto'
+
+function toValue(value) {
+  if (value !== '<not JSON>') return value
+  const cycle = []
+  cycle.push(cycle)
+  return cycle
+}
+
+/** One replay. The forms that are operations return the SDK's own promises, as `ctx.race` needs. */
+export function interpret({ defineWorkflow, NonRetryable }, callBack, ctx, input, program) {
+  const seen = []
+  const start = ([form, ...args]) => forms[form](...args)
+  const evaluate = async (program) => (await start(program)) ?? null
+  const forms = {
+    run(name, callback, options) {
+      const args = { id: ctx.id, seen: [...seen] }
+      const fn = (step) =>
+        callback ? callBack(callback, { ...args, key: step.key }, step).then(toValue) : name
+      return ctx.run(name, fn, options)
+    },
+    sleep: (name, duration) => ctx.sleep(name, duration),
+    receive: (names, options) => ctx.receive(names, options),
+    call: (name, workflow) => ctx.call(name, defineWorkflow(workflow, {}, toValue), input),
+    async race(...operations) {
+      const { index, value = null } = await ctx.race(operations.map(start))
+      return { index, value }
+    },
+    first: (...operations) =>
+      Promise.race(operations.map((each, index) => start(each).then(() => index))),
+    async seq(...programs) {
+      const values = []
+      for (const program of programs) {
+        values.push(await evaluate(program))
+        seen.push(values.at(-1))
+      }
+      return values
+    },
+    all: (...programs) => Promise.all(programs.map(evaluate)),
+    catch: (program) => evaluate(program).catch(({ name }) => ({ caught: name })),
+    compensate: (program, undo) =>
+      evaluate(program).catch(async (error) => {
+        await evaluate(undo)
+        throw error
+      }),
+    since: (version, program) => (ctx.version >= version ? evaluate(program) : null),
+    input: () => input,
+    now: () => ctx.now().getTime(),
+    value: toValue,
+    throw: (kind) =>
+      Promise.reject(new (kind === 'non_retryable' ? NonRetryable : Error)('thrown')),
+    hang: () => new Promise(() => {}),
+    random: () => ctx.sleep(randomUUID(), '1d'),
+    async restart(program) {
+      const value = await evaluate(program)
+      return Array.isArray(input) ? [...input, value] : ctx.restart([value])
+    },
+    async count(program) {
+      let count = input
+      for (; !ctx.shouldRestart; count++) {
+        const { name, value } = await ctx.receive(['next', 'stop'])
+        if (name === 'stop') return count
+        if (value !== count) throw new NonRetryable(`expected ${count}, but received ${value}`)
+        await evaluate(program)
+      }
+      return ctx.restart(count)
+    },
+  }
+  return evaluate(program)
+}
