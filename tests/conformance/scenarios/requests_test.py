@@ -1,10 +1,17 @@
 """How many requests a worker needs."""
 
+import time
+from collections import Counter
+from urllib.parse import quote
+
+import pytest
+from harness.brokers import GROUP
 from harness.proxy import is_commit
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
 
 EMPTY = {"ops": []}
+MARKERS = quote(GROUP, safe="")
 
 
 def test_a_busy_worker_commits_and_leases_its_next_batch_in_one_request(
@@ -27,26 +34,69 @@ def test_batching_needs_at_most_a_fifth_of_the_commits(sdk, broker, proxy, queue
     assert commits[0] == count and commits[1] <= count / 5
 
 
-def test_payments_with_once_share_their_requests(sdk, broker, proxy, queue, out, counter):
-    """The manual's payments example: a marker, a balance and a receipt for each payment."""
+def payment(queue, out, number):
+    """The manual's payments example: a marker, a balance, a receipt and a reminder."""
+    key = f"{queue}-pay-{number}"
+    reminder = {"queue": {"name": out + ".due"}, "key": key, "data": number, "delayMs": 86400_000}
+    return {
+        "paymentId": key,
+        "ops": [
+            {"op": "step.once", "key": key},
+            {"op": "step.setState", "value": number},
+            {"op": "step.push", "queue": {"name": out}, "data": number},
+            {"op": "step.schedule", **reminder},
+        ],
+    }
 
-    def payment(number):
-        return {
-            "ops": [
-                {"op": "step.once", "key": f"{queue}/{number}"},
-                {"op": "step.setState", "value": number},
-                {"op": "step.push", "queue": {"name": out}, "data": number},
-            ]
-        }
 
-    count, accounts = (10_000, 100) if FULL_SIZE else (1280, 32)
-    broker.push_spread(queue, map(payment, range(count)), partitions=accounts)
+@pytest.mark.parametrize("per_account", [2, 100, 1000] if FULL_SIZE else [2, 320])
+def test_payments_with_once_share_their_requests(
+    sdk, broker, proxy, queue, out, counter, per_account
+):
+    count = 10_000 if FULL_SIZE else 640
+    accounts = count // per_account
+    broker.push_spread(queue, (payment(queue, out, n) for n in range(count)), partitions=accounts)
+    started = time.monotonic()
     worker = sdk.worker(queue, state=counter)
     eventually(lambda: len(worker.reported("committed")) == count, 5 * DEADLINE_S)
-    assert broker.payloads(out, "p1") == list(range(1, count, accounts))
-    print(f"{len(proxy.requests)} requests for {count} payments")
-    # Steps commit after 50 ms at the latest, so a busy machine needs more requests.
-    assert len(proxy.requests) < count / (10 if FULL_SIZE else 2)
+    # Finished steps commit after 50 ms at the latest, so a slow machine may add a commit and a
+    # read that often.
+    allowance = 0 if FULL_SIZE else 2 * (time.monotonic() - started) / 0.05
+    assert broker.payloads(out, "p0") == list(range(0, count, accounts))
+    routes = dict(Counter(request.route for request in proxy.requests))
+    print(f"{len(proxy.requests)} requests for {count} payments of {accounts} accounts: {routes}")
+    assert len(proxy.requests) < count / 10 + allowance
+
+
+def once(key, **fields):
+    return {**fields, "ops": [{"op": "step.once", "key": key}]}
+
+
+@pytest.mark.parametrize("template", ["{}", "refund:{}:v1"])
+def test_the_first_read_of_a_batch_has_all_its_markers(sdk, broker, proxy, queue, template):
+    ids = [f"{queue}-{number}" for number in range(50)]
+    broker.push(queue, [once(template.format(each), cents=0, payment={"id": each}) for each in ids])
+    sdk.worker(queue).wait_for("committed", 50)
+    [read] = next(each for each in proxy.requests if each.route == "kv").json["operations"]
+    assert set(read["keys"]) == {f"{MARKERS}/{template.format(each)}" for each in ids}
+
+
+def test_a_marker_that_is_set_after_it_was_read_ahead_still_counts(sdk, broker, queue, out):
+    def handler(message, step):
+        if step.once(message.data["id"]):
+            step.push(out, message.data["id"])
+        if message.data["id"] == queue + "a":
+            broker.put("queen-once", f"{MARKERS}/{queue}b", True)
+
+    broker.push(queue, [{"id": queue + name} for name in "abcc"])
+    sdk.worker(defined(queue, retryLimit=0), handler).wait_for("committed", 4)
+    assert broker.payloads(out) == [queue + "a", queue + "c"]
+
+
+def test_a_predicted_marker_that_is_no_valid_key_fails_no_message(sdk, broker, queue):
+    ids = [queue + "0", "x" * 600, "\0", None]
+    broker.push(queue, [once(f"{queue}{number}", id=each) for number, each in enumerate(ids)])
+    sdk.worker(defined(queue, retryLimit=0)).wait_for("committed", 4)
 
 
 def test_jobs_share_their_commits_also_if_they_share_a_key_or_fail(sdk, broker, proxy, queue):

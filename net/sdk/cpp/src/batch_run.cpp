@@ -6,11 +6,6 @@
 
 namespace queen::sdk {
 
-static bool is_valid_kv_key(const std::string& key) {
-  return !key.empty() && key.size() <= kv_key_bytes_max &&
-         key.find('\0') == key.npos;
-}
-
 batch_run::batch_run(worker_context& worker, channel& connection, size_t slot,
                      alarm& timer, leased_batch batch,
                      next_batch_handler on_next,

@@ -18,6 +18,11 @@ constexpr size_t kv_operations_max = 64; // in one transaction
 constexpr size_t kv_key_bytes_max = 512;
 constexpr const char* once_namespace = "queen-once";
 
+inline bool is_valid_kv_key(const std::string& key) {
+  return !key.empty() && key.size() <= kv_key_bytes_max &&
+         key.find('\0') == key.npos;
+}
+
 inline bool is_once_marker(const row_id& row) {
   return row.first == once_namespace;
 }

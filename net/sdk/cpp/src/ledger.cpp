@@ -36,27 +36,44 @@ steady::time_point ledger::flush_deadline() const {
 
 bool ledger::prepare_step() {
   if (access_.is_wanted())
-    rows_.clear(); // the previous holder may change them
+    forget_rows(); // the previous holder may change them
   is_in_handler_ = !access_.is_wanted() || access_.acquire();
   reads_ = {steady::now() + worker_.options.timeout};
   return is_in_handler_;
 }
 
+stored_row ledger::load(const row_id& row) {
+  if (auto marker = read_ahead_.take(row, steady::now()))
+    return std::move(*marker);
+  std::vector<row_id> predicted;
+  if (next_index() >= singly_until_)
+    predicted =
+      read_ahead_.predict(row, std::span{messages_}.subspan(next_index()));
+  auto loaded = load_rows(link_, row, predicted, reads_);
+  if (auto* response = std::get_if<http::response>(&loaded)) {
+    auto rejection = error_of(*response);
+    if (is_misconfiguration(*response))
+      worker_.fail(std::make_exception_ptr(rejection));
+    if (is_transient(*response) || is_misconfiguration(*response))
+      flush(ack_options{ack_status::retry, rejection.what()});
+    throw error_of(*response);
+  }
+  auto& rows = std::get<row_cache>(loaded);
+  auto wanted = rows.extract(row);
+  read_ahead_.store(std::move(rows), steady::now());
+  return std::move(wanted.mapped());
+}
+
+void ledger::forget_rows() {
+  rows_.clear();
+  read_ahead_.clear();
+}
+
 row_value ledger::read(const row_id& row) {
   // Loaded even if a write is staged: if a rejected transaction is split, the
   // row's version is needed.
-  if (!rows_.contains(row)) {
-    auto loaded = load_row(link_, row, reads_);
-    if (auto* response = std::get_if<http::response>(&loaded)) {
-      auto rejection = error_of(*response);
-      if (is_misconfiguration(*response))
-        worker_.fail(std::make_exception_ptr(rejection));
-      if (is_transient(*response) || is_misconfiguration(*response))
-        flush(ack_options{ack_status::retry, rejection.what()});
-      throw error_of(*response);
-    }
-    rows_.emplace(row, std::get<stored_row>(std::move(loaded)));
-  }
+  if (!rows_.contains(row))
+    rows_.emplace(row, load(row));
   auto& stored = rows_.at(row).value;
   auto write = combined_.writes.find(row);
   return write == combined_.writes.end() ? stored
@@ -281,7 +298,7 @@ void ledger::record_commit(json_view response,
     rows_[row] = {std::move(value), version};
   }
   if (wrote_unseen_rows)
-    rows_.clear();
+    forget_rows();
   for (size_t i = 0; i < count; ++i) {
     finished_.pop_front();
     worker_.emit({kind::committed, &messages_[committed_++]});
@@ -296,7 +313,7 @@ void ledger::record_commit(json_view response,
 void ledger::discard_finished() {
   finished_.clear();
   combined_ = {};
-  rows_.clear();
+  forget_rows();
   ++generation_;
 }
 

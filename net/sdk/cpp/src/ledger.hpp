@@ -7,6 +7,7 @@
 #include "net/sdk/cpp/src/commit_sender.hpp"
 #include "net/sdk/cpp/src/dead_letter_hook.hpp"
 #include "net/sdk/cpp/src/exclusive_access.hpp"
+#include "net/sdk/cpp/src/read_ahead.hpp"
 #include "net/sdk/cpp/src/row_reader.hpp"
 
 #include <deque>
@@ -57,6 +58,8 @@ public:
   void join_hooks() { hook_.join(); }
 
 private:
+  stored_row load(const row_id& row);
+  void forget_rows();
   /// Commits the first `count` finished steps, which `staged` combines. Returns
   /// the rejection if the transaction may succeed in parts.
   std::optional<error> commit(const effects& staged, size_t count,
@@ -85,6 +88,7 @@ private:
   dead_letter_hook hook_;
 
   row_cache rows_;
+  read_ahead read_ahead_;
   std::deque<effects> finished_;
   effects combined_; // of `finished_`
   steady::time_point oldest_finished_at_;

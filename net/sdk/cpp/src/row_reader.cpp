@@ -6,10 +6,10 @@ namespace queen::sdk {
 
 struct read_call {
   size_t slot;
-  const row_id& row;
+  std::vector<row_id> rows;
   read_budget& budget;
   retry_condition should_retry;
-  std::optional<stored_row> result = {};
+  row_cache result = {};
 };
 
 namespace {
@@ -24,7 +24,8 @@ stored_row read_stored_row(json_view found) {
 void send_reads(const batch_link& link, const std::vector<read_call*>& calls) {
   std::map<std::string, std::set<std::string>> quoted_keys; // by namespace
   for (auto* call : calls)
-    quoted_keys[call->row.first].insert(json_string(call->row.second));
+    for (auto& [ns, key] : call->rows)
+      quoted_keys[ns].insert(json_string(key));
   std::vector<std::string> operations;
   for (auto& [ns, keys] : quoted_keys)
     operations.push_back(
@@ -54,8 +55,9 @@ void send_reads(const batch_link& link, const std::vector<read_call*>& calls) {
       rows[{ns, missing.string()}] = {};
   }
   for (auto* call : calls)
-    if (auto row = rows.find(call->row); row != rows.end())
-      call->result = row->second;
+    for (auto& id : call->rows)
+      if (auto row = rows.find(id); row != rows.end())
+        call->result.insert(*row);
 }
 
 void submit_read(const batch_link& link, read_call& call) {
@@ -65,7 +67,10 @@ void submit_read(const batch_link& link, read_call& call) {
   pacer.enter(link.slot, slot_pacer::phase::reading);
   link.worker.reads.submit(
     call, [&] { pacer.await_slots(false); },
-    [&](const read_call&) { return ++keys <= keys_max; },
+    [&](const read_call& next) {
+      keys += next.rows.size();
+      return keys <= keys_max;
+    },
     [&](const std::vector<read_call*>& calls) {
       send_reads(link, calls);
       return calls.size();
@@ -75,16 +80,20 @@ void submit_read(const batch_link& link, read_call& call) {
 
 } // namespace
 
-std::variant<stored_row, http::response>
-load_row(const batch_link& link, const row_id& row, read_budget& budget) {
-  read_call call{link.slot, row, budget, [&](const http::response&) {
+std::variant<row_cache, http::response>
+load_rows(const batch_link& link, const row_id& row,
+          const std::vector<row_id>& predicted, read_budget& budget) {
+  read_call call{link.slot, predicted, budget, [&](const http::response&) {
                    budget.met_outage = true;
                    return !link.lease_lost && steady::now() < budget.deadline;
                  }};
+  call.rows.push_back(row);
   if (!link.worker.core.has_token_function())
     submit_read(link, call);
-  if (call.result)
-    return std::move(*call.result);
+  else if (!predicted.empty())
+    send_reads(link, {&call});
+  if (call.result.contains(row))
+    return std::move(call.result);
   auto response = link.send(
     operations_request("/api/v1/kv",
                        kv_operation("get", row.first, row.second).finish()),
@@ -92,7 +101,8 @@ load_row(const batch_link& link, const row_id& row, read_budget& budget) {
   if (!response.good() || is_transient(response))
     return response;
   auto result = only_result(response);
-  return result["found"].is_true() ? read_stored_row(result) : stored_row{};
+  return row_cache{
+    {row, result["found"].is_true() ? read_stored_row(result) : stored_row{}}};
 }
 
 } // namespace queen::sdk

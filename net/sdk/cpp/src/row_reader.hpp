@@ -14,8 +14,10 @@ struct read_budget {
   bool met_outage = false;
 };
 
-/// The row, or the response that failed.
-std::variant<stored_row, http::response>
-load_row(const batch_link& link, const row_id& row, read_budget& budget);
+/// `row` and those of `predicted` that could be read with it, or the response
+/// that failed.
+std::variant<row_cache, http::response>
+load_rows(const batch_link& link, const row_id& row,
+          const std::vector<row_id>& predicted, read_budget& budget);
 
 } // namespace queen::sdk

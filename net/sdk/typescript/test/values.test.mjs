@@ -73,6 +73,7 @@ test('the markers of later messages are predicted from the field that holds the 
   const later = [message({ payment: { id: 'b' } }, 't2'), message(null, 't3')]
   const predict = (key) => predictKeys(key, message({ cents: 5, payment: { id: 7 } }, 't1'), later)
   assert.deepEqual(['7', 't1', 'other'].map(predict), [['b'], ['t2', 't3'], []])
+  assert.deepEqual(['refund:7:a', '5-t1'].map(predict), [['refund:b:a'], ['5-t2', '5-t3']])
 })
 
 test('a shared holder does not overtake a waiting exclusive one', async () => {

@@ -5,6 +5,8 @@ import type { Reader, StoredKey } from './reader.js'
 /** An older marker is read again, so that a handler rarely runs for a fact that was marked since. */
 const maxAgeMillis = 250
 const maxMessages = 64
+/** Predicting ends for a handler that gains nothing from it. */
+const maxUnusedPredictions = 4
 /** From the message, so `data.payment.id` is the deepest field. */
 const maxDepth = 3
 
@@ -14,26 +16,45 @@ const isName = (value: unknown): value is string | number | bigint =>
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-function pathTo(key: string, value: unknown, depth: number): string[] | undefined {
-  if (isName(value)) return String(value) === key ? [] : undefined
-  if (depth === 0 || !isRecord(value)) return undefined
-  for (const name of Object.keys(value)) {
-    const path = pathTo(key, value[name], depth - 1)
-    if (path) return [name, ...path]
-  }
-  return undefined
+/** `read` is absent until the response arrives. */
+interface Marker {
+  read?: { stored: StoredKey; at: number }
 }
 
-/** If `key` is a field of `message`, the values that the `later` messages have in that field. */
+interface Field {
+  path: string[]
+  text: string
+}
+
+/** The longest field of `value` that `key` contains. */
+function longestField(key: string, value: unknown, depth: number): Field | undefined {
+  if (isName(value)) {
+    const text = String(value)
+    return text && key.includes(text) ? { path: [], text } : undefined
+  }
+  if (depth === 0 || !isRecord(value)) return undefined
+  let longest: Field | undefined
+  for (const name of Object.keys(value)) {
+    const field = longestField(key, value[name], depth - 1)
+    if (field && field.text.length > (longest?.text.length ?? 0))
+      longest = { path: [name, ...field.path], text: field.text }
+    if (longest?.text === key) break
+  }
+  return longest
+}
+
+/** Replaces the longest field of `message` in `key` by that field of each `later` message. */
 export function predictKeys(key: string, message: Message, later: Message[]): string[] {
-  const { data, transactionId, headers } = message
-  const path = pathTo(key, { data, transactionId, headers }, maxDepth)
-  if (!path) return []
+  const { data, transactionId, id, headers } = message
+  const field = longestField(key, { data, transactionId, id, headers }, maxDepth)
+  if (!field) return []
+  const { path, text } = field
+  const start = key.lastIndexOf(text)
   const follow = (value: unknown, name: string) => (isRecord(value) ? value[name] : undefined)
   return later
     .map((other) => path.reduce(follow, other))
     .filter(isName)
-    .map(String)
+    .map((value) => key.slice(0, start) + String(value) + key.slice(start + text.length))
 }
 
 /**
@@ -41,7 +62,8 @@ export function predictKeys(key: string, message: Message, later: Message[]): st
  * does not cost a round trip. The commit checks their versions like those of any other read.
  */
 export class ReadAhead {
-  readonly #markers = new Map<KeyId, { requestedAt: number; stored?: StoredKey }>()
+  readonly #markers = new Map<KeyId, Marker>()
+  #unusedPredictions = 0
 
   constructor(
     private readonly reader: Reader,
@@ -50,9 +72,12 @@ export class ReadAhead {
 
   /** The marker, if it was read recently. */
   take(id: KeyId): StoredKey | undefined {
-    const marker = this.#markers.get(id)
-    if (!marker?.stored) return undefined
-    if (performance.now() - marker.requestedAt <= maxAgeMillis) return marker.stored
+    const read = this.#markers.get(id)?.read
+    if (!read) return undefined
+    if (performance.now() - read.at <= maxAgeMillis) {
+      this.#unusedPredictions = 0
+      return read.stored
+    }
     this.clear()
     return undefined
   }
@@ -60,16 +85,16 @@ export class ReadAhead {
   /** `id` is the marker that the message at `index` asks for. */
   request(id: KeyId, index: number): void {
     const message = this.messages[index]
-    if (!message) return
+    if (!message || this.#unusedPredictions++ >= maxUnusedPredictions) return
     const later = this.messages.slice(index + 1, index + 1 + maxMessages)
     const { prefix, key } = splitMarkerId(id)
     for (const predicted of predictKeys(key, message, later)) {
       if (this.#markers.has(prefix + predicted)) continue
-      const marker = { requestedAt: performance.now(), stored: undefined as StoredKey | undefined }
+      const marker: Marker = {}
       this.#markers.set(prefix + predicted, marker)
       this.reader.read({
         id: prefix + predicted,
-        resolve: (stored) => (marker.stored = stored),
+        resolve: (stored) => (marker.read = { stored, at: performance.now() }),
         // The message that needs the marker reads it again, and gets the error.
         reject: () => undefined,
       })
