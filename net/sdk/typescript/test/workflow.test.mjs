@@ -13,7 +13,16 @@ import {
   SchemaError,
 } from 'queen-sdk'
 import { z } from 'zod'
-import { dataOf, gate, range, runWorker, secured, testBroker, token } from './support/helpers.mjs'
+import {
+  dataOf,
+  gate,
+  range,
+  recordResponses,
+  runWorker,
+  secured,
+  testBroker,
+  token,
+} from './support/helpers.mjs'
 
 const broker = await testBroker(secured())
 after(() => broker.stop())
@@ -61,6 +70,22 @@ test('a duplicate start changes nothing, and early signals arrive once and in or
   await assert.rejects(runs.result('a/b?', { timeout: '0ms' }), ResultTimeout)
   await runs.signal('a/b?', 't', 3)
   assert.deepEqual(await runs.execute('a/b?', 'third'), ['first', 1, 3])
+})
+
+test('concurrent calls share requests, and each gets its own result', async (t) => {
+  const runs = deploy(t, (ctx, input) => ctx.run('f', () => input), { input: z.number() })
+  const responses = recordResponses(t)
+  const started = (id, input) =>
+    runs.start(id, input).then(
+      ({ started }) => started,
+      ({ code }) => code,
+    )
+  await Promise.all(range(70).map((id) => runs.start(id, id)))
+  assert.ok(responses('transaction') < 35)
+  const calls = [started(0, -1), started(70, 70), started('..', 1), started(71, 'x')]
+  assert.deepEqual(await Promise.all(calls), [false, true, 'bad_request', 'INVALID_PAYLOAD'])
+  assert.deepEqual((await Promise.all([started(71, 71), started(71, 71)])).sort(), [false, true])
+  assert.deepEqual(await Promise.all(range(72).map((id) => runs.result(id))), range(72))
 })
 
 test('no function sees a result that is not committed, also within one batch', async (t) => {

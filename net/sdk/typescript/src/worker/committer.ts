@@ -71,6 +71,9 @@ const rollback = (error: HttpError): Verdict => ({
 export class Committer {
   #ready: Entry[] = []
   #lenientUntil = 0
+  #inFlight = 0
+  #scheduled = false
+  #gathering?: NodeJS.Timeout
 
   constructor(
     private readonly session: Session,
@@ -83,11 +86,26 @@ export class Committer {
       /** Reserves the slots that a commit frees, if a pop can travel with it. */
       reserveNext(slotsFreed: number): NextPop | undefined
     },
+    /** How long parts may wait for a request in flight, to share the next one with its batch. */
+    private readonly gatherMillis = 0,
   ) {}
 
   commit({ part, freesSlot }: Commit): Promise<CommitResult> {
-    if (this.#ready.length === 0) setImmediate(() => this.#dispatch(this.#ready.splice(0)))
+    const fillsRequest = this.#ready.length + 1 >= maxPartitionsPerPop
+    if (this.gatherMillis === 0 || this.#inFlight === 0 || fillsRequest) this.#dispatchSoon()
+    else this.#gathering ??= setTimeout(() => this.#dispatchSoon(), this.gatherMillis)
     return new Promise((resolve) => this.#ready.push({ part, freesSlot, resolve }))
+  }
+
+  #dispatchSoon(): void {
+    if (this.#scheduled) return
+    this.#scheduled = true
+    setImmediate(() => {
+      clearTimeout(this.#gathering)
+      this.#gathering = undefined
+      this.#scheduled = false
+      this.#dispatch(this.#ready.splice(0))
+    })
   }
 
   #dispatch(ready: Entry[]): void {
@@ -106,6 +124,7 @@ export class Committer {
       () => abandon.abort(new Error('the commit got no response for five minutes')),
       abandonMillis,
     )
+    this.#inFlight++
     try {
       await this.#attempt(transactions, slotsFreed, abandon.signal)
     } catch (error) {
@@ -115,6 +134,8 @@ export class Committer {
     } finally {
       clearTimeout(timer)
       unlink()
+      this.#inFlight--
+      if (this.#gathering) this.#dispatchSoon()
     }
   }
 

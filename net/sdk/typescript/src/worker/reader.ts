@@ -13,7 +13,7 @@ export class StoredKey {
 
   constructor(
     readonly version: number,
-    private readonly value: unknown,
+    readonly value: unknown,
   ) {}
 
   static fromJson(version: number, json: string): StoredKey {
@@ -51,7 +51,7 @@ function planRead(reads: Read[]): { count: number; keys: Map<string, Set<string>
 }
 
 /**
- * Merges the reads of a worker's handlers. One request is in flight at a time, and the next takes
+ * Merges the reads of concurrent callers. One request is in flight at a time, and the next takes
  * all reads that have gathered by the end of the tick. No read joins a request that has been sent.
  */
 export class Reader {
@@ -59,8 +59,8 @@ export class Reader {
   #busy = false
 
   constructor(
-    private readonly session: Session,
-    private readonly halted: AbortSignal,
+    private readonly session: Pick<Session, 'send'>,
+    private readonly halted?: AbortSignal,
   ) {}
 
   read(read: Read): void {

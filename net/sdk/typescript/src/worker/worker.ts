@@ -45,6 +45,13 @@ export interface Companion {
   run(session: Session, signal: AbortSignal): Promise<void>
 }
 
+/** What the SDK's own handlers add to a worker. */
+export interface WorkerExtension {
+  companion: Companion
+  /** How long a commit may wait for the one in flight. */
+  gatherMillis: number
+}
+
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
 export class Worker {
   readonly #options: WorkerOptions<unknown>
@@ -72,7 +79,7 @@ export class Worker {
     queue: QueueDefinition,
     options: WorkerOptions<unknown>,
     handler: Handler<unknown, unknown>,
-    private readonly companion?: Companion,
+    private readonly extension?: WorkerExtension,
   ) {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
     const settings = toSettings(options, {})
@@ -105,13 +112,19 @@ export class Worker {
       onStalled: () => setImmediate(() => this.#slots.dismiss()),
       refreshOptions: () => this.#refreshOptions(),
       hadOutageSince: (time) => session.hadOutageSince(time),
-      committer: new Committer(session, claims, halted, {
-        fail,
-        // The manual clock would never expire the lease in a response that a test drops.
-        sendsSteps: () =>
-          this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
-        reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
-      }),
+      committer: new Committer(
+        session,
+        claims,
+        halted,
+        {
+          fail,
+          // The manual clock would never expire the lease in a response that a test drops.
+          sendsSteps: () =>
+            this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
+          reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
+        },
+        extension?.gatherMillis,
+      ),
     }
   }
 
@@ -183,8 +196,8 @@ export class Worker {
 
   async #startCompanion(): Promise<void> {
     const { signal } = this.#halted
-    await this.companion?.prepare(this.#session, this.#stopping.signal)
-    this.companion?.run(this.#session, signal).catch((error: unknown) => {
+    await this.extension?.companion.prepare(this.#session, this.#stopping.signal)
+    this.extension?.companion.run(this.#session, signal).catch((error: unknown) => {
       if (!signal.aborted) this.#fail(toError(error))
     })
   }

@@ -3,20 +3,21 @@ import type { ClientContext } from '../client/context.js'
 import type { Name } from '../client/message.js'
 import { QueueBuilder } from '../client/queue-builder.js'
 import { Transaction } from '../client/transaction.js'
+import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
-import type { QueueDefinition } from '../queue-definition.js'
+import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toTimerMillis } from '../support/duration.js'
+import { copyDecoded } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import type { WorkerOptions } from '../worker/options.js'
 import type { Handler, StagedStep } from '../worker/step.js'
-import type { Companion, Worker } from '../worker/worker.js'
+import type { Worker, WorkerExtension } from '../worker/worker.js'
 import { type CheckReport, checkRuns } from './check.js'
 import { type SignalSchemas, toRunId, Workflow } from './definition.js'
 import {
   type Hint,
   hintExpiry,
   isOpen,
-  newRecord,
   type RunMessage,
   type RunRecord,
   type RunStatus,
@@ -26,7 +27,8 @@ import {
 import { HintWatcher } from './hints.js'
 import { PageCache } from './page-cache.js'
 import { readRow } from './reads.js'
-import { awaitResult } from './result.js'
+import { ResultWaiter } from './result.js'
+import { Starter } from './starter.js'
 import { Turn } from './turn.js'
 
 const workerOptionNames = ['concurrency', 'batch', 'lease', 'grace', 'onEvent'] as const
@@ -44,11 +46,13 @@ type CreateWorker = (
   queue: QueueDefinition,
   options: WorkerOptions<unknown>,
   handler: Handler<unknown, unknown>,
-  companion: Companion,
+  extension: WorkerExtension,
 ) => Worker
 
 /** A minute more than a function's default timeout. A turn extends it for longer ones. */
 const turnTimeout = '6m'
+/** A commit creates its runs' next messages, so small batches would otherwise stay small. */
+const gatherMillis = 20
 
 function toTimeout(options: ResultOptions, call: string): number {
   rejectUnknown(options, ['timeout'], call)
@@ -61,6 +65,9 @@ export class WorkflowClient<
   Output = unknown,
   Signals extends SignalSchemas = SignalSchemas,
 > {
+  readonly #starter: Starter
+  readonly #results: ResultWaiter
+
   /** @internal */
   constructor(
     private readonly context: ClientContext,
@@ -69,6 +76,8 @@ export class WorkflowClient<
   ) {
     if (!(workflow instanceof Workflow))
       throw new TypeError('workflow() needs the result of defineWorkflow()')
+    this.#starter = new Starter(context, workflow.resources)
+    this.#results = new ResultWaiter(context.transport, workflow.resources.records)
   }
 
   /** Creates a worker that executes the runs. Start it with `run()`. */
@@ -87,7 +96,7 @@ export class WorkflowClient<
       queue,
       { ...options, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
-      shared.hints,
+      { companion: shared.hints, gatherMillis },
     )
   }
 
@@ -95,16 +104,9 @@ export class WorkflowClient<
   async start(id: Name, input: Input): Promise<{ started: boolean }> {
     const key = toRunId(id)
     const message: RunMessage = { type: 'start', input: toStored(input, 'the input') }
-    // A record that holds early signals is taken over.
-    for (let row; ; row = await this.#read(key, true)) {
-      if (row && row.value.status !== 'unstarted') return { started: false }
-      const record = row ? { ...row.value, status: 'queued' } : newRecord('queued')
-      const condition = { forever: true, expect: row?.version ?? 0, required: true }
-      const { success } = await this.#push(key, message)
-        .kv.put(this.workflow.resources.records, key, record, condition)
-        .commit()
-      if (success) return { started: true }
-    }
+    assertOutsideHandler()
+    await validate(this.workflow.mailbox, copyDecoded(message))
+    return { started: await this.#starter.start(key, message) }
   }
 
   /** Resolves with undefined if the run does not exist. */
@@ -117,13 +119,7 @@ export class WorkflowClient<
 
   /** Waits for the run's value. Throws `RunFailed`, `Cancelled` or `ResultTimeout`. */
   async result(id: Name, options: ResultOptions = {}): Promise<Output> {
-    const { records } = this.workflow.resources
-    return (await awaitResult(
-      this.context.transport,
-      records,
-      toRunId(id),
-      toTimeout(options, 'result()'),
-    )) as Output
+    return (await this.#results.result(toRunId(id), toTimeout(options, 'result()'))) as Output
   }
 
   /** `start`, then `result`. If the run exists, this is the result of that run. */
@@ -189,9 +185,7 @@ export class WorkflowClient<
     return new Transaction(this.context).queue(this.workflow.mailbox).push({ data, partition })
   }
 
-  #read(key: string, bigints?: boolean) {
-    return readRow<RunRecord>(this.context.transport, this.workflow.resources.records, key, {
-      bigints,
-    })
+  #read(key: string) {
+    return readRow<RunRecord>(this.context.transport, this.workflow.resources.records, key)
   }
 }

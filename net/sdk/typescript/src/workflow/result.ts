@@ -1,13 +1,18 @@
-import { persistent } from '../http/retry.js'
+import { isTransient } from '../errors.js'
 import type { Transport } from '../http/transport.js'
-import { sleep } from '../support/async.js'
+import { LazyAbort, sleep } from '../support/async.js'
+import { copyDecoded } from '../support/json.js'
+import { keyId } from '../worker/effects.js'
+import { Reader, type StoredKey } from '../worker/reader.js'
 import { Cancelled, ResultTimeout, RunFailed } from './errors.js'
 import { hasEnded, type RunRecord } from './formats.js'
-import { type Changes, longPollMillis, readRow, watchRequest } from './reads.js'
+import { type Changes, longPollMillis, watchRequest } from './reads.js'
 
 /** How long a request may outlast the timeout, so that even a timeout of 0 reads the record. */
 const graceMillis = 2000
-const maxPauseMillis = 250
+const pauseMillis = { min: 4, max: 256 }
+/** Up to this many callers watch at once, which gives them the lowest latency. */
+const fewWaiters = 4
 
 function describe(record: RunRecord | undefined): string {
   if (!record) return 'it has no record'
@@ -16,59 +21,106 @@ function describe(record: RunRecord | undefined): string {
   return op ? `it waits for ${op}` : `it is ${record.status}`
 }
 
-/** Follows a record until the run has ended or the time is up, and resolves with its last state. */
-async function follow(
-  transport: Transport,
-  ns: string,
-  key: string,
-  timeoutMillis: number,
-  signal: AbortSignal,
-): Promise<RunRecord | undefined> {
-  const options = { signal, retry: persistent }
-  const startedAt = performance.now()
-  const left = () => Math.max(0, Math.ceil(startedAt + timeoutMillis - performance.now()))
-  let record: RunRecord | undefined
-  for (let after = 0; ;) {
-    // A watch on an absent key would scan the changes of the whole namespace.
-    if (record) {
-      const request = watchRequest({ ns, key }, after, Math.min(longPollMillis, left()))
-      const { rows, next, reset } = await transport.send<Changes<RunRecord>>({
-        ...request,
-        ...options,
-      })
-      if (rows.length > 0 || reset) record = rows.at(-1)?.value
-      after = next
-    } else {
-      const row = await readRow<RunRecord>(transport, ns, key, options)
-      record = row?.value
-      after = row?.version ?? 0
-    }
-    if ((record && hasEnded(record)) || left() === 0) return record
-    // Every turn changes the record. The pause keeps a busy run from costing a request per turn.
-    if (record?.status !== 'queued')
-      await sleep(Math.min(maxPauseMillis, left(), 5 + (performance.now() - startedAt) / 2))
-  }
-}
+/**
+ * Waits for the results of one workflow's runs. A watch costs a request for every turn, so many
+ * callers poll together while their runs are busy, and each watches once its run has gone quiet.
+ */
+export class ResultWaiter {
+  readonly #reader: Reader
+  /** By their length. Callers that share a pause also share the read after it. */
+  readonly #pauses = new Map<number, Promise<unknown>>()
+  #waiters = 0
 
-/** Outlasts outages until the timeout. */
-export async function awaitResult(
-  transport: Transport,
-  ns: string,
-  id: string,
-  timeoutMillis: number,
-): Promise<unknown> {
-  const timedOut = (reason: string) =>
-    new ResultTimeout(`run "${id}" has no result after ${timeoutMillis} ms: ${reason}`)
-  const abort = new AbortController()
-  const timer = setTimeout(
-    () => abort.abort(timedOut('the broker did not respond')),
-    timeoutMillis + graceMillis,
-  )
-  const record = await follow(transport, ns, id, timeoutMillis, abort.signal).finally(() =>
-    clearTimeout(timer),
-  )
-  if (record?.status === 'completed') return record.value
-  if (record?.status === 'failed') throw new RunFailed(id, record.error!)
-  if (record?.status === 'cancelled') throw new Cancelled(record.error!.message)
-  throw timedOut(describe(record))
+  constructor(
+    private readonly transport: Transport,
+    private readonly ns: string,
+  ) {
+    this.#reader = new Reader(transport)
+  }
+
+  /** Outlasts outages until the timeout. */
+  async result(id: string, timeoutMillis: number): Promise<unknown> {
+    const timedOut = (reason: string) =>
+      new ResultTimeout(`run "${id}" has no result after ${timeoutMillis} ms: ${reason}`)
+    const abort = new LazyAbort()
+    let timer: NodeJS.Timeout
+    this.#waiters++
+    const record = await new Promise<RunRecord | undefined>((resolve, reject) => {
+      timer = setTimeout(
+        () => reject(timedOut('the broker did not respond')),
+        timeoutMillis + graceMillis,
+      )
+      this.#follow(id, timeoutMillis, abort).then(resolve, reject)
+    }).finally(() => {
+      this.#waiters--
+      clearTimeout(timer)
+      abort.abort()
+    })
+    if (record?.status === 'completed') return copyDecoded(record.value)
+    if (record?.status === 'failed') throw new RunFailed(id, record.error!)
+    if (record?.status === 'cancelled') throw new Cancelled(record.error!.message)
+    throw timedOut(describe(record))
+  }
+
+  /** Resolves with the record's last state when the run has ended or the time is up. */
+  async #follow(
+    key: string,
+    timeoutMillis: number,
+    abort: LazyAbort,
+  ): Promise<RunRecord | undefined> {
+    const startedAt = performance.now()
+    const age = () => performance.now() - startedAt
+    let record: RunRecord | undefined
+    let after = 0
+    let changedAge = 0
+    // A watch on an absent key would scan the changes of the whole namespace.
+    const shouldWatch = () =>
+      record !== undefined && (this.#waiters <= fewWaiters || age() - changedAge > pauseMillis.max)
+    for (let watches = false; !abort.aborted;) {
+      try {
+        const { rows, next, reset } = await (watches
+          ? this.#watch(key, after, timeoutMillis - age(), abort.signal)
+          : this.#read(key))
+        if (rows.length > 0 || reset) record = rows.at(-1)?.value
+        if (rows.length > 0 && next !== after) changedAge = age()
+        after = next
+        if ((record && hasEnded(record)) || age() >= timeoutMillis) break
+        watches = shouldWatch()
+      } catch (error) {
+        if (!isTransient(error)) throw error
+        watches = false
+      }
+      if (!watches) await this.#pause(Math.max(age(), this.#waiters) / 2)
+    }
+    return record
+  }
+
+  #watch(
+    key: string,
+    after: number,
+    leftMillis: number,
+    signal: AbortSignal,
+  ): Promise<Changes<RunRecord>> {
+    const waitMillis = Math.max(0, Math.min(longPollMillis, Math.ceil(leftMillis)))
+    return this.transport.send({ ...watchRequest({ ns: this.ns, key }, after, waitMillis), signal })
+  }
+
+  async #read(key: string): Promise<Changes<RunRecord>> {
+    const reader = this.transport.tokenVariesByCaller ? new Reader(this.transport) : this.#reader
+    const { value, version } = await new Promise<StoredKey>((resolve, reject) =>
+      reader.read({ id: keyId(this.ns, key), resolve, reject }),
+    )
+    return { rows: [{ key, value: value as RunRecord | undefined }], next: version }
+  }
+
+  #pause(wantedMillis: number): Promise<unknown> {
+    const { min, max } = pauseMillis
+    const millis = Math.min(max, Math.max(min, 2 ** Math.floor(Math.log2(wantedMillis))))
+    if (!this.#pauses.has(millis))
+      this.#pauses.set(
+        millis,
+        sleep(millis).then(() => this.#pauses.delete(millis)),
+      )
+    return this.#pauses.get(millis)!
+  }
 }
