@@ -91,7 +91,6 @@ ONLY_IN = {
             client_option.structured_logs""",
         "An operation starts when it is awaited, so it is a promise itself.": """
             queue. then catch finally""",
-        "Only this SDK has a workflow engine.": "client.workflow",
     },
     "python": {
         "JavaScript has no decimal type, and C++ passes payloads as text.": """
@@ -129,6 +128,8 @@ LACKING_IN = {
             client. flush_all_buffers get_buffer_stats""",
         "A call returns its result or throws.": """
             queue. on_duplicate on_error on_success""",
+        "C++ has no workflow engine. It starts and signals runs by pushing their messages.": """
+            client.workflow workflow.* workflow_*.*""",
         "A permit is a plain value that the application renews.": """
             lock.*""",
         "A client owns no workers, buffers or locks, and its destructor closes the sockets.": """

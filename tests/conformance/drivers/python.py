@@ -5,6 +5,7 @@ Commands are coroutines for both clients. With the blocking client they never su
 
 import asyncio
 import contextlib
+import dataclasses
 import inspect
 import itertools
 import json
@@ -20,10 +21,12 @@ from datetime import timedelta
 from pathlib import Path
 
 import queen_sdk as sdk
+from python_programs import Interpreter
 
 BLOCKING = sys.argv[1] == "blocking"
 
 objects = {}
+definitions = {}
 messages = {}
 inboxes = {}
 call_numbers = itertools.count(1)
@@ -153,6 +156,7 @@ async def call_back(name, arguments, step=None):
     del inboxes[number]
     if command["op"] == "throw":
         throw(Command(command))
+    return command.get("value")
 
 
 def throw(command):
@@ -271,6 +275,40 @@ def create_worker(command):
     objects[command.name] = decorate(for_sdk(handle))
 
 
+def create_workflow(command):
+    options = snake_case(command.options)
+    if "input" in options:
+        options["input"] = require_object
+    if "signals" in options:
+        options["signals"] = dict.fromkeys(options["signals"], require_object)
+
+    @sdk.workflow(command.workflowName, **options)
+    async def definition(ctx, data):
+        return await Interpreter(ctx, data, call_back).evaluate(command.program)
+
+    definitions[command.name] = definition
+    objects[command.name] = command.object("client").workflow(definition)
+
+
+def create_workflow_worker(command):
+    if command.withoutResultLease:
+        sdk.workflows.turn.Turn._follows_results = False
+    objects[command.name] = command.object("workflow").worker(**command.options)
+
+
+async def call_workflow(command):
+    method = getattr(command.object("workflow"), command.method)
+    result = await done(method(*command.args, **(command.options or {})))
+    if not dataclasses.is_dataclass(result):
+        return result
+    fields = dataclasses.asdict(result)
+    return {sdk.queues.camel_case(name): value for name, value in fields.items()}
+
+
+def stage_workflow_call(command, step):
+    getattr(definitions[command.workflow].within(step), command.method)(*command.args)
+
+
 def health(command):
     snapshot = command.object("worker").health()
     names = ["healthy", "state", "connected", "slots", "running", "stuck", "committed"]
@@ -353,6 +391,9 @@ COMMANDS = {
     "worker.run": lambda c: c.object("worker").run(),
     "worker.stop": lambda c: c.object("worker").stop(),
     "worker.health": health,
+    "workflow": create_workflow,
+    "workflow.worker": create_workflow_worker,
+    "workflow.call": call_workflow,
     "block": block,
     "fork": fork,
 }
@@ -373,6 +414,7 @@ STEP_COMMANDS = {
     "step.incr": lambda c, step: step.kv.incr(c.ns, c.key, c.delta, max=c.max, forever=True),
     "step.once": once,
     "step.guard": lambda c, step: step.guard(c.object("lock")),
+    "step.workflow": stage_workflow_call,
     "step.aborted": wait_until_aborted,
 }
 

@@ -31,6 +31,11 @@ TYPESCRIPT_AREAS = {
     "event": ["WorkerEvent"],
     "step": ["Step"],
     "step_kv": ["StepKv"],
+    "workflow": ["WorkflowClient"],
+    "workflow_option": ["WorkflowOptions"],
+    "workflow_worker_option": ["WorkflowWorkerOptions"],
+    "workflow_context": ["WorkflowContext"],
+    "workflow_run_option": ["RunOptions"],
 }
 
 CPP_AREAS = {
@@ -99,6 +104,11 @@ def python(checkout):
                 "event": typing.get_args(typing.get_type_hints(sdk.WorkerEvent)["kind"]),
                 "step": ["kv", *members(step.StepContext)],
                 "step_kv": members(step.StepKv),
+                "workflow": members(sdk.WorkflowClient),
+                "workflow_option": options(sdk.workflow),
+                "workflow_worker_option": options(sdk.WorkflowClient.worker),
+                "workflow_context": members(sdk.WorkflowContext),
+                "workflow_run_option": options(sdk.WorkflowContext.run),
             }
         )
 

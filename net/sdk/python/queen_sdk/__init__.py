@@ -22,6 +22,13 @@ from .worker.health import WorkerHealth
 from .worker.options import Backoff, State
 from .worker.step import AsyncStep, Step
 from .worker.worker import Worker
+from .workflows.check import CheckReport, IncompatibleRun
+from .workflows.client import RunStatus, StartResult, WorkflowClient
+from .workflows.context import WorkflowContext
+from .workflows.definition import Workflow, workflow
+from .workflows.errors import Cancelled, ResultTimeout, RunFailed, StepFailed, Suspended
+from .workflows.function_step import AsyncWorkflowStep, WorkflowStep
+from .workflows.operations import RaceResult, Signal
 
 __all__ = [
     "AbortSignal",
@@ -29,14 +36,18 @@ __all__ = [
     "AckResult",
     "AsyncQueen",
     "AsyncStep",
+    "AsyncWorkflowStep",
     "Asyncio",
     "Backoff",
     "Blocking",
     "BufferStats",
+    "Cancelled",
+    "CheckReport",
     "CommitResult",
     "Duration",
     "FlowPolicy",
     "HttpError",
+    "IncompatibleRun",
     "Item",
     "KeyPolicy",
     "KvRead",
@@ -55,14 +66,27 @@ __all__ = [
     "Queen",
     "QueenError",
     "Queue",
+    "RaceResult",
     "Rate",
     "Renewal",
+    "ResultTimeout",
     "Retry429",
     "RetryAfter",
+    "RunFailed",
+    "RunStatus",
+    "Signal",
+    "StartResult",
     "State",
     "Step",
+    "StepFailed",
+    "Suspended",
     "TransactionError",
     "Worker",
     "WorkerEvent",
     "WorkerHealth",
+    "Workflow",
+    "WorkflowClient",
+    "WorkflowContext",
+    "WorkflowStep",
+    "workflow",
 ]

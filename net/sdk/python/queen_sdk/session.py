@@ -31,6 +31,9 @@ _SIGNAL_FLUSH_SECONDS = 5
 # Set while a worker's handler runs. The function says whether that handler is still running.
 handler_running: ContextVar[Callable[[], bool] | None] = ContextVar("handler", default=None)
 
+# True in a workflow's code, outside of its functions.
+replaying: ContextVar[bool] = ContextVar("replaying", default=False)
+
 
 def inside_handler() -> bool:
     """Whether the caller is a worker's handler, outside of `step.outside()`."""
@@ -38,8 +41,15 @@ def inside_handler() -> bool:
     return running is not None and running()
 
 
+def _reject_in_workflow_code() -> None:
+    if replaying.get():
+        text = "workflow code is replayed, so it cannot use a client; move the call into ctx.run"
+        raise QueenError(text, "client_in_workflow")
+
+
 def reject_inside_handler() -> None:
     """Prevents a direct write that its author probably expects to commit with the step."""
+    _reject_in_workflow_code()
     if inside_handler():
         raise QueenError(
             "a write through the client does not commit with the step; stage it on `step`, or "
@@ -118,7 +128,8 @@ class Session:
         return codec.decode(body, self.decimals)
 
     def check_open(self) -> None:
-        """Raises if the client has been closed."""
+        """Raises if the client has been closed, or the caller must not do I/O."""
+        _reject_in_workflow_code()
         if self.closed:
             raise QueenError("the client is closed", "closed")
 

@@ -24,6 +24,8 @@ from ..worker.events import WorkerEvent
 from ..worker.options import Backoff, Retry, State, WorkerOptions
 from ..worker.step import StepContext
 from ..worker.worker import Worker
+from ..workflows.client import WorkflowClient
+from ..workflows.definition import In, Out, Workflow
 from . import acks
 from .admin import Admin
 from .buffer import Buffer, BufferStats
@@ -136,6 +138,10 @@ class Client(SessionBound[M]):
             on_dead_letter=on_dead_letter,
         )
         return lambda handler: Worker(self._session, options, handler)
+
+    def workflow(self, definition: Workflow[In, Out]) -> WorkflowClient[M, In, Out]:
+        """Returns the calls for a workflow's runs, and for creating its worker."""
+        return WorkflowClient(self._session, definition)
 
     @overload
     def queue(self, queue: Queue[T]) -> QueueBuilder[M, T]:

@@ -1,12 +1,13 @@
 """A real broker for one test."""
 
 import asyncio
+import itertools
 import math
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from datetime import datetime, timedelta
-from typing import Any
+from typing import Any, TypeVar
 
 from .. import codec, wire
 from ..client.client import AsyncQueen, Queen
@@ -16,8 +17,11 @@ from ..queues import Queue, as_queue
 from ..runtime.blocking import run_to_end
 from ..worker.suspects import suspect_gate
 from ..worker.worker import Worker, running_workers
+from .crashes import CrashPlan
 from .process import BrokerProcess
 from .proxy import FaultProxy
+
+T = TypeVar("T")
 
 _START_SECONDS = 60
 _POLL_SECONDS = 0.005
@@ -38,6 +42,8 @@ class Broker:
         self._clients = [self._admin]
         self._answers_to_lose = threading.Semaphore(0)
         self._leases_to_lose = threading.Semaphore(0)
+        self._crash_plan: CrashPlan | None = None
+        self._run_numbers = itertools.count(1)
         suspect_gate.manual_clocks.add(self)
         try:
             self._wait_until_healthy()
@@ -131,13 +137,48 @@ class Broker:
         """Expires the next commit's lease just before the commit. This moves the clock by 1 s."""
         self._leases_to_lose.release()
 
+    async def crash_at_every_operation(self, scenario: Callable[[str], Awaitable[T]]) -> T:
+        """Returns the result of `scenario(run_id)`, and raises if a crash can change it.
+
+        The scenario runs undisturbed, and then once for each commit of the workflow workers, always
+        with a new id. That commit is lost as with `lose_next_lease`, after its functions have run.
+        """
+        expected = await self._play(scenario, plan := CrashPlan(at_commit=0))
+        if not plan.commits:
+            raise ValueError("the scenario ran no workflow on this broker")
+        while plan.commits >= plan.at_commit:
+            plan = CrashPlan(plan.at_commit + 1)
+            try:
+                if (actual := await self._play(scenario, plan)) != expected:
+                    raise AssertionError(f"the result changed from {expected!r} to {actual!r}")
+            except Exception as error:
+                error.add_note(f"after a crash at commit {plan.at_commit}")
+                raise
+        return expected
+
+    async def _play(self, scenario: Callable[[str], Awaitable[T]], plan: CrashPlan) -> T:
+        await self.settle_async()
+        self._crash_plan = plan
+        try:
+            result = await scenario(f"crash-{next(self._run_numbers)}")
+            await self.settle_async()
+            return result
+        finally:
+            self._crash_plan = None
+
+    def _expire(self, lease_id: str) -> None:
+        # The worker's keeper may renew in between, so this repeats until the lease is gone.
+        while self._post(wire.path("lease", lease_id, "extend"), {"seconds": 1})["success"]:
+            self._move_clock(1000)
+
     def _inject_faults(self, body: bytes) -> bool:
         request = codec.decode(body)
-        leases = request.get("steps", [request])[0].get("requiredLeases")
+        transactions = request.get("steps", [request])
+        leases = transactions[0].get("requiredLeases")
         if leases and self._leases_to_lose.acquire(blocking=False):
-            # The worker's keeper may renew in between, so this repeats until the lease is gone.
-            while self._post(wire.path("lease", leases[0], "extend"), {"seconds": 1})["success"]:
-                self._move_clock(1000)
+            self._expire(leases[0])
+        if (plan := self._crash_plan) and (lease_id := plan.lease_to_lose(transactions)):
+            self._expire(lease_id)
         return self._answers_to_lose.acquire(blocking=False)
 
     def _post(self, path: str, body: codec.JsonObject) -> Any:

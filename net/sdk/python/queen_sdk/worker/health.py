@@ -41,6 +41,7 @@ class Vitals:
         self._mutex = threading.Lock()
         self._counts: Counter[EventKind] = Counter()
         self._started_at: dict[object, float] = {}
+        self._extra_seconds: dict[object, float] = {}
 
     def count(self, kind: EventKind, messages: int) -> None:
         """Records an event."""
@@ -48,21 +49,26 @@ class Vitals:
             self._counts[kind] += messages
 
     @contextmanager
-    def handling(self) -> Iterator[None]:
+    def handling(self, call: object) -> Iterator[None]:
         """Records that a handler is running."""
-        call = object()
         self._started_at[call] = time.monotonic()
         try:
             yield
         finally:
             del self._started_at[call]
+            self._extra_seconds.pop(call, None)
+
+    def allow(self, call: object, extra_seconds: float) -> None:
+        """Lets a running handler exceed the worker's timeout before it counts as stuck."""
+        self._extra_seconds[call] = extra_seconds
 
     def snapshot(
         self, state: WorkerState, slots: int, busy: int, timeout_seconds: float
     ) -> WorkerHealth:
         """Takes no lock, so a signal handler may call it."""
-        starts, now = self._started_at.copy().values(), time.monotonic()
-        stuck = sum(now - started > timeout_seconds for started in starts)
+        extra, calls, now = self._extra_seconds.copy(), self._started_at.copy(), time.monotonic()
+        starts = calls.values()
+        stuck = sum(now - at > timeout_seconds + extra.get(call, 0) for call, at in calls.items())
         return WorkerHealth(
             healthy=state == "running" and self.connected and stuck < slots,
             state=state,

@@ -77,6 +77,20 @@ class Runner:
             if self.deadline is not None:
                 self.deadline += seconds
 
+    def extend_timeout(self, seconds: float) -> None:
+        """See `StepHost`."""
+        self.postpone_timeout(seconds)
+        self._context.vitals.allow(self, seconds)
+
+    def is_committed(self, key: Key) -> bool:
+        """See `StepHost`. A closed runner may still hold the values of discarded steps."""
+        with self.mutex:
+            return not (self._closed or self.ledger.has_uncommitted_write(key))
+
+    def waits_out_outage(self) -> bool:
+        """See `StepHost`."""
+        return self._reads_in_flight > 0 and not self._context.vitals.connected
+
     def close(self) -> None:
         """Starts no further handler, and ignores the result of the running one."""
         with self.mutex:
@@ -113,8 +127,8 @@ class Runner:
             on_exit()
 
     def _timed_out(self) -> Outcome:
-        if self._reads_in_flight and not self._context.vitals.connected:
-            return HANDED_BACK  # The handler was waiting out an outage.
+        if self.waits_out_outage():
+            return HANDED_BACK
         text = f"timeout: the handler ran for over {self._context.options.timeout_seconds:g}s"
         return Outcome("failed", text, None, QueenError(text, "timeout"))
 
@@ -143,7 +157,7 @@ class Runner:
                 now = time.monotonic()
                 if not self.ledger.due(now):
                     self.deadline = now + self._context.options.timeout_seconds
-                    return Staging(self.signal, self._read)
+                    return Staging(self.signal, self)
                 self._progress.clear()
             # Waiting also lets the commit run when an async handler never suspends.
             self._wake_committer.set()
@@ -161,6 +175,8 @@ class Runner:
             effects.kv_operations(), len(effects.timers), effects.size_bytes()
         ):
             outcome, effects = Outcome("dlq", f"the step has {limit}"), Effects()
+        elif staging.redeliver:
+            outcome = HANDED_BACK
         if self.work.failure:
             effects = _with_reads(effects, self.work.failure.effects.reads & self.work.rows.keys())
         with self.mutex:
@@ -173,7 +189,7 @@ class Runner:
     async def _execute(self, message: Message[Any], staging: Staging) -> Outcome:
         started = time.monotonic()
         try:
-            with self._context.vitals.handling():
+            with self._context.vitals.handling(self):
                 return await self._call_handler(message, staging)
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
@@ -214,13 +230,15 @@ class Runner:
             handler_running.reset(token)
         staging.check_awaited()
         if state and (changed := encode_state(step.state, context.session.decimals)) != loaded:
-            write: Write = Delete() if step.state is None else Put(changed, state.expiry)
+            expiry = staging.state_expiry or state.expiry
+            write: Write = Delete() if step.state is None else Put(changed, expiry)
             staging.write((state.ns, message.partition), write)
         elif not state and hasattr(step, "state"):
             raise TypeError("step.state was assigned, but the worker has no state=State(...)")
         return COMPLETED
 
-    async def _read(self, key: Key, staging: Staging) -> bytes | None:
+    async def read(self, key: Key, staging: Staging) -> bytes | None:
+        """See `StepHost`."""
         while True:
             with self.mutex:
                 if row := self._read_ahead.take(key, time.monotonic()):

@@ -2,10 +2,10 @@
 
 import inspect
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any, Generic, Protocol, TypeAlias, TypeVar
 from urllib.parse import quote
 
 from .. import codec, wire
@@ -34,17 +34,35 @@ def once_key(group: str, key: str) -> Key:
     return ONCE_NAMESPACE, quote(group, safe="!*'()") + "/" + key
 
 
+class StepHost(Protocol):
+    """What a partition's runner offers to its steps, and to the steps nested in them."""
+
+    async def read(self, key: Key, staging: "Staging") -> bytes | None:
+        """Reads a key as earlier steps left it, without making the commit depend on it."""
+
+    def is_committed(self, key: Key) -> bool:
+        """Whether the value that `read` has returned is certainly durable."""
+
+    def waits_out_outage(self) -> bool:
+        """Whether a read is in progress while the broker is unreachable."""
+
+    def extend_timeout(self, seconds: float) -> None:
+        """Allows the running handler more time, in which it does not count as stuck."""
+
+
 class Staging:
     """The effects of a running handler, and its view of the keys."""
 
-    def __init__(
-        self, signal: AbortSignal, read: Callable[[Key, "Staging"], Awaitable[bytes | None]]
-    ) -> None:
+    def __init__(self, signal: AbortSignal, host: StepHost) -> None:
         self.effects = Effects()
         self.signal = signal
         self.running = True
         self.duplicate = False
-        self._read = read
+        # The effects commit, but the message is delivered again.
+        self.redeliver = False
+        # Replaces the lifetime that the worker gives its state.
+        self.state_expiry: codec.JsonObject | None = None
+        self.host = host
         self._operations: list[Coro[Any]] = []
 
     def track(self, operation: Coro[Any]) -> Coro[Any]:
@@ -74,7 +92,7 @@ class Staging:
         write = self.effects.writes.get(key)
         value = None
         if write is None or isinstance(write, Incr):
-            value = await self._read(key, self)
+            value = await self.host.read(key, self)
             self.effects.reads.add(key)
             if value == UNREADABLE:
                 raise PayloadError(f"the value of {'/'.join(key)} has no exact form in Python")
@@ -154,15 +172,13 @@ class StepKv(_StepBound[M]):
         self._staging.write(self._key(ns, key), write)
 
 
-class StepContext(_StepBound[M], Generic[M, S]):
-    """Stages what commits with the message's ack. Annotate it as `Step` or `AsyncStep`."""
-
-    # The partition's state, if the worker has one. Assigning None deletes the row.
-    state: S
+class BaseStep(_StepBound[M]):
+    """What the steps of handlers and of workflow functions have in common."""
 
     def __init__(self, context: WorkerContext, staging: Staging, message: Message[Any]) -> None:
         self._runtime = context.runtime
         self._session = context.session
+        self._context = context
         self._group = context.options.group
         self._staging = staging
         self._message = message
@@ -208,10 +224,12 @@ class StepContext(_StepBound[M], Generic[M, S]):
         partition: wire.Partition | None = None,
         headers: wire.Headers | None = None,
     ) -> None:
-        """Stages a message, by default for the partition that the input was pushed to."""
+        """Stages a message with the input's trace id, by default for the input's partition."""
         self._staging.check_running()
         target = as_queue(queue)
         fields = self._destination(target, partition, headers)
+        if self._message.trace_id:
+            fields["traceId"] = self._message.trace_id
         payload = target.encode(data, self._session.decimals)
         self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
 
@@ -249,6 +267,27 @@ class StepContext(_StepBound[M], Generic[M, S]):
         name, key = as_queue(queue).name, wire.to_name(key, "a timer's key")
         self._staging.set_timer((name, key), TimerOp("cancel", {"queue": name, "timerKey": key}))
 
+    def guard(self, lock: Lock[M]) -> None:
+        """Commits only while the lock is held. Otherwise the step fails."""
+        self._staging.check_running()
+        self._staging.effects.guards.add(lock._current())
+
+    @contextmanager
+    def outside(self) -> Iterator[None]:
+        """Allows writes through the client in a block. They happen on every run of the handler."""
+        token = handler_running.set(None)
+        try:
+            yield
+        finally:
+            handler_running.reset(token)
+
+
+class StepContext(BaseStep[M], Generic[M, S]):
+    """Stages what commits with the message's ack. Annotate it as `Step` or `AsyncStep`."""
+
+    # The partition's state, if the worker has one. Assigning None deletes the row.
+    state: S
+
     @operation
     async def once(self, key: str, *, ttl: Duration | None = None, forever: bool = False) -> bool:
         """Marks a business fact for this group.
@@ -265,20 +304,6 @@ class StepContext(_StepBound[M], Generic[M, S]):
                 return False
             self._staging.write(marker, Put(b"true", expiry))
         return True
-
-    def guard(self, lock: Lock[M]) -> None:
-        """Commits only while the lock is held. Otherwise the step fails."""
-        self._staging.check_running()
-        self._staging.effects.guards.add(lock._current())
-
-    @contextmanager
-    def outside(self) -> Iterator[None]:
-        """Allows writes through the client in a block. They happen on every run of the handler."""
-        token = handler_running.set(None)
-        try:
-            yield
-        finally:
-            handler_running.reset(token)
 
 
 Step: TypeAlias = StepContext[Blocking, S]

@@ -1,12 +1,12 @@
 """A worker's lifecycle: start, run and graceful stop."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
 from .. import forks
-from ..errors import QueenError
+from ..errors import Aborted, QueenError
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, inside_handler
 from .context import WorkerContext
@@ -34,7 +34,12 @@ class Worker(SessionBound[M]):
     """Runs a handler for every message of a queue. It can be started once."""
 
     def __init__(
-        self, session: Session, options: WorkerOptions, handler: Callable[..., Any]
+        self,
+        session: Session,
+        options: WorkerOptions,
+        handler: Callable[..., Any],
+        *,
+        before_polling: Callable[[WorkerContext], Awaitable[None]] | None = None,
     ) -> None:
         super().__init__(session)
         session.callbacks.check("handler", handler)
@@ -43,6 +48,7 @@ class Worker(SessionBound[M]):
         self.options = options
         self._context = WorkerContext(session, options, handler)
         self._poller = Poller(self._context)
+        self._before_polling = before_polling
         self._started = False
         self._stopped = self._runtime.event()
         forks.watch(self)
@@ -125,7 +131,11 @@ class Worker(SessionBound[M]):
     async def _live(self) -> None:
         try:
             try:
+                if self._before_polling:
+                    await self._before_polling(self._context)
                 await self._poller.run()
+            except Aborted:
+                pass  # It was stopped before its first poll.
             except Exception as error:
                 self._context.fail(error)
             if self._context.fatal_error:

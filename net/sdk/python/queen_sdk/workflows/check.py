@@ -1,0 +1,99 @@
+"""Replays the open runs against local code, before it is deployed."""
+
+from contextlib import closing
+from dataclasses import dataclass, field
+from typing import Any
+
+from ..client.kv import Kv
+from ..session import Session
+from .definition import Workflow
+from .errors import run_error
+from .formats import Entry, Record, RunError, is_open, needs_newer_worker
+from .journal import page_keys
+from .outcomes import Blocked
+from .replay import Replay
+
+# Records and pages have at most 64 KiB each, so that a response stays within 2 MiB.
+_KEYS_PER_READ = 32
+
+
+@dataclass(frozen=True)
+class IncompatibleRun:
+    """A run that the checked code would block, or could not take."""
+
+    id: str
+    error: RunError
+
+
+@dataclass
+class CheckReport:
+    """What `check` found. `checked` counts the open runs."""
+
+    checked: int = 0
+    by_version: dict[int, int] = field(default_factory=dict)
+    incompatible: list[IncompatibleRun] = field(default_factory=list)
+
+
+class Check:
+    """One pass over a workflow's index. It executes no function and writes nothing."""
+
+    def __init__(self, session: Session, workflow: Workflow[Any, Any]) -> None:
+        self._kv: Kv[Any] = Kv(session)
+        self._decimals = session.decimals
+        self._workflow = workflow
+        self._resources = workflow._resources
+        self._report = CheckReport()
+
+    async def run(self) -> CheckReport:
+        """Reads the index page by page."""
+        scan = {"op": "getPrefix", "ns": self._resources.index, "prefix": "open/", "keysOnly": True}
+        while True:
+            page = await self._kv._read({**scan, "limit": _KEYS_PER_READ})
+            ids = [row["key"].split("/", 2)[2] for row in page["rows"]]
+            for run_id, record in (await self._read(self._resources.records, ids)).items():
+                await self._check(run_id, record)
+            if not page["truncated"]:
+                self._report.incompatible.sort(key=lambda run: run.id)
+                return self._report
+            scan["after"] = page["nextAfter"]
+
+    async def _read(self, ns: str, keys: list[str]) -> dict[str, Any]:
+        values = {}
+        while keys:
+            result = await self._kv._read(
+                {"op": "getMany", "ns": ns, "keys": keys[:_KEYS_PER_READ]}
+            )
+            values.update({row["key"]: row["value"] for row in result["rows"]})
+            keys = [key for key in keys if key not in values and key not in result["missing"]]
+        return values
+
+    async def _check(self, run_id: str, record: Record | None) -> None:
+        if record is None or not is_open(record):
+            return
+        uid, version = record["uid"], record["version"]
+        assert uid is not None and version is not None
+        keys = page_keys(uid, record["pages"])
+        pages = await self._read(self._resources.journal, keys)
+        error: RunError | None
+        if reason := needs_newer_worker(record, self._workflow.version):
+            error = run_error("version_too_new", reason)
+        elif len(pages) == len(keys):
+            entries = [entry for key in keys for entry in pages[key]] + record["tail"]
+            error = self._replay(run_id, version, entries, list(record["pending"]))
+        else:
+            # A restart between the reads purges the pages, and gives the run another uid.
+            current = (await self._read(self._resources.records, [run_id])).get(run_id)
+            if current is None or current["uid"] != uid:
+                return await self._check(run_id, current)
+            error = run_error("error", "a journal page is missing")
+        self._report.checked += 1
+        self._report.by_version[version] = self._report.by_version.get(version, 0) + 1
+        if error:
+            self._report.incompatible.append(IncompatibleRun(run_id, error))
+
+    def _replay(
+        self, run_id: str, version: int, entries: list[Entry], pending: list[str]
+    ) -> RunError | None:
+        with closing(Replay(self._workflow, run_id, version, self._decimals)) as replay:
+            replay.restore(entries, pending)
+            return replay.outcome.error if isinstance(replay.outcome, Blocked) else None

@@ -1,0 +1,116 @@
+"""Workflow definitions, and the calls that commit with a step or an outbox."""
+
+import inspect
+from collections.abc import Awaitable, Callable, Mapping
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeAlias, TypeVar
+
+from .. import wire
+from ..durations import Duration, to_whole_seconds
+from ..queues import Queue
+from .formats import HINT_TTL, MAX_ID_BYTES, Resources, is_text, is_workflow_name
+from .mailbox import Mailbox, Schema
+
+if TYPE_CHECKING:
+    from .context import WorkflowContext
+
+In = TypeVar("In")
+Out = TypeVar("Out")
+R = TypeVar("R")
+R_co = TypeVar("R_co", covariant=True)
+
+Code: TypeAlias = Callable[["WorkflowContext", In], Awaitable[Out]]
+
+
+def to_run_id(value: wire.Partition) -> str:
+    """Validates the caller's id of a run."""
+    if not is_text(run_id := wire.to_name(value, "a run id")):
+        raise ValueError(f"a run id must be text of 1 to {MAX_ID_BYTES} bytes without NUL")
+    return run_id
+
+
+class PushTarget(Protocol[R_co]):
+    """A step, an outbox, or anything else that stages messages."""
+
+    def push(self, queue: Queue[Any], data: Any, /, *, partition: str) -> R_co:
+        ...
+
+
+class Workflow(Generic[In, Out]):
+    """A workflow's code and settings. Create one with `@workflow`."""
+
+    def __init__(
+        self,
+        name: str,
+        code: Code[In, Out],
+        version: int,
+        oldest_version: int,
+        retention_seconds: int,
+        mailbox: Mailbox,
+    ) -> None:
+        if not inspect.iscoroutinefunction(code):
+            raise TypeError("a workflow must be an `async def` that takes ctx and the input")
+        self.name = name
+        self.version = version
+        self.oldest_version = oldest_version
+        self._code: Code[In, Out] = code
+        self._retention_seconds = retention_seconds
+        self._mailbox = mailbox
+        self._resources = Resources(name)
+
+    def __repr__(self) -> str:
+        return f"Workflow({self.name!r}, version={self.version})"
+
+    def within(self, target: PushTarget[R]) -> "StagedCalls[In, R]":
+        """Stages calls in a step or an outbox, so that they commit with it."""
+        return StagedCalls(self, target)
+
+
+class StagedCalls(Generic[In, R]):
+    """Each call returns what the target's `push` returns. Await it if that is asynchronous."""
+
+    def __init__(self, definition: Workflow[In, Any], target: PushTarget[R]) -> None:
+        self._workflow = definition
+        self._target = target
+
+    def _push(self, run_id: wire.Partition, **message: Any) -> R:
+        return self._target.push(self._workflow._mailbox, message, partition=to_run_id(run_id))
+
+    def start(self, id: wire.Partition, input: In) -> R:
+        """Has no effect while a run with this id is open or retained."""
+        return self._push(id, type="start", input=input)
+
+    def signal(self, id: wire.Partition, name: str, value: Any = None) -> R:
+        """Sends a signal, also before the start."""
+        return self._push(id, type="signal", name=name, value=value)
+
+    def cancel(self, id: wire.Partition) -> R:
+        """Cancels a run. It aborts running functions only if the target has `kv`."""
+        if (kv := getattr(self._target, "kv", None)) is not None:
+            kv.put(self._workflow._resources.hints, to_run_id(id), "cancel", ttl=HINT_TTL)
+        return self._push(id, type="cancel")
+
+
+def workflow(
+    name: str,
+    *,
+    version: int = 1,
+    oldest_version: int = 1,
+    retention: Duration = "7d",
+    input: Schema = None,
+    signals: Mapping[str, Schema] | None = None,
+) -> Callable[[Code[In, Out]], Workflow[In, Out]]:
+    """Decorates a function that survives crashes and deployments.
+
+    It is replayed from its journal, so it must be deterministic: I/O, clocks and randomness belong
+    inside `ctx.run`. Schemas are those of `Queue`. With `signals`, other names are rejected.
+    """
+    if not is_workflow_name(name):
+        raise ValueError(
+            'a workflow name must be 1 to 48 of a-z, 0-9, "_" and "-", starting with a letter or '
+            f"digit, not {name!r}"
+        )
+    if {type(version), type(oldest_version)} != {int} or not 1 <= oldest_version <= version:
+        raise ValueError("a workflow needs integers with 1 <= oldest_version <= version")
+    seconds = to_whole_seconds(retention, "retention")
+    mailbox = Mailbox(Resources(name).queue.name, input, signals)
+    return lambda code: Workflow(name, code, version, oldest_version, seconds, mailbox)

@@ -1,0 +1,55 @@
+"""The `step` argument of a function of `ctx.run`."""
+
+import asyncio
+from typing import Any, NoReturn, TypeAlias
+
+from ..errors import NonRetryable
+from ..message import Message
+from ..runtime.base import Asyncio, Blocking, Coro, M
+from ..worker.context import WorkerContext
+from ..worker.step import BaseStep, Staging, StepKv
+
+
+class _FunctionKv(StepKv[M]):
+    """A read is awaited on the worker's event loop, and blocks on a thread."""
+
+    def __init__(self, context: WorkerContext, staging: Staging) -> None:
+        super().__init__(context, staging, None)
+        self._loop = asyncio.get_running_loop()
+
+    def _finish(self, coroutine: Coro[Any]) -> Any:
+        if asyncio._get_running_loop() is self._loop:
+            return super()._finish(coroutine)
+        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()
+
+
+class FunctionStep(BaseStep[M]):
+    """Stages what commits with a function's result. Its `signal` also aborts with `cancelled`.
+
+    Annotate it as `WorkflowStep` in a plain function, and as `AsyncWorkflowStep` in an async one.
+    """
+
+    def __init__(
+        self, context: WorkerContext, staging: Staging, message: Message[Any], key: str
+    ) -> None:
+        super().__init__(context, staging, message)
+        self._key = key
+        self.kv = _FunctionKv(context, staging)
+
+    @property
+    def key(self) -> str:
+        """An idempotency key for other systems: `<uid>:<operation id>` on every attempt."""
+        return self._key
+
+    @property
+    def state(self) -> NoReturn:
+        """Read-only and always raising, so that an assignment cannot be lost silently."""
+        raise _NoState("a workflow function has no step.state; return a value or use step.kv")
+
+
+class _NoState(NonRetryable, AttributeError):
+    """Lets `hasattr` report that the step has no state."""
+
+
+WorkflowStep: TypeAlias = FunctionStep[Blocking]
+AsyncWorkflowStep: TypeAlias = FunctionStep[Asyncio]

@@ -1,0 +1,66 @@
+"""Follows a workflow's cancellation hints.
+
+A `cancel` message waits behind the functions that hold the run's lease, so only its hint can abort
+them.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from .. import codec
+from ..abort import AbortSignal
+from ..transport.retry import UNTIL_ABORTED
+from ..worker.context import WorkerContext
+from .reads import LONG_POLL_SECONDS, watch_request
+
+
+class HintWatcher:
+    """Belongs to the worker's event loop."""
+
+    def __init__(self, ns: str) -> None:
+        self._ns = ns
+        self._hints: dict[str, str] = {}
+        self._listeners: dict[str, Callable[[str], None]] = {}
+        self._after = 0
+
+    def get(self, run_id: str) -> str | None:
+        """The run's hint, which may be out of date."""
+        return self._hints.get(run_id)
+
+    @contextmanager
+    def listening(self, run_id: str, listener: Callable[[str], None]) -> Iterator[None]:
+        """Reports the run's new hints during the block."""
+        self._listeners[run_id] = listener
+        try:
+            yield
+        finally:
+            # After a lost lease, the run's next turn can begin before this one has ended.
+            if self._listeners.get(run_id) is listener:
+                del self._listeners[run_id]
+
+    async def start(self, context: WorkerContext) -> None:
+        """Reads the stored hints, and then follows them until the worker's last function ends."""
+        await self._poll(context, context.stopping, 0)
+        context.runtime.spawn(self._follow(context), cancel_on=context.grace_over)
+
+    async def _follow(self, context: WorkerContext) -> None:
+        try:
+            while True:
+                await self._poll(context, context.grace_over, LONG_POLL_SECONDS)
+        except Exception as error:
+            if not context.grace_over.aborted:
+                context.fail(error)
+
+    async def _poll(self, context: WorkerContext, signal: AbortSignal, wait_seconds: float) -> None:
+        request = watch_request(self._ns, self._after, wait_seconds, prefix="")
+        changes = codec.decode((await context.send(request, UNTIL_ABORTED, signal)).body)
+        self._after = changes["next"]
+        if changes.get("reset"):
+            self._hints.clear()
+        for row in changes["rows"]:
+            if row.get("value") in ("cancel", "terminate"):
+                self._hints[row["key"]] = row["value"]
+                if listener := self._listeners.get(row["key"]):
+                    listener(row["value"])
+            else:
+                self._hints.pop(row["key"], None)

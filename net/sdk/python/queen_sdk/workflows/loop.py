@@ -1,0 +1,113 @@
+"""The event loop of one replay. It has no clock and no I/O, so its order is deterministic."""
+
+import asyncio
+import contextvars
+import logging
+import sys
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, NoReturn, cast
+
+from .errors import Cancelled, StepFailed, Suspended
+
+# Only code that spins on `asyncio.sleep(0)` needs this many callbacks for one journal entry.
+_MAX_CALLBACKS = 100_000
+_MAX_UNWIND_ROUNDS = 10
+
+
+async def _await(awaitable: Awaitable[Any]) -> Any:
+    return await awaitable
+
+
+class ReplayLoop:
+    """The part of a loop that tasks and futures need. It runs inside its owner's call."""
+
+    def __init__(self) -> None:
+        self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
+        self._ready: deque[asyncio.Handle] = deque()
+        self._tasks: list[asyncio.Task[Any]] = []
+        self._generators: list[AsyncGenerator[Any, Any]] = []
+
+    def __getattr__(self, name: str) -> Callable[..., NoReturn]:
+        def reject(*arguments: object, **options: object) -> NoReturn:
+            raise RuntimeError(
+                f"workflow code cannot use timers, threads or I/O (loop.{name}); use ctx.sleep, "
+                "or move the call into ctx.run"
+            )
+
+        if not hasattr(asyncio.AbstractEventLoop, name):
+            raise AttributeError(name)
+        return reject
+
+    def get_debug(self) -> bool:
+        return False
+
+    def is_running(self) -> bool:
+        return True
+
+    def is_closed(self) -> bool:
+        return False
+
+    def call_soon(
+        self, callback: Callable[..., Any], *args: Any, context: contextvars.Context | None = None
+    ) -> asyncio.Handle:
+        self._ready.append(handle := asyncio.Handle(callback, args, self.as_asyncio, context))
+        return handle
+
+    def create_future(self) -> asyncio.Future[Any]:
+        return asyncio.Future(loop=self.as_asyncio)
+
+    def create_task(self, awaitable: Awaitable[Any], **options: Any) -> asyncio.Task[Any]:
+        """Also accepts an operation, which is a future."""
+        coroutine = awaitable if asyncio.iscoroutine(awaitable) else _await(awaitable)
+        self._tasks.append(asyncio.Task(coroutine, loop=self.as_asyncio, **options))
+        return self._tasks[-1]
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """An operation's error may be awaited only in a later turn, so it is not reported."""
+        error = context.get("exception")
+        if isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        if not isinstance(error, (Suspended, asyncio.CancelledError, Cancelled, StepFailed)):
+            logging.getLogger("queen_sdk").error("workflow: %s", context["message"], exc_info=error)
+
+    @contextmanager
+    def entered(self) -> Iterator[None]:
+        """Makes this the thread's running loop. The block must not suspend."""
+        outer, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
+        task = asyncio.current_task(outer) if outer else None
+        if task:
+            asyncio._leave_task(task.get_loop(), task)
+        asyncio._set_running_loop(self.as_asyncio)
+        sys.set_asyncgen_hooks(self._generators.append, None)
+        try:
+            yield
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
+            asyncio._set_running_loop(outer)
+            if task:
+                asyncio._enter_task(task.get_loop(), task)
+
+    def run_until_idle(self) -> bool:
+        """Returns False if the code keeps running. Call it inside `entered`."""
+        for _ in range(_MAX_CALLBACKS):
+            if not self._ready:
+                return True
+            if not (handle := self._ready.popleft()).cancelled():
+                handle._run()
+        return False
+
+    def unwind(self) -> None:
+        """Ends all tasks and generators now, which the garbage collector would do at any time."""
+        for _ in range(_MAX_UNWIND_ROUNDS):
+            self._tasks = [task for task in self._tasks if not task.done()]
+            if not (self._tasks or self._generators):
+                return
+            with self.entered():
+                for task in self._tasks:
+                    task.cancel()
+                if not self._tasks:
+                    while self._generators:
+                        self.create_task(self._generators.pop().aclose())
+                self.run_until_idle()

@@ -1,0 +1,50 @@
+"""A workflow's queue as its senders see it, with the schemas of its input and signals."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias
+
+from .. import codec
+from ..codec import JsonObject
+from ..queues import Queue
+from .formats import MAX_NAME_BYTES, QUEUE_OPTIONS, check_value, is_signal_name
+
+Schema: TypeAlias = Callable[..., Any] | None
+
+
+class Mailbox(Queue[JsonObject]):
+    """Encoding a message checks its input or signal, whichever client, step or outbox sends it."""
+
+    def __init__(self, name: str, input: Schema, signals: Mapping[str, Schema] | None) -> None:
+        super().__init__(name, **QUEUE_OPTIONS)
+        self.input: Queue[Any] = Queue(name, schema=input)
+        self._untyped: Queue[Any] = Queue(name)
+        self._accepts_any_signal = signals is None
+        self._signals = {key: Queue[Any](name, schema=s) for key, s in (signals or {}).items()}
+        for signal in self._signals:
+            self.check_signal(signal)
+
+    def check_signal(self, name: str) -> None:
+        """Raises `ValueError` for a name that the workflow cannot receive."""
+        if not is_signal_name(name):
+            raise ValueError(
+                f'a signal name must be text of 1 to {MAX_NAME_BYTES} bytes without "|"'
+            )
+        if not self._accepts_any_signal and name not in self._signals:
+            declared = ", ".join(self._signals) or "none"
+            raise ValueError(f'unknown signal "{name}"; the workflow declares {declared}')
+
+    def signal(self, name: str) -> Queue[Any]:
+        """The type of a signal's value. A journal may hold signals that are no longer declared."""
+        return self._signals.get(name, self._untyped)
+
+    def encode(self, data: JsonObject, decimals: bool = False) -> bytes:
+        if data["type"] == "start":
+            field, schema, subject = "input", self.input, "the input"
+        elif data["type"] == "signal":
+            self.check_signal(data["name"])
+            field, schema, subject = "value", self.signal(data["name"]), f'signal "{data["name"]}"'
+        else:
+            return codec.encode(data)
+        envelope = dict(data)
+        value = check_value(schema.encode(envelope.pop(field), decimals), subject)
+        return codec.encode_with(envelope, field, value)

@@ -1,0 +1,19 @@
+"""The requests that read and watch a workflow's keys."""
+
+from .. import codec, wire
+from ..transport.transport import Request
+
+LONG_POLL_SECONDS = 30
+
+
+def get_request(ns: str, key: str) -> Request:
+    """Reads one key. Unlike a path, a body can name any run id, also `..`."""
+    body = codec.encode({"operations": [{"op": "get", "ns": ns, "key": key}]})
+    return Request("POST", wire.path("kv"), body, expects=b'"results"')
+
+
+def watch_request(ns: str, after: int, wait_seconds: float, **target: str) -> Request:
+    """A long poll for the changes of a `key` or `prefix` after a version."""
+    fields = {"ns": ns, **target, "after": after, "timeoutMs": round(wait_seconds * 1000)}
+    path, body = wire.path("kv", "watch"), codec.encode(fields)
+    return Request("POST", path, body, long_poll_seconds=wait_seconds, expects=b'"rows"')

@@ -1,0 +1,80 @@
+"""Decides what an attempt of a function means for its operation, and what may commit with it."""
+
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+from ..errors import NonRetryable, PayloadError, RetryAfter
+from ..worker.effects import CannotCollapse, Effects, Key
+from .errors import run_error
+from .formats import RunError
+from .operations import AttemptPolicy
+
+
+@dataclass(frozen=True, slots=True)
+class Ended:
+    """The operation gets its journal entry."""
+
+    error: RunError | None = None
+    value: Any = None
+
+
+@dataclass(frozen=True, slots=True)
+class Retry:
+    """The function runs again after a delay."""
+
+    error: RunError
+    failures: int
+    delay_ms: int
+
+
+Verdict: TypeAlias = Ended | Retry
+
+
+def spend_attempt(error: RunError, earlier_failures: int, policy: AttemptPolicy) -> Verdict:
+    """For an ordinary failure or a timeout."""
+    if (failures := earlier_failures + 1) >= policy.attempts:
+        return Ended(error)
+    return Retry(error, failures, policy.backoff.delay_ms(failures, 0))
+
+
+def judge_error(error: BaseException, earlier_failures: int, policy: AttemptPolicy) -> Verdict:
+    """For a function that has raised."""
+    if isinstance(error, RetryAfter):
+        return Retry(run_error("retry_after", error), earlier_failures, error.delay_ms)
+    if isinstance(error, (NonRetryable, PayloadError)):
+        return Ended(run_error("non_retryable", error))
+    return spend_attempt(run_error("error", error), earlier_failures, policy)
+
+
+def _exceeded_budget(effects: Effects) -> str | None:
+    """The rest of a transaction is reserved for the run's record, pages, timers and children."""
+    for unit, used, limit in (
+        ("KV operations", effects.kv_operations(), 40),
+        ("timers", len(effects.timers), 100),
+        ("bytes", effects.size_bytes(), 2 << 20),
+    ):
+        if used > limit:
+            return f"the function staged {used} {unit}, but the limit is {limit}"
+    return None
+
+
+def find_violation(effects: Effects, record_key: Key) -> RunError | None:
+    """Why a function's effects could never commit, if they could not."""
+    if effects.has_bounded_incr():
+        text = "a workflow function cannot use kv.incr() with bounds; read the key and test it"
+        return run_error("non_retryable", text)
+    if record_key in effects.writes:
+        return run_error("non_retryable", "a workflow function cannot write its run's record")
+    exceeded = _exceeded_budget(effects)
+    return run_error("too_large", exceeded) if exceeded else None
+
+
+def combine(earlier: Effects, later: Effects) -> Effects | None:
+    """The effects of a turn's functions, or None if the later one must run in the next turn."""
+    if not later.reads.isdisjoint(earlier.writes):
+        return None
+    try:
+        combined = earlier.then(later)
+    except CannotCollapse:
+        return None
+    return None if _exceeded_budget(combined) else combined

@@ -1,0 +1,118 @@
+"""Workflow code that evaluates a scenario's program. README.md defines the language."""
+
+import asyncio
+import dataclasses
+import uuid
+
+import queen_sdk as sdk
+
+
+def to_value(value):
+    if value != "<not JSON>":
+        return value
+    cycle = []
+    cycle.append(cycle)
+    return cycle
+
+
+def plain(value):
+    return dataclasses.asdict(value) if dataclasses.is_dataclass(value) else value
+
+
+class Interpreter:
+    """One replay. Every method returns an awaitable, and those of operations return the SDK's."""
+
+    def __init__(self, ctx, data, call_back):
+        self._ctx, self._input, self._call_back = ctx, data, call_back
+        self._seen = []
+
+    def evaluate(self, program):
+        return getattr(self, program[0])(*program[1:])
+
+    def run(self, name, callback, options):
+        seen = list(self._seen)
+
+        async def function(step):
+            arguments = {"id": self._ctx.id, "key": step.key, "seen": seen}
+            return to_value(await self._call_back(callback, arguments, step)) if callback else name
+
+        return self._ctx.run(name, function, **options)
+
+    def sleep(self, name, duration):
+        return self._ctx.sleep(name, duration)
+
+    def receive(self, names, options):
+        return self._ctx.receive(names, **options)
+
+    def call(self, name, workflow):
+        return self._ctx.call(name, sdk.workflow(workflow)(self.value), self._input)
+
+    def race(self, *operations):
+        return self._ctx.race([self.evaluate(each) for each in operations])
+
+    async def first(self, *operations):
+        rivals = [self.evaluate(each) for each in operations]
+        done, _ = await asyncio.wait(rivals, return_when=asyncio.FIRST_COMPLETED)
+        return min(map(rivals.index, done))
+
+    async def seq(self, *programs):
+        values = []
+        for program in programs:
+            values.append(plain(await self.evaluate(program)))
+            self._seen.append(values[-1])
+        return values
+
+    async def all(self, *programs):
+        return list(map(plain, await asyncio.gather(*map(self.evaluate, programs))))
+
+    async def catch(self, program):
+        try:
+            return await self.evaluate(program)
+        except Exception as error:
+            return {"caught": type(error).__name__}
+
+    async def compensate(self, program, undo):
+        try:
+            return await self.evaluate(program)
+        except Exception:
+            await self.evaluate(undo)
+            raise
+
+    async def since(self, version, program):
+        return await self.evaluate(program) if self._ctx.version >= version else None
+
+    async def input(self):
+        return self._input
+
+    async def now(self):
+        return round(self._ctx.now().timestamp() * 1000)
+
+    async def value(self, value):
+        return to_value(value)
+
+    async def throw(self, kind):
+        raise (sdk.NonRetryable if kind == "non_retryable" else OSError)("thrown")
+
+    def hang(self):
+        return asyncio.Future()
+
+    def random(self):
+        return self._ctx.sleep(str(uuid.uuid4()), "1d")
+
+    async def restart(self, program):
+        value = await self.evaluate(program)
+        if isinstance(self._input, list):
+            return [*self._input, value]
+        return self._ctx.restart([value])
+
+    async def count(self, program):
+        count = self._input
+        while not self._ctx.should_restart:
+            signal = await self._ctx.receive(["next", "stop"])
+            if signal.name == "stop":
+                return count
+            if signal.value != count:
+                raise sdk.NonRetryable(f"expected {count}, but received {signal.value}")
+            count += 1
+            await self.evaluate(program)
+        return self._ctx.restart(count)
