@@ -189,13 +189,14 @@ function createWorker(command) {
   return objects.get(command.client).worker(toQueue(command.queue), options, handle)
 }
 
-function createWorkflow({ client, id, program, options: { input, signals, ...options } }) {
+function createWorkflow({ client, workflowName, program, options }) {
+  const { input, signals, ...settings } = options
   const schemas = present({
     input: input ? objectSchema : undefined,
     signals: signals && Object.fromEntries(signals.map((name) => [name, objectSchema])),
   })
   const code = (ctx, input) => interpret(sdk, callBack, ctx, input, program)
-  const definition = defineWorkflow(id, { ...options, ...schemas }, code)
+  const definition = defineWorkflow(workflowName, { ...settings, ...schemas }, code)
   return { definition, runs: objects.get(client).workflow(definition) }
 }
 
