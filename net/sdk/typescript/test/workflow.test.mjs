@@ -338,3 +338,19 @@ test('crashAtEveryOperation finds the function that is not idempotent', async (t
     /ran no workflow/,
   )
 })
+
+test('a sleep and a retention beyond the timer horizon end on time', async (t) => {
+  // The shared broker's token would expire.
+  const own = await testBroker()
+  t.after(() => own.stop())
+  const runs = deploy(t, (ctx) => ctx.sleep('s', '200d'), { client: own.queen, retention: '100d' })
+  await runs.start('a', 'x'.repeat(5000))
+  await own.advance('199d')
+  const { uid, status } = await own.state(runs.ns, 'a')
+  assert.equal(status, 'running')
+  await own.advance('100d')
+  assert.equal((await runs.status('a')).status, 'completed')
+  assert.ok(await own.state(`${runs.ns}.journal`, `${uid}/0`))
+  await own.advance('1d')
+  assert.equal(await own.state(`${runs.ns}.journal`, `${uid}/0`), undefined)
+})
