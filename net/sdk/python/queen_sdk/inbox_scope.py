@@ -1,12 +1,16 @@
-"""Keeps the function of an inbox transaction from staging what a redelivery would not stage."""
+"""What a worker and an inbox tell each other about a step."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from weakref import WeakSet
 
 from .errors import QueenError
 
-# Says whether the function is still running, since a task that it starts may outlive it.
+# The steps of `on_dead_letter`. They have the `key` of the handler's step, but run other SQL.
+dead_letter_steps: WeakSet[object] = WeakSet()
+
+# Says whether a transaction's function is still running, since its tasks may outlive it.
 _running: ContextVar[Callable[[], bool] | None] = ContextVar("inbox", default=None)
 
 

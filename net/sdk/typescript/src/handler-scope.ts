@@ -49,3 +49,6 @@ export const stagedInInbox = (): QueenError =>
 export function assertMayStage(): void {
   if (inboxScope.getStore()?.running) throw stagedInInbox()
 }
+
+/** The steps of `onDeadLetter`. They have the `key` of the handler's step, but run other SQL. */
+export const deadLetterSteps = new WeakSet<object>()

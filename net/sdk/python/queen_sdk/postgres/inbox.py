@@ -15,7 +15,7 @@ from .. import codec
 from ..abort import AbortSignal
 from ..durations import Duration, to_millis
 from ..errors import QueenError, RetryAfter
-from ..inbox_scope import check_may_stage, without_staging
+from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..round_trip import encode_plain
 from ..runtime.blocking import run_to_end
 from .connections import Connections
@@ -65,7 +65,7 @@ def _reserve_key(step: InboxStep, name: str) -> str:
                 "inbox_name_reused",
             )
         names.add(name)
-    return f"{step.key}/{name}"
+    return f"{step.key}{':dead-letter' if step in dead_letter_steps else ''}/{name}"
 
 
 def _positive_ms(duration: Duration, option: str) -> int:

@@ -8,6 +8,7 @@ from typing import Any
 
 from ..abort import AbortSignal
 from ..errors import PayloadError, QueenError
+from ..inbox_scope import dead_letter_steps
 from ..message import Message
 from ..queues import Queue
 from ..round_trip import encode_state
@@ -213,6 +214,8 @@ class Runner:
         context, state = self._context, self._context.options.state
         span = self._span = context.session.tracing.consumer_span(message)
         step: StepContext[Any, Any] = StepContext(context, staging, message)
+        if self.work.failure:
+            dead_letter_steps.add(step)
         try:
             function, arguments = self._callee(message)
             if state:

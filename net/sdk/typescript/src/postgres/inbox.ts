@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { describeError, QueenError, RetryAfter } from '../errors.js'
-import { assertMayStage, inboxScope, stagedInInbox } from '../handler-scope.js'
+import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { sleep } from '../support/async.js'
 import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { decode, encode } from '../support/json.js'
@@ -67,7 +67,7 @@ function reserveKey(step: InboxStep, name: string): string {
     )
   }
   usedNames.set(step, names.add(name))
-  return `${step.key}/${name}`
+  return `${step.key}${deadLetterSteps.has(step) ? ':dead-letter' : ''}/${name}`
 }
 
 function encodeResult(result: unknown): string {

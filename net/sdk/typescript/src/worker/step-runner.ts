@@ -1,6 +1,7 @@
 import type { Message } from '../client/message.js'
 import type { QueueCreator } from '../client/queue-creator.js'
 import { describeError, isTransient, NonRetryable, QueenError, toError } from '../errors.js'
+import { deadLetterSteps } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { abortable, type LazyAbort, sleep } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
@@ -105,6 +106,7 @@ export class StepRunner {
     const outcome = failures.outcomeOf(message, error, thrown, settings)
     if (!onDeadLetter || !outcome.final) return { message, outcome, effects: reads }
     const { effects, failure, cancelled } = await this.#execute(message, (step) => {
+      deadLetterSteps.add(step)
       const call = () => onDeadLetter({ ...message, data: copyDecoded(message.data) }, error, step)
       const span = this.#spans.get(message)
       return span ? span.run(call) : call()

@@ -1,0 +1,81 @@
+"""An application in either language whose handlers and transactions are the test's functions.
+
+The programs in drivers/ speak the protocol of ../../conformance/README.md. A test's function gets
+a `Scope`, whose methods run inside the SDK's handler or SQL transaction.
+"""
+
+import os
+import sys
+from pathlib import Path
+
+from harness.driver import Driver, SdkError
+from queen_testing import SOURCE
+
+DRIVERS = Path(__file__).with_name("drivers")
+PYTHON_SDK = SOURCE / "net/sdk/python"
+# The checkout, or a copy of it, in which the TypeScript SDK and its examples have been built.
+TYPESCRIPT_TREE = Path(os.environ.get("QUEEN_TYPESCRIPT_TREE", SOURCE))
+TYPESCRIPT_SDK = TYPESCRIPT_TREE / "net/sdk/typescript"
+SDKS = ["typescript", "blocking", "asyncio"]
+
+
+def outcome(function, *arguments, **options):
+    """A call's result, or the error of the SDK."""
+    try:
+        return function(*arguments, **options)
+    except SdkError as error:
+        return error
+
+
+class Scope:
+    def __init__(self, application, call, data=None, partition=None):
+        self.application, self.send = application, call.send
+        self.data, self.partition = data, partition
+
+    def query(self, text):
+        """Returns the first column of the first row."""
+        return self.send("query", text=text)
+
+    def publish(self, queue, data, typed=False, **options):
+        """Pushes to the outbox. A `typed` queue accepts only integers."""
+        return self.send("publish", queue=queue, data=data, typed=typed, options=options)
+
+    def inbox(self, function, **options):
+        return self.send("inbox", callback=self.application.register(function), options=options)
+
+    def push(self, queue, data):
+        self.send("push", queue=queue, data=data)
+
+
+class Application(Driver):
+    def __init__(self, sdk):
+        self.sdk = sdk
+        if sdk == "typescript":
+            command = ["node", DRIVERS / "typescript.mjs", TYPESCRIPT_SDK]
+        else:
+            command = [sys.executable, "-B", DRIVERS / "python.py", sdk]
+        super().__init__(command, {"PYTHONPATH": str(PYTHON_SDK)})
+
+    def open(self, broker, database, **options):
+        """`options` are those of the inbox."""
+        client = {"urls": broker.url.split(","), **getattr(broker, "client_options", {})}
+        self.send("open", database=database.url, options=options, **client)
+        return self
+
+    def register(self, function):
+        def run(call, **message):
+            if (value := function(Scope(self, call, **message))) is not None:
+                call.send("result", value=value)
+
+        return self.callback(run)
+
+    def worker(self, queue, handler, on_dead_letter=None, **options):
+        hook = on_dead_letter and self.register(on_dead_letter)
+        options = {"group": "g", "concurrency": 4, "lease": "1h", "backoff": "0ms", **options}
+        self.send(
+            "worker", queue=queue, callback=self.register(handler), hook=hook, options=options
+        )
+
+    def transaction(self, function, **trace):
+        """Commits unless the function raises. `trace` is the current trace context."""
+        self.send("transaction", callback=self.register(function), trace=trace)

@@ -1,0 +1,205 @@
+"""python.py blocking|asyncio: an application that the tests control; see ../application.py."""
+
+import asyncio
+import contextlib
+import contextvars
+import itertools
+import json
+import operator
+import os
+import queue
+import re
+import ssl
+import sys
+import threading
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import psycopg_pool
+import queen_sdk
+from psycopg.rows import dict_row
+from queen_sdk.postgres import AsyncInbox, Inbox, outbox
+from queen_sdk.postgres.driver import resolve
+from queen_sdk.runtime.blocking import run_to_end
+
+AWAITS = sys.argv[1] == "asyncio"
+CALLS = itertools.count(1)
+OUTPUT_MUTEX = threading.Lock()
+TRACE = contextvars.ContextVar("trace", default={})
+mailboxes, tasks = {}, set()
+
+
+def install_telemetry():
+    """A stand-in that propagates context, because Debian 12 does not package OpenTelemetry."""
+    modules = {
+        "context": Mock(attach=TRACE.set, detach=TRACE.reset),
+        "propagate": Mock(inject=lambda headers: headers.update(TRACE.get()), extract=dict),
+        "trace": Mock(set_span_in_context=lambda span, parent: parent),
+    }
+    sys.modules["opentelemetry"] = SimpleNamespace(**modules)
+    sys.modules.update({f"opentelemetry.{name}": module for name, module in modules.items()})
+
+
+def write(**line):
+    with OUTPUT_MUTEX:
+        print(json.dumps(line), flush=True)
+
+
+def snake_case(options):
+    return {re.sub("([A-Z])", r"_\1", name).lower(): value for name, value in options.items()}
+
+
+def finish(coroutine):
+    return coroutine if AWAITS else run_to_end(coroutine)
+
+
+def spawn(function):
+    if AWAITS:
+        tasks.add(task := asyncio.ensure_future(function()))
+        task.add_done_callback(tasks.discard)
+    else:
+        threading.Thread(target=function, daemon=True).start()
+
+
+async def call_back(callback, step=None, sql=None, **args):
+    """Executes the commands of a test's callback, and ends as that callback does."""
+    call, scope = next(CALLS), Scope(step, sql)
+    mailbox = mailboxes[call] = asyncio.Queue() if AWAITS else queue.SimpleQueue()
+    write(call=call, callback=callback, args=args)
+    try:
+        while (command := await resolve(mailbox.get()))["op"] != "return":
+            if command["op"] == "throw":
+                raise scope.error or Exception(command["message"])
+            await execute(scope, **command)
+        return scope.value
+    finally:
+        del mailboxes[call]
+
+
+class Application:
+    def open(self, database, urls, options, ca_file=None, token_file=None):
+        pool_type = psycopg_pool.AsyncConnectionPool if AWAITS else psycopg_pool.ConnectionPool
+        settings = {"kwargs": {"row_factory": dict_row}, "reconnect_timeout": 2, "open": False}
+        pool = pool_type(database, min_size=1, max_size=4, **settings)
+        self.inbox = (AsyncInbox if AWAITS else Inbox)(pool, **snake_case(options))
+        self.pool, self.schema = pool, options.get("schema", "queen")
+        client = queen_sdk.AsyncQueen if AWAITS else queen_sdk.Queen
+        tls = ca_file and ssl.create_default_context(cafile=ca_file)
+        self.queen = client(
+            urls, ssl_context=tls, bearer_token_file=token_file, handle_signals=False
+        )
+        return self.pool.open()
+
+    def close(self):
+        """Closing can take seconds, and does not disturb the next test."""
+
+        async def close_both(queen=self.queen, pool=self.pool):
+            await resolve(queen.close())
+            await resolve(pool.close())
+
+        spawn(lambda: finish(close_both()))
+
+    def check(self):
+        return self.inbox.check()
+
+    def worker(self, queue, callback, hook, options):
+        def handle(message, step):
+            return finish(call_back(callback, step, data=message.data, partition=message.partition))
+
+        if hook:
+            options["on_dead_letter"] = lambda message, error, step: finish(call_back(hook, step))
+        state = queen_sdk.State(queue, initial=[], forever=True)
+        backoff = queen_sdk.Backoff(options.pop("backoff"))
+        define = self.queen.worker(
+            queue, state=state, backoff=backoff, on_event=lambda event: None, **options
+        )
+        spawn(define(handle).run)
+
+    def workflow(self, name, callback):
+        spawn(self.queen.workflow(define_workflow(name, callback)).worker().run)
+
+    async def transaction(self, callback, trace):
+        TRACE.set(trace)
+        sql = await resolve(self.pool.getconn())
+        try:
+            await call_back(callback, sql=sql)
+            await resolve(sql.commit())
+        finally:
+            with contextlib.suppress(Exception):
+                await resolve(sql.rollback())
+            await resolve(self.pool.putconn(sql))
+
+
+def define_workflow(name, callback=None):
+    @queen_sdk.workflow(name)
+    async def workflow(ctx, data):
+        async def function(step):
+            return await call_back(callback, step, data=data, partition=ctx.id)
+
+        return await ctx.run("only", function)
+
+    return workflow
+
+
+class Scope:
+    def __init__(self, step, sql):
+        self.step, self.sql, self.value, self.error = step, sql, None, None
+
+    async def query(self, text):
+        cursor = await resolve(self.sql.execute(text, prepare=False))
+        row = await resolve(cursor.fetchone()) if cursor.description else None
+        return row and next(iter(row.values()))
+
+    def publish(self, queue, data, typed, options):
+        target = queen_sdk.Queue(queue, schema=operator.index if typed else None)
+        return outbox(self.sql, schema=app.schema).push(target, data, **snake_case(options))
+
+    def start(self, name, run, data):
+        return define_workflow(name).within(outbox(self.sql)).start(run, data)
+
+    def inbox(self, callback, options):
+        return app.inbox.transaction(
+            self.step, lambda sql: finish(call_back(callback, self.step, sql)), **options
+        )
+
+    def push(self, queue, data):
+        self.step.push(queue, data)
+
+    def mutate(self):
+        self.step.state.append(1)
+
+    def key(self):
+        return self.step.key
+
+    def result(self, value):
+        self.value = value
+
+
+async def execute(target, id, op, **arguments):
+    try:
+        write(id=id, result=await resolve(getattr(target, op)(**snake_case(arguments))))
+    except BaseException as error:
+        target.error = error
+        code = getattr(error, "code", None) or getattr(error, "sqlstate", None)
+        if isinstance(error, queen_sdk.RetryAfter):
+            code = "retry_after"
+        write(id=id, error={"message": str(error), "code": code and code.lower()})
+        if isinstance(error, asyncio.CancelledError):
+            raise
+
+
+def dispatch(command):
+    if (call := command.pop("in", None)) is None:
+        spawn(lambda: finish(execute(app, **command)))
+    elif mailbox := mailboxes.get(call):
+        mailbox.put_nowait(command)
+    elif "id" in command:
+        write(id=command["id"], error={"message": "the callback was cancelled"})
+
+
+app, loop = Application(), asyncio.new_event_loop()
+install_telemetry()
+threading.Thread(target=loop.run_forever, daemon=True).start()
+for line in sys.stdin:
+    loop.call_soon_threadsafe(dispatch, json.loads(line))
+os._exit(0)

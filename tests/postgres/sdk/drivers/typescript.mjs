@@ -1,0 +1,113 @@
+// typescript.mjs PACKAGE: an application that the tests control; see ../application.py.
+import { EventEmitter, on } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+
+const require = createRequire(join(process.argv[2], 'package.json'))
+const { Pool } = require('pg')
+const { Queen, defineQueue, defineWorkflow } = require('queen-sdk')
+const { Inbox, outbox } = require('queen-sdk/postgres')
+const { decode, encode } = require('./dist/support/json.js')
+const { context, propagation } = require('@opentelemetry/api')
+const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks')
+const { W3CTraceContextPropagator } = require('@opentelemetry/core')
+
+context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+propagation.setGlobalPropagator(new W3CTraceContextPropagator())
+
+const commands = new EventEmitter()
+const write = (line) => process.stdout.write(`${encode(line)}\n`)
+const ignore = () => undefined
+const validate = (value) =>
+  Number.isInteger(value) ? { value } : { issues: [{ message: 'not an integer' }] }
+const integers = { '~standard': { version: 1, vendor: 'test', validate } }
+let calls = 0
+let app
+
+/** Executes the commands of a test's callback, and ends as that callback does. */
+async function callBack(callback, scope, args = {}) {
+  const call = ++calls
+  const received = on(commands, String(call))
+  write({ call, callback, args })
+  for await (const [command] of received) {
+    if (command.op === 'return') return scope.result
+    if (command.op === 'throw') throw scope.error ?? new Error(command.message)
+    await execute(command, scope)
+  }
+}
+
+const operations = {
+  open({ database, urls, caFile, tokenFile, options }) {
+    const pool = new Pool({ connectionString: database, max: 4 })
+    const inbox = new Inbox(pool, options)
+    const tls = caFile ? { ca: readFileSync(caFile) } : undefined
+    const queen = new Queen({ urls, tls, bearerTokenFile: tokenFile, handleSignals: false })
+    app = { pool, inbox, queen, settings: { schema: options.schema } }
+  },
+  close() {
+    // Closing can take seconds, and does not disturb the next test.
+    const { queen, pool } = app
+    void queen.close().then(() => pool.end())
+  },
+  check: () => app.inbox.check(),
+  worker({ queue, callback, hook, options }) {
+    if (hook) options.onDeadLetter = (message, error, step) => callBack(hook, { step })
+    const handle = ({ data, partition }, step) => callBack(callback, { step }, { data, partition })
+    const state = { ns: queue, initial: [], forever: true }
+    void app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle).run()
+  },
+  workflow({ name, callback }) {
+    const workflow = defineWorkflow(name, {}, (ctx, data) =>
+      ctx.run('only', (step) => callBack(callback, { step }, { data, partition: ctx.id })),
+    )
+    void app.queen.workflow(workflow).worker().run()
+  },
+  async transaction({ callback, trace }) {
+    const sql = (await app.pool.connect()).on('error', ignore)
+    try {
+      await sql.query('BEGIN')
+      await context.with(propagation.extract(context.active(), trace), () =>
+        callBack(callback, { sql }),
+      )
+      await sql.query('COMMIT')
+    } catch (error) {
+      sql.release(true)
+      throw error
+    }
+    sql.off('error', ignore).release()
+  },
+
+  query: async ({ text }, { sql }) => (await sql.query({ text, rowMode: 'array' })).rows?.[0]?.[0],
+  publish: ({ queue, data, typed, options }, { sql }) =>
+    outbox(sql, app.settings).push(
+      defineQueue(queue, typed ? { schema: integers } : {}),
+      data,
+      options,
+    ),
+  start: ({ name, run, data }, { sql }) =>
+    defineWorkflow(name, {}, ignore).within(outbox(sql)).start(run, data),
+  inbox: ({ callback, options }, { step }) =>
+    app.inbox.transaction(step, (sql) => callBack(callback, { step, sql }), options),
+  push: ({ queue, data }, { step }) => step.push(queue, data),
+  mutate: (_, { step }) => step.state.push(1),
+  key: (_, { step }) => step.key,
+  result: ({ value }, scope) => void (scope.result = value),
+}
+
+async function execute(command, scope) {
+  try {
+    write({ id: command.id, result: await operations[command.op](command, scope) })
+  } catch (error) {
+    scope.error = error
+    write({ id: command.id, error: { message: String(error), code: error.code?.toLowerCase() } })
+  }
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const command = decode(line, true)
+  if (command.in) commands.emit(String(command.in), command)
+  else void execute(command, {})
+}
+process.exit()

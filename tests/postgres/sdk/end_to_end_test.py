@@ -1,0 +1,73 @@
+"""From an SQL transaction through the relay to a handler's SQL."""
+
+import pytest
+from application import outcome
+from harness.driver import Throw
+from harness.waiting import eventually
+
+LARGE = 9007199254740993
+TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
+
+
+@pytest.fixture(autouse=True)
+def relay(start_relay, broker, database):
+    database.execute("CREATE TABLE received (n bigint); GRANT INSERT ON received TO app")
+    return start_relay(broker, database.as_app())
+
+
+def test_a_large_integer_and_the_trace_survive_both_directions(app, broker, database, queue, out):
+    def handler(step):
+        def apply(sql):
+            sql.query(f"INSERT INTO received VALUES ({step.data['n']})")
+            sql.publish(out, step.data, partition="outbox")
+            return step.data
+
+        step.push(out, step.inbox(apply))
+
+    app.worker(queue, handler)
+    app.transaction(
+        lambda sql: sql.publish(queue, {"n": LARGE}, partition="step"),
+        traceparent=f"00-{TRACE_ID}-b7ad6b7169203331-01",
+    )
+    for partition in "step", "outbox":
+        (record,) = eventually(lambda: broker.records(out, partition))
+        assert record["payload"] == {"n": LARGE}
+        assert record["headers"]["traceparent"].split("-")[1] == TRACE_ID
+    assert database.execute("TABLE received") == [(LARGE,)]
+
+
+def test_only_a_committed_start_creates_a_run(app, open_application, broker, database, queue):
+    executions = []
+
+    def start(run, data):
+        return lambda sql: sql.send("start", name=queue, run=run, data=data)
+
+    def roll_back(sql):
+        start("lost", 1)(sql)
+        raise Throw("rolled back")
+
+    def fail_once_after_the_sql(step):
+        insert = f"INSERT INTO received VALUES ({step.data})"
+        executions.append(step.inbox(lambda sql: sql.query(insert) or step.data))
+        if len(executions) == 1:
+            raise Throw("after the SQL")
+        return executions[-1]
+
+    def completed():
+        broker.advance(200)
+        record = broker.value(f"wf.{queue}", "kept")
+        return record and record["status"] == "completed" and record
+
+    assert "rolled back" in str(outcome(app.transaction, roll_back))
+    app.transaction(start("kept", 2))
+    app.transaction(start("kept", 3))
+    # The relay creates the queue, before the workflow has ever had a worker.
+    eventually(lambda: not database.execute("TABLE queen.outbox"))
+    worker = open_application("asyncio") if app.sdk == "blocking" else app
+    worker.send("workflow", name=queue, callback=worker.register(fail_once_after_the_sql))
+
+    assert eventually(completed)["value"] == 2
+    assert set(executions) == {2} and database.execute("TABLE received") == [(2,)]
+    assert broker.records(f"wf.{queue}", "lost") == []
+    assert broker.value(f"wf.{queue}", "lost") is None
+    assert broker.options(f"wf.{queue}")["deliveryLimit"] == 5

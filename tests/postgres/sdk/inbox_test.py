@@ -1,0 +1,309 @@
+"""What the inbox does for each event, in every SDK."""
+
+import dataclasses
+import re
+import signal
+import time
+
+import pytest
+from application import outcome
+from harness.driver import Throw
+from harness.waiting import FULL_SIZE, eventually
+
+
+def insert(sql):
+    """Returns another number each time, also after a rollback."""
+    return sql.query("INSERT INTO applied DEFAULT VALUES RETURNING id")
+
+
+def applied(database):
+    return [row[0] for row in database.execute("SELECT id FROM applied ORDER BY id")]
+
+
+def keys(database):
+    return [row[0] for row in database.execute("SELECT key FROM queen.inbox ORDER BY key")]
+
+
+def sessions(database, condition):
+    query = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND "
+    return database.execute(query + condition)
+
+
+def raise_state(state):
+    return f"DO $$ BEGIN RAISE SQLSTATE '{state}'; END $$"
+
+
+@pytest.fixture(autouse=True)
+def one_message_without_retries(broker, database, queue):
+    database.execute(
+        """CREATE TABLE applied (id integer GENERATED ALWAYS AS IDENTITY);
+        GRANT SELECT, INSERT ON applied TO app"""
+    )
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+
+
+@pytest.fixture
+def handle(app, queue):
+    """Runs a handler, and returns its result or the error of the SDK."""
+
+    def run(handler):
+        outcomes = []
+        app.worker(queue, lambda step: outcomes.append(outcome(handler, step)))
+        return eventually(lambda: outcomes)[0]
+
+    return run
+
+
+@pytest.fixture
+def outputs(broker, queue, out):
+    """Skips retry delays until there is an output. No message may be dead-lettered."""
+
+    def probe():
+        assert broker.dead_letters(queue) == []
+        broker.advance(200)
+        return broker.payloads(out)
+
+    return lambda: eventually(probe)
+
+
+def test_an_error_of_the_function_rolls_back_and_reaches_the_handler(handle, database):
+    def fail(sql):
+        insert(sql)
+        raise Throw("no such account")
+
+    assert "no such account" in str(handle(lambda step: step.inbox(fail)))
+    assert applied(database) == keys(database) == []
+
+
+def test_a_missing_table_of_the_application_is_no_setup_error(handle):
+    assert handle(lambda step: step.inbox(lambda sql: sql.query("TABLE typo"))).code == "42p01"
+
+
+def test_a_serialization_failure_reruns_the_function(handle, database):
+    database.execute("CREATE TABLE counter AS SELECT 0 AS n; GRANT ALL ON counter TO app")
+
+    def increment(sql):
+        if insert(sql) == 1:
+            database.execute("UPDATE counter SET n = 10")
+        return sql.query("UPDATE counter SET n = n + 1 RETURNING n")
+
+    assert handle(lambda step: step.inbox(increment, isolation="serializable")) == 11
+    assert applied(database) == [2]
+
+
+def test_a_deadlock_reaches_the_handler_after_five_reruns(handle, database):
+    runs = []
+
+    def deadlock(sql):
+        runs.append(insert(sql))
+        sql.query(raise_state("40P01"))
+
+    assert handle(lambda step: step.inbox(deadlock)).code == "40p01"
+    assert (len(runs), applied(database)) == (6, [])
+
+
+def test_a_misused_transaction_commits_nothing(handle, database, out):
+    def misuse(step):
+        cases = [
+            ("inbox_rolled_back", lambda sql: outcome(sql.query, "SELECT 1 / 0").code),
+            ("inbox_ended_early", lambda sql: sql.query("ROLLBACK")),
+            ("inbox_result_too_large", lambda sql: "é" * 32_768),
+            ("staged_in_inbox", lambda sql: sql.push(out, 1)),
+            ("staged_in_inbox", lambda sql: sql.send("mutate")),
+            ("staged_in_inbox", lambda sql: sql.inbox(insert, name="nested")),
+        ]
+        for number, (code, action) in enumerate(cases):
+            error = outcome(step.inbox, lambda sql: insert(sql) and action(sql), name=str(number))
+            assert error.code == code
+        assert "isolation must be" in str(outcome(step.inbox, insert, isolation="snapshot"))
+        assert "at most 200 bytes" in str(outcome(step.inbox, insert, name="n" * 201))
+
+    assert handle(misuse) is None
+    assert applied(database) == keys(database) == []
+
+
+def test_a_function_that_commits_by_itself_never_succeeds(app, broker, database, queue):
+    broker.configure(queue, retryLimit=1)
+    app.worker(queue, lambda step: step.inbox(lambda sql: insert(sql) and sql.query("COMMIT")))
+    assert "ended the transaction itself" in str(eventually(lambda: broker.dead_letters(queue)))
+    assert applied(database) == [1]
+
+
+def test_each_transaction_of_a_handler_needs_its_own_name(handle, database):
+    def handler(step):
+        assert step.inbox(lambda sql: None) is None
+        assert outcome(step.inbox, insert).code == "inbox_name_reused"
+        assert step.inbox(insert, name="second") == 1
+        return step.send("key")
+
+    key = handle(handler)
+    assert keys(database) == [f"{key}/", f"{key}/second"]
+
+
+@pytest.mark.parametrize("configured, used", [("off", "on"), ("remote_apply", "remote_apply")])
+def test_a_transaction_commits_synchronously(
+    open_app, database, queue, out, outputs, configured, used
+):
+    def settings(sql):
+        return [sql.query(f"SHOW {name}") for name in names]
+
+    names = "synchronous_commit", "idle_in_transaction_session_timeout"
+    database.execute(f"ALTER DATABASE {database.name} SET synchronous_commit = {configured}")
+    open_app().worker(queue, lambda step: step.push(out, step.inbox(settings)))
+    assert outputs() == [[used, "30s"]]
+
+
+def test_a_retry_a_replay_and_a_seek_get_the_stored_result(app, broker, database, queue, out):
+    results, expected = [], {"id": 1, "text": "é\0'%s", "large": 9007199254740993}
+
+    def handler(step):
+        results.append(step.inbox(lambda sql: {**expected, "id": insert(sql)}))
+        if len(results) <= 2:
+            raise Throw("after the SQL")
+        step.push(out, results[-1])
+
+    broker.configure(queue, retryLimit=1)
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue))
+    broker.api("dlq/replay", {"queue": queue})
+    assert eventually(lambda: broker.payloads(out)) == [expected]
+    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
+    eventually(lambda: broker.payloads(out) == [expected] * 3)
+    assert (results, applied(database)) == ([expected] * 5, [1])
+
+    app.worker(queue, lambda step: step.inbox(insert), group="rebuild")
+    eventually(lambda: applied(database) == [1, 2])
+
+
+def test_the_dead_letter_hook_does_not_share_the_handlers_key(app, broker, database, queue):
+    def fail(step):
+        step.inbox(insert)
+        raise Throw("after the SQL")
+
+    app.worker(queue, fail, on_dead_letter=lambda step: step.inbox(insert))
+    eventually(lambda: broker.dead_letters(queue))
+    assert applied(database) == [1, 2]
+
+
+def test_a_commit_with_an_unknown_outcome_applies_once(app, database, cleanup, queue, out, outputs):
+    def require_standby(name):
+        database.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+        database.execute("SELECT pg_reload_conf(); CHECKPOINT")  # The checkpointer applies it.
+
+    # The commit is durable, but its reply waits for a standby that does not exist.
+    cleanup.callback(require_standby, "")
+    require_standby("absent")
+    app.worker(queue, lambda step: step.push(out, step.inbox(insert)))
+    (waiting,) = eventually(
+        lambda: sessions(database, "usename = 'app' AND wait_event = 'SyncRep'")
+    )
+    database.execute("SELECT pg_terminate_backend(%s)", *waiting)
+    eventually(lambda: applied(database))
+    require_standby("")
+    assert outputs() == applied(database) == [1]
+
+
+def test_a_full_disk_spends_no_retry(handle):
+    error = handle(lambda step: step.inbox(lambda sql: sql.query(raise_state("53100"))))
+    assert error.code == "retry_after"
+
+
+@pytest.mark.parametrize("pooled", [False, True], ids=["direct", "pgbouncer"])
+def test_an_outage_leaves_no_dead_letter(
+    open_app, broker, postgres, pgbouncer, database, gate, queue, out, outputs, pooled
+):
+    delays_ms = []
+
+    def handler(step):
+        result = outcome(step.inbox, lambda sql: gate.hold() or insert(sql))
+        if isinstance(result, Exception):
+            delays_ms.append(int(re.search(r"after (\d+)ms: PostgreSQL is unav", str(result))[1]))
+            raise result
+        step.push(out, result)
+
+    address = database.as_app().through(pgbouncer if pooled else postgres)
+    open_app(address, connectTimeout="2s" if FULL_SIZE else "400ms").worker(queue, handler)
+    eventually(lambda: gate.arrivals or not broker.advance(200))
+    postgres.crash()
+    gate.open()
+    end = time.monotonic() + (120 if FULL_SIZE else 0)
+    while len(delays_ms) < 2 or time.monotonic() < end:
+        assert broker.dead_letters(queue) == []
+        broker.advance(200)
+        time.sleep(0.02)
+    postgres.start()
+    assert outputs() == applied(database) and len(applied(database)) == 1
+    assert min(delays_ms) == 1000 and (24_000 if FULL_SIZE else 1000) <= max(delays_ms) <= 30_000
+
+
+def test_an_aborted_step_closes_its_connection(open_app, broker, database, gate, queue):
+    def handler(step):
+        if not gate.arrivals:
+            step.inbox(lambda sql: insert(sql) and gate.hold(sql.query("SELECT pg_backend_pid()")))
+
+    open_app(idleTimeout="1h").worker(queue, handler, lease="1s")
+    gate.wait_for_arrivals()
+    broker.advance(60_000)
+    eventually(lambda: not sessions(database, f"pid = {gate.arrivals[0]}"))
+    assert applied(database) == keys(database) == []
+
+
+@pytest.mark.parametrize("ending, result", [("COMMIT", "theirs"), ("ROLLBACK", 1)])
+def test_a_transaction_waits_for_the_holder_of_its_key(
+    app, database, queue, out, outputs, ending, result
+):
+    def handler(step):
+        holder.execute(
+            "INSERT INTO queen.inbox VALUES (%s, %s)", [step.send("key") + "/", '"theirs"']
+        )
+        step.push(out, step.inbox(insert, isolation="repeatable read"))
+
+    with database.connect() as holder:
+        app.worker(queue, handler)
+        eventually(lambda: sessions(database, "wait_event = 'transactionid'"))
+        holder.execute(ending)
+    assert outputs() == [result]
+
+
+def test_a_frozen_worker_holds_its_key_only_for_the_idle_timeout(
+    open_app, database, queue, out, outputs
+):
+    def freeze_once(sql):
+        if (number := insert(sql)) == 1:
+            backend = sql.query("SELECT pg_backend_pid()")
+            app.process.send_signal(signal.SIGSTOP)
+            eventually(lambda: not sessions(database, f"pid = {backend}"))
+            app.process.send_signal(signal.SIGCONT)
+        return number
+
+    app = open_app(idleTimeout="400ms")
+    app.worker(queue, lambda step: step.push(out, step.inbox(freeze_once)))
+    assert outputs() == applied(database) != [1]
+
+
+def test_rows_older_than_keep_are_deleted_in_batches(handle, database):
+    def count_after_each(step):
+        return [step.inbox(insert, name=name) and len(keys(database)) for name in "ab"]
+
+    database.execute(
+        """INSERT INTO queen.inbox SELECT n, '0', now() - interval '169h'
+            FROM generate_series(1, 1500) n;
+        INSERT INTO queen.inbox VALUES ('young', '0', now() - interval '167h')"""
+    )
+    assert handle(count_after_each) == [502, 3]
+
+
+def test_a_message_waits_until_a_setup_error_is_fixed(app, broker, database, queue, out, outputs):
+    database.execute("REVOKE UPDATE ON queen.inbox FROM app")
+    app.worker(queue, lambda step: step.push(out, step.inbox(insert)))
+    eventually(lambda: "grant this role" in str(broker.request("GET", "/api/v1/consumer-groups/g")))
+    database.execute("GRANT UPDATE ON queen.inbox TO app")
+    assert outputs() == applied(database)
+
+
+def test_a_wrong_connection_string_is_reported_without_its_password(open_app, database):
+    wrong = dataclasses.replace(database, name="misspelled")
+    error = outcome(open_app(wrong, connectTimeout="100ms").send, "check")
+    assert error.code == "database_unavailable" and "connection string" in str(error)
+    assert re.search(r":(\w+)@", wrong.url)[1] not in str(error)
