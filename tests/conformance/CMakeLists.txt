@@ -17,6 +17,8 @@ if(QUEEN_SANITIZE)
 endif()
 queen_conformance_test(blocking scenarios --driver=blocking)
 queen_conformance_test(asyncio scenarios --driver=asyncio)
+queen_conformance_test(workflows_python workflows --driver=asyncio
+  --ignore=workflows/mixed_test.py)
 
 add_test(NAME conformance_lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint)
 set_tests_properties(conformance_lint PROPERTIES LABELS "sdk;conformance"
@@ -28,6 +30,12 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   set(package ${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree/net/sdk/typescript)
   queen_conformance_test(typescript scenarios --driver=typescript
     --typescript-sdk=${package})
+  queen_conformance_test(workflows_typescript workflows --driver=typescript
+    --typescript-sdk=${package})
+  queen_conformance_test(workflows_mixed workflows/mixed_test.py
+    --driver=asyncio --typescript-sdk=${package})
+  set_tests_properties(conformance_workflows_typescript
+    conformance_workflows_mixed PROPERTIES FIXTURES_REQUIRED sdk_typescript_tree)
   queen_conformance_test(parity parity_test.py --typescript-sdk=${package})
   add_test(NAME conformance_lint_typescript
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${package})

@@ -12,6 +12,7 @@ from harness.brokers import ManualBroker
 from harness.driver import Driver
 from harness.proxy import Proxy
 from harness.sdk import Client
+from harness.workflows import Workflow
 from queen_testing import Processes
 
 HERE = Path(__file__).resolve().parent
@@ -54,17 +55,20 @@ def typescript_sdk(pytestconfig, checkout):
 
 @pytest.fixture(scope="session")
 def start_driver(pytestconfig, checkout, typescript_sdk):
-    kind, environment = pytestconfig.getoption("driver"), {}
-    if kind is None:
-        pytest.exit("choose an SDK with --driver", returncode=4)
-    elif kind == "typescript":
-        command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
-    elif kind == "cpp":
-        command = [pytestconfig.getoption("cpp_driver")]
-    else:
-        command = [sys.executable, HERE / "drivers/python.py", kind]
-        environment = {"PYTHONPATH": os.fspath(checkout / "net/sdk/python")}
-    return lambda: Driver(command, environment)
+    def start(kind=None):
+        kind, environment = kind or pytestconfig.getoption("driver"), {}
+        if kind is None:
+            pytest.exit("choose an SDK with --driver", returncode=4)
+        elif kind == "typescript":
+            command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
+        elif kind == "cpp":
+            command = [pytestconfig.getoption("cpp_driver")]
+        else:
+            command = [sys.executable, HERE / "drivers/python.py", kind]
+            environment = {"PYTHONPATH": os.fspath(checkout / "net/sdk/python")}
+        return Driver(command, environment)
+
+    return start
 
 
 @pytest.fixture(scope="session")
@@ -155,9 +159,9 @@ def connect(request, cleanup, start_driver, idle_drivers):
     shared = idle_drivers.pop() if idle_drivers else start_driver()
     clients, own_drivers = [], []
 
-    def create(*targets, own_process=False, **options):
+    def create(*targets, own_process=False, kind=None, **options):
         if own_process:
-            own_drivers.append(start_driver())
+            own_drivers.append(start_driver(kind))
         defaults = {
             "urls": [target.url for target in targets],
             "retryDelayMs": 5,
@@ -186,3 +190,14 @@ def connect(request, cleanup, start_driver, idle_drivers):
 def sdk(request, connect, broker):
     """A client of the scenario's `proxy` if it has one, and else of its broker."""
     return connect(request.getfixturevalue("proxy") if "proxy" in request.fixturenames else broker)
+
+
+@pytest.fixture
+def deploy(sdk, broker, queue):
+    """Defines the scenario's workflow or its child. Unless `work` is None, it starts a worker."""
+
+    def create(program, child=False, client=sdk, work=(), **options):
+        flow = Workflow(client, broker, f"{queue}-child" if child else queue, program, **options)
+        return flow if work is None else flow.work(**dict(work))
+
+    return create

@@ -44,8 +44,8 @@ class Interpreter:
     def receive(self, names, options):
         return self._ctx.receive(names, **options)
 
-    def call(self, name, workflow):
-        return self._ctx.call(name, sdk.workflow(workflow)(self.value), self._input)
+    def call(self, name, workflow, data=None):
+        return self._ctx.call(name, sdk.workflow(workflow)(self.value), data or self._input)
 
     def race(self, *operations):
         return self._ctx.race([self.evaluate(each) for each in operations])
@@ -61,6 +61,9 @@ class Interpreter:
             values.append(plain(await self.evaluate(program)))
             self._seen.append(values[-1])
         return values
+
+    async def last(self, *programs):
+        return (await self.seq(*programs))[-1]
 
     async def all(self, *programs):
         return list(map(plain, await asyncio.gather(*map(self.evaluate, programs))))

@@ -22,7 +22,7 @@ export function interpret({ defineWorkflow, NonRetryable }, callBack, ctx, input
     },
     sleep: (name, duration) => ctx.sleep(name, duration),
     receive: (names, options) => ctx.receive(names, options),
-    call: (name, workflow) => ctx.call(name, defineWorkflow(workflow, {}, toValue), input),
+    call: (name, id, data = input) => ctx.call(name, defineWorkflow(id, {}, toValue), data),
     async race(...operations) {
       const { index, value = null } = await ctx.race(operations.map(start))
       return { index, value }
@@ -37,6 +37,7 @@ export function interpret({ defineWorkflow, NonRetryable }, callBack, ctx, input
       }
       return values
     },
+    last: async (...programs) => (await forms.seq(...programs)).at(-1),
     all: (...programs) => Promise.all(programs.map(evaluate)),
     catch: (program) => evaluate(program).catch(({ name }) => ({ caught: name })),
     compensate: (program, undo) =>

@@ -69,6 +69,9 @@ class ManualBroker(Broker):
     def make_room(self, queue):
         self.configure(queue, maxStoredBytes=0)
 
+    def now_ms(self):
+        return datetime.datetime.fromisoformat(self.advance(0)["now"]).timestamp() * 1000
+
     def remaining_ms(self, queue, state):
         """How long the first partition in a state stays in it. Waits until there is one."""
         rows = eventually(lambda: [row for row in self.waiting(queue) if row["state"] == state])

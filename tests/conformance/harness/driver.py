@@ -57,7 +57,7 @@ class Driver:
         )
         self.open_calls = set()
         self._numbers = itertools.count(1)
-        self._write_lock = threading.Lock()
+        self._write_lock = threading.RLock()
         self._replies = {}
         self._callbacks = {}
         self._events = {}
@@ -68,10 +68,10 @@ class Driver:
     def new_name(self):
         return f"object{next(self._numbers)}"
 
-    def callback(self, function):
+    def callback(self, function, has_value=False):
         """Registers `function(call, **args)`, and returns its name."""
         name = self.new_name()
-        self._callbacks[name] = function
+        self._callbacks[name] = function, has_value
         return name
 
     def events(self, name):
@@ -133,15 +133,19 @@ class Driver:
     def _run_callback(self, line):
         ending = {"op": "return"}
         try:
-            self._callbacks[line["callback"]](Call(self, line["call"]), **line.get("args", {}))
+            function, has_value = self._callbacks[line["callback"]]
+            value = function(Call(self, line["call"]), **line.get("args", {}))
+            if has_value:
+                ending["value"] = value
         except Throw as throw:
             ending = {"op": "throw", **throw.fields}
         except (SdkError, DriverExited) as error:
             ending = {"op": "throw", **Throw(str(error)).fields}
         except BaseException as error:
             waiting.background_failures.append(error)
-        self.open_calls.discard(line["call"])
-        self._write({"in": line["call"], **ending})
+        with self._write_lock:  # Whoever sees the call closed writes after its ending.
+            self.open_calls.discard(line["call"])
+            self._write({"in": line["call"], **ending})
 
 
 class Call:

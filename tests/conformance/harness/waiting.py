@@ -1,5 +1,6 @@
 """Waiting for conditions. No scenario waits for time to pass."""
 
+import contextlib
 import os
 import threading
 
@@ -22,6 +23,16 @@ def eventually(probe, deadline_s=DEADLINE_S):
     return queen_testing.eventually(
         lambda: probe() or raise_background_failure(), deadline_s=deadline_s, pause_max_s=0.05
     )
+
+
+def despite_elections(probe):
+    """A busy machine can cause an election at any time, and a request then gets a 503."""
+
+    def attempt():
+        with contextlib.suppress(AssertionError):
+            return probe()
+
+    return eventually(attempt, 5 * DEADLINE_S)
 
 
 class Gate:

@@ -1,22 +1,11 @@
 """Three nodes on the system clock, with crashes."""
 
-import contextlib
 import itertools
 
 from harness.proxy import is_commit, lose_response
 from harness.sdk import defined
-from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
+from harness.waiting import DEADLINE_S, FULL_SIZE, despite_elections, eventually
 from queen_testing import Cluster
-
-
-def despite_elections(probe):
-    """A busy machine can cause an election at any time, and a request then gets a 503."""
-
-    def attempt():
-        with contextlib.suppress(AssertionError):
-            return probe()
-
-    return eventually(attempt, 5 * DEADLINE_S)
 
 
 def test_totals_stay_exact_while_workers_responses_and_the_leader_are_lost(

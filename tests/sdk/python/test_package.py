@@ -63,7 +63,8 @@ def test_the_installed_package_runs_the_readme(project):
     directory, run = project
     for name, code in re.findall(r"```python\n# (\w+\.py)\n(.*?)```", README, re.S):
         (directory / name).write_text(code)
-    assert "3 passed" in run("-m", "pytest", "-q", "test_meter.py", "test_async.py", "test_jobs.py")
+    tests = ["test_meter.py", "test_async.py", "test_jobs.py", "test_workflow.py"]
+    assert "4 passed" in run("-m", "pytest", "-q", *tests)
 
 
 def test_wrong_types_fail_type_checking(project):

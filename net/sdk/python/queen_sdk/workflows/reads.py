@@ -7,7 +7,7 @@ LONG_POLL_SECONDS = 30
 
 
 def get_request(ns: str, key: str) -> Request:
-    """Reads one key. Unlike a path, a body can name any run id, also `..`."""
+    """Reads one key."""
     body = codec.encode({"operations": [{"op": "get", "ns": ns, "key": key}]})
     return Request("POST", wire.path("kv"), body, expects=b'"results"')
 

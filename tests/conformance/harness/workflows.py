@@ -1,0 +1,141 @@
+"""A workflow in a driver, and builders for the programs that README.md defines."""
+
+from .sdk import Step
+from .waiting import DEADLINE_S, eventually
+
+HOUR_MS = 3600_000
+DAY_MS = 24 * HOUR_MS
+NOT_JSON = "<not JSON>"
+TOO_LARGE = "x" * (32 << 10)
+
+
+def run(name, function=None, **options):
+    """`function(step)` runs in the scenario. Without one, the result is `name`."""
+    return ["run", name, function, options]
+
+
+def receive(*names, **options):
+    return ["receive", list(names), options]
+
+
+def seq(*programs):
+    return ["seq", *programs]
+
+
+def received(name, value=None):
+    return {"name": name, "value": value}
+
+
+def signal_message(name, value=None):
+    return {"type": "signal", "name": name, "value": value}
+
+
+def raising(error):
+    def function(step):
+        raise error
+
+    return function
+
+
+def stored_keys(broker, ns):
+    rows = broker.api("resources/kv/list", {"namespace": ns, "limit": 1000})["rows"]
+    return [row["key"] for row in rows]
+
+
+def count_timers(broker, queue):
+    return broker.api(f"timers/{queue}", mode="count")["count"]
+
+
+class FunctionStep(Step):
+    def __init__(self, call, id, key, seen):
+        super().__init__(call, key)
+        self.run_id, self.seen = id, seen
+
+
+class Workflow:
+    """Calls go through the SDK. `record` and what builds on it read `broker` directly."""
+
+    def __init__(self, client, broker, name, program, **options):
+        self.driver, self.broker = client.driver, broker
+        self.name, self.queue = name, f"wf.{name}"
+        program = self._with_callbacks(program)
+        self.handle = client.create("workflow", workflowName=name, program=program, options=options)
+
+    def _with_callbacks(self, part):
+        if callable(part):
+            return self.driver.callback(
+                lambda call, **arguments: part(FunctionStep(call, **arguments)), has_value=True
+            )
+        return [self._with_callbacks(each) for each in part] if isinstance(part, list) else part
+
+    def work(self, without_result_lease=False, **options):
+        self._worker = self.driver.new_name()
+        self.driver.send(
+            "workflow.worker",
+            name=self._worker,
+            workflow=self.handle,
+            options={"lease": "1h", **options},
+            withoutResultLease=without_result_lease,
+        )
+        self._running = self.driver.start("worker.run", worker=self._worker)
+        return self
+
+    def stop(self):
+        self.driver.start("worker.stop", worker=self._worker)
+        self._running.wait()
+
+    def begin(self, method, *args, **options):
+        """Returns the future reply of a client call."""
+        call = {"workflow": self.handle, "method": method, "args": args, "options": options}
+        return self.driver.start("workflow.call", **call)
+
+    def call(self, method, *args, **options):
+        return self.begin(method, *args, **options).wait()
+
+    def start(self, run_id="r", data=None):
+        return self.call("start", run_id, data)["started"]
+
+    def signal(self, name, value=None, run_id="r", **options):
+        self.call("signal", run_id, name, value, **options)
+
+    def result(self, run_id="r"):
+        return self.call("result", run_id, timeout=f"{int(DEADLINE_S) - 5}s")
+
+    def execute(self, run_id="r", data=None):
+        assert self.start(run_id, data)
+        return self.result(run_id)
+
+    def push(self, *messages, run_id="r"):
+        """As any HTTP client can."""
+        self.broker.push(self.queue, messages, run_id)
+
+    def settle(self):
+        eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+
+    def advance(self, millis):
+        self.settle()
+        self.broker.advance(millis)
+        self.settle()
+
+    def record(self, run_id="r"):
+        """After the workers have handled every message."""
+        self.settle()
+        return self.broker.value(self.queue, run_id)
+
+    def state(self, run_id="r"):
+        """The status and the error's code."""
+        record = self.record(run_id)
+        return record["status"], record["error"] and record["error"]["code"]
+
+    def child_id(self, name, run_id="r"):
+        return f"{self.record(run_id)['uid']}:call:{name}#1"
+
+    def dead_letters(self):
+        self.settle()
+        return self.broker.dead_letters(self.queue)
+
+    def timers(self):
+        return count_timers(self.broker, self.queue)
+
+    def keys(self, suffix):
+        return stored_keys(self.broker, self.queue + suffix)

@@ -1,0 +1,116 @@
+"""Bad input gets a clear error and loses nothing."""
+
+import pytest
+from harness.driver import SdkError
+from harness.workflows import NOT_JSON, TOO_LARGE, receive, received, run, seq, signal_message
+
+
+def test_nondeterministic_code_blocks_with_its_journal_intact(deploy):
+    flow = deploy(seq(run("f"), ["random"]))
+    flow.start()
+    before = flow.record()
+    flow.signal("s", 1)
+    after, [op] = flow.record(), before["pending"]
+    assert after["error"] == {"code": "mismatch", "message": f'the code did not request "{op}"'}
+    assert (after["status"], after["pending"]) == ("blocked", before["pending"])
+    assert (after["tail"][:-1], after["tail"][-1]["signal"]) == (before["tail"], "s")
+
+
+BAD_FUNCTIONS = {
+    "not JSON": (lambda step, ns: NOT_JSON, "invalid_result"),
+    "large result": (lambda step, ns: TOO_LARGE, "too_large"),
+    "many keys": (lambda step, ns: [step.put(ns, str(n), n) for n in range(41)], "too_large"),
+    "large push": (lambda step, ns: step.push(ns, "x" * (2 << 20)), "too_large"),
+    "bounded incr": (lambda step, ns: step.incr(ns, "n", max=5), "non_retryable"),
+}
+
+
+@pytest.mark.parametrize("misuse, code", BAD_FUNCTIONS.values(), ids=BAD_FUNCTIONS)
+def test_a_function_over_a_limit_fails_alone_and_without_a_retry(deploy, broker, out, misuse, code):
+    def bad(step):
+        step.push(out, "bad")
+        return misuse(step, out)
+
+    flow = deploy(["all", ["catch", run("bad", bad)], run("good", lambda s: s.push(out, "good"))])
+    assert flow.execute() == [{"caught": "StepFailed"}, None]
+    assert [each["error"]["code"] for each in flow.record()["tail"] if "error" in each] == [code]
+    assert broker.payloads(out, "r") == ["good"]
+
+
+@pytest.mark.parametrize("code", ["invalid_result", "too_large"])
+def test_a_bad_result_fails_the_run_and_keeps_its_effects(deploy, broker, out, code):
+    value = TOO_LARGE if code == "too_large" else NOT_JSON
+    flow = deploy(seq(run("f", lambda step: step.push(out, 1)), ["value", value]))
+    flow.start()
+    assert (flow.state(), broker.payloads(out, "r")) == (("failed", code), [1])
+
+
+def test_the_client_rejects_what_the_worker_would(deploy):
+    flow = deploy(receive("go"), input=True, signals=["go"], work=None)
+    for text, *call in [
+        ("expects an object", "start", "r", 7),
+        ("limit is 32768", "start", "r", {"x": TOO_LARGE}),
+        ("1 to 200 bytes", "start", "é" * 101, {}),
+        ("must not be", "start", "..", {}),
+        ("1 to 200 bytes", "cancel", ""),
+        ('unknown signal "og".* declares go', "signal", "r", "og", {}),
+        ("expects an object", "signal", "r", "go", 7),
+        ("limit is 32768", "signal", "r", "go", {"x": TOO_LARGE}),
+    ]:
+        with pytest.raises(SdkError, match=text):
+            flow.call(*call)
+    assert (flow.call("status", "r"), flow.broker.payloads(flow.queue, "r")) == (None, [])
+
+
+def test_pushed_input_that_is_invalid_fails_its_run(deploy):
+    flow = deploy(run("f"), input=True)
+    for run_id, data in {"schema": 7, "size": {"x": TOO_LARGE}}.items():
+        flow.push({"type": "start", "input": data}, run_id=run_id)
+        assert flow.state(run_id) == ("failed", "invalid_input")
+
+
+def test_bad_messages_become_dead_letters_and_the_run_continues(deploy):
+    flow = deploy(receive("go"), signals=["go"])
+    flow.start()
+    bad = [
+        (signal_message("og", {}), 'unknown signal "og"'),
+        (signal_message("go", 7), "expects an object"),
+        (signal_message("go", {"x": TOO_LARGE}), "too large"),
+        ({"type": "timer"}, '"uid"'),
+        ({"type": ["start"]}, "not a workflow message"),
+        (7, "not a workflow message"),
+    ]
+    stale = {"type": "timer", "uid": "another", "op": "receive:go#1"}
+    flow.push(*(message for message, _ in bad), stale, signal_message("go", {}))
+    assert flow.result() == received("go", {})
+    for letter, (message, text) in zip(flow.dead_letters(), bad, strict=True):
+        assert letter["data"] == message and text in letter["errorMessage"]
+
+
+def test_early_signals_beyond_the_limit_wait_as_dead_letters(deploy):
+    flow = deploy(seq(receive("a"), ["first", receive("b")]))
+    flow.signal("a", value := "x" * 20_000)
+    flow.signal("b", value)
+    assert [letter["data"]["name"] for letter in flow.dead_letters()] == ["b"]
+    flow.start()
+    flow.call("resume", "r")
+    assert flow.result() == [received("a", value), 0]
+
+
+def test_a_duplicate_start_changes_nothing(deploy):
+    flow = deploy(seq(["input"], receive("go")))
+    replies = [flow.begin("start", "r", number) for number in range(5)]
+    [winner] = [number for number, reply in enumerate(replies) if reply.wait()["started"]]
+    flow.push({"type": "start", "input": "pushed"})
+    flow.signal("go")
+    assert flow.result() == flow.call("execute", "r", "late") == [winner, received("go")]
+
+
+def test_a_run_id_may_need_escaping(deploy):
+    flow, ids = deploy(receive("go")), ["../x", "a/b?c#d %2F", "é" * 100]
+    assert all(flow.start(run_id) for run_id in ids)
+    flow.settle()
+    assert flow.call("check")["checked"] == len(ids)
+    for run_id in ids:
+        flow.signal("go", run_id, run_id)
+        assert flow.result(run_id) == received("go", run_id)

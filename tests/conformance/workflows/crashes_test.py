@@ -1,0 +1,134 @@
+"""Runs on the system clock, while workers and leaders are killed."""
+
+import re
+import uuid
+
+from harness.proxy import DROP, is_commit
+from harness.waiting import DEADLINE_S, FULL_SIZE, despite_elections, eventually
+from harness.workflows import Workflow, count_timers, receive, received, run, seq
+from harness.workflows import signal_message, stored_keys
+from queen_testing import Cluster
+
+FUNCTIONS_PER_RUN = 12
+
+
+class CrashTest:
+    """Every execution returns and pushes a fresh value, and notes the values that it was given."""
+
+    def __init__(self, connect, cluster, runs, **worker_options):
+        self._connect, self._cluster, self._worker_options = connect, cluster, worker_options
+        self._node = cluster.leader()
+        self._ids = [f"r{number}" for number in range(runs)]
+        self._keys, self._given, self._committed = set(), set(), set()
+        for run_id in self._ids:
+            # The signals share a lease with the start, so their turns follow uncommitted results.
+            messages = [{"type": "start", "input": run_id}]
+            messages += [signal_message("go", number) for number in range(2)]
+            place = {"queue": "wf.main", "partition": run_id}
+            items = [{**place, "payload": m, "transactionId": str(m)} for m in messages]
+            despite_elections(lambda: self._node.api("push", {"items": items}))
+
+    def _function(self, step):
+        self._given.update(re.findall(r"fresh-\w+", str(step.seen)))
+        self._keys.add(step.key)
+        value, data = f"fresh-{uuid.uuid4().hex}", step.seen[0]
+        # After the restart, the input holds the values of the first pass.
+        step.push("out", value, partition=data if isinstance(data, str) else data[0][0])
+        return value
+
+    def start_workers(self, *targets):
+        client = self._connect(*(targets or self._cluster.nodes), own_process=True)
+        function = run("f", self._function)
+        race = ["race", receive("never"), ["sleep", "long", "1d"], ["call", "child", "child"]]
+        waits = seq(["sleep", "nap", "10ms"], receive("go"), receive("never", timeout="10ms"))
+        main = seq(
+            ["input"], function, function, ["all", function, function], waits, race, function
+        )
+        programs = {"main": ["restart", main], "child": ["last", ["input"], function]}
+        for name, program in programs.items():
+            flow = Workflow(client, None, name, program)
+            flow.work(lease="3s", concurrency=16 if FULL_SIZE else 4, **self._worker_options)
+        return client.driver
+
+    def crash_before_any_commit(self, new_proxy):
+        proxy = new_proxy(self._node)
+        proxy.rule = lambda request: DROP if is_commit(request) else None
+        driver = self.start_workers(proxy)
+        eventually(lambda: len(proxy.commits()) >= 3)
+        driver.kill()
+
+    def wait_for_progress(self, share):
+        total = len(self._ids) * FUNCTIONS_PER_RUN
+        eventually(lambda: len(self._keys) >= share * total, 5 * DEADLINE_S)
+
+    def _verify_run(self, run_id):
+        def ended():
+            record = self._node.value("wf.main", run_id)
+            return record and record["endedAt"] and record
+
+        record, values = despite_elections(ended), []
+        assert record["error"] is None
+        first, second = record["value"]
+        assert (first[0], second[0]) == (run_id, [first])
+        for number, (_, one, two, pair, waits, race, last) in enumerate([first, second]):
+            assert (waits, race["index"]) == ([None, received("go", number), None], 2)
+            values += [one, two, *pair, race["value"], last]
+        pushed = despite_elections(lambda: self._node.payloads("out", run_id))
+        assert sorted(pushed) == sorted(values)
+        self._committed.update(values)
+
+    def verify(self):
+        """Returns the values that a function was given although they never committed."""
+
+        def leftovers(queue):
+            index = stored_keys(self._node, f"{queue}.index")
+            return count_timers(self._node, queue), self._node.dead_letters(queue), index
+
+        for run_id in self._ids:
+            self._verify_run(run_id)
+        for queue in "wf.main", "wf.child":
+            assert despite_elections(lambda: leftovers(queue)) == (0, [], [])
+        assert len(self._keys) == len(self._ids) * FUNCTIONS_PER_RUN
+        return self._given - self._committed
+
+
+def test_runs_stay_exact_and_no_function_sees_an_uncommitted_value(connect, processes, new_proxy):
+    runs, worker_kills, leader_kills = (2000, 20, 5) if FULL_SIZE else (12, 2, 1)
+    cluster = Cluster(processes)
+    test = CrashTest(connect, cluster, runs)
+    test.crash_before_any_commit(new_proxy)
+    for kill in range(worker_kills):
+        driver = test.start_workers()
+        if kill % (worker_kills // leader_kills) == 0:
+            test.wait_for_progress((kill + 0.5) / (worker_kills + 1))
+            cluster.kill_leader()
+        test.wait_for_progress((kill + 1) / (worker_kills + 1))
+        driver.kill()
+    test.start_workers()
+    assert test.verify() == set()
+
+
+def test_that_check_fails_without_the_result_lease_rule(connect, processes, new_proxy):
+    test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True)
+    test.crash_before_any_commit(new_proxy)
+    test.start_workers()
+    assert test.verify() != set()
+
+
+def test_concurrent_executions_return_their_own_results_across_a_leader_change(
+    connect, processes, tmp_path, gate
+):
+    cluster = Cluster(processes, secure=True)
+    node, token_file = cluster.nodes[0], tmp_path / "token"
+    token_file.write_text(node.token)
+    credentials = {"caFile": node.certificate, "tokenFile": str(token_file)}
+    client = connect(*cluster.nodes, own_process=True, retryDelayMs=2000, **credentials)
+    program = seq(["input"], run("wait", lambda step: gate.hold()), run("f", lambda s: s.run_id))
+    flow = Workflow(client, None, "echo", program).work(lease="5s")
+    numbers = range(1000 if FULL_SIZE else 40)
+    replies = [flow.begin("execute", f"r{n}", n, timeout="10m") for n in numbers]
+    gate.wait_for_arrivals()
+    leader = cluster.leader()
+    leader.kill()
+    gate.open()
+    assert [reply.wait() for reply in replies] == [[n, None, f"r{n}"] for n in numbers]

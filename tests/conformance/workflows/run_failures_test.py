@@ -1,0 +1,197 @@
+"""How runs fail, block, stall and are cancelled."""
+
+import time
+
+import pytest
+from harness.driver import SdkError, Throw, non_retryable
+from harness.proxy import is_commit, lose_response, on_first
+from harness.waiting import FULL_SIZE, eventually
+from harness.workflows import DAY_MS, HOUR_MS, raising, receive, run, seq, signal_message
+
+
+class Hanging:
+    """A function that waits until it is aborted."""
+
+    def __init__(self):
+        self.calls, self.reasons = [], []
+
+    def __call__(self, step):
+        self.calls.append(step.key)
+        self.reasons.append(step.aborted())
+
+    def wait_for_calls(self, count=1):
+        eventually(lambda: len(self.calls) == count)
+
+    def wait_for_reasons(self, count=1):
+        eventually(lambda: len(self.reasons) == count)
+        return self.reasons
+
+
+def test_a_turn_runs_again_after_a_lost_lease_and_commits_once(deploy, broker, out):
+    def function(step):
+        calls.append(step.key)
+        step.push(out, count := len(calls))
+        if count == 1:
+            broker.advance(HOUR_MS + 1)
+        return count
+
+    def runs_again():
+        # A worker may hand an expired message back until it can run it in isolation.
+        if any(row["state"] == "retry delay" for row in broker.waiting(flow.queue, "workflow")):
+            broker.advance(1000)
+        return len(calls) == 2
+
+    calls = []
+    flow = deploy(run("f", function, attempts=1), work={"concurrency": 1})
+    flow.start()
+    eventually(runs_again)
+    assert flow.result() == 2
+    assert broker.payloads(out, "r") == [2]
+
+
+def test_a_start_whose_response_is_lost_reports_that_it_started(deploy, proxy):
+    proxy.rule = on_first(is_commit, lose_response)
+    flow = deploy(run("f"))
+    assert flow.start()
+    assert flow.result() == "f"
+
+
+@pytest.mark.parametrize(
+    "program, code, text",
+    [
+        (["throw", "non_retryable"], "non_retryable", "thrown"),
+        (run("f", raising(non_retryable("no"))), "step_failed", "run:f#1 failed: no"),
+        (run("f", raising(Throw("down")), attempts=1), "step_failed", "run:f#1 failed: .*down"),
+    ],
+)
+def test_a_final_error_fails_the_run_and_its_parent_can_catch_that(deploy, program, code, text):
+    flow = deploy(program, child=True)
+    with pytest.raises(SdkError, match=text):
+        flow.execute()
+    assert (flow.state(), flow.keys(".index")) == (("failed", code), ["failed/r"])
+    assert deploy(["catch", ["call", "c", flow.name]]).execute() == {"caught": "StepFailed"}
+
+
+def test_a_hanging_function_times_out_and_the_code_compensates(deploy):
+    hanging = Hanging()
+    flow = deploy(["compensate", run("f", hanging, attempts=2, timeout="20ms"), run("undo")])
+    flow.start()
+    flow.advance(1000)
+    _, failure, undo = flow.record()["tail"]
+    assert (failure["error"]["code"], undo["value"]) == ("timeout", "undo")
+    assert hanging.wait_for_reasons(2) == ["timeout"] * 2
+    assert flow.state() == ("failed", "step_failed")
+
+
+@pytest.mark.parametrize(
+    "bug, code",
+    [(["throw", "error"], "error"), (["hang"], "idle"), (["all", *[receive("s")] * 129], "error")],
+)
+def test_a_bug_blocks_the_run_until_a_retry_meets_corrected_code(deploy, broker, out, bug, code):
+    first = run("f", lambda step: step.push(out, 1))
+    flow = deploy(seq(first, bug))
+    flow.start()
+    assert (flow.state(), flow.keys(".index")) == (("blocked", code), ["blocked/r", "open/1/r"])
+    assert broker.payloads(out, "r") == [1]
+    for millis, retries in (9000, 0), (1000, 1), (19_000, 1):
+        flow.advance(millis)
+        assert flow.record()["retries"] == retries
+    flow.stop()
+    flow = deploy(seq(first, run("g")))
+    flow.advance(1000)
+    assert flow.result() == [None, "g"]
+    assert (broker.payloads(out, "r"), flow.keys(".index"), flow.timers()) == ([1], [], 0)
+
+
+def test_a_turn_that_crashes_five_workers_stalls_until_it_is_resumed(deploy, connect, broker):
+    hanging = Hanging()
+    flow = deploy(run("f"), work=None)
+    flow.start()
+    for crashes in range(1, 6):
+        doomed = deploy(run("f", hanging), client=connect(broker, own_process=True))
+        hanging.wait_for_calls(crashes)
+        doomed.driver.kill()
+        broker.advance(HOUR_MS + 1)
+    flow.work()
+    assert (len(flow.dead_letters()), flow.state()) == (1, ("queued", None))
+    flow.call("resume", "r")
+    assert flow.result() == "f"
+    assert hanging.calls == [f"{flow.record()['uid']}:run:f#1"] * 5
+
+
+def test_a_turn_that_the_broker_rejects_stalls_until_it_is_resumed(deploy, out):
+    delay_ms = 1000 * DAY_MS
+    flow = deploy(
+        seq(run("a"), run("b", lambda step: step.schedule(out, "t", 1, delayMs=delay_ms)))
+    )
+    flow.start()
+    assert (len(flow.dead_letters()), flow.state()) == (1, ("running", None))
+    delay_ms = 1000
+    flow.call("resume", "r")
+    assert (flow.result(), flow.dead_letters()) == (["a", None], [])
+
+
+def test_a_full_journal_fails_the_run(deploy):
+    flow = deploy(receive("never", timeout="1d"))
+    flow.start()
+    large = signal_message("s", "x" * 32_000)
+    flow.push(*[large] * 32)
+    assert flow.state() == ("running", None)
+    flow.push(large)
+    assert flow.state() == ("failed", "journal_full")
+
+
+def test_cancelling_aborts_a_running_function_and_discards_its_effects(deploy, broker, out):
+    def function(step):
+        step.push(out, 1)
+        hanging(step)
+
+    hanging = Hanging()
+    flow = deploy(run("f", function))
+    flow.start()
+    hanging.wait_for_calls()
+    flow.call("cancel", "r")
+    cancelled_at = time.monotonic()
+    assert hanging.wait_for_reasons() == ["cancelled"]
+    # Only a full-size run has the machine to itself.
+    assert time.monotonic() - cancelled_at < (1 if FULL_SIZE else 20)
+    with pytest.raises(SdkError, match="the run was cancelled"):
+        flow.result()
+    assert (len(hanging.calls), broker.payloads(out, "r"), flow.keys(".cancel")) == (1, [], [])
+
+
+def test_cancelling_reaches_every_open_operation_and_child_once(deploy, gate):
+    hanging = Hanging()
+    child = deploy(run("f", hanging), child=True)
+    waits = [["sleep", "s", "1d"], receive("go", timeout="1d"), ["call", "c", child.name]]
+    undo = seq(run("undo", lambda step: gate.hold()), run("notify"))
+    flow = deploy(seq(["all", *(["catch", each] for each in waits)], undo))
+    flow.start()
+    hanging.wait_for_calls()
+    flow.call("cancel", "r")
+    gate.wait_for_arrivals()
+    assert hanging.wait_for_reasons() == ["cancelled"]
+    flow.call("cancel", "r")
+    gate.open()
+    assert flow.result() == [[{"caught": "Cancelled"}] * 3, [None, "notify"]]
+    assert child.state(flow.child_id("c")) == ("cancelled", "cancelled")
+    assert (len(gate.arrivals), flow.timers()) == (1, 0)
+
+
+def test_a_run_that_is_cancelled_while_queued_executes_no_function(deploy):
+    calls = []
+    flow = deploy(run("f", calls.append), work=None)
+    flow.start()
+    flow.call("cancel", "r")
+    assert (flow.work().state(), calls) == (("cancelled", "cancelled"), [])
+
+
+@pytest.mark.parametrize("wait, status", [(["sleep", "s", "1d"], "running"), (["hang"], "blocked")])
+def test_terminating_runs_no_code(deploy, wait, status):
+    calls = []
+    flow = deploy(["compensate", wait, run("undo", calls.append)])
+    flow.start()
+    assert flow.record()["status"] == status
+    flow.call("terminate", "r")
+    assert flow.state() == ("cancelled", "terminated")
+    assert (calls, flow.timers(), flow.keys(".index"), flow.keys(".cancel")) == ([], 0, [], [])

@@ -1,0 +1,78 @@
+"""Changing the code of open runs."""
+
+from harness.waiting import eventually
+from harness.workflows import receive, received, run, seq
+
+ORIGINAL = seq(receive("a"), run("f"), receive("b"))
+GUARDED = seq(receive("a"), ["since", 2, run("new")], run("f"), receive("b"))
+
+
+def incompatible(flow):
+    return {each["id"]: each["error"]["code"] for each in flow.call("check")["incompatible"]}
+
+
+def test_an_unguarded_operation_is_reported_then_blocks_and_a_guard_repairs_it(deploy):
+    old, calls, affected = deploy(ORIGINAL), [], [f"r{number}" for number in range(35)]
+    old.start("early")
+    old.start("r0", "x" * 5000)  # Its journal has a page.
+    for run_id in affected:
+        old.push({"type": "start"}, {"type": "signal", "name": "a", "value": 1}, run_id=run_id)
+    before = old.record("r0")
+    old.stop()
+
+    program = seq(receive("a"), run("new", calls.append), run("f"), receive("b"))
+    unguarded = deploy(program, work=None)
+    assert incompatible(unguarded) == dict.fromkeys(affected, "mismatch")
+    assert old.record("r0") == before
+    unguarded.work()
+    for run_id in affected[:3]:
+        unguarded.signal("b", run_id, run_id)
+        assert unguarded.state(run_id) == ("blocked", "mismatch")
+    unguarded.stop()
+
+    guarded = deploy(GUARDED, version=2)
+    assert guarded.call("check") == {"checked": 36, "byVersion": {"1": 36}, "incompatible": []}
+    guarded.advance(10_000)
+    for run_id in affected[:3]:
+        assert guarded.result(run_id) == [received("a", 1), None, "f", received("b", run_id)]
+    assert calls == []
+
+
+def test_an_old_worker_leaves_newer_runs_to_the_new_one_beside_it(deploy, broker):
+    def states():
+        return [row["state"] for row in broker.waiting(new.queue, "workflow")]
+
+    def completes():
+        broker.advance(1000)
+        return new.call("status", "r")["status"] == "completed"
+
+    new = deploy(GUARDED, version=2)
+    new.start()
+    before = new.record()
+    new.stop()
+    old = deploy(ORIGINAL)
+    assert incompatible(old) == {"r": "version_too_new"}
+    old.start("old")
+    old.signal("a")
+    for _ in range(7):  # More often than any retry limit.
+        eventually(lambda: states() == ["retry delay"])
+        broker.advance(1000)
+    assert broker.value(new.queue, "r") == before
+    new.work()
+    for name, run_id in ("b", "r"), ("a", "old"), ("b", "old"):
+        old.signal(name, run_id=run_id)
+    eventually(completes)
+    assert old.result() == [received("a"), "new", "f", received("b")]
+    assert list(filter(None, new.result("old"))) == [received("a"), "f", received("b")]
+    assert new.dead_letters() == []
+
+
+def test_a_run_below_the_oldest_version_is_blocked(deploy):
+    old = deploy(ORIGINAL)
+    old.start()
+    old.settle()
+    old.stop()
+    new = deploy(ORIGINAL, version=2, oldestVersion=2)
+    assert incompatible(new) == {"r": "version_too_old"}
+    new.signal("a")
+    assert new.state() == ("blocked", "version_too_old")

@@ -1,0 +1,118 @@
+"""What is particular to workflows in Python. tests/conformance/workflows has the rest."""
+
+import asyncio
+import itertools
+import threading
+from contextlib import closing
+
+import pytest
+
+from queen_sdk import Signal, workflow
+from queen_sdk.workflows.replay import Replay
+
+
+def replay(code, *entries):
+    """Returns the outcome and the open operations."""
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in [{"start": True}, *entries]], [])
+        return run.outcome, list(run.operations.open)
+
+
+@pytest.mark.parametrize("stray", [lambda: asyncio.sleep(1), lambda: asyncio.to_thread(int)])
+def test_timers_and_threads_block_the_run(stray):
+    async def code(ctx, _):
+        await stray()
+
+    assert "cannot use timers, threads or I/O" in replay(code)[0].error["message"]
+
+
+def test_finally_runs_on_every_turn_but_requests_its_operation_once():
+    async def code(ctx, _):
+        try:
+            await ctx.sleep("nap", "1d")
+        finally:
+            turns.append(None)
+            await ctx.run("cleanup", print)
+
+    turns = []
+    assert replay(code) == (None, ["sleep:nap#1"])
+    assert replay(code, {"op": "sleep:nap#1"}) == (None, ["run:cleanup#1"])
+    assert len(turns) == 2
+
+
+def test_a_cancelled_task_swallows_no_signal():
+    async def code(ctx, _):
+        task = asyncio.create_task(ctx.receive("go"))
+        await ctx.sleep("nap", "1d")
+        task.cancel()
+        return await ctx.receive("go") == Signal("go", 7)
+
+    assert replay(code, {"op": "sleep:nap#1"}, {"signal": "go", "value": 7})[0].value is True
+
+
+def test_a_failure_in_a_task_group_fails_the_run():
+    async def code(ctx, _):
+        async with asyncio.TaskGroup() as group:
+            group.create_task(ctx.run("a", print))
+            group.create_task(ctx.sleep("b", "1d"))
+
+    outcome, still_open = replay(code, {"op": "run:a#1", "error": {"code": "error", "message": ""}})
+    assert (outcome.status, outcome.error["op"], still_open) == ("failed", "run:a#1", [])
+
+
+def test_the_code_cannot_change_its_journal():
+    async def code(ctx, _):
+        (await ctx.run("a", print)).append(2)
+
+    assert replay(code, entry := {"op": "run:a#1", "value": [1]})[0].status == "completed"
+    assert entry["value"] == [1]
+
+
+@pytest.mark.asyncio
+async def test_a_plain_function_runs_on_a_thread_and_the_blocking_client_gets_its_result(broker):
+    def read(step):
+        return step.kv.get("ns", "key"), threading.current_thread() is threading.main_thread()
+
+    @workflow("plain")
+    async def plain(ctx, value):
+        await ctx.run("write", lambda step: step.kv.put("ns", "key", value, forever=True))
+        return await ctx.run("read", read)
+
+    blocking = broker.client().workflow(plain)
+    with pytest.raises(TypeError, match="needs AsyncQueen"):
+        blocking.worker()
+    async with broker.async_client() as queen:
+        await queen.workflow(plain).worker().start()
+        assert await asyncio.to_thread(blocking.execute, "r", 7) == [7, False]
+
+
+@pytest.mark.asyncio
+async def test_a_client_call_in_workflow_code_blocks_the_run(broker):
+    @workflow("stray")
+    async def stray(ctx, _):
+        await queen.kv.get("ns", "key")
+
+    async with broker.async_client() as queen:
+        runs = queen.workflow(stray)
+        await runs.worker().start()
+        await runs.start("r", None)
+        await broker.settle_async()
+        assert "move the call into ctx.run" in (await runs.status("r")).error["message"]
+
+
+@pytest.mark.asyncio
+async def test_crashing_at_every_operation_finds_an_effect_that_is_not_idempotent(broker):
+    @workflow("careless")
+    async def careless(ctx, _):
+        await ctx.run("safe", lambda step: None)
+        return await ctx.run(
+            "count", lambda _: next(counters.setdefault(ctx.id, itertools.count()))
+        )
+
+    counters = {}
+    async with broker.async_client() as queen:
+        runs = queen.workflow(careless)
+        await runs.worker().start()
+        with pytest.raises(AssertionError, match="changed from 0 to 1") as failure:
+            await broker.crash_at_every_operation(lambda run_id: runs.execute(run_id, None))
+    assert failure.value.__notes__ == ["after a crash at commit 2"]
