@@ -76,6 +76,8 @@ std::vector<command> dead_letter_commands();
 std::vector<command> kv_commands();
 std::vector<command> timer_commands();
 std::vector<command> lock_commands();
+std::vector<command> workflow_commands();
+std::vector<command> entity_commands();
 std::vector<command> outbox_commands();
 std::vector<command> analytics_commands();
 std::vector<command> diagnostic_commands();

@@ -1,0 +1,62 @@
+// The requests that read and control the runs of one workflow. Every method
+// throws `command_error` if a request fails.
+
+#pragma once
+
+#include "net/ctl/command_context.hpp"
+
+#include <functional>
+
+namespace queen::ctl {
+
+class workflow_client {
+public:
+  /// Receives a key and its value, and returns false to stop.
+  using key_visitor =
+    std::function<bool(const std::string& key, const json_value& value)>;
+
+  /// Throws `command_error` if `name` is not a valid workflow name.
+  workflow_client(command_context& ctx, std::string name);
+
+  const std::string& name() const { return name_; }
+  const std::string& queue() const { return queue_; }
+  /// Throws unless the workflow's queue exists, which a push would create.
+  void require_queue();
+
+  /// JSON null if the run has no record.
+  json record(const std::string& id);
+  /// The entries of all pages and the tail.
+  json journal(const json_value& record);
+  /// The response of the dead-letter list.
+  json dead_letters(const std::string& id);
+  /// When a blocked run is retried, or "".
+  std::string next_retry(const json_value& record);
+  void each_record(const key_visitor& visit);
+  /// The visitor receives the keys without `prefix`.
+  void each_index_key(std::string_view prefix, const key_visitor& visit);
+  /// Visits the records of the runs that have a dead letter and have not ended.
+  void each_stalled(const key_visitor& visit);
+
+  /// `message` is JSON. Returns false if the run exists.
+  bool start(const std::string& id, const std::string& message);
+  /// Returns false for a duplicate of `key`, which may be empty.
+  bool push(const std::string& id, const std::string& message,
+            const std::string& key = "");
+  /// `type` is "cancel" or "terminate".
+  void stop(const std::string& id, std::string_view type);
+  /// The response of the bulk replay.
+  json replay_dead_letters(const std::string& id);
+
+private:
+  json read_key(const std::string& ns, const std::string& key);
+  void each_key(const std::string& ns, std::string_view prefix,
+                const key_visitor& visit);
+  /// Returns the response of a commit or of a failed KV precondition.
+  json transact(const std::string& id, const std::string& message,
+                const std::string& kv_operation);
+
+  command_context& ctx_;
+  std::string name_, queue_;
+};
+
+} // namespace queen::ctl

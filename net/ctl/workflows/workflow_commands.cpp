@@ -1,0 +1,412 @@
+// Lists, shows and controls workflow runs.
+
+#include "net/ctl/encoding.hpp"
+#include "net/ctl/suggested_command.hpp"
+#include "net/ctl/terminal_text.hpp"
+#include "net/ctl/workflows/run_record.hpp"
+#include "net/ctl/workflows/section.hpp"
+#include "net/ctl/workflows/workflow_client.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::ctl {
+
+namespace {
+
+constexpr size_t signal_name_bytes_max = 100;
+constexpr size_t value_bytes_max = 32 << 10;
+
+workflow_client selected_workflow(command_context& ctx) {
+  return {ctx, ctx.args.positional(0)};
+}
+
+std::string selected_run(const command_context& ctx) {
+  auto id = ctx.args.positional(1);
+  if (id.empty() || id.size() > run_id_bytes_max)
+    throw command_error{exit_code::usage_error,
+                        "a run id must have 1 to 200 bytes"};
+  return id;
+}
+
+/// `,"<name>":<value>` from --data or --file, or "" without them.
+std::string value_member(const command_context& ctx, std::string_view name) {
+  const bool has_data = ctx.args.has("data"), has_file = ctx.args.has("file");
+  if (!has_data && !has_file)
+    return "";
+  if (has_data && has_file)
+    throw command_error{exit_code::usage_error,
+                        "use either --data or --file, not both"};
+  std::string reason;
+  const auto value =
+    client::read_json(has_data ? decode_text(ctx.args.text("data"), "--data")
+                               : read_file(ctx.args.text("file")),
+                      &reason);
+  if (!value)
+    throw command_error{exit_code::usage_error,
+                        fmt::format("the {} is not JSON: {}", name, reason)};
+  const auto text = client::write_json(*value);
+  if (text.size() > value_bytes_max)
+    throw command_error{exit_code::usage_error,
+                        fmt::format("the {} has {} bytes; the limit is {}",
+                                    name, text.size(), value_bytes_max)};
+  return fmt::format(R"(,"{}":{})", name, text);
+}
+
+command_error run_not_found(const command_context& ctx) {
+  return command_error{exit_code::usage_error,
+                       fmt::format(R"(workflow "{}" has no run "{}")",
+                                   ctx.args.positional(0), selected_run(ctx))};
+}
+
+int report_ended(command_context& ctx, const json_value& record) {
+  return ctx.nothing_to_do(fmt::format("run \"{}\" has already ended: {}",
+                                       selected_run(ctx),
+                                       client::text_at(record, "status")));
+}
+
+int report_request(command_context& ctx, std::string_view result) {
+  json value{rapidjson::kObjectType};
+  client::set(value, "workflow", ctx.args.positional(0), value.GetAllocator());
+  client::set(value, "id", selected_run(ctx), value.GetAllocator());
+  client::set(value, "result", result, value.GetAllocator());
+  ctx.out.outcome(fmt::format("run \"{}\": {}", selected_run(ctx), result),
+                  value);
+  return 0;
+}
+
+json_value count_runs(workflow_client workflow,
+                      json::AllocatorType& allocator) {
+  std::map<std::string, int64_t> totals{
+    {"open", 0}, {"blocked", 0}, {"stalled", 0}, {"failed", 0}};
+  std::map<std::string, int64_t> versions;
+  workflow.each_index_key("", [&](const std::string& key, const json_value&) {
+    const auto slash = key.find('/');
+    if (const auto total = totals.find(key.substr(0, slash));
+        total != totals.end())
+      ++total->second;
+    if (key.starts_with("open/"))
+      ++versions[key.substr(slash + 1, key.find('/', slash + 1) - slash - 1)];
+    return true;
+  });
+  workflow.each_stalled([&](const std::string&, const json_value&) {
+    ++totals["stalled"];
+    return true;
+  });
+  json_value row{rapidjson::kObjectType}, by_version{rapidjson::kObjectType};
+  client::set(row, "name", workflow.name(), allocator);
+  for (const auto& [status, count] : totals)
+    client::set(row, status, json_value{count}, allocator);
+  for (const auto& [version, count] : versions)
+    client::set(by_version, version, json_value{count}, allocator);
+  client::set(row, "byVersion", std::move(by_version), allocator);
+  return row;
+}
+
+int list_workflows(command_context& ctx) {
+  const auto response = ctx.get("/api/v1/resources/queues?q=wf.");
+  json rows{rapidjson::kArrayType};
+  for (const auto& queue : client::list_at(response.body, "queues").GetArray())
+    if (auto name = workflow_of(client::text_at(queue, "name")); !name.empty())
+      rows.PushBack(count_runs({ctx, name}, rows.GetAllocator()),
+                    rows.GetAllocator());
+  ctx.out.list(rows, {{"WORKFLOW", "name"},
+                      {"OPEN", "open", column::number},
+                      {"BLOCKED", "blocked", column::number},
+                      {"STALLED", "stalled", column::number},
+                      {"FAILED", "failed", column::number},
+                      {"OPEN BY VERSION", "byVersion", column::data}});
+  return 0;
+}
+
+int list_runs(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  workflow.require_queue();
+  const auto status = ctx.args.text("status");
+  const bool is_stored_status =
+    !status.empty() && status != "open" && status != "stalled";
+  json rows{rapidjson::kArrayType};
+  const auto add = [&](const std::string& id, const json_value& record) {
+    if (is_stored_status && client::text_at(record, "status") != status)
+      return true;
+    if (rows.Size() == ctx.args.number("limit")) {
+      ctx.out.warn("there are more runs; raise --limit to list them");
+      return false;
+    }
+    rows.PushBack(
+      summarize_run(workflow.name(), id, record, rows.GetAllocator()),
+      rows.GetAllocator());
+    return true;
+  };
+  if (status == "stalled")
+    workflow.each_stalled(add);
+  else if (status == "blocked" || status == "failed")
+    workflow.each_index_key(status + "/", [&](const std::string& id, auto&) {
+      return add(id, workflow.record(id));
+    });
+  else if (status == "open" || status == "running")
+    workflow.each_index_key("open/", [&](const std::string& key, auto&) {
+      const auto id = key.substr(key.find('/') + 1);
+      return add(id, workflow.record(id));
+    });
+  else
+    workflow.each_record(add);
+  ctx.out.list(rows, run_columns());
+  return 0;
+}
+
+void print_run(output& out, const json_value& run) {
+  columns fields{{"Workflow", "workflow"},
+                 {"Run", "id"},
+                 {"Status", "status", column::state},
+                 {"Stalled", "stalled"},
+                 {"Version", "version"},
+                 {"Started", "startedAt", column::time},
+                 {"Ended", "endedAt", column::time},
+                 {"Parent workflow", "parent.workflow"},
+                 {"Parent run", "parent.id"},
+                 {"Result", "value", column::data},
+                 {"Last error", "error.message"},
+                 {"Next retry", "nextRetryAt", column::time}};
+  std::erase_if(fields,
+                [&](auto& field) { return !client::find(run, field.path); });
+  out.object(run, fields);
+  if (!out.is_table())
+    return;
+  print_section(out, "Timeline", run["timeline"],
+                {{"TIME", "at", column::time},
+                 {"EVENT", "event", column::state},
+                 {"NAME", "name"},
+                 {"VALUE", "value", column::data},
+                 {"ERROR", "error.message", column::prose}});
+  const bool blocked = client::text_at(run, "status") == "blocked";
+  print_section(out, blocked ? "Open before it was blocked" : "Pending",
+                run["pending"],
+                {{"OPERATION", "operation"},
+                 {"WAITS FOR", "waitsFor"},
+                 {"SINCE", "since", column::time},
+                 {"UNTIL", "until", column::time},
+                 {"FAILURES", "failures", column::number},
+                 {"LAST ERROR", "error.message", column::prose}});
+  for (const auto& operation : run["pending"].GetArray())
+    if (client::find(operation, "child"))
+      out.line(fmt::format("Child: queenctl workflow show {} {}",
+                           shell_quote(client::text_at(operation, "child")),
+                           shell_quote(client::text_at(operation, "childId"))));
+  print_section(out, "Dead letters", run["deadLetters"],
+                {{"FAILED", "failedAt", column::time},
+                 {"MESSAGE", "data", column::data},
+                 {"ERROR", "errorMessage", column::prose}});
+  if (client::flag_at(run, "stalled") || blocked)
+    out.note(
+      fmt::format("fix the cause, then run: queenctl workflow resume {} {}",
+                  client::text_at(run, "workflow"),
+                  shell_quote(client::text_at(run, "id"))));
+}
+
+int show_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  auto record = workflow.record(id);
+  const auto dead = workflow.dead_letters(id);
+  const auto& letters = client::list_at(dead, "messages");
+  if (record.IsNull() && letters.Empty())
+    throw run_not_found(ctx);
+  auto& allocator = record.GetAllocator();
+  auto run = summarize_run(workflow.name(), id, record, allocator);
+  client::set(run, "stalled",
+              json_value{!letters.Empty() && !has_ended(record)}, allocator);
+  if (const auto retry = workflow.next_retry(record); !retry.empty())
+    client::set(run, "nextRetryAt", retry, allocator);
+  const auto journal = workflow.journal(record);
+  json_value timeline{rapidjson::kArrayType};
+  for (const auto& entry : journal.GetArray())
+    timeline.PushBack(describe_entry(entry, allocator), allocator);
+  client::set(run, "timeline", std::move(timeline), allocator);
+  client::set(run, "deadLetters", client::copy(letters, allocator), allocator);
+  print_run(ctx.out, run);
+  if (client::number_at(dead, "total") > letters.Size())
+    ctx.out.warn("only the newest dead letters are shown");
+  return 0;
+}
+
+int await_result(command_context& ctx, workflow_client& workflow) {
+  constexpr milliseconds poll_interval{200};
+  const auto id = selected_run(ctx);
+  const auto began = std::chrono::steady_clock::now();
+  for (; !command_context::interrupted;
+       std::this_thread::sleep_for(poll_interval)) {
+    const auto record = workflow.record(id);
+    if (record.IsNull())
+      throw run_not_found(ctx);
+    const auto status = client::text_at(record, "status");
+    if (status == "completed") {
+      const json_value null;
+      const auto* value = client::find(record, "value");
+      if (ctx.out.is_table())
+        ctx.out.json_text(value ? *value : null);
+      else
+        ctx.out.object(value ? *value : null, {});
+      return 0;
+    }
+    if (has_ended(record))
+      throw command_error{
+        exit_code::failure,
+        fmt::format("run \"{}\" {}: {}", id, status,
+                    client::text_at(record, "error.message"))};
+    if (std::chrono::duration_cast<milliseconds>(
+          std::chrono::steady_clock::now() - began) >=
+        ctx.args.duration("timeout"))
+      throw command_error{
+        exit_code::failure,
+        fmt::format("timed out: run \"{}\" is {}, and continues", id, status)};
+  }
+  throw command_error{exit_code::interrupted};
+}
+
+int start_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  const auto message =
+    fmt::format(R"({{"type":"start"{}}})", value_member(ctx, "input"));
+  const bool wait = ctx.args.enabled("wait");
+  if (!wait && ctx.args.has("timeout"))
+    throw command_error{exit_code::usage_error, "--timeout requires --wait"};
+  workflow.require_queue();
+  if (!workflow.start(id, message)) {
+    const auto reason =
+      fmt::format("run \"{}\" already exists, and keeps its input", id);
+    if (!wait)
+      return ctx.nothing_to_do(reason);
+    ctx.out.warn(reason);
+  }
+  return wait ? await_result(ctx, workflow) : report_request(ctx, "started");
+}
+
+int signal_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  const auto name = ctx.args.positional(2);
+  if (name.empty() || name.size() > signal_name_bytes_max ||
+      name.find('|') != std::string::npos)
+    throw command_error{exit_code::usage_error,
+                        "a signal name must have 1 to 100 bytes, and no \"|\""};
+  if (ctx.args.has("key") && ctx.args.text("key").empty())
+    throw command_error{exit_code::usage_error, "--key must not be empty"};
+  const auto message =
+    fmt::format(R"({{"type":"signal","name":{}{}}})", client::quoted(name),
+                value_member(ctx, "value"));
+  const auto record = workflow.record(id);
+  if (has_ended(record))
+    return report_ended(ctx, record);
+  if (record.IsNull())
+    workflow.require_queue();
+  const bool sent = workflow.push(id, message, ctx.args.text("key"));
+  if (record.IsNull() || client::text_at(record, "status") == "unstarted")
+    ctx.out.warn("the run has not started; the signal is kept for it");
+  return report_request(ctx, sent ? "signal sent" : "duplicate signal");
+}
+
+int stop_run(command_context& ctx) {
+  const auto type = leaf_name(*ctx.args.selected());
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  const auto record = workflow.record(id);
+  if (record.IsNull() || client::text_at(record, "status") == "unstarted")
+    throw run_not_found(ctx);
+  if (has_ended(record))
+    return report_ended(ctx, record);
+  if (type == "terminate")
+    ctx.confirm(fmt::format("this ends run \"{}\" of {} without compensation.",
+                            id, workflow.name()));
+  else
+    ctx.print_server_once();
+  workflow.stop(id, type);
+  return report_request(ctx, fmt::format("{} requested", type));
+}
+
+int resume_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  const auto record = workflow.record(id);
+  if (has_ended(record))
+    return report_ended(ctx, record);
+  workflow.require_queue();
+  const auto replay = workflow.replay_dead_letters(id);
+  if (contains_word(client::text_at(record, "status"), "running blocked"))
+    workflow.push(id,
+                  fmt::format(R"({{"type":"retry","uid":{}}})",
+                              client::quoted(client::text_at(record, "uid"))));
+  else if (client::number_at(replay, "moved") == 0)
+    return ctx.nothing_to_do(fmt::format(
+      "run \"{}\" has not started, and has no dead letter to replay", id));
+  ctx.out.note("replayed " +
+               pluralize(client::text_at(replay, "moved"), "dead letter"));
+  if (client::number_at(replay, "remaining") > 0)
+    ctx.out.warn("some dead letters remain; run the command again");
+  return report_request(ctx, "resume requested");
+}
+
+} // namespace
+
+std::vector<command> workflow_commands() {
+  const flag data{"data", flag_type::text, "JSON value of at most 32 KiB"};
+  const flag file{"file", flag_type::file,
+                  "Read the value from this file, or from stdin for -", "",
+                  'f'};
+  return {
+    {.name = "workflow",
+     .help = "Inspect and control workflow runs",
+     .aliases = "workflows wf"},
+    {.name = "workflow list",
+     .help = "List workflows with their open, blocked, stalled and failed runs",
+     .aliases = "ls",
+     .run = &list_workflows},
+    {.name = "workflow runs",
+     .help = "List the runs of a workflow",
+     .arguments = "<name>",
+     .flags = {{.name = "status",
+                .type = flag_type::text,
+                .help = "Only runs with this status",
+                .choices = "open stalled unstarted queued running blocked "
+                           "completed failed cancelled"},
+               {"limit", flag_type::number, "Maximum number of runs", "100"}},
+     .run = &list_runs,
+     .details = "An open run is running or blocked. A stalled run has a dead "
+                "letter and has not ended."},
+    {.name = "workflow show",
+     .help = "Show a run's timeline, what it waits for and its last error",
+     .arguments = "<name> <id>",
+     .aliases = "describe",
+     .run = &show_run},
+    {.name = "workflow start",
+     .help = "Start a run; exits with 4 if it exists",
+     .arguments = "<name> <id>",
+     .flags = {data,
+               file,
+               {"wait", flag_type::none,
+                "Print the result, also of an existing run; exits with 2 if "
+                "the run does not complete"},
+               {"timeout", flag_type::duration, "How long to wait", "30s"}},
+     .run = &start_run},
+    {.name = "workflow signal",
+     .help = "Send a signal to a run",
+     .arguments = "<name> <id> <signal>",
+     .flags = {data, file, {"key", flag_type::text, "Deduplication key"}},
+     .run = &signal_run},
+    {.name = "workflow cancel",
+     .help = "Cancel a run, and let its code compensate",
+     .arguments = "<name> <id>",
+     .run = &stop_run},
+    {.name = "workflow terminate",
+     .help = "End a run without running its code",
+     .arguments = "<name> <id>",
+     .flags = {{"yes", flag_type::none, "Skip the confirmation prompt"}},
+     .run = &stop_run},
+    {.name = "workflow resume",
+     .help = "Replay a run's dead letters, and retry it now",
+     .arguments = "<name> <id>",
+     .run = &resume_run},
+  };
+}
+
+} // namespace queen::ctl
