@@ -10,14 +10,14 @@ QUEUE_NUMBERS = itertools.count()
 
 @pytest.fixture
 def processes(tmp_path):
-    with Processes(tmp_path) as started:
+    with Processes(tmp_path, in_memory=True) as started:
         yield started
 
 
 @pytest.fixture(scope="session")
 def broker(tmp_path_factory):
     """One node for all tests, which keep apart by the names of their queues."""
-    with Processes(tmp_path_factory.mktemp("broker")) as started:
+    with Processes(tmp_path_factory.mktemp("broker"), in_memory=True) as started:
         yield Broker(started)
 
 

@@ -3,6 +3,8 @@
 import contextlib
 import tempfile
 
+from queen_testing import Processes
+
 from bench.support.command import BENCHMARKS, module_of, run_python
 from bench.support.load import measure
 
@@ -30,10 +32,11 @@ LOAD = [
 
 
 def main() -> None:
-    for scenario in LOAD:
-        print(measure(f"{scenario} workers=4 seconds=0.2"))
-    print(measure("idle seconds=1"))
-    with tempfile.TemporaryDirectory(prefix="queen-bench-") as folder, contextlib.chdir(folder):
+    with Processes(in_memory=True) as processes, contextlib.chdir(processes.data_folder):
+        tempfile.tempdir = str(processes.data_folder)
+        for scenario in LOAD:
+            print(measure(f"{scenario} workers=4 seconds=0.2"))
+        print(measure("idle seconds=1"))
         for name, path in sorted(BENCHMARKS.items()):
             for arguments in getattr(module_of(path), "SMOKE", []) if path.suffix == ".py" else []:
                 print("bench/run", name, arguments)

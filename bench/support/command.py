@@ -21,7 +21,7 @@ from queen_testing import SOURCE
 
 from .load import BUILD, as_flags, command_line
 
-PROGRAMS = {"QUEEND": "net/queend", "QUEENCTL": "net/ctl/queenctl", "BENCH": "bench/queen_bench"}
+PROGRAMS = {"QUEEND": "net/queend", "QUEENCTL": "net/client/queenctl", "BENCH": "bench/queen_bench"}
 BENCHMARKS = {
     (path.parent.name if path.stem == "main" else path.stem).replace("_", "-"): path
     for folder in ("scenarios", "compare")

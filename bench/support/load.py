@@ -42,7 +42,8 @@ def measure(scenario: str, *options: str, sync_ms: int = 0) -> Json:
     """The figures of one run. `scenario` may include options, separated by spaces."""
     with Processes() as processes:
         figures = processes.folder / "figures"
-        command = command_line([*scenario.split(), *options, f"json={figures}"])
+        name, *own = scenario.split()
+        command = command_line([name, f"dir={processes.folder}", f"json={figures}", *own, *options])
         environment = os.environ | slow_syncs(processes.folder, sync_ms)
         subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
         return dict(json.loads(figures.read_text()))

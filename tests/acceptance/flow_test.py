@@ -25,7 +25,7 @@ class Delivery(NamedTuple):
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     """Order is approximate after an election, so load on the machine must not cause one."""
-    with Processes(tmp_path_factory.mktemp("cluster")) as processes:
+    with Processes(tmp_path_factory.mktemp("cluster"), in_memory=True) as processes:
         yield Cluster(processes, 3, QUEEN_RAFT_ELECTION_MS="3000")
 
 

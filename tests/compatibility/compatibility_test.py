@@ -25,10 +25,10 @@ def queend():
 
 
 @pytest.mark.parametrize("script", SCRIPTS)
-def test_the_wire_scripts_of_the_release_still_hold(queend, script, tmp_path):
+def test_the_wire_scripts_of_the_release_still_hold(queend, script, processes):
     settings, exchanges = read_script(ROOT / script)
     found, values = [], {}
-    with running(queend, tmp_path, settings) as broker:
+    with running(queend, processes.data_folder, settings) as broker:
         for exchange in exchanges:
             captured = values.setdefault(exchange.case, {})
             response = send(broker, exchange, captured)
@@ -45,10 +45,10 @@ def test_no_wire_script_is_stored_twice():
 
 @pytest.mark.parametrize("ending", ["stopped", "killed"])
 @pytest.mark.parametrize("release", RELEASES)
-def test_data_of_the_release_gives_the_responses_of_the_release(queend, release, ending, tmp_path):
+def test_data_of_the_release_gives_the_responses_of_the_release(queend, release, ending, processes):
     lines = (ROOT / release / f"{ending}.jsonl").read_text().splitlines()
     values, *recorded = map(json.loads, lines)
-    responses = ask(queend, release, tmp_path, ending, values)
+    responses = ask(queend, release, processes.data_folder, ending, values)
     found = []
     rows = zip(questions(release), recorded, responses, strict=True)
     for (script, _), (line, status, body), actual in rows:

@@ -82,7 +82,7 @@ def idle_drivers():
 
 @pytest.fixture(scope="session")
 def session_processes(tmp_path_factory):
-    with Processes(tmp_path_factory.mktemp("brokers")) as started:
+    with Processes(tmp_path_factory.mktemp("brokers"), in_memory=True) as started:
         yield started
 
 
@@ -125,7 +125,7 @@ def cleanup():
 @pytest.fixture
 def processes(cleanup, tmp_path):
     """For a scenario that needs brokers of its own."""
-    return cleanup.enter_context(Processes(tmp_path))
+    return cleanup.enter_context(Processes(tmp_path, in_memory=True))
 
 
 @pytest.fixture

@@ -5,12 +5,8 @@ The client is written on sockets because http.client costs more CPU per request 
 
 import contextlib
 import json
-import os
-import shutil
 import socket
-import tempfile
 from dataclasses import dataclass
-from pathlib import Path
 
 from queen_testing import DEADLINE_S, JWT_SECRET, Broker, Processes
 
@@ -65,11 +61,8 @@ class Connection:
 
 @contextlib.contextmanager
 def running(setup):
-    # The node is killed but the machine stays up, so a directory in memory loses nothing.
-    in_memory = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= 1 << 30
-    with tempfile.TemporaryDirectory("", "queen-", "/dev/shm" if in_memory else None) as folder:
-        with Processes(Path(folder)) as processes:
-            yield Node(processes, setup)
+    with Processes(in_memory=True) as processes:
+        yield Node(processes, setup)
 
 
 class Node:

@@ -22,7 +22,7 @@ from queen_sdk.transport.transport import Transport
 
 @pytest.fixture(scope="module", params=["http", "https"])
 def node(request):
-    with Processes() as processes:
+    with Processes(in_memory=True) as processes:
         node = Node(processes, secure=request.param == "https")
         yield node.url, {"ssl_context": node.tls, "bearer_token": node.token} if node.token else {}
 

@@ -33,9 +33,10 @@ class Node:
         self.processes, self.program, self.quiet = processes, program or os.environ["QUEEND"], quiet
         self.directory = processes.folder / f"node{next(processes.node_numbers)}"
         self.directory.mkdir(exist_ok=True)
+        data = processes.data_folder / self.directory.name / "data"
         self.port = int(settings.get("PORT") or free_port(processes))
         defaults = {"PORT": str(self.port), "QUEEN_BIND_ADDR": "127.0.0.1", "LOG_LEVEL": "error"}
-        defaults |= {"QUEEN_RAFT_DIR": f"{self.directory}/data", "QUEEN_RAFT_DISK_HIGH_PCT": "99"}
+        defaults |= {"QUEEN_RAFT_DIR": str(data), "QUEEN_RAFT_DISK_HIGH_PCT": "99"}
         if secure:
             defaults["QUEEN_TLS_CERT"], defaults["QUEEN_TLS_KEY"] = processes.certificate
             defaults |= {"JWT_ENABLED": "true", "JWT_SECRET": JWT_SECRET}

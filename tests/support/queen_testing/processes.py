@@ -5,6 +5,7 @@ import ctypes
 import functools
 import itertools
 import os
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -13,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from .credentials import write_certificate
-from .waiting import DEADLINE_S
+from .waiting import DEADLINE_S, FULL_SIZE
 
 MIB = 1 << 20
 SOURCE = Path(__file__).resolve().parents[3]
@@ -65,12 +66,22 @@ class Program(subprocess.Popen[bytes]):
 
 
 class Processes(contextlib.ExitStack):
-    """Kills what it started when its block ends. Without a `folder`, it has a temporary one."""
+    """Kills what it started when its block ends. Without a `folder`, it has a temporary one.
 
-    def __init__(self, folder: Path | None = None) -> None:
+    A new node writes and syncs 128 MiB of log segments, which takes longer than most tests.
+    `in_memory` puts the nodes' data in /dev/shm if that has room. It survives a killed node there.
+    """
+
+    def __init__(self, folder: Path | None = None, in_memory: bool = False) -> None:
         super().__init__()
-        self.folder = folder or Path(self.enter_context(tempfile.TemporaryDirectory("", "queen-")))
+        self.folder = self.data_folder = folder or self._temporary_folder(None)
+        if in_memory and not FULL_SIZE and os.access("/dev/shm", os.W_OK):
+            if shutil.disk_usage("/dev/shm").free > 4096 * MIB:
+                self.data_folder = self._temporary_folder("/dev/shm")
         self.node_numbers, self._output_numbers = itertools.count(1), itertools.count()
+
+    def _temporary_folder(self, parent: str | None) -> Path:
+        return Path(self.enter_context(tempfile.TemporaryDirectory(prefix="queen-", dir=parent)))
 
     def __exit__(self, *_: object) -> None:  # type: ignore[override]
         """Unlike an ExitStack in general, it suppresses no exception."""
