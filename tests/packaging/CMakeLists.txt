@@ -2,7 +2,7 @@
 if(QUEEN_SANITIZE)
   return()
 endif()
-foreach(what install package)
+foreach(what install package release)
   add_test(NAME packaging_${what} COMMAND
     ${CMAKE_CURRENT_SOURCE_DIR}/${what}-test ${CMAKE_BINARY_DIR})
   set_tests_properties(packaging_${what} PROPERTIES LABELS packaging
