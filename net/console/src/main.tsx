@@ -26,18 +26,23 @@ import { AlertsPage } from "./pages/alerts";
 import { ClusterPage } from "./pages/cluster";
 import { DeadLetterListPage } from "./pages/dead-letter-list";
 import { DeadLettersPage } from "./pages/dead-letters";
+import { EntityPage } from "./pages/entity";
 import { GroupPage } from "./pages/group";
 import { GroupsPage } from "./pages/groups";
 import { KeysPage } from "./pages/keys";
 import { MessagePage } from "./pages/message";
 import { MessagesPage } from "./pages/messages";
+import { OutboxesPage } from "./pages/outboxes";
 import { OverviewPage } from "./pages/overview";
 import { PartitionPage } from "./pages/partition";
 import { PipelinePage } from "./pages/pipeline";
 import { QueuePage } from "./pages/queue";
 import { QueuesPage } from "./pages/queues";
+import { RunPage } from "./pages/run";
 import { TimersPage } from "./pages/timers";
 import { WorkersPage } from "./pages/workers";
+import { WorkflowPage } from "./pages/workflow";
+import { WorkflowsPage } from "./pages/workflows";
 
 // These names appear in shared links, so they must not change.
 const pages = new Map<string, FunctionComponent>([
@@ -54,6 +59,11 @@ const pages = new Map<string, FunctionComponent>([
   ["message", MessagePage],
   ["dead", DeadLettersPage],
   ["letters", DeadLetterListPage],
+  ["outboxes", OutboxesPage],
+  ["workflows", WorkflowsPage],
+  ["workflow", WorkflowPage],
+  ["run", RunPage],
+  ["entity", EntityPage],
   ["timers", TimersPage],
   ["keys", KeysPage],
   ["cluster", ClusterPage],

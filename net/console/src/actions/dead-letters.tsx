@@ -92,12 +92,15 @@ const replayResultTexts = {
   unconfirmed: "unconfirmed, because the response was lost",
 };
 
-export const replaySelected = (deadLetters: DeadLetter[]): Action => ({
+type Replayable = Pick<DeadLetter, "id" | "queue" | "partition" | "transactionId" | "consumerGroup"> &
+  Partial<Pick<DeadLetter, "offset">>;
+
+export const replaySelected = (deadLetters: Replayable[]): Action => ({
   label: deadLetters.length === 1 ? "Replay this message" : `Replay ${deadLetters.length} selected`,
   role: "read-write",
   icon: "replay",
   preview: async () => {
-    const replayRequest = ({ id }: DeadLetter) => postRequest(["dlq", id, "replay"]);
+    const replayRequest = ({ id }: Replayable) => postRequest(["dlq", id, "replay"]);
     // Oldest first, to keep the order within each partition.
     const ordered = deadLetters.toSorted((a, b) => (a.offset ?? 0) - (b.offset ?? 0));
     const [first] = ordered;
@@ -114,7 +117,7 @@ export const replaySelected = (deadLetters: DeadLetter[]): Action => ({
       request: toOwnGroup(replayRequest(first)),
       run: async context => {
         const replayer = new Replayer(context.send);
-        const replayOne = async (deadLetter: DeadLetter) => {
+        const replayOne = async (deadLetter: Replayable) => {
           try {
             return (await replayer.replay<ResponseOf<"replayDeadLetter">>(replayRequest(deadLetter))).result;
           } catch (error) {

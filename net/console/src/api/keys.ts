@@ -1,7 +1,7 @@
 // Lists keys like a directory, and watches them for changes.
 import { useEffect } from "preact/hooks";
 import { sleep } from "../lib/clock";
-import { ApiError, postRequest, send } from "./client";
+import { ApiError, apiPath, get, postRequest, send, type RequestOptions } from "./client";
 import { refreshAll } from "./poll";
 import type { KeyRow, ResponseOf } from "./types";
 
@@ -68,4 +68,31 @@ export function useKeyWatch(ns: string, prefix: string, rows: (KeyRow | undefine
       request.abort();
     };
   }, [ns, prefix, rows === undefined]);
+}
+
+/** The first `maxRows` keys with a prefix. */
+export async function listKeys(
+  filter: { namespace: string; prefix?: string; keysOnly?: boolean },
+  maxRows: number,
+  signal?: AbortSignal,
+) {
+  const rows: KeyRow[] = [];
+  let after: string | null = null;
+  do {
+    const request = postRequest(["resources", "kv", "list"], {
+      ...filter,
+      after,
+      limit: Math.min(1000, maxRows - rows.length),
+    });
+    const page: ResponseOf<"listKeys"> = await send(request, { exact: true, signal });
+    rows.push(...page.rows);
+    after = page.nextAfter;
+  } while (after !== null && rows.length < maxRows);
+  return { rows, complete: after === null };
+}
+
+/** Null if the key does not exist. Unlike `getMany`, this needs only the read-only role. */
+export async function readKey(namespace: string, key: string, options: RequestOptions = {}) {
+  const row = await get<ResponseOf<"getKey">>(apiPath(["kv", namespace, key]), options);
+  return row.found ? row : null;
 }

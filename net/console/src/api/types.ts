@@ -11,6 +11,7 @@ export type Alerts = ResponseOf<"listNeeds">;
 export type Cluster = ResponseOf<"listRaftMembers">;
 export type DeadLetter = Schemas["DeadLetter"];
 export type Depth = Schemas["Depth"];
+export type Entity = Schemas["Entity"];
 export type ErrorSignature = ResponseOf<"listSignatures">["signatures"][number];
 export type Flow = Omit<ResponseOf<"getFlow">, "flow"> & { flow: FlowPolicy | null };
 export type FlowKey = Flow["keys"][number];

@@ -9,6 +9,7 @@ import {
   Copy,
   Cpu,
   Crown,
+  Database,
   Download,
   Ellipsis,
   Folder,
@@ -17,6 +18,7 @@ import {
   KeyRound,
   Layers,
   LayoutDashboard,
+  ListChecks,
   Lock,
   LogOut,
   Mail,
@@ -36,6 +38,7 @@ import {
   Server,
   Sun,
   SunMoon,
+  Tag,
   Timer,
   Trash2,
   TriangleAlert,
@@ -63,6 +66,7 @@ const icons = {
   delete: Trash2,
   download: Download,
   edit: Pencil,
+  entity: Tag,
   fit: Maximize,
   folder: Folder,
   group: Users,
@@ -76,6 +80,7 @@ const icons = {
   minus: Minus,
   more: Ellipsis,
   ok: CircleCheck,
+  outbox: Database,
   overview: LayoutDashboard,
   pause: Pause,
   pipeline: Workflow,
@@ -90,6 +95,7 @@ const icons = {
   user: User,
   warning: TriangleAlert,
   worker: Cpu,
+  workflow: ListChecks,
 };
 
 export type IconName = keyof typeof icons;

@@ -1,5 +1,6 @@
 // The building blocks of a page.
 import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { refreshAll, type Polled } from "../api/poll";
 import { formatDuration } from "../lib/format";
 import { setParams, useRoute } from "../lib/router";
@@ -133,6 +134,12 @@ export function Loaded<T>(props: {
 /** A text filter that is stored in a URL parameter. A `live` one applies on every keystroke. */
 export function FilterInput(props: { label: string; param?: string; placeholder?: string; live?: boolean }) {
   const param = props.param ?? "q";
+  const applied = useRoute().get(param);
+  const input = useRef<HTMLInputElement>(null);
+  // With a `value` attribute, every poll would discard what has been typed but not yet applied.
+  useLayoutEffect(() => {
+    input.current!.value = applied;
+  }, [applied]);
   const apply = (event: { currentTarget: HTMLInputElement }) =>
     setParams({ [param]: event.currentTarget.value });
   const moveToList = (event: KeyboardEvent) => {
@@ -146,7 +153,7 @@ export function FilterInput(props: { label: string; param?: string; placeholder?
       aria-label={props.label}
       placeholder={props.placeholder ?? props.label}
       spellcheck={false}
-      value={useRoute().get(param)}
+      ref={input}
       onKeyDown={moveToList}
       {...{ [props.live ? "onInput" : "onChange"]: apply }}
     />

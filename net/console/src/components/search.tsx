@@ -1,16 +1,24 @@
 // The global search box. It finds pages, queues, groups and actions by parts of their names, and
-// partitions and messages by their full name.
+// entities, partitions and messages by their full name.
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { availableActions } from "../actions/action";
-import { apiPath, get } from "../api/client";
+import { ApiError, apiPath, get } from "../api/client";
 import { cachedResponse } from "../api/poll";
 import { groupsPath } from "../api/queries";
 import { hasRole } from "../api/session";
-import type { Group, Queue, QueueList, ResponseOf } from "../api/types";
+import type { Entity, Group, Queue, QueueList, ResponseOf } from "../api/types";
 import { queueListPath } from "../boot-state";
 import { now } from "../lib/clock";
+import { describeEntity, isSinglePartition } from "../lib/entity";
 import { formatAge, formatCount, sum } from "../lib/format";
-import { groupLink, messageLink, navigationEntries, partitionLink, queueLink } from "../lib/navigation";
+import {
+  entityLink,
+  groupLink,
+  messageLink,
+  navigationEntries,
+  partitionLink,
+  queueLink,
+} from "../lib/navigation";
 import { link } from "../lib/router";
 import { display, displayGroup, matchesWords, splitWords } from "../lib/text";
 import { openAction } from "./action-dialog";
@@ -44,6 +52,22 @@ const partitionsNamed = async (partition: string, hours: number): Promise<Hit[]>
     detail: `${display(message.queue)}, last push ${formatAge(message.createdAt)} ago`,
     url: partitionLink(message.queue, message.partition),
   }));
+
+/** The entity ranks above its partitions, unless one partition is all there is to it. */
+async function entityAndPartitions(name: string, hours: number): Promise<Hit[]> {
+  const [entity, partitions] = await Promise.all([
+    get<Entity>(apiPath(["entities", name])).catch((error: unknown) => {
+      // An older broker, or text that cannot be a name.
+      if (error instanceof ApiError && (error.isUnknownRoute || error.status === 400)) return null;
+      throw error;
+    }),
+    partitionsNamed(name, hours),
+  ]);
+  const detail = entity && describeEntity(entity);
+  if (!detail) return partitions;
+  const hit = { kind: "Entity", text: display(name), detail, url: entityLink(name) };
+  return isSinglePartition(entity) ? [...partitions, hit] : [hit, ...partitions];
+}
 
 const messagesWithId = async (id: string, hours: number): Promise<Hit[]> =>
   (await findMessages({ where: `transactionId = '${id.replace(/'/g, "''")}'` }, hours)).map(message => ({
@@ -144,13 +168,15 @@ function useBrokerSearch(text: string | null, hours: number, exhaustive: boolean
     };
     const run = () => {
       const searches = [
-        partitionsNamed(text, hours),
+        entityAndPartitions(text, hours),
         ...(exhaustive ? [searchById(), partitionsContaining(text)] : []),
       ];
       const hits = new Map<string | undefined, Hit>();
       let remaining = searches.length;
       let failed = false;
       searches.forEach(async search => {
+        // Enter opens the first hit, which must not depend on the order of the responses.
+        await Promise.allSettled([searches[0], search]);
         try {
           for (const hit of await search) if (!hits.has(hit.url)) hits.set(hit.url, hit);
         } catch {
@@ -261,7 +287,7 @@ export function Search() {
         aria-controls="search-hits"
         aria-autocomplete="list"
         aria-activedescendant={expanded && hits[activeIndex] ? `hit-${activeIndex}` : undefined}
-        placeholder="Queue, partition or id"
+        placeholder="Queue, entity or id"
         spellcheck={false}
         autocomplete="off"
         value={typed}

@@ -18,11 +18,14 @@ const sections = [
       { page: "workers", title: "Workers", shortcut: "w", icon: "worker" },
       { page: "messages", title: "Messages", shortcut: "m", icon: "message" },
       { page: "dead", title: "Dead letters", shortcut: "d", icon: "deadLetter" },
+      { page: "outboxes", title: "Outboxes", shortcut: "b", icon: "outbox" },
     ],
   },
   {
     heading: "State",
     entries: [
+      { page: "workflows", title: "Workflows", shortcut: "f", icon: "workflow" },
+      { page: "entity", title: "Entities", shortcut: "e", icon: "entity" },
       { page: "timers", title: "Timers", shortcut: "t", icon: "timer" },
       { page: "keys", title: "Keys and locks", shortcut: "k", icon: "key" },
     ],
@@ -42,6 +45,9 @@ export const navigationEntries = sections.flatMap(section => [...section.entries
 export const queueLink = (name: string, tab?: string) => link("queue", { name, tab });
 export const partitionLink = (queue: string, name: string) => link("partition", { queue, name });
 export const groupLink = (name: string, queue: string) => link("group", { name, queue });
+export const entityLink = (name: string) => link("entity", { name });
+export const workflowLink = (name: string) => link("workflow", { name });
+export const runLink = (workflow: string, name: string) => link("run", { workflow, name });
 
 type MessageAddress = { queue: string; partition: string; partitionId: string; transactionId: string };
 export const messageLink = ({ queue, partition, partitionId, transactionId }: MessageAddress) =>
@@ -64,6 +70,10 @@ export function parentOf(route: Route): { entry: string; url: string } {
       return { entry: "groups", url: link("groups") };
     case "letters":
       return { entry: "dead", url: link("dead") };
+    case "workflow":
+      return { entry: "workflows", url: link("workflows") };
+    case "run":
+      return { entry: "workflows", url: workflowLink(route.get("workflow")) };
     default:
       return { entry: route.page, url: link("") };
   }

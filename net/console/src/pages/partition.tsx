@@ -17,7 +17,7 @@ import { now } from "../lib/clock";
 import { describePartition } from "../lib/diagnosis";
 import { formatAge, formatCount, plural } from "../lib/format";
 import { useTick } from "../lib/hooks";
-import { groupLink, messageLink, queueLink } from "../lib/navigation";
+import { entityLink, groupLink, messageLink, queueLink } from "../lib/navigation";
 import { link, useRoute } from "../lib/router";
 import { display, displayError, displayGroup } from "../lib/text";
 
@@ -177,6 +177,9 @@ export function PartitionPage() {
         }
       >
         <ActionMenuButton />
+        <a class="button" href={entityLink(partition)}>
+          View entity
+        </a>
         <ActionButton action={push} primary />
       </PageHeader>
       <LoadError result={bounds} label="Offsets" />

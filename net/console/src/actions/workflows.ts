@@ -1,0 +1,210 @@
+// Actions on workflow runs. They send the same requests as the SDKs.
+import { postRequest } from "../api/client";
+import type { PushResult, ResponseOf } from "../api/types";
+import { listDeadLetters, readRecord } from "../api/workflows";
+import { stringifyExact } from "../lib/exact-json";
+import { formatCount, plural } from "../lib/format";
+import { runLink } from "../lib/navigation";
+import { toQueenctl } from "../lib/shell-command";
+import { display, joinNames } from "../lib/text";
+import {
+  awaitedSignals,
+  byteLength,
+  hasEnded,
+  isOpen,
+  maxRunIdBytes,
+  queueOf,
+  workflowGroup,
+} from "../lib/workflow";
+import { FieldError, readJson, sendOne, type Action, type Inputs, type Outcome } from "./action";
+
+type RunAddress = { workflow: string; id: string };
+
+const maxValueBytes = 32 * 1024;
+const maxSignalNameBytes = 100;
+const alreadyEnded = { effects: ["The run has already ended."] };
+const queuedRecord = {
+  format: 1,
+  uid: null,
+  status: "queued",
+  version: null,
+  parent: null,
+  pending: {},
+  pages: 0,
+  tail: [],
+  resultLease: null,
+  cancelled: false,
+  error: null,
+  startedAt: null,
+  endedAt: null,
+};
+
+const pushItem = ({ workflow, id }: RunAddress, payload: object) => ({
+  queue: queueOf(workflow),
+  partition: id,
+  payload,
+});
+const pushRequest = (run: RunAddress, payload: object) =>
+  postRequest(["push"], { items: [pushItem(run, payload)] });
+const command = (verb: string, { workflow, id }: RunAddress, ...rest: string[]) =>
+  toQueenctl("workflow", verb, workflow, id, ...rest);
+
+const pushOutcome = ([{ status }]: PushResult[], text: string): Outcome =>
+  status === "queued" ? { text } : { failed: true, text: `The message was not pushed: ${status}.` };
+
+/** Pushes a message and writes the key `id` in one transaction. */
+const pushAndPut = (run: RunAddress, payload: object, put: object, outcome: Outcome) =>
+  sendOne<{ success: boolean; error?: string }>(
+    postRequest(["transaction"], {
+      operations: [{ type: "push", ...pushItem(run, payload) }],
+      kv: [{ op: "put", key: run.id, ...put }],
+    }),
+    ({ success, error }) =>
+      success ? outcome : { failed: true, text: `Nothing was changed: ${display(error)}` },
+  );
+
+function readValue(inputs: Inputs, field: string) {
+  const value = readJson(inputs, field);
+  if (byteLength(stringifyExact(value)) > maxValueBytes) throw new FieldError(field, "The limit is 32 KiB.");
+  return value;
+}
+
+export const startRun = (workflow: string): Action => ({
+  label: "Start run",
+  role: "read-write",
+  icon: "play",
+  fields: [
+    { name: "id", label: "Run id" },
+    { name: "input", label: "Input", type: "json", value: "{}" },
+  ],
+  preview: async inputs => {
+    const run = { workflow, id: inputs.id };
+    const input = readValue(inputs, "input");
+    if (!run.id) return { effects: ["Enter an id for the run, such as an order number."] };
+    if (byteLength(run.id) > maxRunIdBytes) throw new FieldError("id", "The limit is 200 bytes.");
+    const { record, keyVersion } = await readRecord(workflow, run.id);
+    if (record && record.status !== "unstarted")
+      throw new FieldError("id", `A ${record.status} run already has this id.`);
+    // An unstarted record holds early signals, which the run must keep.
+    const value = record ? { ...record, status: "queued" } : queuedRecord;
+    return {
+      effects: [
+        `A worker of ${display(workflow)} runs it${record ? `, with ${plural(record.tail.length, "early signal")}` : ""}.`,
+      ],
+      queenctl: command("start", run, "--data", stringifyExact(input)),
+      ...pushAndPut(
+        run,
+        { type: "start", input },
+        { ns: queueOf(workflow), value, expect: keyVersion, required: true, forever: true },
+        { text: "The run is queued.", link: { label: "Open the run", url: runLink(workflow, run.id) } },
+      ),
+    };
+  },
+});
+
+export const signalRun = (run: RunAddress, suggestedName = ""): Action => ({
+  label: "Send signal",
+  role: "read-write",
+  icon: "push",
+  fields: [
+    { name: "name", label: "Signal name", value: suggestedName },
+    { name: "value", label: "Value", type: "json", value: "{}" },
+  ],
+  preview: async inputs => {
+    const { name } = inputs;
+    const value = readValue(inputs, "value");
+    if (!name) return { effects: ["Enter the name of the signal."] };
+    if (name.includes("|") || byteLength(name) > maxSignalNameBytes)
+      throw new FieldError("name", "A name has at most 100 bytes, and no “|”.");
+    const { record } = await readRecord(run.workflow, run.id);
+    if (hasEnded(record)) return alreadyEnded;
+    const awaited = awaitedSignals(record);
+    const waitsFor = awaited.length ? joinNames(awaited.map(other => display(other, 40))) : "no signal";
+    return {
+      effects: [`${display(run.id, 60)} receives the signal. This cannot be undone.`],
+      warnings: awaited.includes(name)
+        ? []
+        : [
+            `The run waits for ${waitsFor}. This one is kept for later, or dead-lettered if the workflow rejects it.`,
+          ],
+      queenctl: command("signal", run, name, "--data", stringifyExact(value)),
+      ...sendOne<PushResult[]>(pushRequest(run, { type: "signal", name, value }), results =>
+        pushOutcome(results, "Signal sent."),
+      ),
+    };
+  },
+});
+
+const stopTexts = {
+  cancel: {
+    label: "Cancel run",
+    effect: "Its open operations throw Cancelled, so its code can compensate.",
+    outcome: "Cancellation requested.",
+  },
+  terminate: {
+    label: "Terminate run",
+    effect: "It ends without running any more code, so nothing is compensated.",
+    outcome: "Termination requested.",
+  },
+};
+
+export const stopRun = (run: RunAddress, type: keyof typeof stopTexts): Action => ({
+  label: stopTexts[type].label,
+  role: "read-write",
+  destructive: true,
+  preview: async () => {
+    const { record } = await readRecord(run.workflow, run.id);
+    if (!record || hasEnded(record)) return alreadyEnded;
+    const { label, effect, outcome } = stopTexts[type];
+    return {
+      title: `${label} ${display(run.id, 60)}`,
+      effects: [effect, "Its children are cancelled. This needs a worker, and cannot be undone."],
+      warnings:
+        type === "cancel" && record.status === "blocked"
+          ? ["The run may stay blocked until its code is fixed."]
+          : [],
+      queenctl: command(type, run),
+      ...pushAndPut(
+        run,
+        { type },
+        { ns: `${queueOf(run.workflow)}.cancel`, value: type, ttlSeconds: 3600 },
+        { text: outcome },
+      ),
+    };
+  },
+});
+
+export const resumeRun = (run: RunAddress): Action => ({
+  label: "Resume run",
+  role: "read-write",
+  icon: "replay",
+  preview: async () => {
+    const { workflow, id } = run;
+    const [{ record }, { total }] = await Promise.all([
+      readRecord(workflow, id),
+      listDeadLetters(workflow, { partition: id, payload: false, limit: 1 }),
+    ]);
+    if (hasEnded(record)) return alreadyEnded;
+    const retry = isOpen(record) ? pushRequest(run, { type: "retry", uid: record?.uid }) : undefined;
+    if (!retry && !total) return { effects: ["The run has not started, and has no dead letter."] };
+    const replay = postRequest(["dlq", "replay"], {
+      queue: queueOf(workflow),
+      partition: id,
+      consumerGroup: workflowGroup,
+    });
+    return {
+      title: `Resume ${display(id, 60)}`,
+      effects: [
+        ...(total ? [`This replays ${plural(total, "dead letter")}.`] : []),
+        "A worker retries the run now, with the code that is deployed. Completed operations do not run again.",
+      ],
+      request: total ? replay : retry,
+      queenctl: command("resume", run),
+      run: async ({ send }) => {
+        const remaining = total && (await send<ResponseOf<"replayDeadLetters">>(replay)).remaining;
+        const text = `Retry requested.${remaining ? ` Dead letters that remain: ${formatCount(remaining)}.` : ""}`;
+        return retry ? pushOutcome(await send<PushResult[]>(retry), text) : { text };
+      },
+    };
+  },
+});

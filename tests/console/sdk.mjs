@@ -1,0 +1,20 @@
+// The TypeScript SDK, compiled from its sources with the console's esbuild.
+import { copyFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export function loadSdk() {
+  const require = createRequire(join(process.env.QUEEN_CONSOLE_BUILD, "package.json"));
+  const source = join(process.env.QUEEN_SOURCE_DIR, "net/sdk/typescript");
+  // This file is loaded through a link in the build folder, beside node_modules.
+  const target = fileURLToPath(new URL("../sdk", import.meta.url));
+  require("esbuild").buildSync({
+    entryPoints: [join(source, "src/**/*.ts")],
+    format: "cjs",
+    target: "node20",
+    outdir: join(target, "dist"),
+  });
+  copyFileSync(join(source, "package.json"), join(target, "package.json"));
+  return require(join(target, "dist/index.js"));
+}
