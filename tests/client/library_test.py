@@ -71,13 +71,15 @@ def test_each_thread_pushes_and_creates_the_queue_with_its_own_token(library, br
 
 def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
     trace = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "baggage": "a=b"}
-    broker.push(queue, [1], headers=trace)
+    trace_id = "01980000-0000-7000-8000-000000000001"
+    broker.push(queue, [1], headers=trace, traceId=trace_id)
     broker.push(queue, [2], headers={**trace, "baggage": "a=" + "b" * 8100})
     program = library("forward")
     eventually(lambda: program.lines().count("committed") == 2)
     whole, reduced = (record["headers"] for record in broker.records(queue + ".out", queue))
     assert trace.items() <= whole.items()
     assert set(reduced) == {"traceparent", "own"}
+    assert [row.get("traceId") for row in broker.records(queue + ".out", queue)] == [trace_id, None]
 
 
 def test_a_worker_drains_a_broker_that_is_held_below_the_level_of_steps(processes, library, queue):

@@ -84,6 +84,8 @@ void step::push(const queue& target, new_message output) {
       "back the whole step");
   if (output.partition.empty())
     output.partition = output_partition(context_);
+  if (output.trace_id.empty())
+    output.trace_id = context_.input.trace_id;
   propagate_trace(context_.input, output.headers);
   context_.staged.verbatim.push(target, output);
 }
