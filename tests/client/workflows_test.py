@@ -130,6 +130,7 @@ def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name):
         (["start", "typo", RUN], 1, "unknown workflow"),
         (["signal", "typo", RUN, "approve"], 1, "unknown workflow"),
         (["start", name, ""], 1, "1 to 200 bytes"),
+        (["start", name, ".."], 1, "cannot be"),
         (["start", name, "ü" * 101], 1, "1 to 200 bytes"),
         (["start", name, RUN, "--data", "{"], 1, "not JSON"),
         (["start", name, RUN, "--data", json.dumps("x" * 32767)], 1, "the limit is 32768"),

@@ -25,6 +25,8 @@ std::string selected_run(const command_context& ctx) {
   if (id.empty() || id.size() > run_id_bytes_max)
     throw command_error{exit_code::usage_error,
                         "a run id must have 1 to 200 bytes"};
+  if (id == "." || id == "..")
+    throw command_error{exit_code::usage_error, "a run id cannot be . or .."};
   return id;
 }
 

@@ -82,6 +82,7 @@ export const startRun = (workflow: string): Action => ({
     const input = readValue(inputs, "input");
     if (!run.id) return { effects: ["Enter an id for the run, such as an order number."] };
     if (byteLength(run.id) > maxRunIdBytes) throw new FieldError("id", "The limit is 200 bytes.");
+    if (run.id === "." || run.id === "..") throw new FieldError("id", "A run id cannot be “.” or “..”.");
     const { record, keyVersion } = await readRecord(workflow, run.id);
     if (record && record.status !== "unstarted")
       throw new FieldError("id", `A ${record.status} run already has this id.`);
