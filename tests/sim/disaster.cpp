@@ -408,6 +408,7 @@ void disaster::begin_era(node_id source) {
     if (id != source)
       wipe(id);
   }
+  world_.wires().drop_in_flight();
   witnesses_.clear();
   damaged_.clear();
   corrupted_ = false;
@@ -439,6 +440,7 @@ void disaster::recover_alone(node_id survivor) {
   ledger_.use_nodes({});
   for (const auto id : nodes_)
     world_.switch_off(id);
+  world_.wires().drop_in_flight();
   ledger_.keep_only(host.contents().payloads(false));
   ledger_.use_nodes({survivor});
   host.set_members(members_of({survivor}));

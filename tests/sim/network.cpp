@@ -94,7 +94,9 @@ void network::deliver(int64_t at, raft::node_id from, raft::node_id to,
   auto epoch = between(from, to).epoch;
   // One of raft's may come out of a connection that is long gone.
   bool bound = !std::holds_alternative<actors::raft_message>(what->body);
-  ends_.at(at, [=, this, posted = ends_.now()] {
+  ends_.at(at, [=, this, posted = ends_.now(), generation = generation_] {
+    if (generation != generation_)
+      return;
     if (auto r = replaced_.find(from); r != replaced_.end() &&
                                        posted <= r->second &&
                                        ends_.now() > r->second + forgotten_us)

@@ -38,6 +38,9 @@ public:
   /// Another machine stands in its place: what it wrote before arrives soon or
   /// not at all.
   void replaced(raft::node_id who) { replaced_[who] = ends_.now(); }
+  /// For a change of the cluster's identity, which relies on connections: each
+  /// begins with the sender's identity, and none outlives a process.
+  void drop_in_flight() { ++generation_; }
 
   void post(raft::node_id from, raft::node_id to, actors::peer_message what);
 
@@ -90,6 +93,7 @@ private:
   weather weather_;
   std::map<raft::node_id, bool> up_;
   std::map<raft::node_id, int64_t> replaced_; // when
+  uint64_t generation_ = 0;
   std::map<pair, connection> connections_;
   std::map<pair, wire> wires_;
 };
