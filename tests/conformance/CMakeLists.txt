@@ -21,8 +21,7 @@ queen_conformance_test(workflows_python workflows --driver=asyncio
   --ignore=workflows/mixed_test.py)
 
 add_test(NAME conformance_lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint)
-set_tests_properties(conformance_lint PROPERTIES LABELS "sdk;conformance"
-  SKIP_RETURN_CODE 77)
+set_tests_properties(conformance_lint PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
 
 # ../sdk/typescript builds the package only if it has found a suitable Node.
 get_property(typescript_tests DIRECTORY ../sdk/typescript PROPERTY TESTS)
@@ -40,6 +39,6 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   add_test(NAME conformance_lint_typescript
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${package})
   set_tests_properties(conformance_typescript conformance_parity
-    conformance_lint_typescript PROPERTIES LABELS "sdk;conformance"
-    FIXTURES_REQUIRED sdk_typescript_tree)
+    conformance_lint_typescript PROPERTIES FIXTURES_REQUIRED sdk_typescript_tree)
+  set_tests_properties(conformance_lint_typescript PROPERTIES LABELS lint)
 endif()

@@ -1,7 +1,7 @@
 add_test(NAME tidy COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-sources)
 add_test(NAME tidy_format COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-format)
 add_test(NAME tidy_scripts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-scripts)
-set_tests_properties(tidy tidy_format tidy_scripts PROPERTIES LABELS unit
+set_tests_properties(tidy tidy_format tidy_scripts PROPERTIES LABELS lint
   SKIP_RETURN_CODE 77)
 
 # clang-tidy over what differs from the last release. It takes all cores, and the
@@ -15,6 +15,6 @@ if(NOT QUEEN_SANITIZE)
     SKIP_RETURN_CODE 77 TIMEOUT 3600)
 endif()
 
-add_test(NAME run_ctest COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
-  ${CMAKE_CURRENT_SOURCE_DIR}/run_ctest_test.py)
-set_tests_properties(run_ctest PROPERTIES LABELS unit)
+add_test(NAME scripts COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+  ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(scripts PROPERTIES LABELS unit)

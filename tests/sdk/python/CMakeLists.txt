@@ -9,3 +9,4 @@ add_test(NAME sdk_python_pydantic2 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run-pydan
 set_tests_properties(sdk_python_lint sdk_python sdk_python_pydantic2
   PROPERTIES LABELS sdk TIMEOUT 1200 ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
 set_tests_properties(sdk_python_lint sdk_python_pydantic2 PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(sdk_python_lint PROPERTIES LABELS lint)

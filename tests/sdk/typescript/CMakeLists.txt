@@ -9,7 +9,7 @@ if(QUEEN_NPM AND QUEEN_NODE)
 endif()
 if(node_version VERSION_LESS 20.19 OR QUEEN_SANITIZE)
   add_test(NAME sdk_typescript COMMAND ${CMAKE_COMMAND} -E echo
-    "skipped: needs npm, Node 20.19 or later, and a build without sanitizers")
+    "skipped: needs npm, Node 20.19 or later, and a build without sanitizers, as do postgres_sdk and the conformance suites that use TypeScript")
   set_tests_properties(sdk_typescript PROPERTIES LABELS sdk
     SKIP_REGULAR_EXPRESSION skipped)
   return()
@@ -21,7 +21,7 @@ add_test(NAME sdk_typescript_lint COMMAND ${run} lint)
 add_test(NAME sdk_typescript COMMAND ${run} test)
 set_tests_properties(sdk_typescript_build PROPERTIES LABELS sdk TIMEOUT 900
   FIXTURES_SETUP sdk_typescript_tree)
-set_tests_properties(sdk_typescript_lint PROPERTIES LABELS sdk TIMEOUT 900
+set_tests_properties(sdk_typescript_lint PROPERTIES LABELS lint TIMEOUT 900
   FIXTURES_REQUIRED sdk_typescript_tree)
 set_tests_properties(sdk_typescript PROPERTIES LABELS sdk TIMEOUT 1800
   PROCESSORS 2 FIXTURES_REQUIRED sdk_typescript_tree
