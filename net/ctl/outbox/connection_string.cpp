@@ -7,6 +7,9 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <array>
+#include <cstdlib>
 #include <memory>
 
 namespace queen::ctl::outbox {
@@ -22,11 +25,22 @@ bool has_misplaced_at_sign(std::string_view text) {
          text.find('@', credentials_end + 1) < text.find('?', credentials_end);
 }
 
+/// In libpq's syntax, or in that of JDBC, ODBC or .NET.
+bool may_contain_password(std::string_view text) {
+  auto lowercase = absl::AsciiStrToLower(std::string{text});
+  return std::ranges::any_of(std::array{"://", "password=", "pwd="},
+                             [&](const char* marker) {
+                               return lowercase.find(marker) != lowercase.npos;
+                             });
+}
+
 bool is_plausible_option(std::string_view keyword, std::string_view value) {
   if (keyword == "port")
     return value.find_first_not_of("0123456789,") == value.npos;
-  // In "user= password=secret", the second word is the user.
-  return keyword.ends_with("password") || value.find("password=") == value.npos;
+  // In "user= password=secret", the second word is the user. An OAuth issuer is
+  // a URL.
+  return keyword.ends_with("password") || keyword.starts_with("oauth_") ||
+         !may_contain_password(value);
 }
 
 bool is_connection_string(const std::string& text) {
@@ -46,7 +60,7 @@ bool is_connection_string(const std::string& text) {
 } // namespace
 
 std::string read_connection_string(const std::string& file) {
-  if (file.find("://") != file.npos || file.find("password=") != file.npos)
+  if (may_contain_password(file))
     throw command_error{exit_code::usage_error,
                         "--database-file takes the name of a file; write the "
                         "connection string into one"};
@@ -60,6 +74,17 @@ std::string read_connection_string(const std::string& file) {
                   "characters percent-encoded, or libpq's keyword=value pairs",
                   file)};
   return text;
+}
+
+void verify_libpq_variables() {
+  for (const char* name : {"PGHOST", "PGDATABASE", "PGUSER"})
+    if (const char* value = std::getenv(name);
+        value && may_contain_password(value))
+      throw command_error{
+        exit_code::usage_error,
+        fmt::format("{} must hold only a name; write the connection string "
+                    "into a file, and pass --database-file",
+                    name)};
 }
 
 } // namespace queen::ctl::outbox

@@ -11,4 +11,8 @@ namespace queen::ctl::outbox {
 /// rejects the mistakes that move part of a password into one of them.
 std::string read_connection_string(const std::string& file);
 
+/// Throws `command_error` if a variable that libpq would quote in its errors
+/// holds a connection string.
+void verify_libpq_variables();
+
 } // namespace queen::ctl::outbox

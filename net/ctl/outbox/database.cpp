@@ -36,7 +36,9 @@ database_error read_only_error() {
 database::database(std::string file)
   : file_(std::move(file)),
     connection_string_(file_.empty() ? "" : read_connection_string(file_)),
-    connection_(nullptr, pq().finish) {}
+    connection_(nullptr, pq().finish) {
+  verify_libpq_variables();
+}
 
 void database::connect() {
   // The password may have been rotated. A pipe can be read only once.
@@ -114,7 +116,8 @@ database::result_ptr database::next_result() {
 }
 
 void database::check_result(const pg_result& result) const {
-  if (pq().resultStatus(&result) == libpq::tuples_ok)
+  const int status = pq().resultStatus(&result);
+  if (status == libpq::tuples_ok || status == libpq::command_ok)
     return;
   const char* code = pq().resultErrorField(&result, libpq::sqlstate_field);
   const char* message = pq().resultErrorField(&result, libpq::message_field);

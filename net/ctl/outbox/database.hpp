@@ -36,8 +36,8 @@ public:
   /// variables. Throws `command_error` if it is invalid or libpq is missing.
   explicit database(std::string file);
 
-  /// Runs a statement that returns rows. Throws `database_error`, after which
-  /// the outcome is unknown and the caller must `disconnect`.
+  /// Runs a statement and returns its rows. Throws `database_error`, after
+  /// which the outcome is unknown and the caller must `disconnect`.
   std::vector<sql_row> query(const std::string& sql,
                              const std::vector<std::string>& parameters = {});
   void disconnect() { connection_.reset(); }

@@ -22,6 +22,7 @@ struct pg_option {
 /// Each member is the function with that name and the prefix `PQ`.
 struct libpq {
   static constexpr int connection_ok = 0;
+  static constexpr int command_ok = 1;
   static constexpr int tuples_ok = 2;
   static constexpr int sqlstate_field = 'C';
   static constexpr int message_field = 'M';

@@ -39,7 +39,8 @@ client::response outbox_broker::post(std::string target, std::string body) {
   auto response = client_.call(std::move(request));
   if (response.status == 0 || response.status >= 500) {
     auto options = client_.how();
-    std::ranges::rotate(options.servers, options.servers.begin() + 1);
+    auto& servers = options.servers;
+    std::rotate(servers.begin(), servers.begin() + 1, servers.end());
     client_ = client::client{std::move(options)};
   }
   return response;

@@ -45,7 +45,31 @@ outbox_tables::query(std::string_view sql,
   return database_.query(schema_.qualify(sql), parameters);
 }
 
+// Hidden rows raise no error, so the outbox would appear empty and healthy.
+void outbox_tables::verify_rows_are_visible() {
+  auto hidden = query(R"(
+    SELECT relname FROM pg_class
+    WHERE oid = ANY(ARRAY[
+        $1 || '.meta', $1 || '.outbox', $1 || '.outbox_rejected']::regclass[])
+      AND row_security_active(oid) AND (
+        SELECT bool_or(polpermissive AND allows_all)
+          AND bool_and(polpermissive OR allows_all)
+        FROM pg_policy, LATERAL (
+          SELECT pg_get_expr(polqual, polrelid) = 'true' AS allows_all) rule
+        WHERE polrelid = pg_class.oid AND polcmd IN ('r', '*') AND EXISTS (
+          SELECT FROM unnest(polroles) grantee
+          WHERE grantee = 0 OR pg_has_role(grantee, 'USAGE'))
+      ) IS NOT TRUE)",
+                      {schema_.qualify(R"("queen")")});
+  if (!hidden.empty())
+    throw setup_error{fmt::format(
+      "row security can hide rows of the table {}; disable it, or give this "
+      "role a policy with USING (true) and no restrictive one",
+      hidden[0].at(0))};
+}
+
 std::string outbox_tables::verify() {
+  verify_rows_are_visible();
   return verified_source(query(select_meta));
 }
 
@@ -99,6 +123,22 @@ void outbox_tables::remove(const checkpoint& published) {
   query(sql, {sql_array(published.ids), sql_array(published.uids)});
 }
 
+// Only a commit that has written WAL waits, and it waits for all WAL before its
+// own. An insert that is rolled back writes some, with no further privilege.
+void outbox_tables::wait_for_replication() {
+  query(R"(
+    DO $$ BEGIN
+      SET LOCAL synchronous_commit = on;
+      BEGIN
+        INSERT INTO "queen".outbox_rejected
+          (id, uid, queue, partition, payload, created_at, error)
+        VALUES (0, gen_random_uuid(), '', '', 'null', now(), '');
+        RAISE SQLSTATE 'QUNDO';
+      EXCEPTION WHEN SQLSTATE 'QUNDO' THEN NULL;
+      END;
+    END $$)");
+}
+
 void outbox_tables::reject(const outbox_row& row, const std::string& error) {
   constexpr std::string_view sql = R"(
     WITH moved AS (
@@ -110,6 +150,7 @@ void outbox_tables::reject(const outbox_row& row, const std::string& error) {
 
 // The view outbox_status would count the whole backlog.
 table_statistics outbox_tables::statistics() {
+  verify_rows_are_visible();
   auto rows = query(R"(
     SELECT greatest(0, (
         SELECT extract(epoch FROM clock_timestamp() - created_at)

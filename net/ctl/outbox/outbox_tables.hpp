@@ -41,8 +41,8 @@ public:
 
   void disconnect() { database_.disconnect(); }
 
-  /// Returns the database's id. Throws unless the server is writable and has
-  /// the supported schema version.
+  /// Returns the database's id. Throws unless the server is writable, has the
+  /// supported schema version, and shows the role every row.
   std::string verify();
   /// Throws unless the role may run all of the relay's statements.
   void verify_relay_privileges();
@@ -51,6 +51,8 @@ public:
   selection select(const queue_filter& filter, size_t limit);
   /// Deletes the rows durably.
   void remove(const checkpoint& published);
+  /// Returns when the synchronous standbys, if any, have all earlier commits.
+  void wait_for_replication();
   void reject(const outbox_row& row, const std::string& error);
   table_statistics statistics();
 
@@ -61,6 +63,7 @@ public:
   int64_t delete_rejected(const rejected_filter& filter);
 
 private:
+  void verify_rows_are_visible();
   std::vector<sql_row> query(std::string_view sql,
                              const std::vector<std::string>& parameters = {});
 

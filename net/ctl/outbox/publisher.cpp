@@ -26,6 +26,9 @@ void publisher::verify() {
 void publisher::recover() {
   verify();
   tables_.remove(checkpoint_.value);
+  // An interrupted delete may have committed on the primary alone.
+  if (!checkpoint_.value.ids.empty())
+    tables_.wait_for_replication();
   // Claiming the name at once reveals a clash before either database has rows.
   if (checkpoint_.value.source != source_)
     commit_without_rows({source_});

@@ -66,10 +66,21 @@ def test_a_malformed_connection_string_is_not_echoed(outbox, database):
         f"postgresql://app:{PASSWORD}",
         f"user= password={PASSWORD}",
         f"password=two {PASSWORD}",
+        f"user=app;Password={PASSWORD}",
+        f"user=app;Pwd={PASSWORD}",
+        f"dbname={database.url}",
     ]:
         result = outbox.queenctl("outbox", "run", "a", "--database-file=-", stdin=text, **variables)
         assert result.returncode == 1 and "valid connection string; write" in result.stderr
         assert PASSWORD not in result.stderr
+
+
+def test_a_connection_string_in_a_libpq_variable_is_not_echoed(outbox, database):
+    for name in "PGDATABASE", "PGUSER", "PGHOST":
+        variables = {**libpq_variables(database), "PGHOSTADDR": "127.0.0.1", name: database.url}
+        result = outbox.queenctl("outbox", "rejected", "list", **variables)
+        assert PASSWORD not in result.stderr
+        assert result.returncode == 1 and f"{name} must hold" in result.stderr
 
 
 def test_a_wrong_connection_string_is_reported_and_read_again(outbox, database):
@@ -95,6 +106,7 @@ def test_a_wrong_connection_string_is_reported_and_read_again(outbox, database):
         ("REVOKE USAGE ON SCHEMA queen FROM app", "denied for schema queen", "GRANT"),
         ("REVOKE DELETE ON queen.outbox FROM app", "denied for table outbox", "GRANT"),
         ("REVOKE INSERT ON queen.outbox_rejected FROM app", "table outbox_rejected", "GRANT"),
+        ("ALTER TABLE queen.meta ENABLE ROW LEVEL SECURITY", "rows of the table meta", "policy"),
     ],
 )
 def test_a_wrong_setup_ends_the_relay_before_it_publishes(outbox, mistake, cause, fix):
@@ -113,6 +125,21 @@ def test_a_running_relay_waits_for_a_revoked_privilege(outbox, database):
     outbox.push([1])
     relay.wait_for_log("permission denied")
     database.execute("GRANT DELETE ON queen.outbox TO app")
+    assert outbox.drained() == [1]
+
+
+def test_rows_that_row_security_hides_are_not_an_empty_outbox(outbox, database):
+    relay = outbox.start()
+    relay.wait_for_log("publishing")
+    database.execute(
+        """ALTER TABLE queen.outbox ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY tenant ON queen.outbox USING (partition = 'acme');
+        CREATE POLICY other_role ON queen.outbox TO postgres USING (true)"""
+    )
+    outbox.push([1])
+    relay.wait_for_log("row security can hide rows of the table outbox")
+    eventually(lambda: outbox.status()["oldestAgeSeconds"] is None)
+    database.execute("CREATE POLICY relay ON queen.outbox TO app USING (true)")
     assert outbox.drained() == [1]
 
 

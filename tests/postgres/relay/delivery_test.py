@@ -112,6 +112,17 @@ def test_a_database_crash_between_the_two_commits_repeats_nothing(outbox, postgr
     assert outbox.drained() == [*range(10)]
 
 
+def test_the_checkpoint_stays_until_its_delete_is_replicated(outbox, postgres, database):
+    outbox.push([1, 2])
+    with postgres.synchronous_standby_down():
+        outbox.start("--batch=1")
+        interrupted = eventually(postgres.waiting_for_standby)
+        database.execute("SELECT pg_terminate_backend(%s)", *interrupted)
+        eventually(lambda: postgres.waiting_for_standby() - interrupted)
+        assert (outbox.published(), outbox.count()) == ([1], 1)
+    assert (outbox.drained(), outbox.count("outbox_rejected")) == ([1, 2], 0)
+
+
 @pytest.mark.parametrize("has_committed", [False, True])
 def test_a_stalled_relay_is_replaced_and_fenced(outbox, has_committed):
     stalled, resume = threading.Event(), threading.Event()

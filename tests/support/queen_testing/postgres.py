@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -180,6 +181,26 @@ class Postgres:
                 fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
                 ticks += sum(map(int, fields[11:15]))  # utime, stime, cutime, cstime
         return ticks / os.sysconf("SC_CLK_TCK")
+
+    @contextlib.contextmanager
+    def synchronous_standby_down(self) -> Iterator[None]:
+        """Meanwhile, a commit is durable on this server, but its reply waits."""
+
+        def require_standby(name: str) -> None:
+            self.admin.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
+            # The checkpointer applies the setting.
+            self.admin.execute("SELECT pg_reload_conf(); CHECKPOINT")
+
+        require_standby("absent")
+        try:
+            yield
+        finally:
+            require_standby("")
+
+    def waiting_for_standby(self) -> set[int]:
+        """The server processes of the role `app` whose commit is not yet replicated."""
+        sql = "SELECT pid FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'SyncRep'"
+        return {pid for (pid,) in self.admin.execute(sql)}
 
     def promote(self) -> None:
         assert self.admin.value("SELECT pg_promote()")
