@@ -186,22 +186,39 @@ def test_the_dead_letter_hook_does_not_share_the_handlers_key(app, broker, datab
     assert applied(database) == [1, 2]
 
 
-def test_a_commit_with_an_unknown_outcome_applies_once(app, database, cleanup, queue, out, outputs):
-    def require_standby(name):
-        database.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{name}'")
-        database.execute("SELECT pg_reload_conf(); CHECKPOINT")  # The checkpointer applies it.
+def test_a_commit_with_an_unknown_outcome_applies_once_and_is_replicated_before_the_ack(
+    app, broker, postgres, database, queue, out, outputs
+):
+    def redelivery_waits():
+        assert broker.payloads(out) == []
+        broker.advance(200)
+        return postgres.waiting_for_standby() - interrupted
 
-    # The commit is durable, but its reply waits for a standby that does not exist.
-    cleanup.callback(require_standby, "")
-    require_standby("absent")
-    app.worker(queue, lambda step: step.push(out, step.inbox(insert)))
-    (waiting,) = eventually(
-        lambda: sessions(database, "usename = 'app' AND wait_event = 'SyncRep'")
-    )
-    database.execute("SELECT pg_terminate_backend(%s)", *waiting)
-    eventually(lambda: applied(database))
-    require_standby("")
+    with postgres.synchronous_standby_down():
+        app.worker(queue, lambda step: step.push(out, step.inbox(insert)))
+        interrupted = eventually(postgres.waiting_for_standby)
+        database.execute("SELECT pg_terminate_backend(%s)", *interrupted)
+        eventually(redelivery_waits)
     assert outputs() == applied(database) == [1]
+
+
+@pytest.mark.parametrize("first", ["SELECT 1", "SELECT 1 / 0"], ids=["committed", "failed"])
+def test_a_statement_that_outlives_its_function_changes_nothing(handle, database, first):
+    def handler(step):
+        outcome(step.inbox, lambda sql: sql.query(first))
+        # As from the remaining branch of a Promise.all or an asyncio.gather.
+        outcome(step.send, "straggle", text="INSERT INTO applied DEFAULT VALUES")
+        return [step.inbox(insert, name=name) for name in "abcd"]
+
+    assert handle(handler) == applied(database)
+
+
+def test_connections_that_were_closed_in_the_pool_delay_no_message(app, handle, database):
+    app.transaction(lambda sql: app.send("check"))  # The pool grows to two connections.
+    for session in sessions(database, "usename = 'app'"):
+        database.execute("SELECT pg_terminate_backend(%s)", *session)
+    eventually(lambda: not sessions(database, "usename = 'app' AND query = 'COMMIT'"))
+    assert handle(lambda step: step.inbox(insert)) == 1
 
 
 def test_a_full_disk_spends_no_retry(handle):

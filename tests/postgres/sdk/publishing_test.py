@@ -3,6 +3,7 @@
 import pytest
 from application import SDKS, outcome
 from harness.driver import Throw
+from queen_sdk.postgres import outbox
 from queen_testing.postgres import SCHEMA
 
 
@@ -27,6 +28,12 @@ def test_a_push_commits_with_the_callers_transaction(app, database):
         ("it's %s $1", "7", [1, "\0"], {"k": "é"}, "t"),
     ]
     assert database.value("SELECT array_agg(uid::text ORDER BY id) FROM queen.outbox") == uids
+
+
+def test_a_push_works_in_the_pipeline_mode_of_psycopg(database):
+    with database.connect() as connection, connection.pipeline():
+        uid = outbox(connection).push("q", 1)
+    assert database.value("SELECT uid::text FROM queen.outbox") == uid
 
 
 def test_a_rollback_or_an_invalid_message_leaves_no_row(app, database):

@@ -158,9 +158,14 @@ class Scope:
         return define_workflow(name).within(outbox(self.sql)).start(run, data)
 
     def inbox(self, callback, options):
-        return app.inbox.transaction(
-            self.step, lambda sql: finish(call_back(callback, self.step, sql)), **options
-        )
+        def apply(sql):
+            self.last_inbox_sql = sql
+            return finish(call_back(callback, self.step, sql))
+
+        return app.inbox.transaction(self.step, apply, **options)
+
+    async def straggle(self, text):
+        await resolve(self.last_inbox_sql.execute(text))
 
     def push(self, queue, data):
         self.step.push(queue, data)

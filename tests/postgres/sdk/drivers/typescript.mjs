@@ -88,8 +88,14 @@ const operations = {
     ),
   start: ({ name, run, data }, { sql }) =>
     defineWorkflow(name, {}, ignore).within(outbox(sql)).start(run, data),
-  inbox: ({ callback, options }, { step }) =>
-    app.inbox.transaction(step, (sql) => callBack(callback, { step, sql }), options),
+  inbox({ callback, options }, scope) {
+    const apply = (sql) => {
+      scope.lastInboxSql = sql
+      return callBack(callback, { step: scope.step, sql })
+    }
+    return app.inbox.transaction(scope.step, apply, options)
+  },
+  straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data }, { step }) => step.push(queue, data),
   mutate: (_, { step }) => step.state.push(1),
   key: (_, { step }) => step.key,

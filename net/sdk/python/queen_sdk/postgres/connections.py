@@ -52,10 +52,29 @@ class Connections:
 
         After a `DatabaseError`, the commit may or may not have happened.
         """
-        signal.raise_if_aborted()
         deadline = time.monotonic() + self._timeout_seconds
+        has_begun = False
+
+        def begin_work(connection: Any) -> Awaitable[R]:
+            nonlocal has_begun
+            has_begun = True
+            return work(connection)
+
+        # The pool does not watch its idle connections, so after a restart all of them are broken.
+        for _ in range(self._pool.max_size):
+            try:
+                return await self._attempt(begin_work, signal, deadline)
+            except DatabaseError:
+                if has_begun or time.monotonic() >= deadline:
+                    raise
+        return await self._attempt(work, signal, deadline)
+
+    async def _attempt(
+        self, work: Callable[[Any], Awaitable[R]], signal: AbortSignal, deadline: float
+    ) -> R:
+        signal.raise_if_aborted()
         try:
-            connection = await resolve(self._pool.getconn(timeout=self._timeout_seconds))
+            connection = await resolve(self._pool.getconn(timeout=deadline - time.monotonic()))
         except Exception as error:
             raise unavailable(error) from error
         reusable = False
@@ -71,7 +90,8 @@ class Connections:
             signal.raise_if_aborted()
             if connection.closed or sql_state(error) == DISK_FULL:
                 raise unavailable(error) from error
-            reusable = True
+            # The remaining tasks of a failed `asyncio.gather` still use the connection.
+            reusable = not self.awaits
             raise
         finally:
             if not reusable:
@@ -85,6 +105,9 @@ class Connections:
         interrupter: _Interrupter,
         deadline: float,
     ) -> R:
+        # Inside an open transaction, psycopg would release a savepoint instead of committing.
+        if connection.info.transaction_status.name != "IDLE":
+            raise unavailable(RuntimeError("a connection was used after its return to the pool"))
         async with AsyncExitStack() as stack:
             try:
                 # The deadline includes BEGIN, because that is where a pooler waits for its server.

@@ -21,8 +21,8 @@ async def enter(stack: AsyncExitStack, manager: Any) -> None:
         stack.enter_context(manager)
 
 
-async def execute(connection: Any, text: str, *values: object) -> Row | None:
-    """Returns a statement's first row, whatever the connection's row factory."""
+async def execute(connection: Any, text: str, *values: object, fetch: bool = False) -> Row | None:
+    """With `fetch`, returns the statement's first row, whatever the connection's row factory."""
     if hasattr(connection, "pgconn"):
         # psycopg 3 would prepare a frequent statement, which fails behind a transaction pooler.
         cursor, options = connection.cursor(row_factory=lambda _: tuple), {"prepare": False}
@@ -30,7 +30,7 @@ async def execute(connection: Any, text: str, *values: object) -> Row | None:
         cursor, options = connection.cursor(), {}
     try:
         await resolve(cursor.execute(text, values, **options))
-        row: Any = await resolve(cursor.fetchone()) if cursor.rowcount > 0 else None
+        row: Any = await resolve(cursor.fetchone()) if fetch else None
     finally:
         await resolve(cursor.close())
     return tuple(row.values()) if isinstance(row, Mapping) else row

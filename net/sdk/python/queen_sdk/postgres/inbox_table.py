@@ -39,8 +39,10 @@ class InboxTable:
         """Returns the key's stored JSON, or else stores that of `apply`."""
         if xid := await self._claim(sql, key):
             return await self._store(sql, key, xid, await apply())
-        select = f"SELECT convert_to(result::text, 'UTF8') FROM {self._table} WHERE key = %s"
-        if (stored := await self._schema.first_row(sql, select, key)) is None:
+        # The key's commit may not have reached a synchronous standby; only a write waits for it.
+        rewrite = f"""UPDATE {self._table} SET result = result WHERE key = %s
+            RETURNING convert_to(result::text, 'UTF8')"""
+        if (stored := await self._schema.first_row(sql, rewrite, key)) is None:
             return await self.once(sql, key, apply)  # It expired between the two statements.
         if stored[0] is None:
             raise _ended_early(key)

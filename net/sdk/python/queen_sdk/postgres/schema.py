@@ -24,7 +24,7 @@ class Schema:
     async def first_row(self, sql: Any, text: str, *values: object) -> Row | None:
         """Runs a statement."""
         try:
-            return await execute(sql, text, *values)
+            return await execute(sql, text, *values, fetch=True)
         except Exception as error:
             if explained := explain(error, self._quoted, self._grants):
                 raise explained from error

@@ -1,4 +1,5 @@
 // Borrows a connection, and tells a failure of the database from one of the application.
+import { QueenError } from '../errors.js'
 import { abortable } from '../support/async.js'
 import { DatabaseError, hasSqlState, unavailable } from './failures.js'
 import type { Queryable } from './schema.js'
@@ -86,5 +87,28 @@ export async function withTransaction<C extends PooledClient, R>(
   } finally {
     client.release(!reusable)
     if (reusable) client.off('error', onError)
+  }
+}
+
+/**
+ * Gives `code` a view of the client that rejects statements once `code` has ended. The remaining
+ * branch of a failed `Promise.all` would otherwise run in autocommit, or in another transaction.
+ */
+export async function withScopedClient<C extends PooledClient, R>(
+  client: C,
+  code: (client: C) => R | PromiseLike<R>,
+): Promise<R> {
+  let ended = false
+  const query: PooledClient['query'] = (...statement) => {
+    if (!ended) return client.query(...statement)
+    const message = 'the function of inbox.transaction() has ended; await every statement in it'
+    return Promise.reject(new QueenError(message, 'INBOX_LATE_STATEMENT'))
+  }
+  const get = (target: C, member: string | symbol): unknown =>
+    member === 'query' ? query : Reflect.get(target, member)
+  try {
+    return await code(new Proxy(client, { get }))
+  } finally {
+    ended = true
   }
 }

@@ -47,8 +47,9 @@ export class InboxTable {
   async once(sql: Queryable, key: string, apply: () => Promise<string>): Promise<string> {
     const xid = await this.#claim(sql, key)
     if (xid) return this.#store(sql, key, xid, await apply())
-    const select = `SELECT result::text FROM ${this.#table} WHERE key = $1`
-    const stored = await this.#schema.firstRow(sql, select, [key])
+    // The key's commit may not have reached a synchronous standby, and only a write waits for it.
+    const rewrite = `UPDATE ${this.#table} SET result = result WHERE key = $1 RETURNING result::text`
+    const stored = await this.#schema.firstRow(sql, rewrite, [key])
     if (!stored) return this.once(sql, key, apply) // It expired between the two statements.
     if (!stored.result) throw endedEarly(key)
     return stored.result

@@ -6,7 +6,12 @@ import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { decode, encode } from '../support/json.js'
 import { Log, type Logger } from '../support/log.js'
 import { rejectUnknown } from '../support/options.js'
-import { type ConnectionPool, type PooledClient, withTransaction } from './connection.js'
+import {
+  type ConnectionPool,
+  type PooledClient,
+  withScopedClient,
+  withTransaction,
+} from './connection.js'
 import { DatabaseError, hasSqlState, outageDelayMillis } from './failures.js'
 import { commit, InboxTable } from './inbox-table.js'
 
@@ -148,7 +153,7 @@ export class Inbox<C extends PooledClient = PooledClient> {
     assertMayStage()
     const key = reserveKey(step, name)
     const work = (sql: C) =>
-      this.#table.once(sql, key, () => callWithoutStaging(step, () => apply(sql)))
+      this.#table.once(sql, key, () => callWithoutStaging(step, () => withScopedClient(sql, apply)))
     for (let reruns = 0; ; reruns++) {
       try {
         const json = await this.#run(work, isolation, step.signal)
