@@ -1,5 +1,7 @@
 #include "actors/consumer_group/subscription_tracker.hpp"
 
+#include "actors/consumer_group/readers.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/former_groups.hpp"
 
 #include <utility>
@@ -32,18 +34,35 @@ subscription_tracker::write
 subscription_tracker::load(const labels& queue_labels, bool queue_exists) {
   subscription_ = stored_subscription(store_, tenant_, queue_, group_);
   // Without a queue it may be about to be collected: see unused_subscriptions.
-  if (subscription_)
+  if (subscription_ && !awaits_first_pop(subscription_))
     return queue_exists ? write{} : to_effect();
-  subscription_ =
-    labelled_subscription(store_, tenant_, queue_, queue_labels, group_);
+  const auto from_seek =
+    std::exchange(subscription_, labelled_subscription(store_, tenant_, queue_,
+                                                       queue_labels, group_));
   unstored_ = true;
-  return std::nullopt;
+  if (subscription_ && from_seek)
+    subscription_ = with_start_of(*from_seek, std::move(*subscription_));
+  if (!subscription_ || !has_default_start(*subscription_) || !queue_exists)
+    return std::nullopt;
+  const auto queue = stored_queue();
+  if (!queue || !queue->options.unordered)
+    return std::nullopt;
+  // This start depends on the other groups, so it is stored at once.
+  subscription_ = resolve_start(store_, *queue, std::move(*subscription_));
+  return to_effect();
+}
+
+std::optional<domain::queue_record> subscription_tracker::stored_queue() const {
+  return domain::read_row<domain::queue_record>(
+    store_, domain::key::queue(tenant_, queue_));
 }
 
 domain::put_group subscription_tracker::create(const domain::pop& first,
                                                domain::time_us now) {
   creating_ = true;
   subscription_ = first_subscription(first, queue_, now);
+  if (const auto queue = stored_queue())
+    subscription_ = resolve_start(store_, *queue, std::move(*subscription_));
   if (read_deleted_queue(now))
     subscription_->since_index = before_all;
   return to_effect();
@@ -77,6 +96,13 @@ subscription_tracker::write subscription_tracker::on_changed(
     return std::nullopt;
   if (!changed)
     return restart(index, waiting, now);
+  if (awaits_first_pop(changed)) {
+    if (!subscription_)
+      return std::nullopt;
+    // A seek has raced with the first pop, whose filter must not be lost.
+    subscription_ = with_start_of(*changed, std::move(*subscription_));
+    return to_effect();
+  }
   subscription_ = changed;
   unstored_ = false;
   return std::nullopt;

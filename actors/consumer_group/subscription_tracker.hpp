@@ -53,6 +53,7 @@ public:
                    domain::time_us now);
 
 private:
+  std::optional<domain::queue_record> stored_queue() const;
   domain::put_group to_effect();
   write restart(uint64_t since_index, const domain::pop* waiting,
                 domain::time_us now);

@@ -17,6 +17,32 @@ domain::group_record first_subscription(const domain::pop& pop,
   return out;
 }
 
+domain::group_record seek_subscription(std::string queue, std::string group) {
+  domain::group_record out;
+  out.queue = std::move(queue);
+  out.group = std::move(group);
+  out.mode = domain::subscription_mode::all;
+  return out;
+}
+
+bool awaits_first_pop(const std::optional<domain::group_record>& subscription) {
+  return subscription && subscription->created_at == 0 &&
+         subscription->group != domain::queue_mode_group;
+}
+
+bool has_default_start(const domain::group_record& subscription) {
+  return subscription.mode == domain::subscription_mode::from_new &&
+         subscription.from == domain::default_start;
+}
+
+domain::group_record with_start_of(const domain::group_record& source,
+                                   domain::group_record subscription) {
+  subscription.mode = source.mode;
+  subscription.from = source.from;
+  subscription.since_index = source.since_index;
+  return subscription;
+}
+
 std::optional<domain::group_record>
 stored_subscription(const persistence::store& store, const domain::uuid& tenant,
                     const std::string& name, const std::string& group) {
@@ -38,6 +64,19 @@ labelled_subscription(const persistence::store& store,
   if (oldest)
     oldest->queue = queue;
   return oldest;
+}
+
+std::optional<domain::group_record>
+subscription_of(const persistence::store& store,
+                const domain::queue_record& queue, const std::string& group) {
+  auto own = stored_subscription(store, queue.tenant, queue.name, group);
+  if (own && !awaits_first_pop(own))
+    return own;
+  auto labelled = labelled_subscription(store, queue.tenant, queue.name,
+                                        labels_of(queue), group);
+  if (own && labelled)
+    return with_start_of(*own, std::move(*labelled));
+  return own ? own : labelled;
 }
 
 bool may_have_messages(const std::optional<domain::group_record>& subscription,

@@ -90,8 +90,7 @@ void bulk_replay_impl::list_other_groups() {
     queries::queue_named(*context_->store, options_.tenant, options_.queue);
   if (!queue)
     return;
-  for (auto& [group, subscription] :
-       queries::groups_of(*context_->store, *queue))
+  for (auto& [group, subscription] : readers_of(*context_->store, *queue))
     if ((letter_groups_.size() > 1 || !letter_groups_.contains(group)) &&
         reply_.other_groups.size() < named_groups_max)
       reply_.other_groups.push_back(group);

@@ -55,8 +55,8 @@ void dead_letter_search::add_queue(const store& store, std::string_view value) {
   if (queue_name_ && *queue_name_ != record.name)
     return;
   if (id_.nil()) {
-    remaining_.push_back(
-      {record.id, record.name, row_scan{key::dead_letters_of(record.id)}});
+    remaining_.push_back({record.id, record.name, record.options.unordered,
+                          row_scan{key::dead_letters_of(record.id)}});
     return;
   }
   if (auto letter =
@@ -64,9 +64,12 @@ void dead_letter_search::add_queue(const store& store, std::string_view value) {
     found_.push_back({{record.id, id_}, record.name, std::move(*letter)});
 }
 
-bool dead_letter_search::matches(const dead_letter_row& row) const {
+bool dead_letter_search::matches(const dead_letter_row& row,
+                                 bool unordered) const {
   return (!group_ || *group_ == row.group) &&
-         (!partition_name_ || *partition_name_ == row.partition_name) &&
+         (!partition_name_ ||
+          selects_partition(*partition_name_, unordered, row.partition_name,
+                            row.transaction_id)) &&
          (partition_ == 0 || (row.partition == partition_ &&
                               row.transaction_id == transaction_id_)) &&
          row.failed_at >= from_ && row.failed_at <= to_ &&
@@ -76,7 +79,7 @@ bool dead_letter_search::matches(const dead_letter_row& row) const {
 void dead_letter_search::add(std::string_view value) {
   auto row = stored_row<dead_letter_row>(value);
   auto& queue = remaining_.front();
-  if (!matches(row))
+  if (!matches(row, queue.unordered))
     return;
   auto accepted = matches_stored(where_,
                                  {queue.name, row.partition_name,

@@ -37,11 +37,12 @@ private:
   struct queue_scan {
     domain::queue_id id = 0;
     std::string name;
+    bool unordered = false;
     row_scan rows;
   };
   void add_queue(const persistence::store& store, std::string_view record);
   void add(std::string_view value);
-  bool matches(const domain::dead_letter_row& row) const;
+  bool matches(const domain::dead_letter_row& row, bool unordered) const;
 
   domain::uuid id_; // nil: select by the other criteria
   std::optional<std::string> queue_name_, group_, partition_name_, signature_;

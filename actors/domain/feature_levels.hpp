@@ -20,5 +20,7 @@ inline constexpr format_level reply_details_level = 7;
 inline constexpr format_level recorded_lag_level = 7;
 /// A pop's reply marks the batches that follow a lease expiry.
 inline constexpr format_level expiry_mark_level = 8;
+/// The reply to a flow policy reports settings without effect.
+inline constexpr format_level flow_warning_level = 8;
 
 } // namespace queen::domain

@@ -20,11 +20,26 @@ time_us retry_delay_us(const queue_options& options, uint32_t failures,
   return static_cast<time_us>(std::min(delay_ms, ceiling_ms) * share * 1000);
 }
 
+std::string queue_full_message(const std::string& queue) {
+  return "queue '" + queue + "' has reached its maxStoredBytes";
+}
+
 std::string job_partition(std::string_view partition,
                           std::string_view transaction_id) {
   std::string name;
   name.reserve(partition.size() + 1 + transaction_id.size());
   return name.append(partition).append("/").append(transaction_id);
+}
+
+bool selects_partition(std::string_view filter, bool unordered,
+                       std::string_view partition,
+                       std::string_view transaction_id) {
+  if (partition == filter || !unordered)
+    return partition == filter;
+  if (partition.ends_with(job_partition({}, transaction_id)))
+    return partition == job_partition(filter, transaction_id);
+  // A replayed job has a new id, which does not show where the name divides.
+  return partition.starts_with(job_partition(filter, {}));
 }
 
 void label_from_name(queue_record& queue) {

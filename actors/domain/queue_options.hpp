@@ -64,9 +64,18 @@ inline bool keeps_dead_letters(const queue_options& options) {
 time_us retry_delay_us(const queue_options& options, uint32_t failures,
                        uint32_t draw);
 
+/// The error of a push that `max_stored_bytes` rejects.
+std::string queue_full_message(const std::string& queue);
+
 /// The partition of a message in an unordered queue.
 std::string job_partition(std::string_view partition,
                           std::string_view transaction_id);
+
+/// Whether a filter by partition selects a message. In an unordered queue, it
+/// also matches the partition that the producer named.
+bool selects_partition(std::string_view filter, bool unordered,
+                       std::string_view partition,
+                       std::string_view transaction_id);
 
 struct queue_record {
   queue_id id = 0;

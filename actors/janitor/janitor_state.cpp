@@ -1,5 +1,6 @@
 #include "actors/janitor/janitor_state.hpp"
 
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -46,25 +47,11 @@ time_us shortest(time_us a, time_us b) {
   return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-/// The group needs no message before this offset.
-offset_t consumed_offset(const group_progress& group, const partition_row& row,
-                         const block_reader& blocks) {
-  if (group.cursor)
-    return group.cursor->cursor;
-  return group.subscription ? start_of(*group.subscription, row, blocks)
-                            : row.log_start;
-}
-
-std::string_view group_name(const group_progress& group) {
-  return group.subscription ? std::string_view{group.subscription->group}
-                            : queue_mode_group;
-}
-
 void read_cursors(const persistence::store& store, queue_id queue,
                   partition_id partition, std::vector<group_progress>& groups) {
   for (auto& group : groups)
-    group.cursor = read_row<cursor_record>(
-      store, key::cursor(queue, group_name(group), partition));
+    group.cursor =
+      read_row<cursor_record>(store, key::cursor(queue, group.name, partition));
 }
 
 void spend_budget(size_t& budget, uint64_t cost) {
@@ -124,7 +111,8 @@ trim_partition janitor_state::plan_trim(
   if (policy.consumed_age != 0 && !groups.empty()) {
     auto consumed = row.next;
     for (auto& group : groups)
-      consumed = std::min(consumed, consumed_offset(group, row, blocks));
+      consumed = std::min(consumed, consumed_offset(group.subscription,
+                                                    group.cursor, row, blocks));
     if (consumed > out.upto)
       out.upto = first_younger(policy.consumed_age, out.upto, consumed);
   }
@@ -168,8 +156,7 @@ janitor_state::janitor_state(const persistence::store& store, time_us interval,
 void janitor_state::configure(const queue_record& record, time_us now,
                               bool changed) {
   const auto& options = record.options;
-  queue state{record.tenant, record.name, labels_of(record),
-              retention_of(options), now};
+  queue state{record, retention_of(options), now};
   state.unordered = options.unordered;
   state.idle_age = options.idle_partition_seconds * second;
   state.next_idle_scan = state.idle_age != 0 ? now : INT64_MAX;
@@ -250,14 +237,14 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
 // again until nothing in it is due.
 bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
                               size_t& budget, std::vector<effect>& out) const {
-  erase_partitions removal{state.tenant, id, {}};
-  const auto groups = groups_of(id, state);
+  erase_partitions removal{state.record.tenant, id, {}};
+  const auto groups = groups_of(state);
   const auto cost = 1 + groups.size() / 8; // their cursors
   // A lease may have been granted while its messages were being erased.
   const auto is_leased = [&](partition_id partition) {
     return std::any_of(groups.begin(), groups.end(), [&](auto& group) {
-      const auto cursor = read_row<cursor_record>(
-        store_, key::cursor(id, group_name(group), partition));
+      const auto cursor =
+        read_row<cursor_record>(store_, key::cursor(id, group.name, partition));
       return cursor && !cursor->lease_id.nil() && cursor->expires_at > now;
     });
   };
@@ -288,38 +275,10 @@ bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
 
 // -- messages -----------------------------------------------------------------
 
-std::vector<group_progress> janitor_state::groups_of(queue_id id,
-                                                     const queue& state) const {
-  std::map<std::string, group_record> by_name;
-  auto for_each_subscription = [&](const std::string& subscribed_to,
-                                   auto visit) {
-    auto prefix = key::groups_of(state.tenant, subscribed_to);
-    auto rows = store_.scan(prefix, key::prefix_end(prefix));
-    for (rows->seek(prefix); rows->valid(); rows->next()) {
-      auto record = stored_row<group_record>(rows->value());
-      visit(record);
-    }
-  };
-  // Same precedence as `labelled_subscription`: the queue's own subscription,
-  // otherwise the oldest one by label.
-  for (auto& selector : selectors_matching(state.labels))
-    for_each_subscription(name_of(selector), [&](group_record& found) {
-      auto [existing, inserted] = by_name.try_emplace(found.group, found);
-      if (!inserted && found.created_at < existing->second.created_at)
-        existing->second = std::move(found);
-    });
-  for_each_subscription(state.name, [&](group_record& own) {
-    by_name[own.group] = std::move(own);
-  });
+std::vector<group_progress> janitor_state::groups_of(const queue& state) const {
   std::vector<group_progress> out;
-  for (auto& [name, subscription] : by_name)
-    out.push_back({std::move(subscription), std::nullopt});
-  // The default group has no subscription. It counts once it has a cursor.
-  auto cursors = key::cursors_of(id, queue_mode_group);
-  auto rows = store_.scan(cursors, key::prefix_end(cursors));
-  rows->seek(cursors);
-  if (rows->valid())
-    out.push_back({});
+  for (auto& [name, subscription] : readers_of(store_, state.record))
+    out.push_back({name, std::move(subscription), std::nullopt});
   return out;
 }
 
@@ -327,7 +286,7 @@ std::vector<group_progress> janitor_state::groups_of(queue_id id,
 bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
                                time_us now, size_t& budget,
                                std::vector<effect>& out) const {
-  auto groups = groups_of(id, state);
+  auto groups = groups_of(state);
   auto prefix = key::retention_index_of(id);
   auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
   auto min_age = state.policy.shortest_age();
@@ -393,7 +352,7 @@ bool janitor_state::review_queue(queue_id id, queue& state,
   pass.running = true;
   ++pass.steps;
   const auto min_age = state.policy.shortest_age();
-  auto groups = groups_of(id, state);
+  auto groups = groups_of(state);
   const auto prefix = key::retention_index_of(id);
   const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
   // `scan_queue` has the earlier entries, and may have trimmed them in `out`.
@@ -444,7 +403,7 @@ bool janitor_state::scan_hidden(queue_id id, queue& state, bool counts_bytes,
                                 std::vector<effect>& out) const {
   const auto prefix = key::retention_index_of(id);
   const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
-  auto groups = groups_of(id, state);
+  auto groups = groups_of(state);
   for (rows->seek(std::max(prefix, state.hidden_from)); rows->valid();
        rows->next()) {
     state.hidden_from = rows->key();

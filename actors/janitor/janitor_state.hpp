@@ -6,7 +6,6 @@
 
 #pragma once
 
-#include "actors/consumer_group/labels.hpp"
 #include "actors/domain/applied_entry.hpp"
 #include "actors/janitor/message_times.hpp"
 
@@ -29,7 +28,8 @@ retention_policy retention_of(const domain::queue_options& options);
 
 /// A consumer group's position in the partition being examined.
 struct group_progress {
-  std::optional<domain::group_record> subscription; // none: the default group
+  std::string name;
+  std::optional<domain::group_record> subscription;
   std::optional<domain::cursor_record> cursor;
 };
 
@@ -62,9 +62,7 @@ private:
     domain::time_us next_at = 0;
   };
   struct queue {
-    domain::uuid tenant;
-    std::string name;
-    actors::labels labels;
+    domain::queue_record record;
     retention_policy policy;
     domain::time_us next_scan = 0;
     bool unordered = false;
@@ -100,8 +98,7 @@ private:
                    std::vector<domain::effect>& out) const;
   bool scan_idle(domain::queue_id id, queue& state, domain::time_us now,
                  size_t& budget, std::vector<domain::effect>& out) const;
-  std::vector<group_progress> groups_of(domain::queue_id id,
-                                        const queue& state) const;
+  std::vector<group_progress> groups_of(const queue& state) const;
   bool expire_rows(domain::time_us now, std::vector<domain::effect>& out) const;
   bool expire_leases(domain::time_us now, std::vector<domain::effect>& out);
 

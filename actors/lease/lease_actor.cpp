@@ -1,5 +1,6 @@
 #include "actors/lease/lease_actor.hpp"
 
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/lease/batch_lookup.hpp"
 #include "actors/lease/batch_selector.hpp"
@@ -372,7 +373,9 @@ bool lease_impl::dead_letter_if_exhausted(
 offset_t lease_impl::start_of(const claim& request) const {
   auto row =
     state_.row() || !request.subscription ? std::nullopt : stored_.row();
-  return row ? actors::start_of(*request.subscription, *row, stored_) : 0;
+  return row
+           ? consumed_offset(request.subscription, std::nullopt, *row, stored_)
+           : 0;
 }
 
 void lease_impl::on_claim(claim request) {
@@ -396,6 +399,9 @@ void lease_impl::on_claim(claim request) {
     decline(request, declined);
     return;
   }
+  // Two jobs can have the same name, and the ack of one would complete both.
+  if (is_job_)
+    request.batch = 1;
   auto start = start_of(request);
   auto range = state_.plan_claim(
     {start, 0, request.batch, request.options.delivery_limit});

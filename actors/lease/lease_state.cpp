@@ -553,12 +553,16 @@ lease_state::prepare_move(std::optional<offset_t> to,
 
 // How many leases of the message at the cursor expired without any ack,
 // including the current one.
-uint32_t lease_state::expired_deliveries() const {
+uint32_t lease_state::expired_deliveries(uint32_t delivery_limit) const {
   if (!row_)
     return 0;
   bool expired_unacked =
     !row_->lease_id.nil() && row_->cursor == row_->batch_start;
-  return row_->expired + (expired_unacked ? 1 : 0);
+  // A message must have expired alone before it is dead-lettered. With a higher
+  // limit, the later deliveries ensure that.
+  const bool needs_isolation =
+    delivery_limit == 1 && row_->batch_end > row_->batch_start + 1;
+  return row_->expired + (expired_unacked && !needs_isolation ? 1 : 0);
 }
 
 // Includes the batch that has just expired without an ack.
@@ -572,7 +576,7 @@ offset_t lease_state::suspect_end() const {
 
 bool lease_state::exhausted(const queue_options& options) const {
   return options.delivery_limit != 0 &&
-         expired_deliveries() >= options.delivery_limit;
+         expired_deliveries(options.delivery_limit) >= options.delivery_limit;
 }
 
 std::vector<effect>
@@ -623,7 +627,8 @@ lease_state::plan_claim(const claim_request& request) const {
   // delivered alone.
   out.suspect = request.delivery_limit != 0 &&
                 (out.from < suspect_end() ||
-                 (expired_deliveries() > 0 && out.from == row_->cursor));
+                 (expired_deliveries(request.delivery_limit) > 0 &&
+                  out.from == row_->cursor));
   if (out.suspect)
     out.messages = out.selected_max = 1;
   return out;
@@ -640,8 +645,9 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
   next.redeliveries = out.attempt;
   // Earlier failures and expiries count only for the same message.
   bool same_message = row_ && request.from == row_->cursor;
-  next.expired =
-    same_message && request.delivery_limit != 0 ? expired_deliveries() : 0;
+  next.expired = same_message && request.delivery_limit != 0
+                   ? expired_deliveries(request.delivery_limit)
+                   : 0;
   bool suspect = request.delivery_limit != 0 && request.from < suspect_end();
   next.suspect_end = suspect && request.isolates ? suspect_end() : 0;
   out.after_expiry = suspect || next.expired > 0 ||

@@ -213,7 +213,7 @@ private:
                          const std::vector<resolved_ack>& acks,
                          const domain::queue_options& options,
                          domain::time_us now) const;
-  uint32_t expired_deliveries() const;
+  uint32_t expired_deliveries(uint32_t delivery_limit) const;
   domain::offset_t suspect_end() const;
   void count_unnamed(std::vector<resolved_ack> acks, domain::offset_t cursor,
                      message_lookup& messages, acks_result& out) const;

@@ -106,6 +106,14 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare request) {
   }
   auto prepared = state_.prepare_pushes(request.transaction(), request.items,
                                         request.options, request.now);
+  if (request.queue_full && !prepared.effects.empty()) {
+    const auto item = request.items.front();
+    prepared = {};
+    prepared.reason = domain::abort_reason::queue_full;
+    prepared.failed_item = item;
+    prepared.error =
+      domain::queue_full_message(request.transaction().pushes[item].queue);
+  }
   if (request.options.encryption_enabled && !prepared.effects.empty())
     if (auto encrypted = encrypt_payloads(prepared.effects, *context_);
         !encrypted) {

@@ -24,6 +24,7 @@ struct prepare {
   domain::queue_options options; // of the participant's queue
   domain::time_us now = 0;       // the leader's clock
   vote_collector collector;
+  bool queue_full = false; // a partition may accept only duplicates
 
   /// Precondition: the command is a transaction.
   const domain::transaction& transaction() const {

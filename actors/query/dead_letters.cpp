@@ -26,11 +26,13 @@ bool failed_later(const letter_location& a, const letter_location& b) {
   return std::tie(a.failed_at, a.row_key) > std::tie(b.failed_at, b.row_key);
 }
 
-bool selects_dead_letter(const dead_letter_row& row,
+bool selects_dead_letter(const dead_letter_row& row, bool unordered,
                          const dead_letter_filter& filter) {
   return filter.scope.allows_group(row.group) &&
          (!filter.group || *filter.group == row.group) &&
-         (!filter.partition || *filter.partition == row.partition_name) &&
+         (!filter.partition ||
+          selects_partition(*filter.partition, unordered, row.partition_name,
+                            row.transaction_id)) &&
          (!filter.signature || *filter.signature == signature_of(row.error)) &&
          row.failed_at >= filter.from && row.failed_at <= filter.to;
 }
@@ -54,7 +56,7 @@ dead_letter_page list_dead_letter_page(const persistence::store& store,
     auto cursor = store.scan(prefix, key::prefix_end(prefix));
     for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
       auto row = stored_row<dead_letter_row>(cursor->value());
-      if (!selects_dead_letter(row, filter))
+      if (!selects_dead_letter(row, queue.options.unordered, filter))
         continue;
       ++out.total;
       page.push_back({row.failed_at, std::string{cursor->key()}, &queue});

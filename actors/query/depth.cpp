@@ -81,7 +81,7 @@ std::vector<partition_depth> depth_of(const persistence::store& store,
     each_position(store, now, queue, name, subscription,
                   partition_scope::all_partitions, visit);
   };
-  auto groups = groups_of(store, queue);
+  auto groups = readers_of(store, queue);
   if (group) {
     scan_group(*group, groups[*group]);
     // `unread` depends on all groups.
@@ -90,10 +90,8 @@ std::vector<partition_depth> depth_of(const persistence::store& store,
         add_deliveries(store, queue.id, name, out);
     return out;
   }
-  for (auto& [name, subscription] : groups)
+  for (auto& [name, subscription] : or_default_reader(std::move(groups)))
     scan_group(name, subscription);
-  if (groups.empty())
-    scan_group(std::string{queue_mode_group}, std::nullopt);
   return out;
 }
 

@@ -240,9 +240,8 @@ private:
     const auto stored = read_row<cursor_record>(
       store_, key::cursor(queue.id, group, partition.id));
     auto cursor = stored.value_or(cursor_record{});
-    if (!stored && subscription)
-      cursor.cursor = start_of(*subscription, partition.row, blocks);
-    cursor.cursor = std::max(cursor.cursor, partition.row.log_start);
+    cursor.cursor =
+      consumed_offset(subscription, stored, partition.row, blocks);
     const auto hold =
       hold_of(queue, subscription, {partition.row, stored, cursor.cursor},
               blocks, now_, store_.payload_key);
@@ -309,7 +308,7 @@ private:
     const auto dead = may_have_dead_letters(queue, partitions)
                         ? search_dead_letters(queue)
                         : dead_messages{};
-    const auto groups = groups_of(store_, queue);
+    const auto groups = readers_of(store_, queue);
     for (const auto& partition : partitions) {
       std::vector<cursor_record> cursors;
       for (const auto& [group, subscription] : groups)

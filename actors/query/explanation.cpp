@@ -1,6 +1,6 @@
 #include "actors/query/explanation.hpp"
 
-#include "actors/consumer_group/subscriptions.hpp"
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/waiting_count.hpp"
 
@@ -106,13 +106,10 @@ void position_scan::add(const store& store, std::string_view record) {
   if (name_ ? *name_ != queue.name
             : !selector_matches(labels_, labels_of(queue)))
     return;
-  auto subscription =
-    stored_subscription(store, queue.tenant, queue.name, group_);
-  if (!subscription && group_ != queue_mode_group)
-    subscription = labelled_subscription(store, queue.tenant, queue.name,
-                                         labels_of(queue), group_);
-  if (!subscription && initial_subscription_) {
-    subscription = initial_subscription_;
+  auto subscription = subscription_of(store, queue, group_);
+  if (initial_subscription_ &&
+      (!subscription || awaits_first_pop(subscription))) {
+    subscription = resolve_start(store, queue, *initial_subscription_);
     // Every existing message predates it.
     subscription->since_index = UINT64_MAX;
   }
@@ -139,15 +136,10 @@ bool position_scan::visit_partition(const store& store, const queue_scan& entry,
   if (!key::parse_partition(row_key, queue, id))
     return true;
   group_position position;
-  if (auto cursor =
-        read_row<cursor_record>(store, key::cursor(queue, group_, id)))
-    position.cursor = *cursor;
-  position.offset = row.log_start;
-  if (position.cursor)
-    position.offset = std::max(position.offset, position.cursor->cursor);
-  else if (entry.subscription)
-    position.offset =
-      start_of(*entry.subscription, row, stored_blocks{store, queue, id});
+  position.cursor =
+    read_row<cursor_record>(store, key::cursor(queue, group_, id));
+  position.offset = consumed_offset(entry.subscription, position.cursor, row,
+                                    stored_blocks{store, queue, id});
   position.row = std::move(row);
   return visit(entry, id, position);
 }

@@ -42,12 +42,12 @@ private:
   void add_partition(const store& store, std::string_view row_key,
                      std::string_view value, size_t& budget);
   offset_t lowest_start(const store& store, partition_id id,
-                        const partition_row& row) const;
+                        const partition_row& row, bool has_cursors) const;
 
   time_us now_;
   bool detailed_;
   row_scan cursors_, partitions_, dead_letters_;
-  std::optional<std::map<std::string, std::optional<group_record>>> groups_;
+  std::optional<queue_readers> groups_;
   std::map<partition_id, progress> progress_;
   queue_summary reply_;
 };
@@ -71,15 +71,15 @@ void queue_count::add_cursor(std::string_view row_key, std::string_view value) {
 /// Returns the lowest start offset of the groups that have no cursor in the
 /// partition.
 offset_t queue_count::lowest_start(const store& store, partition_id id,
-                                   const partition_row& row) const {
+                                   const partition_row& row,
+                                   bool has_cursors) const {
   auto lowest = row.next;
   stored_blocks blocks{store, reply_.queue.id, id};
   for (auto& [group, subscription] : *groups_)
-    if (!read_row<cursor_record>(store,
-                                 key::cursor(reply_.queue.id, group, id)))
-      lowest =
-        std::min(lowest, subscription ? start_of(*subscription, row, blocks)
-                                      : row.log_start);
+    if (!has_cursors || !read_row<cursor_record>(
+                          store, key::cursor(reply_.queue.id, group, id)))
+      lowest = std::min(
+        lowest, consumed_offset(subscription, std::nullopt, row, blocks));
   return lowest;
 }
 
@@ -95,11 +95,13 @@ void queue_count::add_partition(const store& store, std::string_view row_key,
   counts.next = row.next;
   // Extracting spreads the cost of freeing the map over the slices.
   auto entry = progress_.extract(counts.id);
-  auto groups = entry ? entry.mapped() : progress{row.log_start};
+  auto groups = entry ? entry.mapped() : progress{row.next};
   if (groups.cursor > row.log_start && groups.groups < groups_->size()) {
-    charge(budget, seek_cost * groups_->size());
-    groups.cursor =
-      std::min(groups.cursor, lowest_start(store, counts.id, row));
+    // Only a subscription or another group's cursor can cause a read.
+    if (groups_->size() > 1 || groups_->begin()->second)
+      charge(budget, seek_cost * groups_->size());
+    groups.cursor = std::min(
+      groups.cursor, lowest_start(store, counts.id, row, groups.groups > 0));
   }
   auto consumed = std::clamp(groups.cursor, row.log_start, row.next);
   auto unconsumed = row.next - consumed;
@@ -118,7 +120,7 @@ void queue_count::add_partition(const store& store, std::string_view row_key,
 
 bool queue_count::step(const store& store, size_t& budget) {
   if (!groups_)
-    groups_ = groups_of(store, reply_.queue);
+    groups_ = or_default_reader(readers_of(store, reply_.queue));
   return cursors_.step(store, budget, [this](auto row_key, auto value) {
     add_cursor(row_key, value);
     return true;

@@ -43,13 +43,13 @@ public:
 
   const queue_record& queue() const { return *queue_; }
 
-  message_details describe(partition_id partition, const std::string& name,
+  message_details describe(partition_id partition, const partition_row& row,
                            message_view message) {
-    load(partition);
+    load(partition, row);
     message_details out;
     out.queue = queue_;
     out.partition = partition;
-    out.partition_name = name;
+    out.partition_name = row.name;
     out.payload = decrypt_payload(message, store_.payload_key);
     for (auto& [group, cursor] : cursors_) {
       bool leased = !cursor.lease_id.nil() && cursor.expires_at > now_ &&
@@ -66,24 +66,27 @@ public:
   }
 
 private:
-  void load(partition_id partition) {
+  void load(partition_id partition, const partition_row& row) {
     if (!partition_) {
       dead_ = dead_letters_of(store_, queue_->id);
-      for (auto& [group, subscription] : groups_of(store_, *queue_))
-        cursors_.try_emplace(group);
+      readers_ = readers_of(store_, *queue_);
     }
     if (std::exchange(partition_, partition) == partition)
       return;
-    for (auto& [group, cursor] : cursors_)
-      cursor = read_row<cursor_record>(
-                 store_, key::cursor(queue_->id, group, partition))
-                 .value_or(cursor_record{});
+    const stored_blocks blocks{store_, queue_->id, partition};
+    for (auto& [group, subscription] : readers_) {
+      const auto stored = read_row<cursor_record>(
+        store_, key::cursor(queue_->id, group, partition));
+      auto& cursor = cursors_[group] = stored.value_or(cursor_record{});
+      cursor.cursor = consumed_offset(subscription, stored, row, blocks);
+    }
   }
 
   const store& store_;
   time_us now_;
   std::shared_ptr<const queue_record> queue_;
   dead_letter_index dead_;
+  queue_readers readers_;
   std::optional<partition_id> partition_; // that `cursors_` belong to
   std::map<std::string, cursor_record> cursors_;
 };
@@ -154,6 +157,11 @@ result<void> collect_messages(const store& store, const block_reader& blocks,
           block->first() + i < row->log_start)
         break;
       auto message = append_block::view(block, i);
+      if (filter.partition &&
+          !selects_partition(*filter.partition,
+                             describer.queue().options.unordered, row->name,
+                             message.transaction_id))
+        continue;
       auto matches = matches_stored(filter.where,
                                     {describer.queue().name, row->name,
                                      message.transaction_id, message.payload,
@@ -165,8 +173,7 @@ result<void> collect_messages(const store& store, const block_reader& blocks,
       }
       if (!*matches)
         continue;
-      auto details =
-        describer.describe(partition, row->name, std::move(message));
+      auto details = describer.describe(partition, *row, std::move(message));
       if (!filter.status || details.status(filter.group) == *filter.status)
         out.add(std::move(details));
     }
@@ -214,11 +221,12 @@ public:
     : store_(store), filter_(filter), budget_(filter.scan_limit) {}
 
   /// Queues must be added in the order of their ids.
-  void add(queue_id queue) {
+  void add(queue_id queue, bool unordered) {
     auto& from = filter_.scan_from;
     if (next_ || queue < from.queue)
       return;
-    if (filter_.partition)
+    if (filter_.partition &&
+        !(unordered && has_jobs(queue, *filter_.partition)))
       return add_named(queue, *filter_.partition);
     auto prefix = key::partitions_of(queue);
     auto rows = store_.scan(prefix, key::prefix_end(prefix));
@@ -236,6 +244,14 @@ public:
   const std::optional<scan_position>& next() const { return next_; }
 
 private:
+  bool has_jobs(queue_id queue, const std::string& partition) const {
+    const auto prefix =
+      key::partition_by_name(queue, job_partition(partition, {}));
+    const auto names = store_.scan(prefix, key::prefix_end(prefix));
+    names->seek(prefix);
+    return names->valid();
+  }
+
   void add_named(queue_id queue, const std::string& name) {
     auto id = read_row<uint64_t>(store_, key::partition_by_name(queue, name));
     if (auto row = id ? stored_blocks{store_, queue, *id}.row() : std::nullopt)
@@ -248,7 +264,8 @@ private:
       return;
     }
     --budget_;
-    if (row.last_at >= filter_.from)
+    if (row.last_at >= filter_.from &&
+        (!filter_.partition || row.name.starts_with(*filter_.partition)))
       found_.push_back({row.last_at, queue, id});
   }
 
@@ -272,7 +289,7 @@ result<message_page> search_messages(const store& store, time_us now,
       queues.try_emplace(id, store, now, std::move(record));
   candidate_list candidates{store, filter};
   for (auto& [id, describer] : queues)
-    candidates.add(id);
+    candidates.add(id, describer.queue().options.unordered);
   auto found = candidates.take();
   newest_messages newest{filter.limit + filter.offset};
   // Each holds a store cursor, so only a few stay open.
@@ -321,7 +338,7 @@ std::optional<message_details> find_message(const store& store, time_us now,
   if (!found)
     return std::nullopt;
   return message_describer{store, now, std::move(*record)}.describe(
-    id, row->name, std::move(*found));
+    id, *row, std::move(*found));
 }
 
 } // namespace queen::actors::queries

@@ -70,11 +70,7 @@ void consider_partition(const store& store, const queue_record& queue,
 
 void consider_queue(const store& store, const queue_record& queue, time_us now,
                     earliest_event& out) {
-  auto groups = groups_of(store, queue);
-  // A queue without groups is treated as if the default group read it.
-  if (groups.empty())
-    groups.try_emplace(std::string{queue_mode_group});
-  for (const auto& group : groups)
+  for (const auto& group : or_default_reader(readers_of(store, queue)))
     each_position(
       store, now, queue, group.first, group.second,
       partition_scope::all_partitions, [&](const position& progress) {

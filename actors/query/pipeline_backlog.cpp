@@ -150,7 +150,7 @@ read_pipeline_backlog(const persistence::store& store, time_us now,
       out.truncated = true;
       break;
     }
-    auto readers = groups_of(store, record);
+    auto readers = readers_of(store, record);
     while (groups + readers.size() > limits.groups) {
       readers.erase(std::prev(readers.end()));
       out.truncated = true;

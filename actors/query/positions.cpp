@@ -1,6 +1,5 @@
 #include "actors/query/positions.hpp"
 
-#include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/queue_blocks.hpp"
 #include "actors/query/waiting_count.hpp"
@@ -79,17 +78,19 @@ void each_position(const store& store, time_us now, const queue_record& queue,
       continue;
     auto row = stored_row<partition_row>(rows->value());
     auto& blocks = shared_blocks.select(out.partition);
+    std::optional<cursor_record> cursor;
     if (out.has_cursor)
-      out.cursor = stored_row<cursor_record>(cursor_rows->value());
+      cursor = stored_row<cursor_record>(cursor_rows->value());
+    out.oldest = consumed_offset(subscription, cursor, row, blocks);
+    if (cursor)
+      out.cursor = std::move(*cursor);
     else
-      out.cursor.cursor =
-        subscription ? start_of(*subscription, row, blocks) : row.log_start;
+      out.cursor.cursor = out.oldest;
     out.name = row.name;
     out.start = row.log_start;
     out.next = row.next;
     out.last_at = row.last_at;
     out.leased = !out.cursor.lease_id.nil() && out.cursor.expires_at > now;
-    out.oldest = std::clamp(out.cursor.cursor, out.start, out.next);
     if (filter.filters() && out.oldest < out.next)
       apply_filter(filter, blocks, queue.name, out);
     visit(out);
@@ -104,6 +105,19 @@ int64_t lag_us(const store& store, time_us now, queue_id queue,
     return std::max<int64_t>(0, now - pos.last_at);
   auto block = stored_blocks{store, queue, pos.partition}.holding(pos.oldest);
   return block ? std::max<int64_t>(0, now - block->created_at()) : 0;
+}
+
+int64_t overdue_us(const queue_options& options, time_us now,
+                   const position& pos, int64_t age_us) {
+  auto overdue =
+    age_us - std::max(options.delayed_processing, options.window_buffer) *
+               domain::second_us;
+  if (options.unordered) {
+    const bool is_retrying = pos.leased && pos.cursor.retries > 0;
+    overdue = std::min(overdue,
+                       is_retrying ? 0 : now - held_until(pos.cursor, options));
+  }
+  return std::max<int64_t>(0, overdue);
 }
 
 uint64_t count_dead_letters(const store& store, queue_id queue) {
@@ -123,48 +137,6 @@ std::vector<queue_record> queues_of(const store& store, const uuid& tenant) {
 std::optional<queue_record> queue_named(const store& store, const uuid& tenant,
                                         const std::string& name) {
   return read_row<queue_record>(store, key::queue(tenant, name));
-}
-
-std::optional<group_record> subscription_of(const store& store,
-                                            const queue_record& queue,
-                                            const std::string& group) {
-  if (auto own = stored_subscription(store, queue.tenant, queue.name, group))
-    return own;
-  return labelled_subscription(store, queue.tenant, queue.name,
-                               labels_of(queue), group);
-}
-
-std::map<std::string, std::optional<group_record>>
-groups_of(const store& store, const queue_record& queue) {
-  std::map<std::string, std::optional<group_record>> out;
-  each_row(store, key::groups_of(queue.tenant, queue.name),
-           [&](auto, auto value) {
-             auto record = stored_row<group_record>(value);
-             auto name = record.group;
-             out[std::move(name)] = std::move(record);
-           });
-  for (auto& selector : selectors_matching(labels_of(queue)))
-    each_row(store, key::groups_of(queue.tenant, name_of(selector)),
-             [&](auto, auto value) {
-               auto group = stored_row<group_record>(value).group;
-               if (!out.contains(group))
-                 out[group] = subscription_of(store, queue, group);
-             });
-  // One cursor per group is enough, so seek past the group's other cursors.
-  auto prefix = key::cursors_of_queue(queue.id);
-  auto rows = store.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid();) {
-    queue_id owner = 0;
-    partition_id partition = 0;
-    std::string group;
-    if (!key::parse_cursor(rows->key(), owner, group, partition)) {
-      rows->next();
-      continue;
-    }
-    rows->seek(key::prefix_end(key::cursors_of(queue.id, group)));
-    out.try_emplace(std::move(group));
-  }
-  return out;
 }
 
 } // namespace queen::actors::queries

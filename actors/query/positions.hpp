@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "actors/domain/rows.hpp"
+#include "actors/consumer_group/readers.hpp"
 #include "persistence/store/store.hpp"
 
 #include <functional>
@@ -54,23 +54,17 @@ void each_position(const persistence::store& store, domain::time_us now,
 int64_t lag_us(const persistence::store& store, domain::time_us now,
                domain::queue_id queue, const position& pos);
 
+/// Returns how long the oldest pending message, of age `age_us`, has been
+/// deliverable. A job's retries hold back no other job, so they do not count.
+int64_t overdue_us(const domain::queue_options& options, domain::time_us now,
+                   const position& pos, int64_t age_us);
+
 /// Returns a tenant's queues ordered by name.
 std::vector<domain::queue_record> queues_of(const persistence::store& store,
                                             const domain::uuid& tenant);
 std::optional<domain::queue_record> queue_named(const persistence::store& store,
                                                 const domain::uuid& tenant,
                                                 const std::string& name);
-
-/// Returns the group's subscription to the queue, or else a label subscription
-/// that covers the queue.
-std::optional<domain::group_record>
-subscription_of(const persistence::store& store,
-                const domain::queue_record& queue, const std::string& group);
-
-/// Returns the queue's consumer groups with their subscriptions, if any.
-/// Includes groups that subscribe to the queue's labels.
-std::map<std::string, std::optional<domain::group_record>>
-groups_of(const persistence::store& store, const domain::queue_record& queue);
 
 uint64_t count_dead_letters(const persistence::store& store,
                             domain::queue_id queue);

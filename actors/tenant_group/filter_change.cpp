@@ -1,7 +1,7 @@
 #include "actors/tenant_group/filter_change.hpp"
 
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/partition/block_reader.hpp"
 
 #include <algorithm>
 
@@ -41,8 +41,7 @@ void filter_change::scan_partition(const persistence::store& store,
   stored_blocks blocks{store, queue_, id};
   auto cursor = domain::read_row<domain::cursor_record>(
     store, domain::key::cursor(queue_, group_.group, id));
-  auto position = cursor ? cursor->cursor : start_of(group_, row, blocks);
-  position = std::max(position, row.log_start);
+  const auto position = consumed_offset(group_, cursor, row, blocks);
   if (position >= row.next)
     return;
   if (auto block = blocks.holding(position))

@@ -1,5 +1,6 @@
 #include "actors/tenant_group/flow_admin.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/flow/flow_holds.hpp"
 #include "actors/protocol/stored_queue.hpp"
@@ -68,6 +69,12 @@ queues_with_policy(const explanation_with_holds& pending) {
   return queues;
 }
 
+bool lacks_separator(const domain::flow_policy& policy,
+                     const domain::queue_options& options) {
+  return options.unordered && policy.key_separator.empty() &&
+         (policy.per_key != domain::flow_limits{} || !policy.keys.empty());
+}
+
 } // namespace
 
 void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
@@ -82,6 +89,9 @@ void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
   const auto id = queue->record.id;
   const auto current = stored_flow(*context_->store, id, command.group);
   domain::flow_reply reply{true, command.policy};
+  reply.lacks_separator =
+    command.policy && lacks_separator(*command.policy, queue->record.options) &&
+    (!context_->clustered() || context_->can_write(domain::flow_warning_level));
   if (current == command.policy)
     return log_.reply_after_barrier(std::move(client), std::move(reply));
   self_->send(

@@ -46,6 +46,15 @@ void group_scan::change_subscription(const persistence::store& store,
     domain::change_group{tenant_, std::move(*stored), erased});
 }
 
+// A seek that finds no partition fails, and creates no group.
+void group_scan::subscribe_new_group(const persistence::store& store,
+                                     const domain::queue_record& queue) {
+  if (last_partition_ != 0 && group_ != domain::queue_mode_group &&
+      !subscription_of(store, queue, group_))
+    changes_.emplace_back(domain::change_group{
+      tenant_, seek_subscription(queue.name, group_), false});
+}
+
 // What a deleted consumer group has in a queue, apart from its partitions.
 void group_scan::erase_queue_state(const persistence::store& store,
                                    domain::queue_id queue) {
@@ -128,6 +137,8 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
     }
     if (move_ && !scan_partitions(store, queue->record.id, rows))
       return false;
+    if (move_ && !deletes())
+      subscribe_new_group(store, queue->record);
     spend(rows, 1);
     if (queue_)
       return true;

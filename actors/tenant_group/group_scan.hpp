@@ -41,6 +41,8 @@ private:
   }
   void change_subscription(const persistence::store& store,
                            const std::string& name);
+  void subscribe_new_group(const persistence::store& store,
+                           const domain::queue_record& queue);
   void erase_queue_state(const persistence::store& store,
                          domain::queue_id queue);
   bool scan_partitions(const persistence::store& store, domain::queue_id queue,

@@ -249,13 +249,14 @@ subscription_admin::subscription_to_pause(const domain::pause_group& command) {
   if (!queue)
     return std::nullopt;
   const auto& store = *parts_.context->store;
-  std::optional<domain::group_record> group;
-  if (!parts_.queues.erasing(command.tenant, command.queue))
-    group =
-      stored_subscription(store, command.tenant, command.queue, command.group);
-  if (!group)
-    group = labelled_subscription(store, command.tenant, command.queue,
-                                  labels_of(queue->record), command.group);
+  auto group =
+    parts_.queues.erasing(command.tenant, command.queue)
+      ? labelled_subscription(store, command.tenant, command.queue,
+                              labels_of(queue->record), command.group)
+      : subscription_of(store, queue->record, command.group);
+  // The first pop replaces this row, and could undo a concurrent pause.
+  if (awaits_first_pop(group))
+    return std::nullopt;
   if (!group && command.group == domain::queue_mode_group) {
     group.emplace().queue = command.queue;
     group->group = command.group;

@@ -199,11 +199,13 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
       "a queue or partition name is over " +
         std::to_string(domain::name_bytes_max) + " bytes");
   auto& queue = parts_.queues.ensure(command.tenant, push.queue);
-  if (queue.record.options.max_stored_bytes != 0 &&
-      is_full(state, queue.record))
-    return draft.add_rejection(
-      std::move(participant), domain::abort_reason::queue_full,
-      "queue '" + push.queue + "' has reached its maxStoredBytes");
+  const bool full =
+    queue.record.options.max_stored_bytes != 0 && is_full(state, queue.record);
+  // Duplicates need no room, and only their partition can recognize them.
+  if (full && !may_have_partition(queue.record.id, push.partition))
+    return draft.add_rejection(std::move(participant),
+                               domain::abort_reason::queue_full,
+                               domain::queue_full_message(push.queue));
   if (!queue.stored && state.created_queues_.insert(queue.record.id).second) {
     ++queue.creators;
     draft.plan->preamble.emplace_back(domain::put_queue{queue.record, true});
@@ -216,6 +218,29 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
   draft.add(std::move(participant), partition.handle, queue.record.options);
+  draft.prepares.back().queue_full = full;
+}
+
+bool transaction_planner::may_have_partition(domain::queue_id queue,
+                                             const std::string& name) const {
+  return parts_.registry.tables().partitions.contains(
+           directory::partition_key(queue, name)) ||
+         parts_.context->store->get(domain::key::partition_by_name(queue, name))
+           .has_value();
+}
+
+void transaction_planner::count_if_rejected(
+  progress& state, const domain::queue_record& queue) const {
+  auto& plan = *state.draft_.plan;
+  plan.client =
+    on_reply([context = parts_.context,
+              series = queue_counters::series{queue.tenant, queue.name},
+              client = std::move(plan.client)](domain::reply reply) {
+      const auto* outcome = std::get_if<domain::transaction_reply>(&reply);
+      if (outcome && outcome->reason == domain::abort_reason::queue_full)
+        context->status->queue_full.add(series, 1);
+      client(std::move(reply));
+    });
 }
 
 // A transaction that completes a message of the queue is let through, so that
@@ -239,7 +264,7 @@ bool transaction_planner::is_full(progress& state,
     accounts->stored_bytes >= queue.options.max_stored_bytes &&
     std::none_of(command.acks.begin(), command.acks.end(), completes);
   if (known->second && !command.explain)
-    parts_.context->status->queue_full.add({queue.tenant, queue.name}, 1);
+    count_if_rejected(state, queue);
   return known->second;
 }
 

@@ -74,6 +74,10 @@ private:
   void add_required_lease(progress& state, const domain::uuid& lease);
   void add_push(progress& state, uint32_t item);
   bool is_full(progress& state, const domain::queue_record& queue);
+  bool may_have_partition(domain::queue_id queue,
+                          const std::string& name) const;
+  void count_if_rejected(progress& state,
+                         const domain::queue_record& queue) const;
   void add_timers(progress& state);
   void finish(progress& state);
 

@@ -54,12 +54,13 @@ void transaction_state::add(vote received, int64_t took_us) {
 // -- the decision -------------------------------------------------------------
 
 // The kinds are declared in the order in which their rejections win.
+// A duplicate wins over a full queue, which would make the client resend it.
 const vote* transaction_state::first_rejection() const {
   auto rank = [this](const vote& rejection) {
     auto& participant = participants_[rejection.slot];
-    return std::tuple{participant.kind, participant.items.empty()
-                                          ? UINT32_MAX
-                                          : participant.items.front()};
+    return std::tuple{
+      participant.kind, rejection.reason == abort_reason::queue_full,
+      participant.items.empty() ? UINT32_MAX : participant.items.front()};
   };
   const vote* first = nullptr;
   for (auto& candidate : votes_)

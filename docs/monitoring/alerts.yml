@@ -58,7 +58,7 @@ groups:
 
   - alert: QueenGroupStandsStill
     expr: >-
-      deriv(max by (job, tenant, queue, group) (queen_consumer_group_lag_seconds)[10m:1m]) > 0.8
+      deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
       unless on (job, tenant, queue, group)
       sum by (job, tenant, queue, group) (rate(queen_consumer_group_throttled_seconds_total[10m])) > 0.5
     for: 5m
@@ -67,7 +67,7 @@ groups:
     annotations:
       summary: "Consumer group {{ $labels.group }} is stalled on {{ $labels.queue }}"
       description: >-
-        The oldest unconsumed message has aged almost in real time for 15 minutes: the consumers are down
+        The oldest deliverable message has aged almost in real time for 15 minutes: the consumers are down
         or hung, or a poison message keeps being redelivered. A pop with explain=true shows what holds the
         messages back. Delete the group if it is unused. A group that its flow policy holds back for most of
         the time raises only QueenGroupFarBehind.

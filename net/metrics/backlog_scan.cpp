@@ -51,14 +51,13 @@ metric removal_metric(const domain::queue_options& options) {
                           : metric::removed_by_age;
 }
 
-using group_list = std::map<std::string, std::optional<domain::group_record>>;
-
 /// Adds the slowest group's depth in each partition of `range` to `totals`.
 /// Returns the last partition, or nothing if the range has none.
 std::optional<domain::partition_id>
 add_slice(const persistence::store& store, domain::time_us now,
-          const domain::queue_record& queue, const group_list& groups,
-          queries::partition_range range, queries::depth_totals& totals) {
+          const domain::queue_record& queue,
+          const actors::queue_readers& groups, queries::partition_range range,
+          queries::depth_totals& totals) {
   std::vector<std::pair<domain::partition_id, uint64_t>> pending;
   for (auto& [group, subscription] : groups) {
     const bool first = pending.empty();
@@ -87,9 +86,9 @@ add_slice(const persistence::store& store, domain::time_us now,
 
 // Reads in slices, because an unordered queue has a partition for each message.
 usage sample_queue(const persistence::store& store, domain::time_us now,
-                   const domain::queue_record& queue, group_list groups) {
-  if (groups.empty())
-    groups.emplace(domain::queue_mode_group, std::nullopt);
+                   const domain::queue_record& queue,
+                   actors::queue_readers groups) {
+  groups = actors::or_default_reader(std::move(groups));
   queries::depth_totals totals;
   queries::partition_range slice{0, 16'384};
   while (auto last = add_slice(store, now, queue, groups, slice, totals))
@@ -111,6 +110,7 @@ usage sample_group(const persistence::store& store, domain::time_us now,
   usage out;
   out[metric::sampled] = 1;
   int64_t oldest_us = 0;
+  auto& overdue_us = scan.overdue_us[{queue.tenant, queue.name, group}];
   queries::each_position(
     store, now, queue, group, subscription,
     queries::partition_scope::all_partitions,
@@ -119,8 +119,10 @@ usage sample_group(const persistence::store& store, domain::time_us now,
       scan.leases += pos.leased;
       out[metric::group_lag] += pos.pending();
       out[metric::group_behind] += pos.pending() > 0;
-      oldest_us =
-        std::max(oldest_us, queries::lag_us(store, now, queue.id, pos));
+      const auto age_us = queries::lag_us(store, now, queue.id, pos);
+      oldest_us = std::max(oldest_us, age_us);
+      overdue_us = std::max(
+        overdue_us, queries::overdue_us(queue.options, now, pos, age_us));
     });
   out[metric::group_lag_ms] = static_cast<uint64_t>(oldest_us / 1000);
   return out;
@@ -142,7 +144,7 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
   backlog_scan out;
   for (auto& queue : all_queues(store)) {
     usage_key row_key{queue.tenant, queue.name, {}};
-    auto groups = queries::groups_of(store, queue);
+    auto groups = actors::readers_of(store, queue);
     auto sample = sample_queue(store, now, queue, groups);
     if (auto limit = queue.options.max_stored_bytes; limit != 0)
       out.sizes[row_key] = {queries::stored_bytes(store, queue), limit};

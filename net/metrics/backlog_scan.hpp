@@ -23,7 +23,8 @@ struct backlog_scan {
   /// Messages removed by retention so far, by queue. The difference from the
   /// previous scan is the number removed in between.
   std::map<domain::queue_id, uint64_t> removed;
-  std::map<usage_key, queue_size> sizes; // of the queues that have a limit
+  std::map<usage_key, queue_size> sizes;   // of the queues that have a limit
+  std::map<usage_key, int64_t> overdue_us; // by consumer group
 };
 
 /// Consumer groups beyond this many cursors are skipped.

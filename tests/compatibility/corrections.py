@@ -15,6 +15,7 @@ class Correction(NamedTuple):
 
 
 LAG = "Lag includes the partitions that a group has never read."
+ISOLATION = "With deliveryLimit 1, the expiry of a batch dead-letters none of its messages."
 CORRECTIONS = [
     Correction("ae4b688/wire/groups.txt", 17, "body[0].totalLag", LAG),
     Correction("ae4b688/wire/groups.txt", 17, "body[0].partitionsWithLag", LAG),
@@ -23,6 +24,8 @@ CORRECTIONS = [
     Correction("ae4b688/wire/groups.txt", 30, "body[0].totalLag", LAG),
     Correction("ae4b688/wire/groups.txt", 38, "body", LAG),
     Correction("ae4b688/questions.txt", 25, "body.shop.orders.partitions", LAG),
+    Correction("ae4b688/wire/held_back.txt", 103, "body.messages[0].transactionId", ISOLATION),
+    Correction("ae4b688/wire/held_back.txt", 106, "body.messages", ISOLATION),
     Correction(
         "ae4b688/wire/http.txt",
         69,

@@ -7,7 +7,11 @@ tests:
   input_series:
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="busy", group="g"}'
     values: 0+30x60
+  - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="busy", group="g"}'
+    values: 0+30x60
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="stuck", group="g"}'
+    values: 0+60x60
+  - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="stuck", group="g"}'
     values: 0+60x60
   promql_expr_test:
   - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
@@ -33,7 +37,11 @@ tests:
     values: _x11 3x60
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="bills", group="g"}'
     values: 2x10 stale
+  - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="bills", group="g"}'
+    values: 2x10 stale
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="b", queue="bills", group="g"}'
+    values: _x12 30x60
+  - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="b", queue="bills", group="g"}'
     values: _x12 30x60
   promql_expr_test:
   - {expr: 'max_over_time(ALERTS[40m])', eval_time: 40m, exp_samples: []}
@@ -106,6 +114,7 @@ tests:
   interval: 1m
   input_series:
   - {series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="mail", group="g"}', values: '0+60x30'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="mail", group="g"}', values: '0+60x30'}
   - series: 'queen_consumer_group_throttled_seconds_total{job="queen", instance="a", queue="mail", group="g", limit="rate"}'
     values: 0+55x30
   promql_expr_test:

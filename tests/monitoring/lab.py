@@ -109,7 +109,7 @@ SIGNALS = {
     "QueenNodeDown": lambda m: not m.all_up,
     "QueenDiskFull": lambda m: m.any_above("queen_raft_storage_full", 0),
     "QueenDiskSoonFull": Metrics.is_disk_soon_full,
-    "QueenGroupStandsStill": lambda m: m.any_above("queen_consumer_group_lag_seconds", 900),
+    "QueenGroupStandsStill": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
     "QueenGroupFarBehind": lambda m: m.any_above("queen_consumer_group_lag_seconds", 900),
     "QueenQueueNearlyFull": Metrics.is_queue_nearly_full,
     "QueenDeadLettersGrow": lambda m: m.any_above("queen_dlq_depth_by_queue", 0),

@@ -32,7 +32,7 @@ queue_counts count(const persistence::store& store, const queue_record& queue) {
   // The lowest cursor among the consumer groups that have read the partition.
   std::map<partition_id, offset_t> slowest_cursor;
   std::map<partition_id, size_t> readers;
-  const auto groups = actors::queries::groups_of(store, queue).size();
+  const auto groups = actors::readers_of(store, queue).size();
   each_row(store, key::cursors_of_queue(queue.id),
            [&](auto row_key, auto value) {
              queue_id id = 0;
@@ -55,7 +55,7 @@ queue_counts count(const persistence::store& store, const queue_record& queue) {
       return;
     auto slowest = slowest_cursor.find(partition);
     auto done = slowest == slowest_cursor.end()
-                  ? row->log_start
+                  ? (groups == 0 ? row->log_start : row->next)
                   : std::clamp(slowest->second, row->log_start, row->next);
     ++out.partitions;
     out.messages += row->next - row->log_start;

@@ -160,6 +160,8 @@ template <>
 inline constexpr size_t members_of_8<domain::configure_queue> = 1;
 template <>
 inline constexpr size_t members_of_8<domain::configure_reply> = 1;
+template <>
+inline constexpr size_t members_of_8<domain::flow_reply> = 1;
 
 class filler {
 public:

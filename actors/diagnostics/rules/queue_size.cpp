@@ -33,10 +33,9 @@ void add_partition_bytes(const domain::partition_row& row, uint64_t pending,
 size_t examine_contents(const persistence::store& store, domain::time_us now,
                         const domain::queue_record& queue, size_t partitions,
                         size_t budget, size_facts& out) {
-  auto groups = queries::groups_of(store, queue);
+  auto groups = readers_of(store, queue);
   const bool has_groups = !groups.empty();
-  if (!has_groups)
-    groups.emplace(domain::queue_mode_group, std::nullopt);
+  groups = or_default_reader(std::move(groups));
   const auto ranges = sample_partitions(
     store, queue.id, std::min(partitions, budget / groups.size()));
   std::map<domain::partition_id, uint64_t> pending; // of the slowest group

@@ -47,7 +47,7 @@ private:
 };
 
 void fact_reader::read(const queue_record& queue) {
-  auto groups = queries::groups_of(store_, queue);
+  auto groups = readers_of(store_, queue);
   for (auto& [name, subscription] : groups)
     read_group(queue, name, subscription);
   if (groups.empty())
@@ -66,9 +66,6 @@ void fact_reader::read_group(const queue_record& queue, const std::string& name,
   out.unordered = queue.options.unordered;
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   auto limit = std::min(partitions_left_, limits_.partitions_per_group);
-  const time_us configured_delay =
-    std::max(queue.options.delayed_processing, queue.options.window_buffer) *
-    time_us{1'000'000};
   size_t scanned = 0;
   auto visit = [&](const queries::position& position) {
     ++scanned;
@@ -88,7 +85,8 @@ void fact_reader::read_group(const queue_record& queue, const std::string& name,
       out.oldest = pushed_at;
       out.oldest_partition = position.name;
     }
-    if (out_.now - pushed_at - configured_delay < late_after)
+    if (queries::overdue_us(queue.options, out_.now, position,
+                            out_.now - pushed_at) < late_after)
       return;
     if (out.late++ < limits_.late_per_group)
       examine_late(queue, subscription, position, out);

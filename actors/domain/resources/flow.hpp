@@ -70,6 +70,9 @@ struct flow_reply {
   std::optional<flow_policy> policy = std::nullopt;
   flow_usage usage = {};
   std::vector<key_flow> keys = {};
+  /// The policy that was set has settings for keys, but every job is its own
+  /// key.
+  bool lacks_separator = false;
 };
 template <class Codec>
 void describe(Codec& field, flow_reply& x) {
@@ -77,6 +80,7 @@ void describe(Codec& field, flow_reply& x) {
   field(x.policy);
   field(x.usage);
   field(x.keys);
+  field.since(8, x.lacks_separator);
 }
 
 } // namespace queen::domain

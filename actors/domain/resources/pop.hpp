@@ -12,6 +12,11 @@ namespace queen::domain {
 
 enum class subscription_mode : uint8_t { from_new, all, timestamp };
 
+/// As `from` with the mode `from_new`: the client named no start, so the leader
+/// may choose another. Older versions ignore `from` in that mode, so a pop can
+/// be forwarded at any format level.
+inline constexpr time_us default_start = 1;
+
 inline constexpr uint32_t pop_partitions_max = 64;
 
 struct pop {
@@ -27,7 +32,7 @@ struct pop {
   bool wait = false;
   uint32_t timeout_ms = 30000;
   subscription_mode mode = subscription_mode::from_new;
-  time_us from = 0; // mode timestamp
+  time_us from = 0; // mode timestamp; see also default_start
   bool auto_ack = false;
   bool conflation = false;
   bool autopilot = false;

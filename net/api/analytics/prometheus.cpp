@@ -117,6 +117,13 @@ void add_groups(families& out, const node_metrics& metrics) {
       "Age of the oldest message that the consumer group has not consumed",
       number(row[metric::group_lag_ms]) / 1000, usage_labels(key));
   });
+  for (auto& [group, scan] : metrics.backlog())
+    if (scan->complete)
+      for (auto& [key, overdue_us] : scan->overdue_us)
+        out.gauge(
+          "queen_consumer_group_overdue_seconds",
+          "Longest time for which an unconsumed message has been deliverable",
+          static_cast<double>(overdue_us) / 1e6, usage_labels(key));
   each([&](auto& key, auto& row) {
     out.gauge("queen_consumer_group_lag_messages",
               "Messages that the consumer group has not consumed",

@@ -246,7 +246,7 @@ http_response render_overview(const persistence::store& store,
     names.insert(queue.name);
     totals.add(totals_of(store, now, queue));
     dead += queries::count_dead_letters(store, queue.id);
-    for (auto& [group, subscription] : queries::groups_of(store, queue))
+    for (auto& [group, subscription] : actors::readers_of(store, queue))
       queries::each_position(
         store, now, queue, group, subscription,
         queries::partition_scope::read_partitions,

@@ -234,6 +234,12 @@ http_response render_flow(const Command& command,
     .raw("flow", reply.policy ? to_json(*reply.policy) : "null");
   if constexpr (std::is_same_v<Command, domain::describe_flow>)
     write_flow_view(out, reply);
+  if (reply.lacks_separator)
+    out.key("warnings")
+      .begin_array()
+      .text("perKey and keys need a keySeparator in an unordered queue, where "
+            "every job is otherwise its own key: use \"/\"")
+      .end_array();
   return {200, out.end_object().take(), {}};
 }
 
@@ -261,6 +267,7 @@ FlowSet = {
   consumerGroup: text
   queueName: text
   flow: FlowPolicy | null
+  warnings?: [text] "settings that have no effect"
 }
 FlowView = {
   success: bool

@@ -44,6 +44,13 @@ bool has_acked(const position& progress) {
                                  progress.cursor.cursor > progress.start);
 }
 
+/// Whether partitions that the group had read have been removed since.
+bool has_removed_cursors(const persistence::store& store,
+                         domain::queue_id queue, const std::string& group) {
+  return store.get(domain::key::cursor(queue, group, domain::no_partition))
+    .has_value();
+}
+
 void write_group_membership(json_writer& out) {
   out.null("liveMembers").null("lastSeenAt").null("inactiveSeconds");
 }
@@ -76,6 +83,7 @@ void write_group(json_writer& out, const persistence::store& store,
                  const std::string& name,
                  const std::optional<domain::group_record>& subscription) {
   group_totals summary;
+  summary.acked = has_removed_cursors(store, queue.id, name);
   queries::each_position(
     store, now, queue, name, subscription,
     queries::partition_scope::all_partitions, [&](const position& progress) {
@@ -206,7 +214,7 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
   std::vector<lagging_partition> out;
   auto lags_more = [](auto& a, auto& b) { return a.lag_us > b.lag_us; };
   for (auto& queue : queues_in_scope(store, tenant, scope))
-    for (auto& entry : queries::groups_of(store, queue)) {
+    for (auto& entry : actors::readers_of(store, queue)) {
       auto& group = entry.first;
       if (!scope.allows_group(group))
         continue;
@@ -240,7 +248,7 @@ parsed<local_query> list_groups(const request_context& request) {
           page_request](const persistence::store& store, domain::time_us now) {
     std::vector<list_element> elements;
     for (auto& queue : queues_in_scope(store, tenant, scope))
-      for (auto& group : queries::groups_of(store, queue)) {
+      for (auto& group : actors::readers_of(store, queue)) {
         if (!scope.allows_group(group.first))
           continue;
         auto write = [&store, now, queue, group] {
@@ -260,23 +268,28 @@ parsed<local_query> list_groups(const request_context& request) {
   };
 }
 
-/// Writes nothing for a queue in which the group has no position.
+/// Writes nothing for a queue in which the group has never had a position.
 void write_positions(json_writer& out, const persistence::store& store,
                      domain::time_us now, const group_on_queue& reader) {
   auto& subscription = reader.subscription;
   bool started = false;
+  auto start = [&] {
+    if (std::exchange(started, true))
+      return;
+    out.name(reader.queue.name)
+      .begin_object()
+      .text("kind", "queen")
+      .boolean("conflation", subscription && subscription->conflation);
+    write_group_membership(out);
+    write_filter(out, subscription);
+    out.key("partitions").begin_array();
+  };
+  if (has_removed_cursors(store, reader.queue.id, reader.group))
+    start();
   auto visit = [&](const position& progress) {
     if (!progress.has_cursor && progress.pending() == 0)
       return;
-    if (!std::exchange(started, true)) {
-      out.name(reader.queue.name)
-        .begin_object()
-        .text("kind", "queen")
-        .boolean("conflation", subscription && subscription->conflation);
-      write_group_membership(out);
-      write_filter(out, subscription);
-      out.key("partitions").begin_array();
-    }
+    start();
     write_position(out, store, now, reader, progress);
   };
   queries::each_position(store, now, reader.queue, reader.group, subscription,
@@ -291,7 +304,7 @@ std::vector<reader_ptr> readers_named(const persistence::store& store,
                                       const std::string& name) {
   std::vector<reader_ptr> out;
   for (auto& queue : queues_in_scope(store, tenant, scope)) {
-    auto groups = queries::groups_of(store, queue);
+    auto groups = actors::readers_of(store, queue);
     if (auto group = groups.find(name); group != groups.end())
       out.push_back(std::make_shared<group_on_queue>(
         group_on_queue{queue, name, group->second}));

@@ -31,8 +31,11 @@ void read_subscription(query_reader& in, domain::pop& out) {
       out.mode = subscription_mode::all;
     else
       in.fail("subscriptionMode must be new, all or from_beginning");
+  } else if (out.mode == subscription_mode::from_new) {
+    out.from = domain::default_start;
   }
   if (in.text("subscriptionFrom") == "now") {
+    out.from = 0;
     out.mode = subscription_mode::from_new;
   } else if (auto since = in.time("subscriptionFrom")) {
     out.mode = subscription_mode::timestamp;

@@ -252,6 +252,9 @@ std::vector<std::string> option_warnings(const queue_options& options) {
           options.completed_retention_seconds == 0)))
       out.push_back(name + " has no effect without retention");
   }
+  if (options.retry_delay != 0 && options.retry_delay_max == 0)
+    out.emplace_back("retryDelay has no effect while retryDelayMax is 0: "
+                     "failed messages are redelivered at once");
   return out;
 }
 

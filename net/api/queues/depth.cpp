@@ -160,8 +160,7 @@ parsed<local_query> queue_depth(const request_context& request,
     if (!queue)
       return queue_not_found(name);
     return write_depth(
-      *queue, group,
-      queries::subscription_of(store, *queue, group.value_or("")),
+      *queue, group, actors::subscription_of(store, *queue, group.value_or("")),
       queries::depth_of(store, now, *queue, group));
   };
 }

@@ -30,16 +30,39 @@ bool group_exists(command_context& ctx, const std::string& group,
   return std::find(queues.begin(), queues.end(), queue) != queues.end();
 }
 
+/// Whether a consumer group that never pops would keep later messages for ever.
+static bool retention_waits_for_groups(const json_value& queue) {
+  const auto* options = client::find(queue, "options");
+  return options && client::text_at(*options, "retentionEnabled") == "true" &&
+         client::text_at(*options, "completedRetentionSeconds") != "0";
+}
+
 int purge_queue(command_context& ctx) {
   auto queue = ctx.args.positional(0);
-  ctx.get(client::path({"/api/v1/resources/queues/", queue, "/depth"}));
+  const auto description =
+    ctx.get(client::path({"/api/v1/resources/queues/", queue}));
+  if (client::list_at(description.body, "partitions").Empty()) {
+    ctx.out.outcome(fmt::format("queue \"{}\" has no messages", queue),
+                    json{rapidjson::kArrayType});
+    return 0;
+  }
   std::vector<std::string> groups;
   auto subscriptions = ctx.get("/api/v1/consumer-groups");
   for (auto& subscription : subscriptions.body.GetArray())
     if (client::text_at(subscription, "queueName") == queue)
       groups.push_back(client::text_at(subscription, "name"));
-  if (groups.empty())
+  if (groups.empty() && retention_waits_for_groups(description.body))
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("queue \"{0}\" has no consumer group yet, so nothing was "
+                  "purged: skip its messages for your workers' group with "
+                  "`queenctl cg seek <cg> {0} --to end`",
+                  queue)};
+  if (groups.empty()) {
+    ctx.out.warn("the queue has no consumer group yet, so this applies only to "
+                 "pops without a group");
     groups.emplace_back(default_group);
+  }
   auto seek_all = [&](std::string_view body) {
     json rows{rapidjson::kArrayType};
     auto& allocator = rows.GetAllocator();

@@ -55,8 +55,11 @@ struct tail_progress {
 void reset_leftover_group(command_context& ctx, const pop_options& options) {
   auto group =
     ctx.get(client::path({"/api/v1/consumer-groups/", temporary_tail_group}));
-  if (!group.body.IsObject() ||
-      group.body.FindMember(options.queue) == group.body.MemberEnd())
+  if (!group.body.IsObject())
+    return;
+  const auto positions = group.body.FindMember(options.queue);
+  if (positions == group.body.MemberEnd() ||
+      client::list_at(positions->value, "partitions").Empty())
     return;
   auto body = options.start_mode == "new" || options.start_from == "now"
                 ? std::string{R"({"toEnd":true})"}

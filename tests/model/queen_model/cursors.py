@@ -19,6 +19,15 @@ def subscription_of(state, queue, group):
     return queue.subscriptions.get(group, by_labels)
 
 
+def readers_of(state, queue):
+    """The subscriptions, by group, of those that subscribe to the queue or have a cursor in it."""
+    groups = {group for each in queue.partitions.values() for group in each.cursors} | queue.paused
+    groups |= {g for g in GROUPS if g != QUEUE_MODE and subscription_of(state, queue, g)}
+    if queue.was_read_in_queue_mode:
+        groups.add(QUEUE_MODE)
+    return {group: subscription_of(state, queue, group) or FROM_OLDEST for group in groups}
+
+
 def position(partition, group, subscription):
     if group in partition.cursors:
         return max(partition.cursors[group].offset, partition.start)
@@ -60,5 +69,6 @@ def expire_leases(state):
             cursor.before_expiry = dict(cursor.expiries), cursor.isolated_until
             if partition.queue.options["deliveryLimit"] and not lease.acked:
                 first = lease.messages[0].offset
-                cursor.expiries[first] = cursor.expiries.get(first, 0) + 1
+                if partition.queue.options["deliveryLimit"] > 1 or len(lease.messages) == 1:
+                    cursor.expiries[first] = cursor.expiries.get(first, 0) + 1
                 cursor.isolated_until = max(cursor.isolated_until, lease.messages[-1].offset + 1)

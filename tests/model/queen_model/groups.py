@@ -5,7 +5,14 @@ from urllib.parse import quote
 
 from . import filters
 from .core import SECOND, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group, ensure_cursor, has_foreign_copy, pending, subscription_of
+from .cursors import (
+    any_group,
+    ensure_cursor,
+    has_foreign_copy,
+    pending,
+    readers_of,
+    subscription_of,
+)
 from .queues import any_queue, any_stored_partition, existing
 from .state import QUEUE_MODE, Cursor
 
@@ -136,6 +143,25 @@ def delete_group(context, step):
         state.interrupted[queue.name, group] = 0
     for partition in queue.partitions.values():
         partition.cursors.pop(group, None)
+
+
+@step_kind("lag", 2, generate_target)
+def counts(context, step):
+    """A queue's description counts what its slowest reader has not consumed."""
+    queue = existing(context.state, step["queue"])
+    readers, partitions = readers_of(context.state, queue), queue.partitions.values()
+    has_copies = any(message.replay_of for each in partitions for message in each.messages)
+    if has_copies or any(each.filters for each in readers.values()):
+        raise Skip  # When a group passes the messages that it rejects is the broker's choice.
+    unconsumed = sum(
+        max(
+            (len(pending(partition, *reader)) for reader in readers.items()),
+            default=len(partition.messages) - partition.start,
+        )
+        for partition in partitions
+    )
+    actual = context.call("GET", f"/resources/queues/{queue.name}")["messages"]
+    expect("queue counts", unconsumed, actual["pending"] + actual["processing"])
 
 
 @step_kind("lag", 4, generate_target)

@@ -11,7 +11,7 @@ from queen_testing.credentials import TOKEN_SUBJECT
 
 from . import dead_letters, filters, flow
 from .core import SECOND, Exactly, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group, ensure_cursor, subscription_of
+from .cursors import any_group, ensure_cursor, readers_of, subscription_of
 from .offers import distinct_prefix, legal_sizes, offer, original_of
 from .queues import NAMES, any_queue, any_stored_partition, check_id, check_partition_id, existing
 from .state import QUEUE_MODE, Lease, Subscription
@@ -39,6 +39,7 @@ def generate_pop(random, context):
     if "labels" in features and random.random() < 0.4:
         return step | {"namespace": random.choice("aab")}
     step["queue"] = any_queue(random)
+    step |= sometimes(random, 0.3, start="default")
     partition = any_stored_partition(random, context.state, step["queue"])
     step |= sometimes(random, 0.2, partition=partition)
     if "unordered" in features and not step.keys() & {"partition", "partitions"}:
@@ -56,13 +57,20 @@ def subscribe(state, step, query):
     group, start = step["group"], step["start"]
     key = step.get("queue"), group
     if "namespace" in step:
-        known = (step["namespace"], group) in state.label_subscriptions
+        known = state.label_subscriptions.get((step["namespace"], group))
     else:
         known = subscription_of(state, state.queues[step["queue"]], group)
-    if known or group == QUEUE_MODE:
+    if group == QUEUE_MODE or (known and not known.awaits_first_pop):
         return
     subscription = Subscription(state.next_sequence())
-    if start == "new" and key in state.interrupted:
+    if known:
+        query["subscriptionMode"] = "new"  # which must not move the start
+    elif start == "default" and key not in state.interrupted:
+        queue = state.queues[step["queue"]]
+        readers = readers_of(state, queue)
+        if not queue.options["unordered"] or (readers and group not in readers):
+            subscription.after_sequence = state.sequence
+    elif start in ("new", "default") and key in state.interrupted:
         # A group that keeps polling misses nothing of a recreated queue. The contract does not
         # say when the broker forgets it, so after a long absence it asks for everything.
         polling = state.now - state.interrupted[key] < POLLING_US
@@ -135,7 +143,7 @@ def follow_batch(context, step, partition, offered, batch, budget):
     detail = f"{queue.name}/{partition.name} delivered {len(batch)}, and its limits allow {allowed}"
     require(len(batch) <= allowed, "flow limit", detail)
     flow.count_delivery(state, partition, group, len(batch))
-    budget = min(budget, allowed)
+    budget = 1 if queue.options["unordered"] else min(budget, allowed)
     offsets = [each["offset"] for each in batch]
     legal = [each.offset for each in offered.messages]
     detail = f"{queue.name}/{partition.name} delivered {offsets} of {legal}"

@@ -57,6 +57,12 @@ def find_duplicate(state, queue_name, partition_name, transaction_id):
     return None
 
 
+def lacks_room(state, item):
+    """A duplicate needs no room."""
+    key = item["queue"], item.get("partition"), item.get("transactionId")
+    return size_limit.is_full(state, item["queue"]) and not find_duplicate(state, *key)
+
+
 def append(state, queue_name, partition_name, message):
     queue = ensure_queue(state, queue_name, leaseTime=60)
     partition = queue.partitions.setdefault(partition_name, Partition(queue, partition_name))
@@ -128,7 +134,7 @@ def generate_push(random, context):
 @step_kind("core", 18, generate_push)
 def push(context, step):
     state, items = context.state, step["items"]
-    full = [item["queue"] for item in items if size_limit.is_full(state, item["queue"])]
+    full = [item["queue"] for item in items if lacks_room(state, item)]
     response = context.call("POST", "/push", {"items": items}, 429 if full else 201)
     if full:
         require(response["code"] == "queue_full" and response["queue"] in full, "full", response)

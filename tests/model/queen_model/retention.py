@@ -2,8 +2,7 @@
 both bounds and then follows it."""
 
 from .core import SECOND, require
-from .cursors import GROUPS, pending, subscription_of
-from .state import QUEUE_MODE
+from .cursors import pending, readers_of
 
 RECOGNIZED_S = 900
 
@@ -28,16 +27,11 @@ def older_than(state, partition, seconds):
 
 def passed_by_all(state, partition):
     offsets = []
-    for group in GROUPS:
-        subscription = subscription_of(state, partition.queue, group)
-        if group == QUEUE_MODE and not partition.queue.was_read_in_queue_mode:
-            if not any(group in each.cursors for each in partition.queue.partitions.values()):
-                continue
-        if subscription:
-            waiting = pending(partition, group, subscription)
-            if subscription.conflation:
-                waiting = [each for each in waiting if not each.replay_of]
-            offsets.append(waiting[0].offset if waiting else len(partition.messages))
+    for group, subscription in readers_of(state, partition.queue).items():
+        waiting = pending(partition, group, subscription)
+        if subscription.conflation:
+            waiting = [each for each in waiting if not each.replay_of]
+        offsets.append(waiting[0].offset if waiting else len(partition.messages))
     return min(offsets, default=0)
 
 

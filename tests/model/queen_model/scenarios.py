@@ -1,10 +1,11 @@
 """Short sequences of other steps that reach states which random steps rarely reach."""
 
-from . import acks, backoff, clock, explain, flow_policies, pops, queues, size_limit
+from . import acks, backoff, clock, explain, flow_policies, groups, pops, queues, size_limit
 from .core import MILLISECOND, Skip, step_kind
+from .cursors import subscription_of
 from .groups import generate_target
 from .options import MIB
-from .state import Message
+from .state import Message, Subscription
 
 
 def generate_failures(random, context):
@@ -32,6 +33,37 @@ def fail_repeatedly(context, step):
         for ms in (remaining_ms - 1, 1):
             clock.advance(context, {"ms": max(ms, 1)})
             pops.pop(context, pop | {"partition": partition.name})
+
+
+def generate_declaration(random, context):
+    items = queues.generate_items(random, context)
+    step = generate_target(random, context) | {"items": items, "queue": items[0]["queue"]}
+    return step | random.choice([{}, {"secondsAgo": 5000}])
+
+
+@step_kind("seeks", 3, generate_declaration)
+def create_group_by_seek(context, step):
+    """As `queenctl apply` does. Messages arrive before the group's first pop."""
+    state, group = context.state, step["group"]
+    queue = queues.existing(state, step["queue"])
+    if subscription_of(state, queue, group) or not queue.partitions:
+        raise Skip
+    queue.subscriptions[group] = Subscription(state.next_sequence(), awaits_first_pop=True)
+    groups.seek(context, step)
+    queues.push(context, step)
+    pops.pop(context, step | {"batch": 10, "start": "new"})
+    explain.explain(context, step)
+
+
+@step_kind("unordered", 1, generate_target)
+def share_a_name(context, step):
+    """Pushes two jobs whose partitions and ids add up to the same name."""
+    if not queues.existing(context.state, step["queue"]).options["unordered"]:
+        raise Skip
+    item, name = {"queue": step["queue"], "payload": {"v": 0}}, f"m{step['id']}"
+    for partition, transaction_id in ("p0", f"m/{name}"), ("p0/m", name):
+        job = item | {"partition": partition, "transactionId": transaction_id}
+        queues.push(context, {"items": [job]})
 
 
 def generate_drain(random, context):

@@ -71,6 +71,7 @@ class Subscription:
     after_sequence: int = 0
     from_time: int = 0
     conflation: bool = False
+    awaits_first_pop: bool = False  # a seek has fixed only its start
     filters: list = field(default_factory=list)  # (sequence from which it applies, conditions)
 
 

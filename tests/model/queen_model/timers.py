@@ -52,6 +52,15 @@ def is_skipped(timer, now):
     return timer.request.get("catchUp") == "none" and now - timer.due > lateness_max
 
 
+def id_of_run(timer):
+    return timer.request["txn"] + (f"@{iso(timer.due)}" if timer.recurs else "")
+
+
+def is_duplicate(state, timer):
+    request = timer.request
+    return find_duplicate(state, request["queue"], request["partition"], id_of_run(timer))
+
+
 def refuse(state, timer):
     timer.not_before = state.now + min(2**timer.attempts, 10) * SECOND
     timer.attempts += 1
@@ -62,8 +71,7 @@ def fire(state, key):
     timer = state.timers[key]
     request, skipped = timer.request, is_skipped(timer, state.now)
     if not skipped:
-        suffix = f"@{iso(timer.due)}" if timer.recurs else ""
-        deliver(state, timer, request["txn"] + suffix, timer.message_id)
+        deliver(state, timer, id_of_run(timer), timer.message_id)
     run = timer.run + (not skipped)
     if not timer.recurs or run > request.get("count", run):
         del state.timers[key]
@@ -79,7 +87,9 @@ def fire_until(state, end, is_refused):
     timer for whose key `is_refused` returns None."""
     while due := [(t.fires_at, key) for key, t in state.timers.items() if t.fires_at <= end]:
         state.now, key = min(due)
-        refused = not is_skipped(state.timers[key], state.now) and is_refused(key)
+        timer = state.timers[key]
+        needs_room = not is_skipped(timer, state.now) and not is_duplicate(state, timer)
+        refused = needs_room and is_refused(key)
         if refused is None:
             return
         if refused:
@@ -164,6 +174,7 @@ def fire_timer(context, step):
     if not timer:
         raise Skip
     path, full = f"/timers/{key[0]}/{key[1]}", size_limit.is_full(state, key[0])
+    full = full and (timer.recurs or not is_duplicate(state, timer))
     response = context.call("POST", path, {"fire": True}, 429 if full else 200)
     if full:
         expect("full", {"code": "queue_full"}, response)

@@ -69,6 +69,8 @@ class Transaction:
         return {name for name in pushed - exempt if size_limit.is_full(state, name)}
 
     def check_full(self, state, response):
+        duplicates = [item for item in self.step["items"] if is_duplicate(state, item)]
+        require(not duplicates, "full", f"{duplicates} must be reported as duplicates")
         index = response["failedIndex"] - len(self.acks)
         queue_at = dict(enumerate(item["queue"] for item in self.step["items"]))
         require(response["queue"] in self.full_queues(state), "full", response)

@@ -199,6 +199,8 @@ private:
       in_.complain(subject + " was rejected: " + reply->error);
     else if (!refused && !queue.model.has_appended(reply->pushes[0].message_id))
       in_.complain(subject + " was confirmed, but is not in the log");
+    if (response.end() == fate::done && reply->pushes[0].duplicate)
+      co_return; // it needs no room
     if (in_.calm(response.when.asked) && refused != queue.model.is_full() &&
         queue.fullness_changed_at + settle_us < response.when.asked)
       in_.complain(
@@ -296,6 +298,8 @@ private:
       co_return;
     auto acks = call(domain::request_kind::ack);
     for (const auto& partition : batch->partitions) {
+      if (queue.unordered() && partition.messages.size() > 1)
+        in_.complain("several jobs share the lease of " + partition.partition);
       for (const auto& delivered : partition.messages)
         record_delivery(request.group, delivered, popped.when.asked);
       acks.acks.push_back(ack_for(*batch, partition));

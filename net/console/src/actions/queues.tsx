@@ -267,6 +267,12 @@ async function previewDeletion(name: string) {
 /** Moves every consumer group to the end. Without groups, that is the default group. */
 async function previewSkip(name: string): Promise<ActionPreview> {
   const subscribed = (await groupsOfQueue(name)).map(group => group.name);
+  if (!subscribed.length) {
+    const { options } = await get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name]));
+    // An unused default group would keep every later message for ever.
+    if (options.retentionEnabled && options.completedRetentionSeconds)
+      return { effects: ["No consumer group reads this queue yet, so none can skip its messages."] };
+  }
   const groups = subscribed.length ? subscribed : [defaultGroup];
   const skipRequest = (group: string, dryRun?: true) =>
     seekRequest({ queue: name, group }, { toEnd: true, dryRun });

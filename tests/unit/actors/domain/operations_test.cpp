@@ -287,7 +287,8 @@ TEST_CASE("golden bytes of format level 8") {
       static_cast<const configure_queue*>(nullptr));
   add([](auto x) { return reply{std::move(x)}; },
       static_cast<const pop_reply*>(nullptr),
-      static_cast<const configure_reply*>(nullptr));
+      static_cast<const configure_reply*>(nullptr),
+      static_cast<const flow_reply*>(nullptr));
   for (const auto& [name, bytes] : encoded)
     CHECK(bytes.starts_with("08"));
   golden::check("level_8.hex", encoded);

@@ -57,6 +57,7 @@ struct group {
     record.queue = to;
     record.group = name;
     record.mode = mode;
+    record.created_at = now;
     apply({put_group{tenant, record}});
   }
   void pass(const std::string& name, offset_t cursor) {

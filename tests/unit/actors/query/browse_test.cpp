@@ -66,7 +66,7 @@ TEST_CASE("lag counts every unconsumed message, leased or not") {
       CHECK(queries::lag_us(state.store(), now, 1, pos) == 10 * second);
     });
   CHECK(summary == "a 2/1 ");
-  auto groups = queries::groups_of(state.store(), state.queue());
+  auto groups = actors::readers_of(state.store(), state.queue());
   REQUIRE(groups.size() == 1);
   CHECK(groups.begin()->first == "g");
 }

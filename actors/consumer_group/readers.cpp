@@ -1,0 +1,89 @@
+#include "actors/consumer_group/readers.hpp"
+
+#include "actors/domain/stored_rows.hpp"
+
+#include <algorithm>
+
+namespace queen::actors {
+
+namespace {
+
+void add_subscribers(const persistence::store& store,
+                     const domain::queue_record& queue,
+                     const std::string& subscribed_to, queue_readers& readers) {
+  const auto prefix = domain::key::groups_of(queue.tenant, subscribed_to);
+  const auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
+  for (rows->seek(prefix); rows->valid(); rows->next()) {
+    const auto group =
+      domain::stored_row<domain::group_record>(rows->value()).group;
+    if (!readers.contains(group))
+      readers[group] = subscription_of(store, queue, group);
+  }
+}
+
+// One cursor per group is enough, so this seeks past the group's other cursors.
+void add_cursor_owners(const persistence::store& store, domain::queue_id queue,
+                       queue_readers& readers) {
+  const auto prefix = domain::key::cursors_of_queue(queue);
+  const auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
+  for (rows->seek(prefix); rows->valid();) {
+    domain::partition_id partition = 0;
+    std::string group;
+    if (!domain::key::parse_cursor(rows->key(), queue, group, partition))
+      throw persistence::read_failure{
+        error{errc::damaged, "invalid key of a cursor row"}};
+    rows->seek(domain::key::prefix_end(domain::key::cursors_of(queue, group)));
+    readers.try_emplace(std::move(group));
+  }
+}
+
+} // namespace
+
+queue_readers readers_of(const persistence::store& store,
+                         const domain::queue_record& queue) {
+  queue_readers readers;
+  add_subscribers(store, queue, queue.name, readers);
+  for (const auto& selector : selectors_matching(labels_of(queue)))
+    add_subscribers(store, queue, name_of(selector), readers);
+  add_cursor_owners(store, queue.id, readers);
+  return readers;
+}
+
+queue_readers or_default_reader(queue_readers readers) {
+  if (readers.empty())
+    readers.emplace(domain::queue_mode_group, std::nullopt);
+  return readers;
+}
+
+domain::offset_t
+consumed_offset(const std::optional<domain::group_record>& subscription,
+                const std::optional<domain::cursor_record>& cursor,
+                const domain::partition_row& row, const block_reader& blocks) {
+  if (cursor)
+    return std::clamp(cursor->cursor, row.log_start, row.next);
+  return subscription ? start_of(*subscription, row, blocks) : row.log_start;
+}
+
+domain::group_record resolve_start(const persistence::store& store,
+                                   const domain::queue_record& queue,
+                                   domain::group_record requested) {
+  const auto stored =
+    stored_subscription(store, queue.tenant, queue.name, requested.group);
+  if (stored && awaits_first_pop(stored))
+    return with_start_of(*stored, std::move(requested));
+  if (!has_default_start(requested))
+    return requested;
+  requested.from = 0;
+  if (!queue.options.unordered)
+    return requested;
+  const auto readers = readers_of(store, queue);
+  const auto own = readers.find(requested.group);
+  const bool is_listed = own != readers.end();
+  const bool is_first = readers.size() == (is_listed ? 1U : 0U);
+  // Every job has been reported as pending for a group that has only cursors.
+  if (is_first || (is_listed && !own->second))
+    requested.mode = domain::subscription_mode::all;
+  return requested;
+}
+
+} // namespace queen::actors

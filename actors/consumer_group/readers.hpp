@@ -1,0 +1,41 @@
+// Which consumer groups read a queue, and what each has consumed. Pops,
+// retention, counts, lists and alerts all use these definitions. They depend
+// only on committed rows, so any thread may call them.
+
+#pragma once
+
+#include "actors/consumer_group/subscriptions.hpp"
+#include "actors/partition/block_reader.hpp"
+
+#include <map>
+
+namespace queen::actors {
+
+/// Subscriptions by group. A group without one reads from the oldest message.
+using queue_readers =
+  std::map<std::string, std::optional<domain::group_record>>;
+
+/// The groups that subscribe to the queue, by name or by labels, or that have a
+/// cursor in it.
+queue_readers readers_of(const persistence::store& store,
+                         const domain::queue_record& queue);
+
+/// For counts: a queue without readers has all its messages pending, as if the
+/// default group read it.
+queue_readers or_default_reader(queue_readers readers);
+
+/// The group needs no message of the partition before this offset, which is in
+/// the retained range. `blocks` is read only if the group has no cursor.
+domain::offset_t
+consumed_offset(const std::optional<domain::group_record>& subscription,
+                const std::optional<domain::cursor_record>& cursor,
+                const domain::partition_row& row, const block_reader& blocks);
+
+/// Decides where a group starts in a queue, given the subscription that its
+/// first pop asks for. A start that a seek has stored wins. If the pop names
+/// none, the first group of an unordered queue gets the jobs that are waiting.
+domain::group_record resolve_start(const persistence::store& store,
+                                   const domain::queue_record& queue,
+                                   domain::group_record requested);
+
+} // namespace queen::actors

@@ -1,0 +1,206 @@
+"""No job is skipped, repeated or miscounted: group starts, shared names and full queues."""
+
+import pytest
+from queen_testing import MIB, Broker, Cluster, Processes, eventually
+from queen_testing.jobs import ack
+
+HOUR_MS = 3_600_000
+BEGINNING = {"timestamp": "1970-01-01T00:00:00Z"}
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Processes(in_memory=True) as processes:
+        yield Broker(processes, secure=True, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+
+
+def data(messages):
+    return sorted(each["data"] for each in messages)
+
+
+def settle(node, messages, status="completed"):
+    result = node.api("transaction", {"operations": [ack(each, status) for each in messages]})
+    assert result["success"], result
+
+
+def counts(node, queue):
+    return node.api(f"resources/queues/{queue}")["messages"]
+
+
+def seek(node, queue, target):
+    node.api(f"consumer-groups/audit/queues/{queue}/seek", target)
+
+
+@pytest.mark.parametrize("unordered", [True, False])
+@pytest.mark.parametrize("target, expected", [(BEGINNING, [1, 2]), ({"toEnd": True}, [2])])
+def test_a_group_that_a_seek_created_gets_later_partitions(
+    node, queue, unordered, target, expected
+):
+    node.configure(queue, unordered=unordered, retentionEnabled=True, completedRetentionSeconds=60)
+    node.push(queue, [1], "before")
+    seek(node, queue, target)
+    node.push(queue, [2, 3], "after")
+    settle(node, node.pop(queue))
+    node.advance(3 * HOUR_MS)
+    first_pop = {"consumerGroup": "audit", "subscriptionMode": "new", "where": "data < 3"}
+    assert data(node.pop(queue, **first_pop)) == expected
+
+
+def test_a_group_that_a_seek_created_keeps_its_start_in_a_pop_by_labels(node, queue):
+    node.configure(queue, unordered=True, namespace=queue)
+    node.push(queue, [1])
+    seek(node, queue, {"toEnd": True})
+    node.push(queue, [2])
+    popped = node.api("pop", namespace=queue, consumerGroup="audit", subscriptionMode="new")
+    assert data(popped["messages"]) == [2]
+
+
+def test_a_seek_that_fails_creates_no_group(node, queue):
+    node.configure(queue, unordered=True)
+    path = f"/api/v1/consumer-groups/audit/queues/{queue}/seek"
+    assert node.request("POST", path, BEGINNING)[0] == 404
+    assert node.groups(queue) == []
+
+
+def test_a_group_with_only_a_cursor_keeps_and_gets_its_jobs(node, queue):
+    node.configure(queue, unordered=True)
+    for number in 1, 2:
+        node.push(queue, [number], "p", transactionId=str(number))
+    node.api(f"consumer-groups/audit/queues/{queue}/partitions/p%2F1/seek", {"toEnd": True})
+    settle(node, node.pop(queue))
+    node.advance(3 * HOUR_MS)
+    assert data(node.pop(queue, consumerGroup="audit")) == [2]
+
+
+def test_only_the_first_group_gets_the_waiting_jobs_through_any_node(processes):
+    cluster = Cluster(processes, 3, QUEEN_FORMAT_HOLD="7")
+    for number, member in enumerate(cluster.nodes):
+        queue = f"jobs{number}"
+        member.configure(queue, unordered=True)
+        member.push(queue, [1])
+        explained = member.api(f"pop/queue/{queue}", consumerGroup="first", explain="true")
+        assert [row["state"] for row in explained["partitions"]] == ["ready"]
+        assert data(member.pop(queue, consumerGroup="first")) == [1]
+        assert member.pop(queue, consumerGroup="second") == []
+
+
+def test_the_first_group_gets_the_waiting_jobs_in_a_pop_by_labels(node, queue):
+    node.configure(queue, unordered=True, namespace=queue)
+    node.push(queue, [1])
+    assert data(node.api("pop", namespace=queue, consumerGroup="first")["messages"]) == [1]
+    assert not node.api("pop", namespace=queue, consumerGroup="second")
+
+
+@pytest.mark.parametrize(
+    "unordered, start",
+    [(False, {}), (True, {"subscriptionMode": "new"}), (True, {"subscriptionFrom": "now"})],
+)
+def test_messages_before_the_start_of_every_group_are_not_pending(node, queue, unordered, start):
+    node.configure(queue, unordered=unordered)
+    node.push(queue, [1])
+    assert counts(node, queue)["pending"] == 1
+    assert node.pop(queue, consumerGroup="late", **start) == []
+    assert counts(node, queue)["pending"] == 0
+    assert [row["status"] for row in node.api("messages", queue=queue)["messages"]] == ["completed"]
+
+
+def test_two_jobs_with_one_name_are_leased_one_at_a_time(node, queue):
+    node.configure(queue, unordered=True)
+    node.push(queue, [1], "acme", transactionId="eu/x")
+    node.push(queue, [2], "acme/eu", transactionId="x")
+    for expected in 1, 2:
+        messages = node.pop(queue)
+        assert data(messages) == [expected]
+        settle(node, messages)
+
+
+@pytest.mark.parametrize("unordered", [True, False])
+def test_a_full_queue_recognizes_duplicates(node, queue, unordered):
+    node.configure(queue, unordered=unordered, maxStoredBytes=MIB)
+    node.push(queue, ["x" * MIB], "p", transactionId="known")
+    known = {"queue": queue, "partition": "p", "transactionId": "known", "payload": 0}
+    new = known | {"transactionId": "new"}
+    rejections = node.metric("queen_queue_full_total")
+
+    assert node.api("push", {"items": [known]})[0]["status"] == "duplicate"
+    operations = [{"type": "push", **item} for item in (new, known)]
+    assert node.api("transaction", {"operations": operations})["reason"] == "duplicate"
+    timer = {"op": "schedule", "queue": queue, "partition": "p", "timerKey": "t", "txn": "known"}
+    node.api("timers", {"operations": [timer | {"delayMs": 1, "data": 0}]})
+    node.advance(1000)
+    assert not node.api(f"timers/{queue}/t")["found"]
+
+    status, response = node.request("POST", "/api/v1/push", {"items": [known, new]})
+    assert (status, response["queue"]) == (429, queue)
+    assert counts(node, queue)["total"] == 1
+    eventually(lambda: node.metric("queen_queue_full_total") == rejections + 1)
+
+
+def test_a_delivery_limit_of_one_dead_letters_only_a_message_that_expired_alone(node, queue):
+    node.configure(queue, deliveryLimit=1, leaseTime=30)
+    node.push(queue, [1, 2, 3])
+    deliveries = [([1, 2, 3], None), ([1], "retry"), ([1], "completed"), ([2], None), ([3], None)]
+    for expected, status in deliveries:
+        messages = eventually(lambda: node.pop(queue))
+        assert data(messages) == expected
+        if status:
+            settle(node, messages, status)
+        node.advance(31_000)
+    assert data(node.dead_letters(queue)) == [2]
+
+
+def test_a_purge_creates_no_group_that_blocks_retention(processes, broker, queue):
+    broker.configure(queue, unordered=True)
+    assert processes.queenctl(broker, "queue", "purge", queue, "--yes").returncode == 0
+    broker.push(queue, [1])
+    assert processes.queenctl(broker, "queue", "purge", queue, "--yes").returncode == 1
+    assert broker.groups(queue) == []
+
+
+def test_a_group_whose_jobs_were_removed_is_still_described_and_stable(node, queue):
+    node.configure(queue, unordered=True)
+    node.push(queue, [1])
+    settle(node, node.pop(queue, consumerGroup=queue))
+    node.advance(24 * HOUR_MS)
+    eventually(lambda: node.api(f"consumer-groups/{queue}")[queue]["partitions"] == [])
+    node.push(queue, [2])
+    assert data(node.pop(queue, consumerGroup=queue)) == [2]
+    assert [row["state"] for row in node.api("consumer-groups") if row["name"] == queue] == [
+        "Stable"
+    ]
+
+
+def test_settings_that_void_a_protection_get_a_warning(node, queue):
+    options = {"unordered": True, "retryDelayMax": 0}
+    (warning,) = node.api("configure", {"queue": queue, "options": options})["warnings"]
+    assert "retryDelayMax" in warning
+    path = f"/api/v1/consumer-groups/g/queues/{queue}/flow"
+    for policy in {"perKey": {"concurrency": 1}}, {"keys": {"acme": {"priority": 1}}}:
+        assert "keySeparator" in node.request("PUT", path, policy)[1]["warnings"][0]
+        assert "warnings" not in node.request("PUT", path, policy | {"keySeparator": "/"})[1]
+
+
+def test_a_partition_filter_matches_the_partition_that_the_producer_named(node, queue):
+    node.configure(queue, unordered=True)
+    for number, partition in enumerate(["acme", "acme2", "acme/eu"]):
+        node.push(queue, [number], partition, transactionId="a/b")
+    settle(node, node.pop(queue), "dlq")
+    for route in "messages", "dlq":
+        for partition in "acme", "acme/a/b":
+            rows = node.api(route, queue=queue, partition=partition)["messages"]
+            assert [row["partition"] for row in rows] == ["acme/a/b"]
+    node.api("dlq/replay", {"queue": queue, "partition": "acme"})
+    assert data(node.pop(queue)) == [0]
+
+
+def test_a_job_is_overdue_only_from_the_end_of_its_backoff(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    node.configure("jobs", unordered=True, retryDelay=HOUR_MS, retryJitter=0)
+    node.push("jobs", [1])
+    settle(node, node.pop("jobs"), "failed")
+    for lag_s, overdue_s in (2400, 0), (4800, 1200):
+        node.advance(2_400_000)
+        eventually(lambda lag_s=lag_s: node.metric("queen_consumer_group_lag_seconds") == lag_s)
+        assert node.metric("queen_consumer_group_overdue_seconds") == overdue_s
+        if not overdue_s:
+            assert not {"stalled", "behind"} & {row["rule"] for row in node.api("needs")["needs"]}
