@@ -16,7 +16,7 @@ def to_value(value):
 
 
 def plain(value):
-    return dataclasses.asdict(value) if dataclasses.is_dataclass(value) else value
+    return dataclasses.asdict(value) if isinstance(value, (sdk.Signal, sdk.RaceResult)) else value
 
 
 class Interpreter:

@@ -187,3 +187,21 @@ def test_a_loop_with_restart_takes_any_number_of_signals_and_leaves_nothing(depl
     assert flow.result() == total
     assert int(flow.record()["uid"].split(".")[1]) >= total // 200
     assert_gone_after_retention(flow)
+
+
+@pytest.mark.parametrize("total, padding", [(200, 0), (1, 9)], ids=["entries", "bytes"])
+def test_carried_signals_do_not_make_a_loop_restart_forever(deploy, total, padding):
+    flow = deploy(["last", receive("go"), run("load"), ["count", ["now"]]])
+    flow.start(data=0)
+    backlog = [signal_message("other", "x" * 32_000)] * padding
+    backlog += [signal_message("next", number) for number in range(total)]
+    flow.push(*backlog, signal_message("stop"), signal_message("go"))
+    assert flow.record()["uid"].endswith(".1")
+    flow.signal("go")
+    assert flow.result() == total
+
+
+def test_a_string_may_end_in_half_of_a_surrogate_pair(deploy):
+    flow, text = deploy(seq(["input"], receive("go"))), "cut \ud83d"
+    flow.push({"type": "start", "input": text}, signal_message("go", text))
+    assert flow.record().get("value") == [text, received("go", text)]

@@ -195,3 +195,38 @@ def test_terminating_runs_no_code(deploy, wait, status):
     flow.call("terminate", "r")
     assert flow.state() == ("cancelled", "terminated")
     assert (calls, flow.timers(), flow.keys(".index"), flow.keys(".cancel")) == ([], 0, [], [])
+
+
+def test_a_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(deploy):
+    # The early cancel hides the watched hint from the start's turn, and the function restores it.
+    restore_hint = run("f", lambda step: step.put(f"{flow.queue}.cancel", "r", "cancel"))
+    program = ["compensate", seq(restore_hint, receive("go"), run("g")), run("undo")]
+    flow = deploy(program, work=None)
+    flow.call("cancel", "r")
+    flow.push({"type": "start"}, signal_message("go"), {"type": "cancel"})
+    assert flow.work(batch=10).state() == ("cancelled", "cancelled")
+    assert flow.record()["tail"][-1]["value"] == "undo"
+
+
+def test_signals_cannot_fail_a_blocked_run(deploy):
+    flow = deploy(["throw", "error"])
+    flow.start(data=0)
+    flow.push(*[signal_message("s", "x" * 32_000)] * 33, signal_message("stop"))
+    assert flow.state() == ("blocked", "error")
+    assert ["resume" in each["errorMessage"] for each in flow.dead_letters()] == [True] * 9
+    flow.stop()
+    flow = deploy(["restart", ["last", *[receive("s")] * 16, ["value", 1]]])
+    flow.call("resume", "r")
+    assert (flow.result(), flow.dead_letters()) == ([1, 1], [])
+
+
+def test_retention_spares_a_run_that_has_no_worker_or_is_stalled(deploy, broker, out):
+    delay_ms = 1000 * DAY_MS
+    flow = deploy(run("f", lambda step: step.schedule(out, "t", 1, delayMs=delay_ms)), work=None)
+    flow.start()
+    broker.advance(2 * HOUR_MS)
+    assert len(flow.work().dead_letters()) == 1
+    flow.advance(8 * DAY_MS)
+    delay_ms = 1000
+    flow.call("resume", "r")
+    assert flow.state() == ("completed", None)

@@ -116,3 +116,14 @@ async def test_crashing_at_every_operation_finds_an_effect_that_is_not_idempoten
         with pytest.raises(AssertionError, match="changed from 0 to 1") as failure:
             await broker.crash_at_every_operation(lambda run_id: runs.execute(run_id, None))
     assert failure.value.__notes__ == ["after a crash at commit 2"]
+
+
+def test_reusing_the_loser_of_a_race_blocks_the_run_instead_of_cancelling_it():
+    async def code(ctx, _):
+        deadline = ctx.sleep("deadline", "1d")
+        for _ in range(2):
+            await ctx.race([ctx.receive("bid"), deadline])
+
+    error = replay(code, {"signal": "bid"})[0].error
+    assert error["code"] == "error" and "sleep:deadline#1 lost its race" in error["message"]
+    assert replay(code, {"cancel": True})[0].status == "cancelled"

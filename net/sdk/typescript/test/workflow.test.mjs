@@ -354,3 +354,51 @@ test('a sleep and a retention beyond the timer horizon end on time', async (t) =
   await own.advance('1d')
   assert.equal(await own.state(`${runs.ns}.journal`, `${uid}/0`), undefined)
 })
+
+test('a branch may fail or be cancelled before the code awaits it', async (t) => {
+  const warnings = []
+  const client = broker.client({ logger: { warn: (text) => warnings.push(text), error() {} } })
+  const code = async (ctx) => {
+    const branch = (async () => (await ctx.receive('s')).value.missing.field)()
+    await ctx.receive('join')
+    return branch.catch(({ name }) => name)
+  }
+  const runs = deploy(t, code, { client })
+  await runs.start('a')
+  await runs.signal('a', 's', {})
+  assert.equal((await settled(runs)).status, 'running')
+  assert.match(warnings.join(), /a concurrent branch threw.*field/)
+  assert.deepEqual((await runs.check()).incompatible, [])
+  await runs.signal('a', 'join')
+  assert.equal(await runs.result('a'), 'TypeError')
+  await runs.start('b')
+  await runs.cancel('b')
+  await assert.rejects(runs.result('b'), Cancelled)
+})
+
+test('Promise.any passes on a cancellation or a failure, and blocks on a bug', async (t) => {
+  const runs = deploy(t, (ctx) => {
+    const fail = (Kind) => ctx.receive('s').then(() => Promise.reject(new Kind('no')))
+    return Promise.any([fail(NonRetryable), fail(ctx.id === 'blocked' ? Error : NonRetryable)])
+  })
+  for (const status of ['cancelled', 'failed', 'blocked']) {
+    await runs.start(status)
+    await (status === 'cancelled' ? runs.cancel(status) : pushRaw(runs, status, signals(2, 's')))
+    assert.equal((await settled(runs, status)).status, status)
+  }
+})
+
+test('reusing the loser of a race blocks the run instead of cancelling it', async (t) => {
+  const runs = deploy(t, async (ctx) => {
+    const deadline = ctx.sleep('deadline', '1d')
+    for (let bids = 0; bids < 2; bids++) await ctx.race([ctx.receive('bid'), deadline])
+  })
+  await runs.start('a')
+  await runs.signal('a', 'bid')
+  const { status, error } = await settled(runs)
+  assert.equal(status, 'blocked')
+  assert.match(error.message, /sleep:deadline#1 lost its race/)
+  await runs.start('b')
+  await runs.cancel('b')
+  assert.equal((await settled(runs, 'b')).status, 'cancelled')
+})

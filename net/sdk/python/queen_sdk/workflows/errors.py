@@ -20,6 +20,13 @@ class Cancelled(QueenError):
         super().__init__(message, "cancelled")
 
 
+class LostRace(Cancelled):
+    """Uncaught, it blocks the run: nobody has cancelled it, so this is a bug in the code."""
+
+    def __init__(self, op: str) -> None:
+        super().__init__(f"{op} lost its race and was cancelled; use asyncio.wait to keep it open")
+
+
 class RunFailed(QueenError):
     """Raised by `result` for a failed run. `reason` is its error's code."""
 

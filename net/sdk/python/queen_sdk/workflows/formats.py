@@ -1,6 +1,5 @@
 """The records, journal entries and resources that all SDKs and tools share."""
 
-import json
 import re
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
@@ -63,6 +62,8 @@ class Entry(TypedDict, total=False):
 
     at: int
     start: bool
+    # With `start`: the number of entries that a restart has carried over.
+    carried: int
     signal: str
     cancel: bool
     op: str
@@ -153,9 +154,6 @@ def check_value(encoded: bytes, subject: str) -> bytes:
             "store it elsewhere and pass a reference",
             "too_large",
         )
-    if b"\\ud" in encoded:
-        if not _TEXT.fullmatch(json.dumps(json.loads(encoded, parse_int=str), ensure_ascii=False)):
-            raise PayloadError(f"{subject} has a string with an unpaired surrogate")
     return encoded
 
 

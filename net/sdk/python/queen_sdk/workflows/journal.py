@@ -54,6 +54,11 @@ class Journal:
         """How many entries may still be appended. It is negative beyond either limit."""
         return -1 if self._bytes > _MAX_BYTES else MAX_ENTRIES - len(self.entries)
 
+    @property
+    def is_nearly_full(self) -> bool:
+        """Whether it has reached three quarters of either limit."""
+        return len(self.entries) >= 0.75 * MAX_ENTRIES or self._bytes >= 0.75 * _MAX_BYTES
+
     def fits(self, entry: Entry) -> bool:
         """Whether the journal would stay within its limits."""
         return self.free_entries > 0 and self._bytes + byte_size(entry) < _MAX_BYTES
@@ -65,4 +70,14 @@ class Journal:
         self._bytes += byte_size(entry) + 1
         is_long = len(self.entries) >= _RESTART_ENTRIES or self._bytes >= _RESTART_BYTES
         if is_long and not any("shouldRestart" in each for each in self.entries):
-            entry["shouldRestart"] = True
+            if self._outgrew_carried():
+                entry["shouldRestart"] = True
+
+    def _outgrew_carried(self) -> bool:
+        """Carried entries must not call for a restart, or the code might never consume them."""
+        if not (carried := self.entries[0].get("carried")):
+            return True
+        own = self.entries[1 + carried :]
+        max_entries = min(_RESTART_ENTRIES, MAX_ENTRIES - len(self.entries))
+        max_bytes = min(_RESTART_BYTES, _MAX_BYTES - self._bytes)
+        return len(own) >= max_entries or byte_size(own) >= max_bytes

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, TypeAlias
 
 from ..worker.options import Backoff
-from .errors import Cancelled
+from .errors import Cancelled, LostRace
 from .formats import MAX_NAME_BYTES, Entry, is_text
 
 
@@ -200,7 +200,7 @@ class OperationTable:
         return result
 
     def _lose(self, operation: _Operation) -> None:
-        self.end(operation.id, error=Cancelled(f"{operation.id} lost its race"))
+        self.end(operation.id, error=LostRace(operation.id))
         if operation.consumed:
             bisect.insort(self._signals, operation.consumed, key=lambda arrival: arrival.position)
             operation.consumed = None

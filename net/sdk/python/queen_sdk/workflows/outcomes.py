@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
 from ..errors import NonRetryable, PayloadError
-from .errors import Cancelled, StepFailed, result_error, run_error
+from .errors import Cancelled, LostRace, StepFailed, result_error, run_error
 from .formats import RunError, to_stored
 
 
@@ -49,7 +49,7 @@ def outcome_of_error(error: BaseException) -> RunOutcome:
     if isinstance(error, BaseExceptionGroup):
         outcomes = [outcome_of_error(each) for each in error.exceptions]
         return next((each for each in outcomes if isinstance(each, Blocked)), outcomes[0])
-    if isinstance(error, Cancelled):
+    if isinstance(error, Cancelled) and not isinstance(error, LostRace):
         return Ending("cancelled", run_error("cancelled", error))
     if isinstance(error, NonRetryable):
         return Ending("failed", run_error("non_retryable", error))

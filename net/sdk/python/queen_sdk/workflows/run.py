@@ -88,11 +88,14 @@ class Run:
     def start(self, uid: str, input: Any, carried: Sequence[Entry]) -> None:
         """Begins a journal with the input, followed by the carried entries."""
         record = self.record
+        first = Entry(at=self.at, start=True, value=input)
+        if is_open(record) and carried:
+            first["carried"] = len(carried)
         record.update({"uid": uid, "status": "running", "version": self._workflow.version})
         record.update({"pages": 0, "tail": [], "cancelled": False})
         record["startedAt"] = record["startedAt"] or self.at
         self.journal = Journal(record["tail"])
-        self.append({"at": self.at, "start": True, "value": input})
+        self.append(first)
         for entry in carried:
             entry["at"] = self.at
             entry.pop("shouldRestart", None)

@@ -86,6 +86,8 @@ class Turn:
         self._has_successor = (
             self._follows_results and record["status"] == "running" and self._run.has_ready_function
         )
+        # The turns before a `cancel` may have counted on it, and staged no `continue`.
+        self._has_successor &= self._payload["type"] != "cancel"
 
     @property
     def _follows_results(self) -> bool:
@@ -127,6 +129,12 @@ class Turn:
     async def _advance(self, replay: Replay, journal: Journal, entry: Entry | None) -> None:
         run = self._run
         replay.restore(journal.entries, run.pending)
+        stays_blocked = run.record["status"] == "blocked" and isinstance(replay.outcome, Blocked)
+        # A full journal would fail the run for good, although corrected code can still finish it.
+        if entry and "signal" in entry and stays_blocked and journal.is_nearly_full:
+            raise NonRetryable(
+                "the run is blocked and its journal is nearly full; fix its code, then resume it"
+            )
         cancelling = await self._expects_cancellation()
         self._has_successor |= cancelling
         if entry and "signal" in entry and not cancelling and self._is_behind(replay):

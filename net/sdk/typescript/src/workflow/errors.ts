@@ -24,6 +24,15 @@ export class Cancelled extends QueenError {
   }
 }
 
+/** Uncaught, it blocks the run: nobody has cancelled it, so this is a bug in the code. */
+export class LostRace extends Cancelled {
+  override name = 'Cancelled'
+
+  constructor(op: string) {
+    super(`${op} lost its race and was cancelled; use Promise.race to keep it open`)
+  }
+}
+
 /** Thrown by `result()` for a run that has failed. */
 export class RunFailed extends QueenError {
   /** The code of the run's error, such as `step_failed` or `invalid_input`. */

@@ -59,6 +59,8 @@ export interface Parent {
 export interface Entry {
   at: number
   start?: true
+  /** With `start`: the number of entries that a restart has carried over. */
+  carried?: number
   signal?: string
   cancel?: true
   op?: string

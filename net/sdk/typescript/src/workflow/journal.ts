@@ -53,6 +53,12 @@ export class Journal {
     return this.#bytes > limits.journal.bytes ? -1 : limits.journal.entries - this.entries.length
   }
 
+  /** Whether it has reached three quarters of either limit. */
+  get isNearlyFull(): boolean {
+    const { entries, bytes } = limits.journal
+    return this.entries.length >= 0.75 * entries || this.#bytes >= 0.75 * bytes
+  }
+
   get #bytes(): number {
     return this.#sealedBytes + this.#tailBytes
   }
@@ -68,7 +74,24 @@ export class Journal {
     const isLong =
       this.entries.length >= limits.restart.entries || this.#bytes >= limits.restart.bytes
     // The mark is stored, because another SDK may count the bytes differently.
-    if (isLong && !this.entries.some(({ shouldRestart }) => shouldRestart))
+    if (
+      isLong &&
+      !this.entries.some(({ shouldRestart }) => shouldRestart) &&
+      this.#outgrewCarried()
+    )
       entry.shouldRestart = true
+  }
+
+  /** Carried entries must not call for the next restart, or the code might never consume them. */
+  #outgrewCarried(): boolean {
+    const { carried } = this.entries[0]!
+    if (!carried) return true
+    const outgrew = (unit: 'entries' | 'bytes', total: number, own: number) =>
+      own >= Math.min(limits.restart[unit], limits.journal[unit] - total)
+    const own = this.entries.slice(1 + carried)
+    return (
+      outgrew('entries', this.entries.length, own.length) ||
+      outgrew('bytes', this.#bytes, byteSize(own))
+    )
   }
 }

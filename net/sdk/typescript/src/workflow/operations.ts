@@ -1,5 +1,5 @@
 import type { AttemptPolicy, WorkflowStep } from './context.js'
-import { Cancelled } from './errors.js'
+import { Cancelled, LostRace } from './errors.js'
 import { type Entry, isOperationName, limits } from './formats.js'
 
 export interface FunctionRequest {
@@ -142,7 +142,7 @@ export class OperationTable {
   }
 
   #lose(operation: Operation): void {
-    this.end(operation.id, undefined, new Cancelled(`${operation.id} lost its race`))
+    this.end(operation.id, undefined, new LostRace(operation.id))
     if (!operation.consumed) return
     this.#signals.push(operation.consumed)
     this.#signals.sort((a, b) => a.position - b.position)

@@ -3,9 +3,10 @@ import { NonRetryable, SchemaError } from '../errors.js'
 import { copyDecoded } from '../support/json.js'
 import { Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
-import { Cancelled, StepFailed, toResultError, toRunError } from './errors.js'
+import { Cancelled, LostRace, StepFailed, toResultError, toRunError } from './errors.js'
 import { type Entry, limits, type RunError, type RunRecord, toStored } from './formats.js'
 import { type OperationRequest, OperationTable } from './operations.js'
+import { guardRejections } from './rejection-guard.js'
 
 export type Ending =
   | { status: 'completed'; value: unknown; error?: undefined }
@@ -34,8 +35,14 @@ function outcomeOfValue(value: unknown): Outcome {
   }
 }
 
+/** Among the errors of `Promise.any`, a bug takes precedence, and then a cancellation. */
 function outcomeOfError(error: unknown): Outcome {
-  if (error instanceof Cancelled)
+  if (error instanceof AggregateError && error.errors.length > 0) {
+    const outcomes = error.errors.map(outcomeOfError)
+    const first = (wanted: string) => outcomes.find(({ status }) => status === wanted)
+    return first('blocked') ?? first('cancelled') ?? outcomes[0]!
+  }
+  if (error instanceof Cancelled && !(error instanceof LostRace))
     return { status: 'cancelled', error: toRunError('cancelled', error) }
   if (error instanceof NonRetryable)
     return { status: 'failed', error: toRunError('non_retryable', error) }
@@ -51,6 +58,8 @@ export class Replay {
   readonly operations = new OperationTable()
   now = 0
   shouldRestart = false
+  /** An unexpected error of a concurrent branch, which the code may never await. */
+  branchError?: RunError
   /** A cancellation that arrived after the code had ended. */
   #missedCancel?: Entry
   #outcome?: Outcome
@@ -129,12 +138,17 @@ export class Replay {
   /** Uses callbacks, because a promise for each entry would double the cost of a replay. */
   #drive(entries: readonly Entry[], values: unknown[], done: () => void): void {
     let next = 0
+    let releaseGuard: (() => void) | undefined
     // A tick that a microtask requests runs only after the microtask queue has drained.
     const whenIdle = () => nextTick(advance)
     const advance = () => {
+      // Sequential code has no branch that could fail unobserved, and is spared the cost.
+      if (this.operations.open.size > 1)
+        releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
       if (this.#outcome || !this.operations.matchSignal()) {
         if (next === entries.length) {
           this.#phase = 'paused'
+          releaseGuard?.()
           return done()
         }
         this.#apply(entries[next]!, values[next++])
@@ -143,6 +157,12 @@ export class Replay {
     }
     this.#phase = 'delivering'
     advance()
+  }
+
+  #noteRejection(error: unknown): void {
+    if (error instanceof Cancelled) return
+    const outcome = outcomeOfError(error)
+    if (outcome.status === 'blocked') this.branchError = outcome.error
   }
 
   #apply(entry: Entry, value: unknown): void {

@@ -86,6 +86,8 @@ export class Run {
   /** Begins a journal with the input, followed by the `carried` entries. */
   start(uid: string, input: unknown, parent: Parent | null, carried: Entry[]): void {
     const { record, at } = this
+    const first: Entry = { at, start: true, value: input }
+    if (isOpen(record) && carried.length > 0) first.carried = carried.length
     const cancelled = carried.some(({ cancel }) => cancel)
     Object.assign(record, {
       uid,
@@ -98,7 +100,7 @@ export class Run {
     })
     record.startedAt ??= at
     this.journal = new Journal([], record.tail)
-    this.journal.append({ at, start: true, value: input })
+    this.journal.append(first)
     for (const entry of carried) this.journal.append({ ...entry, at, shouldRestart: undefined })
   }
 

@@ -75,8 +75,12 @@ export class Turn {
     if (reason) throw new RetryAfter('1s', reason)
     this.#payload = parseMessage(message.data)
     this.#run = new Run(context.workflow, id, record, Date.parse(createdAt), step)
+    // The turns before a `cancel` may have counted on it, and staged no `continue`.
     this.#hasSuccessor =
-      this.#followsResults && record.status === 'running' && this.#run.hasReadyFunction
+      this.#payload.type !== 'cancel' &&
+      this.#followsResults &&
+      record.status === 'running' &&
+      this.#run.hasReadyFunction
   }
 
   /** The worker batches a lease's steps, so results of this lease may be uncommitted. No function may see them. */
@@ -129,6 +133,12 @@ export class Turn {
   async #advance(replay: Replay, journal: Journal, entry: Entry | undefined): Promise<void> {
     const run = this.#run
     await replay.restore(journal.entries, run.record.pending)
+    const staysBlocked = run.record.status === 'blocked' && replay.outcome.status === 'blocked'
+    // A full journal would fail the run for good, although corrected code can still finish it.
+    if (entry?.signal && staysBlocked && journal.isNearlyFull)
+      throw new NonRetryable(
+        'the run is blocked and its journal is nearly full; fix its code, then resume it',
+      )
     const cancelling =
       this.#stopsFunctions(this.context.hints.get(run.id)) && (await this.#confirmHint())
     this.#hasSuccessor ||= cancelling
@@ -223,7 +233,9 @@ export class Turn {
 
   #conclude(replay: Replay, journal: Journal): void {
     const run = this.#run
-    const { outcome } = replay
+    const { outcome, branchError } = replay
+    if (branchError && outcome.status !== 'blocked')
+      this.#warn(`a concurrent branch threw: ${branchError.message}`)
     switch (outcome.status) {
       case 'running': {
         if (journal.freeEntries < 0) return this.#failFull()
