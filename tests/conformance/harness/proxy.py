@@ -51,7 +51,8 @@ def on_first(matches, action, count=1):
 
 
 def is_commit(request):
-    return request.route in ("steps", "transaction")
+    is_dry_run = request.raw.startswith(b"POST /api/v1/transaction?explain=true")
+    return request.route in ("steps", "transaction") and not is_dry_run
 
 
 def is_push(request):

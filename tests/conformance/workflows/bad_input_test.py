@@ -1,7 +1,9 @@
 """Bad input gets a clear error and loses nothing."""
 
 import pytest
+from harness.brokers import ManualBroker
 from harness.driver import SdkError
+from harness.workflows import DAY_MS, Workflow
 from harness.workflows import NOT_JSON, TOO_LARGE, receive, received, run, seq, signal_message
 
 
@@ -16,7 +18,21 @@ def test_nondeterministic_code_blocks_with_its_journal_intact(deploy):
     assert (after["tail"][:-1], after["tail"][-1]["signal"]) == (before["tail"], "s")
 
 
+def nested(depth):
+    return [nested(depth - 1)] if depth else '\\"[{'
+
+
 BAD_FUNCTIONS = {
+    "large value": (lambda step, ns: step.put(ns, "k", "x" * (64 << 10)), "too_large"),
+    "far timer": (lambda step, ns: step.schedule(ns, "t", 1, delayMs=91 * DAY_MS), "too_large"),
+    "large timer": (
+        lambda step, ns: step.schedule(ns, "t", "x" * (1 << 20), delayMs=1),
+        "too_large",
+    ),
+    "deep result": (lambda step, ns: nested(101), "too_large"),
+    "deep value": (lambda step, ns: step.put(ns, "k", nested(101)), "too_large"),
+    "deep push": (lambda step, ns: step.push(ns, nested(101)), "too_large"),
+    "deep timer": (lambda step, ns: step.schedule(ns, "t", nested(101), delayMs=1), "too_large"),
     "not JSON": (lambda step, ns: NOT_JSON, "invalid_result"),
     "large result": (lambda step, ns: TOO_LARGE, "too_large"),
     "many keys": (lambda step, ns: [step.put(ns, str(n), n) for n in range(41)], "too_large"),
@@ -76,6 +92,7 @@ def test_bad_messages_become_dead_letters_and_the_run_continues(deploy):
         (signal_message("og", {}), 'unknown signal "og"'),
         (signal_message("go", 7), "expects an object"),
         (signal_message("go", {"x": TOO_LARGE}), "too large"),
+        (signal_message("go", {"x": nested(100)}), "too large"),
         ({"type": "timer"}, '"uid"'),
         ({"type": ["start"]}, "not a workflow message"),
         (7, "not a workflow message"),
@@ -114,3 +131,35 @@ def test_a_run_id_may_need_escaping(deploy):
     for run_id in ids:
         flow.signal("go", run_id, run_id)
         assert flow.result(run_id) == received("go", run_id)
+
+
+def test_values_at_the_depth_limit_commit(deploy, broker, out):
+    def function(step):
+        step.push(out, value)
+        step.put(out, "k", value)
+        return value
+
+    value = nested(100)
+    assert deploy(run("f", function)).execute(data=value) == value
+    assert (broker.payloads(out, "r"), broker.value(out, "k")) == ([value], value)
+
+
+def test_the_limits_of_a_function_follow_the_settings_of_the_broker(processes, connect, queue, out):
+    broker = ManualBroker(
+        processes, QUEEN_KV_MAX_VALUE_BYTES="200000", QUEEN_TIMERS_MAX_HORIZON_S="3600"
+    )
+    large = run("large", lambda step: step.put(out, "k", "x" * 100_000))
+    far = run("far", lambda step: step.schedule(out, "t", 1, delayMs=DAY_MS))
+    flow = Workflow(connect(broker), broker, queue, seq(large, ["catch", far])).work()
+    assert flow.execute() == [None, {"caught": "StepFailed"}]
+    assert len(broker.value(out, "k")) == 100_000
+
+
+def test_a_timeout_has_at_most_24_days(deploy):
+    flow = deploy(seq(run("f", timeout="24d"), run("g", timeout="25d")))
+    flow.start()
+    record = flow.record()
+    assert (record["status"], record["tail"][-1]["value"]) == ("blocked", "f")
+    assert "at most '24d'" in record["error"]["message"]
+    with pytest.raises(SdkError, match="at most '24d'"):
+        flow.call("result", "r", timeout="25d")

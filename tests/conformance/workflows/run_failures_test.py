@@ -27,6 +27,32 @@ class Hanging:
         return self.reasons
 
 
+@pytest.fixture
+def rejected(broker, out):
+    """A function that increments text. The broker rejects its commit until its `key` is changed."""
+
+    def function(step):
+        step.incr(out, function.key)
+
+    function.key = "text"
+    put = {"op": "put", "ns": out, "key": "text", "value": "text", "forever": True}
+    assert broker.api("transaction", {"kv": [put]})["success"]
+    return function
+
+
+def wait_until_stalled(flow):
+    """Skips the delays between the deliveries of a turn, and returns the dead letters."""
+
+    def is_idle():
+        waiting = flow.broker.waiting(flow.queue, "workflow")
+        if any(row["state"] == "retry delay" for row in waiting):
+            flow.broker.advance(60_000)
+        return not waiting
+
+    eventually(is_idle)
+    return flow.dead_letters()
+
+
 def test_a_turn_runs_again_after_a_lost_lease_and_commits_once(deploy, broker, out):
     def function(step):
         calls.append(step.key)
@@ -119,14 +145,11 @@ def test_a_turn_that_crashes_five_workers_stalls_until_it_is_resumed(deploy, con
     assert hanging.calls == [f"{flow.record()['uid']}:run:f#1"] * 5
 
 
-def test_a_turn_that_the_broker_rejects_stalls_until_it_is_resumed(deploy, out):
-    delay_ms = 1000 * DAY_MS
-    flow = deploy(
-        seq(run("a"), run("b", lambda step: step.schedule(out, "t", 1, delayMs=delay_ms)))
-    )
+def test_a_turn_that_the_broker_rejects_stalls_until_it_is_resumed(deploy, rejected):
+    flow = deploy(seq(run("a"), run("b", rejected)))
     flow.start()
-    assert (len(flow.dead_letters()), flow.state()) == (1, ("running", None))
-    delay_ms = 1000
+    assert (len(wait_until_stalled(flow)), flow.state()) == (1, ("running", None))
+    rejected.key = "fresh"
     flow.call("resume", "r")
     assert (flow.result(), flow.dead_letters()) == (["a", None], [])
 
@@ -220,13 +243,36 @@ def test_signals_cannot_fail_a_blocked_run(deploy):
     assert (flow.result(), flow.dead_letters()) == ([1, 1], [])
 
 
-def test_retention_spares_a_run_that_has_no_worker_or_is_stalled(deploy, broker, out):
-    delay_ms = 1000 * DAY_MS
-    flow = deploy(run("f", lambda step: step.schedule(out, "t", 1, delayMs=delay_ms)), work=None)
+def test_retention_spares_a_run_that_has_no_worker_or_is_stalled(deploy, broker, rejected):
+    flow = deploy(run("f", rejected), work=None)
     flow.start()
     broker.advance(2 * HOUR_MS)
-    assert len(flow.work().dead_letters()) == 1
+    assert len(wait_until_stalled(flow.work())) == 1
     flow.advance(8 * DAY_MS)
-    delay_ms = 1000
+    rejected.key = "fresh"
     flow.call("resume", "r")
     assert flow.state() == ("completed", None)
+
+
+@pytest.mark.parametrize(
+    "target, method, code, caught",
+    [
+        ("child", "cancel", "cancelled", "StepFailed"),
+        ("child", "terminate", "terminated", "StepFailed"),
+        ("parent", "cancel", "cancelled", "Cancelled"),
+    ],
+)
+def test_a_child_that_stalled_in_its_first_turn_can_be_stopped(
+    deploy, rejected, target, method, code, caught
+):
+    child = deploy(run("f", rejected), child=True)
+    parent = deploy(["catch", ["call", "c", child.name]])
+    parent.start()
+    child_id = parent.child_id("c")
+    assert len(wait_until_stalled(child)) == 1
+    flow, run_id = (child, child_id) if target == "child" else (parent, "r")
+    flow.call(method, run_id)
+    assert parent.result() == {"caught": caught}
+    assert child.state(child_id) == ("cancelled", code)
+    child.call("resume", child_id)
+    assert (child.state(child_id), child.dead_letters()) == (("cancelled", code), [])

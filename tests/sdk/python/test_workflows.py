@@ -3,11 +3,11 @@
 import asyncio
 import itertools
 import threading
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
-from queen_sdk import Signal, workflow
+from queen_sdk import Signal, StepFailed, workflow
 from queen_sdk.workflows.replay import Replay
 
 
@@ -127,3 +127,29 @@ def test_reusing_the_loser_of_a_race_blocks_the_run_instead_of_cancelling_it():
     error = replay(code, {"signal": "bid"})[0].error
     assert error["code"] == "error" and "sleep:deadline#1 lost its race" in error["message"]
     assert replay(code, {"cancel": True})[0].status == "cancelled"
+
+
+@pytest.mark.asyncio
+async def test_timed_out_plain_functions_hold_a_bounded_number_of_threads(broker):
+    @workflow("hanging")
+    async def hanging(ctx, _):
+        while True:
+            with suppress(StepFailed):
+                return await ctx.run("f", lambda _: release.wait(120), attempts=1, timeout="50ms")
+
+    release = threading.Event()
+    async with broker.async_client() as queen, asyncio.timeout(60):
+        runs = queen.workflow(hanging)
+        await runs.worker(concurrency=1).start()
+        await runs.start("r", None)
+        try:
+            waiting = {}
+            while "error" not in waiting:
+                await asyncio.sleep(0.05)
+                waiting = next(iter((await runs.status("r")).pending.values()), {})
+        finally:
+            release.set()
+        assert waiting["failures"] == 0 and "all 16 threads" in waiting["error"]["message"]
+        while (await runs.status("r")).status != "completed":
+            await runs.resume("r")
+            await asyncio.sleep(0.05)

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from contextlib import suppress
 
 _CONTENT_LENGTH = re.compile(rb"(?im)^content-length: *(\d+)")
-_COMMITS = (b"POST /api/v1/transaction", b"POST /api/v1/steps")
+# The space excludes a dry run, which has a query.
+_COMMITS = (b"POST /api/v1/transaction ", b"POST /api/v1/steps")
 _STEPS = (b'{"steps":', b'{"strict":true,"steps":')
 
 

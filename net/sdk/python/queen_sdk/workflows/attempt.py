@@ -1,8 +1,6 @@
 """One execution of a function, in a step that is nested in the turn's."""
 
 import asyncio
-import concurrent.futures
-import contextvars
 import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -10,7 +8,6 @@ from typing import Any
 
 from ..abort import AbortSignal
 from ..errors import PayloadError
-from ..runtime.base import Runtime
 from ..worker.effects import Effects
 from ..worker.step import AsyncStep, Staging
 from .errors import result_error, run_error
@@ -18,6 +15,7 @@ from .formats import to_stored
 from .function_step import FunctionStep
 from .operations import Function
 from .run import Run
+from .threads import FunctionThreads
 from .verdicts import Ended, Verdict, find_violation, judge_error, spend_attempt
 
 # The event loop holds tasks weakly, and an aborted function may outlive its turn.
@@ -34,25 +32,6 @@ class AttemptResult:
     exception: BaseException | None
 
 
-async def _call_on_thread(threads: Runtime, function: Callable[..., Any], step: object) -> Any:
-    """Unlike in asyncio's executor, a hanging call holds up neither other calls nor the exit."""
-    ended: concurrent.futures.Future[tuple[Any, BaseException | None]] = concurrent.futures.Future()
-    context = contextvars.copy_context()
-
-    async def call() -> None:
-        if ended.set_running_or_notify_cancel():
-            try:
-                ended.set_result((context.run(function, step), None))
-            except BaseException as error:
-                ended.set_result((None, error))
-
-    threads.spawn(call())
-    value, raised = await asyncio.wrap_future(ended)
-    if raised is not None:
-        raise raised
-    return value
-
-
 class Attempt:
     """Starts at once, and calls `on_end` once. It belongs to the worker's event loop."""
 
@@ -62,10 +41,12 @@ class Attempt:
         op: str,
         request: Function,
         parent: AsyncStep[Any],
+        threads: FunctionThreads,
         on_end: Callable[[AttemptResult], None],
     ) -> None:
         self._op = op
         self._request = request
+        self._threads = threads
         self._on_end = on_end
         self._failures = run.failures(op)
         self._record_key = run.resources.records, run.id
@@ -98,7 +79,7 @@ class Attempt:
             if inspect.iscoroutinefunction(function):
                 value = function(step)
             else:
-                value = await _call_on_thread(session.transport.background, function, step)
+                value = await self._threads.call(function, step)
             if inspect.isawaitable(value):
                 value = await value
             self._staging.check_awaited()

@@ -22,7 +22,9 @@ from .hints import HintWatcher
 from .page_cache import PageCache
 from .reads import get_request
 from .result import ResultWaiter
-from .turn import Turn, TurnContext
+from .threads import FunctionThreads
+from .timeouts import to_timeout_ms
+from .turn import MAX_FUNCTIONS, Turn, TurnContext
 
 # For a turn's own work. The timeout of its longest function is added.
 _TURN_TIMEOUT_SECONDS = 60
@@ -85,7 +87,10 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             where=None,
             on_event=on_event,
         )
-        shared = TurnContext(self._workflow, HintWatcher(self._resources.hints), PageCache())
+        threads = FunctionThreads(self._session, concurrency * MAX_FUNCTIONS)
+        shared = TurnContext(
+            self._workflow, HintWatcher(self._resources.hints), PageCache(), threads
+        )
         return Worker(
             self._session,
             options,
@@ -109,12 +114,12 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     @operation
     async def result(self, id: wire.Partition, *, timeout: Duration = "30s") -> Out:
         """Waits for the run's value. Raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
-        return await self._result(to_run_id(id), to_millis(timeout, "timeout"))
+        return await self._result(to_run_id(id), to_timeout_ms(timeout))
 
     @operation
     async def execute(self, id: wire.Partition, input: In, *, timeout: Duration = "30s") -> Out:
         """`start`, then `result`. If the run exists, this is the result of that run."""
-        run_id, timeout_ms = to_run_id(id), to_millis(timeout, "timeout")
+        run_id, timeout_ms = to_run_id(id), to_timeout_ms(timeout)
         await self._start(run_id, input)
         return await self._result(run_id, timeout_ms)
 

@@ -17,6 +17,7 @@ from .formats import check_value
 from .function_step import FunctionStep
 from .operations import AttemptPolicy, Call, Function, RaceResult, Receive, Signal, Sleep
 from .outcomes import Restart
+from .timeouts import to_timeout_ms
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -26,7 +27,7 @@ T = TypeVar("T")
 
 @functools.lru_cache(maxsize=256, typed=True)  # Every replay passes the same options again.
 def _to_policy(attempts: int, backoff: Backoff | Duration, timeout: Duration) -> AttemptPolicy:
-    timeout_ms = to_millis(timeout, "timeout")
+    timeout_ms = to_timeout_ms(timeout)
     if type(attempts) is not int or attempts < 1 or timeout_ms < 1:
         raise ValueError("attempts must be a positive integer, and timeout greater than zero")
     if not isinstance(backoff, Backoff):

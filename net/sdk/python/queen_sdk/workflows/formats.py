@@ -11,6 +11,8 @@ from ..round_trip import encode_plain
 RECORD_FORMAT = 1
 GROUP = "workflow"
 HINT_TTL = "1h"
+# Leaves room for envelopes in the parsers of the broker and of every SDK.
+MAX_DEPTH = 100
 MAX_VALUE_BYTES = 32 << 10
 MAX_ID_BYTES = 200
 MAX_NAME_BYTES = 100
@@ -146,8 +148,23 @@ def byte_size(value: object) -> int:
     return len(codec.encode(value))
 
 
+def is_too_deep(encoded: bytes, envelope: int = 0) -> bool:
+    """The outermost `envelope` levels of the JSON text do not count."""
+    if encoded.count(b"[") + encoded.count(b"{") <= MAX_DEPTH:
+        return False
+    outside_strings = b"".join(re.sub(rb"\\.", b"", encoded).split(b'"')[::2])
+    depth = -envelope
+    for bracket in re.sub(rb"[^][{}]+", b"", outside_strings):
+        depth += 1 if bracket in b"[{" else -1
+        if depth > MAX_DEPTH:
+            return True
+    return False
+
+
 def check_value(encoded: bytes, subject: str) -> bytes:
     """Returns an input, signal or result if a journal can hold it."""
+    if is_too_deep(encoded):
+        raise PayloadError(f"{subject} is nested more than {MAX_DEPTH} levels deep", "too_large")
     if len(encoded) > MAX_VALUE_BYTES:
         raise PayloadError(
             f"{subject} has {len(encoded)} bytes, but the limit is {MAX_VALUE_BYTES}; "

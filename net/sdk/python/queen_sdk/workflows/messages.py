@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
-from ..codec import JsonObject
+from ..codec import JsonObject, encode
 from ..errors import NonRetryable, PayloadError
-from .formats import MAX_ERROR_BYTES, MAX_VALUE_BYTES, byte_size
+from .formats import MAX_ERROR_BYTES, MAX_VALUE_BYTES, is_too_deep
 from .formats import is_signal_name, is_text, is_workflow_name
 from .journal import MAX_ENTRIES
 
@@ -18,7 +18,8 @@ def _is_count(value: object, limit: int = (1 << 53) - 1) -> bool:
 
 def _fits(value: object, max_bytes: int = MAX_VALUE_BYTES) -> bool:
     try:
-        return byte_size(value) <= max_bytes
+        encoded = encode(value)
+        return len(encoded) <= max_bytes and not is_too_deep(encoded)
     except PayloadError:  # A number such as 1e999 has no exact form in Python.
         return False
 

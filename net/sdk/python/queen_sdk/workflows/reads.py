@@ -1,9 +1,15 @@
 """The requests that read and watch a workflow's keys."""
 
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeAlias
+
 from .. import codec, wire
 from ..transport.transport import Request
 
 LONG_POLL_SECONDS = 30
+
+# Sends a request that writes nothing on behalf of a turn, and decodes the response.
+Send: TypeAlias = Callable[[Request], Awaitable[Any]]
 
 
 def get_request(ns: str, key: str) -> Request:

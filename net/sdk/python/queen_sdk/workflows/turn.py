@@ -6,13 +6,18 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import Any, TypeAlias, cast
 
+from .. import codec
 from ..durations import expiry_fields
-from ..errors import NonRetryable, RetryAfter
+from ..errors import HttpError, NonRetryable, RetryAfter
 from ..message import Message
+from ..transport.retry import UNTIL_ABORTED, is_refused
+from ..transport.transport import Request
 from ..worker.effects import Effects
 from ..worker.step import AsyncStep
 from .attempt import Attempt, AttemptResult
+from .dead_start import find_dead_start
 from .definition import Workflow
+from .dry_run import find_rejection
 from .errors import run_error
 from .formats import MAX_ID_BYTES, Entry, Record, byte_size, has_ended, is_text
 from .formats import needs_newer_worker, new_record
@@ -25,10 +30,11 @@ from .outcomes import Blocked, Ending, Restart
 from .page_cache import PageCache
 from .replay import Replay
 from .run import Run
-from .verdicts import Retry, combine
+from .threads import FunctionThreads
+from .verdicts import Ended, Retry, combine
 
 _EPOCH = datetime.fromtimestamp(0, timezone.utc)
-_MAX_FUNCTIONS = 16
+MAX_FUNCTIONS = 16
 # Beyond these, further signals stay in the queue while the run has functions to execute.
 _MAX_UNCONSUMED_SIGNALS = 100
 _MAX_UNCONSUMED_BYTES = 128 << 10
@@ -53,6 +59,7 @@ class TurnContext:
     workflow: Workflow[Any, Any]
     hints: HintWatcher
     pages: PageCache
+    threads: FunctionThreads
 
 
 def _to_record(state: object, run_id: str, workflow: Workflow[Any, Any]) -> Record:
@@ -99,6 +106,8 @@ class Turn:
         run, payload, replay_of = self._run, self._payload, self._message.replay_of
         if payload["type"] in ("cancel", "terminate"):
             self._step.kv.delete(run.resources.hints, run.id)
+            if run.record["status"] == "unstarted":
+                await self._queue_if_stalled()
         if payload["type"] == "signal" and not has_ended(run.record):
             self._validate_signal(payload["name"], payload.get("value"))
         intake = take_in(run, payload, replay_of["messageId"] if replay_of else self._message.id)
@@ -112,6 +121,21 @@ class Turn:
                 await self._advance(replay, journal, None if isinstance(intake, Next) else intake)
         run.finish(self._function_effects.kv_operations())
         self._step.state, self._staging.state_expiry = run.record, expiry_fields(**run.lifetime)
+
+    async def _send(self, request: Request) -> Any:
+        response = await self._step._context.send(request, UNTIL_ABORTED, self._staging.signal)
+        return codec.decode(response.body)
+
+    async def _queue_if_stalled(self) -> None:
+        """A run whose start is a dead letter ends like a queued one, and reports to its parent."""
+        try:
+            if start := await find_dead_start(self._send, self._message.queue, self._run.id):
+                self._run.record.update({"status": "queued", "parent": start.get("parent")})
+        except HttpError as error:
+            if not is_refused(error, 403):
+                raise
+            text = "not cancelled: it has not started, and the token cannot list its dead letters"
+            self._warn(text, None)
 
     def _validate_signal(self, name: str, value: object) -> None:
         signal = {"type": "signal", "name": name, "value": value}
@@ -149,7 +173,8 @@ class Turn:
         if not waits and (ready := self._ready_functions(replay)):
             if journal.free_entries <= 0:
                 return run.end(_JOURNAL_FULL)
-            results = await self._execute(ready[: min(_MAX_FUNCTIONS, journal.free_entries)])
+            results = await self._execute(ready[: min(MAX_FUNCTIONS, journal.free_entries)])
+            results = [await self._enforce_limits(each) for each in results]
             replay.deliver([each for each in map(self._record, results) if each])
             self._staging.effects = self._staging.effects.then(self._function_effects)
         self._conclude(replay, journal)
@@ -187,7 +212,10 @@ class Turn:
         staging.host.extend_timeout(max(each.policy.timeout_ms for _, each in ready) / 1000)
         run.record["resultLease"] = self._message.lease_id
         results: asyncio.Queue[AttemptResult] = asyncio.Queue()
-        attempts = [Attempt(run, op, each, self._step, results.put_nowait) for op, each in ready]
+        attempts = [
+            Attempt(run, op, each, self._step, self._context.threads, results.put_nowait)
+            for op, each in ready
+        ]
 
         def on_hint(hint: str) -> None:
             for attempt in attempts if self._stops_functions(hint) else ():
@@ -199,6 +227,11 @@ class Turn:
         finally:
             for unfinished in attempts:
                 unfinished.abort(staging.signal.reason or "shutdown")
+
+    async def _enforce_limits(self, result: AttemptResult) -> AttemptResult:
+        if error := await find_rejection(self._send, result.effects):
+            return AttemptResult(result.op, Ended(error), Effects(reads=result.effects.reads), None)
+        return result
 
     def _record(self, result: AttemptResult) -> Entry | None:
         """A function that was aborted, or that conflicts with an earlier one, stays ready."""

@@ -4,9 +4,9 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from ..errors import NonRetryable, PayloadError, RetryAfter
-from ..worker.effects import CannotCollapse, Effects, Key
+from ..worker.effects import CannotCollapse, Effects, Key, Put
 from .errors import run_error
-from .formats import RunError
+from .formats import MAX_DEPTH, RunError, is_too_deep
 from .operations import AttemptPolicy
 
 
@@ -58,6 +58,12 @@ def _exceeded_budget(effects: Effects) -> str | None:
     return None
 
 
+def _has_deep_value(effects: Effects) -> bool:
+    values = [write.value for write in effects.writes.values() if isinstance(write, Put)]
+    values += [timer.payload for timer in effects.timers.values() if timer.payload]
+    return any(map(is_too_deep, values)) or any(is_too_deep(item, 1) for item in effects.pushes)
+
+
 def find_violation(effects: Effects, record_key: Key) -> RunError | None:
     """Why a function's effects could never commit, if they could not."""
     if effects.has_bounded_incr():
@@ -65,6 +71,9 @@ def find_violation(effects: Effects, record_key: Key) -> RunError | None:
         return run_error("non_retryable", text)
     if record_key in effects.writes:
         return run_error("non_retryable", "a workflow function cannot write its run's record")
+    if _has_deep_value(effects):
+        text = f"the function staged a value that is nested more than {MAX_DEPTH} levels deep"
+        return run_error("too_large", text)
     exceeded = _exceeded_budget(effects)
     return run_error("too_large", exceeded) if exceeded else None
 

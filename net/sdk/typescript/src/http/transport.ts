@@ -233,7 +233,7 @@ export class Transport {
       signal: request.signal,
       drainOnAbort: request.drainOnAbort,
     })
-    if (this.probe?.dropsResponse(request.path))
+    if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
     const ignored = response.headers['queen-ignored']

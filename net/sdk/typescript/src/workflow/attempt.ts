@@ -19,6 +19,11 @@ export interface Backoff {
 
 export type Verdict = Backoff | { kind: 'ended'; value?: unknown; error?: RunError }
 
+export interface Judgement {
+  verdict: Verdict
+  effects: Effects
+}
+
 /** `failures` counts the earlier attempts. */
 export function judgeError(thrown: unknown, failures: number, policy: AttemptPolicy): Verdict {
   if (thrown instanceof RetryAfter)
@@ -66,10 +71,7 @@ export class Attempt {
   }
 
   /** What an execution that was not cancelled means for the run, and what commits with that. */
-  judge(
-    { effects, failure }: ExecutionResult,
-    failures: number,
-  ): { verdict: Verdict; effects: Effects } {
+  judge({ effects, failure }: ExecutionResult, failures: number): Judgement {
     const error = this.#violation(effects)
     if (error) return { verdict: { kind: 'ended', error }, effects: noEffects() }
     const verdict = failure

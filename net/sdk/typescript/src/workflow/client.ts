@@ -89,7 +89,7 @@ export class WorkflowClient<
       workflow,
       hints: new HintWatcher(hints),
       pages: new PageCache(),
-      log: this.context.transport.log,
+      transport: this.context.transport,
     }
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(

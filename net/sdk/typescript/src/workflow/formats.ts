@@ -5,6 +5,8 @@ import { decode, encode } from '../support/json.js'
 
 export const limits = {
   valueBytes: 32 << 10,
+  /** Leaves room for envelopes in the parsers of the broker and of every SDK. */
+  depth: 100,
   idBytes: 200,
   nameBytes: 100,
   errorBytes: 1024,
@@ -151,11 +153,28 @@ export class TooLarge extends RangeError {}
 export function toStored(value: unknown, subject: string): unknown {
   if (value === undefined) return undefined
   const json = encode(value)
+  if (isTooDeep(json))
+    throw new TooLarge(`${subject} is nested more than ${limits.depth} levels deep`)
   const bytes = Buffer.byteLength(json)
   if (bytes <= limits.valueBytes) return decode(json, true)
   throw new TooLarge(
     `${subject} has ${bytes} bytes, but the limit is ${limits.valueBytes}; store it elsewhere and pass a reference`,
   )
+}
+
+/** The outermost `envelope` levels of the JSON text do not count. */
+export function isTooDeep(json: string, envelope = 0): boolean {
+  let depth = -envelope
+  let inString = false
+  for (let index = 0; index < json.length && depth <= limits.depth; index++) {
+    const character = json[index]
+    if (character === '\\') index++
+    else if (character === '"') inString = !inString
+    else if (inString) continue
+    else if (character === '[' || character === '{') depth++
+    else if (character === ']' || character === '}') depth--
+  }
+  return depth > limits.depth
 }
 
 const isText = (value: unknown, maxBytes: number): value is string =>
@@ -172,7 +191,8 @@ type Fields = Record<string, unknown>
 type Check = (value: unknown) => boolean
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0
-const fits: Check = (value) => byteSize(value) <= limits.valueBytes
+const fits: Check = (value) =>
+  byteSize(value) <= limits.valueBytes && !isTooDeep(encode(value ?? null))
 const optional =
   (check: Check): Check =>
   (value) =>

@@ -1,6 +1,29 @@
 import type { KvGetResult, KvRow } from '../client/kv.js'
+import { isTransient } from '../errors.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
+import { sleep } from '../support/async.js'
+
+/** Sends a request that writes nothing, on behalf of a turn. */
+export type Send = <T>(request: Request) => Promise<T>
+
+const outageMillis = 1000
+
+/** Outlasts outages until `signal` aborts. */
+export async function sendUntilAborted<T>(
+  transport: Transport,
+  request: Request,
+  signal: AbortSignal,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await transport.send<T>({ ...request, signal })
+    } catch (error) {
+      if (signal.aborted || !isTransient(error)) throw error
+      await sleep(outageMillis, signal)
+    }
+  }
+}
 
 /** Like `kv.get`, with control over the request. */
 export async function readRow<T>(

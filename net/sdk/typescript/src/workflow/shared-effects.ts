@@ -1,5 +1,6 @@
 // How the functions of one turn share its transaction.
 import { absorbEffects, type Effects, type KeyId, noEffects } from '../worker/effects.js'
+import { isTooDeep, limits } from './formats.js'
 
 /** The rest of a transaction is reserved for the run's record, pages, timers and children. */
 const budget = { 'KV operations': 40, timers: 100, bytes: 2 << 20 }
@@ -21,8 +22,15 @@ function usageOf({ keys, guards, timers, pushes }: Effects, reads: ReadonlySet<K
 
 const units = Object.keys(budget) as (keyof Usage)[]
 
+const hasDeepValue = ({ pushes, keys, timers }: Effects): boolean =>
+  pushes.some((item) => isTooDeep(item, 1)) ||
+  [...keys.values()].some((write) => write?.op === 'put' && isTooDeep(write.json)) ||
+  [...timers.values()].some(({ json = '' }) => isTooDeep(json))
+
 /** Describes the limit that one function exceeds on its own. */
 export function exceededBudget(effects: Effects, reads: ReadonlySet<KeyId>): string | undefined {
+  if (hasDeepValue(effects))
+    return `the function staged a value that is nested more than ${limits.depth} levels deep`
   const usage = usageOf(effects, reads)
   const unit = units.find((unit) => usage[unit] > budget[unit])
   return unit && `the function staged ${usage[unit]} ${unit}, but the limit is ${budget[unit]}`

@@ -1,12 +1,13 @@
 import type { Message } from '../client/message.js'
-import { NonRetryable, RetryAfter, toError } from '../errors.js'
-import type { Log } from '../support/log.js'
-import { keyId } from '../worker/effects.js'
-import type { ExecutionResult } from '../worker/execution.js'
+import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
+import type { Transport } from '../http/transport.js'
+import { keyId, readsOnly } from '../worker/effects.js'
 import type { AbortReason, StagedStep } from '../worker/step.js'
-import { Attempt } from './attempt.js'
+import { Attempt, type Judgement } from './attempt.js'
 import { defaultPolicy } from './context.js'
+import { findDeadStart } from './dead-start.js'
 import type { Workflow } from './definition.js'
+import { findRejection } from './dry-run.js'
 import { toRunError } from './errors.js'
 import {
   byteSize,
@@ -25,6 +26,7 @@ import { takeIn } from './intake.js'
 import { Journal, pageKeys } from './journal.js'
 import type { FunctionRequest } from './operations.js'
 import type { PageCache } from './page-cache.js'
+import { type Send, sendUntilAborted } from './reads.js'
 import { Replay } from './replay.js'
 import { Run } from './run.js'
 import { SharedEffects } from './shared-effects.js'
@@ -34,7 +36,7 @@ export interface TurnContext {
   workflow: Workflow
   hints: HintWatcher
   pages: PageCache
-  log: Log
+  transport: Transport
 }
 
 type Ready = [op: string, request: FunctionRequest][]
@@ -58,6 +60,8 @@ export class Turn {
   readonly #payload: RunMessage
   readonly #run: Run
   readonly #shared = new SharedEffects()
+  readonly #send: Send = (request) =>
+    sendUntilAborted(this.context.transport, request, this.step.signal)
   /** Another message of the run is known to follow, so it needs no `continue`. */
   #hasSuccessor: boolean
 
@@ -92,8 +96,10 @@ export class Turn {
     const { step, message } = this
     const { workflow } = this.context
     const [run, payload] = [this.#run, this.#payload]
-    if (payload.type === 'cancel' || payload.type === 'terminate')
+    if (payload.type === 'cancel' || payload.type === 'terminate') {
       step.kv.delete(workflow.resources.hints, run.id)
+      if (run.record.status === 'unstarted') await this.#queueIfStalled()
+    }
     if (payload.type === 'signal' && !hasEnded(run.record)) await this.#validateSignal(payload)
     const intake = takeIn(run, payload, message.replayOf?.messageId ?? message.id)
     if (intake.next === 'nothing') return
@@ -111,6 +117,18 @@ export class Turn {
     }
     run.finish(this.#shared.kvOperations)
     step.replaceState(run.record, run.expiry)
+  }
+
+  /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
+  async #queueIfStalled(): Promise<void> {
+    const { id, record } = this.#run
+    try {
+      const start = await findDeadStart(this.#send, this.message.queue, id)
+      if (start) Object.assign(record, { status: 'queued', parent: start.parent ?? null })
+    } catch (error) {
+      if (!isRejection(error, 403)) throw error
+      this.#warn('not cancelled: it has not started, and the token cannot list its dead letters')
+    }
   }
 
   async #validateSignal({ name, value }: RunMessage & { type: 'signal' }): Promise<void> {
@@ -203,26 +221,40 @@ export class Turn {
     const unlisten = this.context.hints.listen(run.id, (hint) => {
       if (this.#stopsFunctions(hint)) abort('cancelled')
     })
-    const entries: Entry[] = []
+    const ended: [Attempt, Judgement][] = []
     try {
       await Promise.all(
         attempts.map((attempt) =>
-          attempt.execution.result.then((result) => this.#record(attempt, result, entries)),
+          attempt.execution.result.then((result) => {
+            if (!result.cancelled)
+              ended.push([
+                attempt,
+                attempt.judge(result, run.record.pending[attempt.op]?.failures ?? 0),
+              ])
+          }),
         ),
       )
     } finally {
       unlisten()
     }
+    const entries: Entry[] = []
+    for (const [attempt, judgement] of ended)
+      this.#record(attempt, await this.#enforceLimits(judgement), entries)
     step.absorb(this.#shared.effects)
     return entries
   }
 
-  /** A function that was aborted, or that conflicts with an earlier one, stays ready. */
-  #record(attempt: Attempt, result: ExecutionResult, entries: Entry[]): void {
-    if (result.cancelled) return
+  async #enforceLimits({ verdict, effects }: Judgement): Promise<Judgement> {
+    const error = await findRejection(this.#send, effects)
+    return error
+      ? { verdict: { kind: 'ended', error }, effects: readsOnly(effects) }
+      : { verdict, effects }
+  }
+
+  /** A function that conflicts with an earlier one, stays ready. */
+  #record(attempt: Attempt, { verdict, effects }: Judgement, entries: Entry[]): void {
     const run = this.#run
     const { op } = attempt
-    const { verdict, effects } = attempt.judge(result, run.record.pending[op]?.failures ?? 0)
     if (!this.#shared.add(effects, attempt.reads)) return
     if (verdict.error) this.#warn(`${op} failed: ${verdict.error.message}`)
     if (verdict.kind === 'retry') return run.backOff(op, verdict)
@@ -263,7 +295,7 @@ export class Turn {
 
   #warn(text: string): void {
     const fields = { workflow: this.context.workflow.name, run: this.#run.id }
-    this.context.log.write(
+    this.context.transport.log.write(
       'warn',
       `workflow ${fields.workflow}, run "${fields.run}": ${text}`,
       fields,

@@ -1,0 +1,55 @@
+// Runs the TypeScript snippets of docs/guides/workflows.md.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { compileFunction } from 'node:vm'
+import { defineWorkflow, NonRetryable } from 'queen-sdk'
+import ts from 'typescript'
+import { testBroker } from './support/helpers.mjs'
+
+const guide = readFileSync(new URL('../../../../docs/guides/workflows.md', import.meta.url), 'utf8')
+const snippets = [...guide.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code)
+
+function evaluate(code, scope) {
+  const body = ts.transpile(`(async () => {${code}})()`, {
+    target: ts.ScriptTarget.ES2022,
+    alwaysStrict: false,
+  })
+  return compileFunction(`return ${body}`, Object.keys(scope))(...Object.values(scope))
+}
+
+test("the guide's snippets ship an order, branch on the version and survive crashes", async (t) => {
+  assert.equal(snippets.length, 3)
+  const [ordering, branching, crashing] = snippets
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  const { queen } = broker
+  const shipping = defineWorkflow('shipping', {}, async (_, hold) => `parcel for ${hold}`)
+  void queen.workflow(shipping).worker().run()
+  const [charges, screened] = [new Map(), []]
+  const scope = {
+    defineWorkflow,
+    NonRetryable,
+    broker,
+    queen,
+    shipping,
+    cart: 'book',
+    receipts: 'receipts',
+    stock: { reserve: (cart) => cart },
+    cards: { charges, charge: (cart, key) => charges.set(key, cart).size },
+    fraud: { screen: (cart) => screened.push(cart) },
+  }
+  const { orders, parcel } = await evaluate(`${ordering}return { orders, parcel }`, scope)
+  assert.equal(parcel, 'parcel for book')
+
+  await evaluate(crashing, { ...scope, orders })
+  assert.ok(charges.size > 2)
+
+  for (const version of [1, 2]) {
+    const code = (ctx, cart) => evaluate(branching, { ...scope, ctx, cart })
+    const runs = queen.workflow(defineWorkflow(`screen-${version}`, { version }, code))
+    void runs.worker().run()
+    await runs.execute('r', version)
+  }
+  assert.deepEqual(screened, [2])
+})
