@@ -137,7 +137,7 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
     }
     if (move_ && !scan_partitions(store, queue->record.id, rows))
       return false;
-    if (move_ && !deletes())
+    if (move_ && !deletes() && subscribes_)
       subscribe_new_group(store, queue->record);
     spend(rows, 1);
     if (queue_)

@@ -9,6 +9,10 @@
 
 namespace queen::actors {
 
+/// Older leaders would take the subscription that a seek creates as final, and
+/// reject the filter of the group's first pop.
+inline constexpr format_level seek_subscription_level = 8;
+
 class group_scan {
 public:
   struct partition_ref {
@@ -17,11 +21,13 @@ public:
   };
 
   /// `filter_floors`: the format level allows seeking one partition without
-  /// clearing the filter history of the others.
+  /// clearing the filter history of the others. `subscribes`: it allows a seek
+  /// to create a subscription.
   explicit group_scan(std::shared_ptr<const domain::move_group> command,
-                      bool filter_floors = true)
+                      bool filter_floors = true, bool subscribes = true)
     : move_(std::move(command)), tenant_(move_->tenant), group_(move_->group),
-      queue_(move_->queue), filter_floors_(filter_floors) {}
+      queue_(move_->queue), filter_floors_(filter_floors),
+      subscribes_(subscribes) {}
   explicit group_scan(const domain::subscribe_group& command)
     : subscribe_(command), tenant_(command.tenant), group_(command.group) {}
 
@@ -55,7 +61,7 @@ private:
   domain::uuid tenant_;
   std::string group_;
   std::optional<std::string> queue_; // absent: all queues
-  bool filter_floors_ = true;
+  bool filter_floors_ = true, subscribes_ = true;
   std::string current_queue_;
   bool queue_started_ = false;
   domain::partition_id last_partition_ = 0;

@@ -37,7 +37,8 @@ public:
             domain::reply_to client)
     : admin_(admin), parts_(admin.parts_), command_(std::move(command)),
       client_(std::move(client)), event_(to_audit_event(*command_)),
-      scan_(command_, parts_.context->can_write(filter_history_level)),
+      scan_(command_, parts_.context->can_write(filter_history_level),
+            parts_.context->can_write(seek_subscription_level)),
       counting_scan_(scan_),
       part_size_(parts_.context->limits.partitions_per_part) {}
 

@@ -131,6 +131,17 @@ TEST_CASE("a seek reaches partitions that the group has not read") {
         std::set<std::pair<queue_id, partition_id>>{{2, 5}});
 }
 
+TEST_CASE("a seek creates a subscription only if the format level allows it") {
+  stored_queues state;
+  auto command = move(group_target::end);
+  command->queue = "b";
+  command->group = "new";
+  CHECK(run_scan(state, group_scan{command, true, true}, 1000).written ==
+        std::multiset<std::string>{"b"});
+  CHECK(
+    run_scan(state, group_scan{command, true, false}, 1000).written.empty());
+}
+
 TEST_CASE("a new subscription is written everywhere and moves no cursor") {
   stored_queues state;
   subscribe_group command;
