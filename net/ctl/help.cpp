@@ -215,6 +215,17 @@ static std::string markdown_cell(std::string_view text) {
   return out;
 }
 
+/// The command itself and those at any depth below it, without mere groups.
+static std::vector<const command*> runnable_commands(const command* top) {
+  std::vector<const command*> out;
+  if (top->run)
+    out.push_back(top);
+  for (auto child : subcommands(top->name))
+    for (auto cmd : runnable_commands(child))
+      out.push_back(cmd);
+  return out;
+}
+
 std::string markdown_reference() {
   std::string out;
   for (auto top : subcommands("")) {
@@ -223,10 +234,7 @@ std::string markdown_reference() {
       out += fmt::format(" Aliases: `{}`.",
                          fmt::join(split_words(top->aliases), "`, `"));
     out += "\n";
-    auto rows = subcommands(top->name);
-    if (top->run)
-      rows.insert(rows.begin(), top);
-    for (auto cmd : rows) {
+    for (auto cmd : runnable_commands(top)) {
       out += fmt::format("\n`{}`", usage(*cmd));
       if (cmd != top)
         out += fmt::format(": {}.", cmd->help);
