@@ -135,7 +135,8 @@ def test_a_failure_spends_a_retry_and_says_why(work, broker, queue, failure):
     broker.configure(queue, retryLimit=1, retryDelay=1)
     broker.push(queue, [1])
     with Endpoint(lambda request: response) as endpoint:
-        assert outcomes(work(endpoint.url, "--steps"), 2) == ["failed", "dlq"]
+        # Another slot may take the retry and report it first.
+        assert sorted(outcomes(work(endpoint.url, "--steps"), 2)) == ["dlq", "failed"]
     assert len(endpoint.requests) == 2
     error = broker.dead_letters(queue)[0]["errorMessage"]
     assert reason in error and "x" * 1024 not in error
@@ -233,12 +234,9 @@ def test_a_message_that_fails_while_others_are_served_spends_its_retries(work, b
         command = work(endpoint.url)
         assert outcomes(command, 1)[0] == "retry"
         broker.push(queue, ["good"], "other")
-        eventually(lambda: "dlq" in outcomes(command, 1))
-    assert [each for each in outcomes(command, 1) if each != "retry"] == [
-        "completed",
-        "failed",
-        "dlq",
-    ]
+        eventually(lambda: {"completed", "failed", "dlq"} <= set(outcomes(command, 1)))
+    verdicts = [each for each in outcomes(command, 1) if each != "retry"]
+    assert sorted(verdicts) == ["completed", "dlq", "failed"]
     assert "closed without a response" in broker.dead_letters(queue)[0]["errorMessage"]
 
 

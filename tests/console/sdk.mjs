@@ -1,5 +1,6 @@
 // The TypeScript SDK, compiled from its sources with the console's esbuild.
-import { copyFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,12 +10,17 @@ export function loadSdk() {
   const source = join(process.env.QUEEN_SOURCE_DIR, "net/sdk/typescript");
   // This file is loaded through a link in the build folder, beside node_modules.
   const target = fileURLToPath(new URL("../sdk", import.meta.url));
+  rmSync(target, { recursive: true, force: true });
+  cpSync(join(source, "src"), join(target, "src"), { recursive: true });
+  cpSync(join(source, "tsconfig.json"), join(target, "tsconfig.json"));
+  const generator = join(source, "scripts/generate-types.mjs");
+  execFileSync(process.execPath, [generator, join(target, "src/generated/openapi.ts")]);
   require("esbuild").buildSync({
-    entryPoints: [join(source, "src/**/*.ts")],
+    entryPoints: [join(target, "src/**/*.ts")],
     format: "cjs",
     target: "node20",
     outdir: join(target, "dist"),
   });
-  copyFileSync(join(source, "package.json"), join(target, "package.json"));
+  cpSync(join(source, "package.json"), join(target, "package.json"));
   return require(join(target, "dist/index.js"));
 }
