@@ -46,6 +46,17 @@ bool contains_any(const checkpoint& published,
   return false;
 }
 
+std::string claim_key(std::string_view source) {
+  return fmt::format("source:{}", source);
+}
+
+std::optional<std::string> parse_claim(client::json_view value) {
+  auto name = value["name"].string();
+  if (value["format"].integer() != 1 || value["name"].is_null() || name.empty())
+    return std::nullopt;
+  return name;
+}
+
 size_t distinct_prefix_size(std::span<const outbox_row> rows) {
   std::set<std::array<std::string_view, 3>> seen;
   for (auto& row : rows)
@@ -64,9 +75,22 @@ bool mark_duplicate(std::span<outbox_row> rows, size_t index) {
   return false;
 }
 
+static std::string claim_operation(std::string_view source,
+                                   std::string_view name,
+                                   int64_t expected_version) {
+  auto condition = fmt::format(
+    R"("ns":"{}","key":{},"expect":{},"required":true)", kv_namespace,
+    client::quoted(claim_key(source)), expected_version);
+  if (expected_version != 0)
+    return fmt::format(R"({{"op":"check",{}}})", condition);
+  return fmt::format(
+    R"({{"op":"put",{},"forever":true,"value":{{"format":1,"name":{}}}}})",
+    condition, client::quoted(name));
+}
+
 std::string transaction_body(std::span<const outbox_row> rows,
                              std::string_view name, const checkpoint& next,
-                             int64_t expected_version) {
+                             expected_versions expected) {
   std::vector<std::string> pushes, uids;
   for (auto& row : rows)
     if (!row.is_duplicate)
@@ -78,13 +102,14 @@ std::string transaction_body(std::span<const outbox_row> rows,
         row.headers.empty() ? "" : R"(,"headers":)", row.headers));
   for (auto& uid : next.uids)
     uids.push_back(client::quoted(uid));
+  // The checkpoint comes first, because `verdict_of` takes the first version.
   return fmt::format(
     R"({{"answer":"short","operations":[{}],"kv":[{{"op":"put","ns":"{}",)"
     R"("key":{},"forever":true,"expect":{},"required":true,)"
-    R"("value":{{"format":1,"source":{},"ids":[{}],"uids":[{}]}}}}]}})",
+    R"("value":{{"format":1,"source":{},"ids":[{}],"uids":[{}]}}}},{}]}})",
     fmt::join(pushes, ","), kv_namespace, client::quoted(name),
-    expected_version, client::quoted(next.source), fmt::join(next.ids, ","),
-    fmt::join(uids, ","));
+    expected.checkpoint, client::quoted(next.source), fmt::join(next.ids, ","),
+    fmt::join(uids, ","), claim_operation(next.source, name, expected.claim));
 }
 
 } // namespace queen::ctl::outbox

@@ -37,6 +37,18 @@ std::optional<checkpoint> parse_checkpoint(client::json_view value);
 bool contains_any(const checkpoint& published,
                   std::span<const outbox_row> rows);
 
+/// The key of the claim, which holds the only name that may publish `source`.
+/// No name has a colon, so this is never the key of a checkpoint or a status.
+std::string claim_key(std::string_view source);
+/// Returns the name, or nullopt unless `value` is a claim of format 1.
+std::optional<std::string> parse_claim(client::json_view value);
+
+/// 0 means that the key must not exist.
+struct expected_versions {
+  int64_t checkpoint = 0;
+  int64_t claim = 0;
+};
+
 /// The number of rows before the first that repeats a transaction id of its
 /// partition. Within one transaction, the broker drops such a repetition even
 /// if deduplication is off.
@@ -46,9 +58,10 @@ size_t distinct_prefix_size(std::span<const outbox_row> rows);
 /// there is no such item.
 bool mark_duplicate(std::span<outbox_row> rows, size_t index);
 
-/// Pushes `rows` and stores `next`, if the key `name` has `expected_version`.
+/// Pushes `rows` and stores `next`, if both keys have the expected versions.
+/// Claims the source for `name` if it has no claim.
 std::string transaction_body(std::span<const outbox_row> rows,
                              std::string_view name, const checkpoint& next,
-                             int64_t expected_version);
+                             expected_versions expected);
 
 } // namespace queen::ctl::outbox

@@ -58,11 +58,15 @@ std::string outbox_broker::run_operation(std::string target,
   throw_failure(response);
 }
 
+std::string outbox_broker::read_key(std::string_view key) {
+  return run_operation("/api/v1/kv",
+                       fmt::format(R"({{"op":"get","ns":"{}","key":{}}})",
+                                   kv_namespace, client::quoted(key)),
+                       "found");
+}
+
 stored_checkpoint outbox_broker::read_checkpoint() {
-  auto text = run_operation("/api/v1/kv",
-                            fmt::format(R"({{"op":"get","ns":"{}","key":{}}})",
-                                        kv_namespace, client::quoted(name_)),
-                            "found");
+  auto text = read_key(name_);
   const client::json_view result{text};
   if (!result["found"].is_true())
     return {};
@@ -77,11 +81,27 @@ stored_checkpoint outbox_broker::read_checkpoint() {
   return {std::move(*value), *version};
 }
 
+stored_claim outbox_broker::read_claim(std::string_view source) {
+  auto text = read_key(claim_key(source));
+  const client::json_view result{text};
+  if (!result["found"].is_true())
+    return {};
+  auto owner = parse_claim(result["value"]);
+  auto version = result["version"].integer();
+  if (!owner || !version)
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("the key \"{}\" in {} is not a claim of format 1; correct "
+                  "it, or upgrade queenctl if a newer relay wrote it",
+                  claim_key(source), kv_namespace)};
+  return {std::move(*owner), *version};
+}
+
 client::response outbox_broker::commit(std::span<const outbox_row> rows,
                                        const checkpoint& next,
-                                       int64_t expected_version) {
+                                       expected_versions expected) {
   return post("/api/v1/transaction",
-              transaction_body(rows, name_, next, expected_version));
+              transaction_body(rows, name_, next, expected));
 }
 
 std::optional<int64_t> outbox_broker::acquire_lock(const std::string& owner,

@@ -1,4 +1,4 @@
-// The broker's side of one outbox: its checkpoint, lock and status. Each
+// The broker's side of one outbox: its checkpoint, claim, lock and status. Each
 // request is sent once; after a node has failed, the next request goes to
 // another. Not thread-safe.
 
@@ -25,6 +25,11 @@ struct stored_checkpoint {
   int64_t version = 0; // 0: there is none
 };
 
+struct stored_claim {
+  std::string name;
+  int64_t version = 0; // 0: there is none
+};
+
 /// All requests but `commit` fail through `throw_failure`.
 class outbox_broker {
 public:
@@ -34,8 +39,9 @@ public:
   const std::string& name() const { return name_; }
 
   stored_checkpoint read_checkpoint();
+  stored_claim read_claim(std::string_view source);
   client::response commit(std::span<const outbox_row> rows,
-                          const checkpoint& next, int64_t expected_version);
+                          const checkpoint& next, expected_versions expected);
   /// Acquires or extends the lock. Returns its token, or nullopt if it has
   /// another owner.
   std::optional<int64_t> acquire_lock(const std::string& owner,
@@ -48,6 +54,7 @@ private:
   /// Returns the result of one KV or lock operation, which has `result_field`.
   std::string run_operation(std::string target, const std::string& operation,
                             std::string_view result_field);
+  std::string read_key(std::string_view key);
 
   client::client client_;
   std::string name_;

@@ -12,6 +12,7 @@ void publisher::verify() {
   invalidate();
   source_ = tables_.verify();
   tables_.verify_relay_privileges();
+  verify_claim();
   checkpoint_ = broker_.read_checkpoint();
   if (checkpoint_.version != 0 && checkpoint_.value.source != source_ &&
       !options_.adopt)
@@ -23,15 +24,33 @@ void publisher::verify() {
         broker_.name(), checkpoint_.value.source, source_)};
 }
 
+void publisher::verify_claim() {
+  auto claim = broker_.read_claim(source_);
+  if (claim.version != 0 && claim.name != broker_.name())
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format(
+        "this database belongs to outbox \"{0}\" (key {1} in {2}), and a "
+        "second name would publish rows twice; use the name \"{0}\". If the "
+        "database is a copy, give it a new id in the table meta and empty its "
+        "outbox. To rename the outbox, see \"Names\" in docs/api/postgres.md",
+        excerpt(claim.name), claim_key(source_), kv_namespace)};
+  claim_version_ = claim.version;
+}
+
 void publisher::recover() {
   verify();
   tables_.remove(checkpoint_.value);
   // An interrupted delete may have committed on the primary alone.
   if (!checkpoint_.value.ids.empty())
     tables_.wait_for_replication();
-  // Claiming the name at once reveals a clash before either database has rows.
-  if (checkpoint_.value.source != source_)
-    commit_without_rows({source_});
+  // Binding name and database at once reveals a clash before there are rows.
+  const bool is_new_source = checkpoint_.value.source != source_;
+  if (is_new_source || claim_version_ == 0) {
+    commit_without_rows(is_new_source ? checkpoint{source_}
+                                      : checkpoint_.value);
+    verify_claim(); // for its new version
+  }
   options_.adopt = false;
 }
 
@@ -76,7 +95,8 @@ bool publisher::publish(std::vector<outbox_row> rows) {
   // Each repetition has fewer items than the one before.
   for (bool is_clean = true;; is_clean = false) {
     auto next = checkpoint_of(source_, rows);
-    auto response = broker_.commit(rows, next, checkpoint_.version);
+    auto response =
+      broker_.commit(rows, next, {checkpoint_.version, claim_version_});
     auto result = verdict_of(response);
     switch (result.outcome) {
     case verdict::committed:
@@ -114,8 +134,7 @@ bool publisher::publish(std::vector<outbox_row> rows) {
       }
       return false;
     case verdict::fenced:
-      throw broker_error{
-        "another relay or a delayed request changed the checkpoint"};
+      throw_fenced();
     case verdict::failed:
       throw_failure(response);
     }
@@ -123,11 +142,22 @@ bool publisher::publish(std::vector<outbox_row> rows) {
 }
 
 void publisher::commit_without_rows(checkpoint next) {
-  auto response = broker_.commit({}, next, checkpoint_.version);
+  auto response =
+    broker_.commit({}, next, {checkpoint_.version, claim_version_});
   auto result = verdict_of(response);
+  if (result.outcome == verdict::fenced)
+    throw_fenced();
   if (result.outcome != verdict::committed)
     throw_failure(response);
   checkpoint_ = {std::move(next), result.version};
+}
+
+void publisher::throw_fenced() {
+  // A relay that lost the claim exits now. Otherwise it would first store a
+  // status, and the console would list its name as an outbox.
+  verify_claim();
+  throw broker_error{
+    "another relay or a delayed request changed the checkpoint or the claim"};
 }
 
 bool publisher::isolate_fault(std::span<const outbox_row> rows) {

@@ -4,6 +4,8 @@
 // deleted afterwards. Invariant: a checkpoint is replaced only by a relay that
 // knows its version and has deleted its rows. Every published row that is still
 // in the table is therefore in the checkpoint, however many relays run.
+// Each name has its own checkpoint, so every transaction also requires that the
+// database's claim still holds this name.
 
 #pragma once
 
@@ -28,7 +30,7 @@ public:
     : tables_(tables), broker_(broker), log_(log), options_(options),
       row_limit_(options.batch_rows) {}
 
-  /// Checks the database and the checkpoint, and changes neither.
+  /// Checks the database, its claim and the checkpoint, and changes nothing.
   void verify();
   /// Retries one held queue if it is due, and tries one batch. Returns whether
   /// more rows are waiting. After an exception, the next call recovers first.
@@ -42,12 +44,15 @@ public:
   size_t take_published_count() { return std::exchange(published_count_, 0); }
 
 private:
+  /// Reads the claim. Throws `command_error` if it holds another name.
+  void verify_claim();
   void recover();
   void retry_held(const std::string& queue);
   selection select(const queue_filter& filter, size_t limit);
   /// Returns whether all of `rows` were published.
   bool publish(std::vector<outbox_row> rows);
   void commit_without_rows(checkpoint next);
+  [[noreturn]] void throw_fenced();
   /// Returns whether `rows` is a single row that causes the broker's refusal.
   /// For several rows, it halves the next batch instead.
   bool isolate_fault(std::span<const outbox_row> rows);
@@ -59,6 +64,7 @@ private:
   publisher_options options_;
   std::string source_;
   stored_checkpoint checkpoint_;
+  int64_t claim_version_ = 0;
   bool is_recovered_ = false;
   size_t row_limit_;
   held_queues held_;

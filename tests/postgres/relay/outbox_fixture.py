@@ -17,8 +17,8 @@ class Outbox:
         self.relays = []
         broker.configure(self.name, dedupWindowSeconds=0)
 
-    def start(self, *flags, server=None, url=None):
-        arguments = [self.name, "--server", (server or self.broker).url, *flags]
+    def start(self, *flags, server=None, url=None, name=None):
+        arguments = [name or self.name, "--server", (server or self.broker).url, *flags]
         if self.broker.certificate:
             arguments += ["--ca-cert", self.broker.certificate]
         url = self.database.as_app().url if url is None else url
