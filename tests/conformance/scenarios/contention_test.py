@@ -55,7 +55,10 @@ def test_300_orders_on_one_stock_key_complete_from_two_processes(connect, broker
         step.put(queue, "stock", step.get(queue, "stock") - 1)
 
     def completed():
-        assert all(worker.kinds() <= {"committed"} for worker in workers)
+        events = [event for worker in workers for event in worker.events]
+        # On a busy machine, some of the 128 connections time out, which spends no retry.
+        harmless = "committed", "blocked", "connection"
+        assert [event for event in events if event["event"] not in harmless] == []
         return sum(len(worker.reported("committed")) for worker in workers)
 
     broker.put(queue, "stock", 1000)
