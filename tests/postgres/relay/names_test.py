@@ -29,7 +29,7 @@ def assert_refused(outbox, relay, name, owner):
 
 
 def rename_as_documented(outbox, name):
-    [script] = re.findall(r"To rename .*?```sh\n(.*?)```", MANUAL.read_text(), re.DOTALL)
+    [script] = re.findall(r"To rename .*?```bash\n(.*?)```", MANUAL.read_text(), re.DOTALL)
     script = script.replace("shop", outbox.name).replace("store", name)
     variables = {"id": source_id(outbox), "QUEEN_SERVER": outbox.broker.url}
     subprocess.run(

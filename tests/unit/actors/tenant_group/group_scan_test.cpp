@@ -135,7 +135,6 @@ TEST_CASE("a seek creates a subscription only if the format level allows it") {
   stored_queues state;
   auto command = move(group_target::end);
   command->queue = "b";
-  command->group = "new";
   CHECK(run_scan(state, group_scan{command, true, true}, 1000).written ==
         std::multiset<std::string>{"b"});
   CHECK(
