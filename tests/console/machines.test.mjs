@@ -80,7 +80,7 @@ test("a growing backlog is explained, with whether more consumers would help", (
     // Six minutes of history: the machine's clock starts late and catches up.
     for (let minute = 1; minute <= 6; ++minute) {
       broker.setMachine({ clockAheadSeconds: (minute - 7) * 60 });
-      await sleep(1500); // The broker closes the previous bucket on a one-second tick.
+      await sleep(3000); // The broker closes the previous bucket on a one-second tick.
       const items = Array.from({ length: 60 }, (_, index) => ({
         queue: "orders",
         partition: `customer-${index % 3}`,

@@ -2,7 +2,7 @@
 // missing, or have no leader.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { repeatInBackground, startCluster, startJoiningNode } from "./broker.mjs";
+import { startCluster, startJoiningNode } from "./broker.mjs";
 import {
   alertItem,
   click,
@@ -74,14 +74,15 @@ test("an unresponsive node raises an alert until it is back", async () => {
 });
 
 test("a lagging node raises an alert, and cannot be promoted before it has caught up", async () => {
-  const writers = Array.from({ length: 32 }, (_, key) =>
-    repeatInBackground(value =>
-      nodes[0].request("PUT", `api/v1/kv/load/${key}`, { value, forever: true }).catch(() => null),
-    ),
-  );
+  const applied = () => eventually(async () => (await nodes[0].get("health")).raft.applied);
+  const write = (_, key) =>
+    eventually(() => nodes[0].request("PUT", `api/v1/kv/load/${key}`, { value: 1, forever: true }));
   const alert = alertItem(page, "Node 4 is behind");
   try {
-    newNode.setMachine({ syncDelayMs: 10_000 });
+    // The sync lasts until the restart, so the lag does not depend on the rate of the writes.
+    newNode.setMachine({ syncDelayMs: 3_600_000 });
+    const target = (await applied()) + 1200;
+    while ((await applied()) < target) await Promise.all(Array.from({ length: 32 }, write));
     assert.equal(await severityOf(await refreshUntil(page, alert)), "Info");
     await openNodeAction(4, "Promote to voter…");
     await waitForText(dialog(), "It will count towards the quorum.");
@@ -90,8 +91,11 @@ test("a lagging node raises an alert, and cannot be promoted before it has caugh
     await click(dialog(), "Cancel");
   } finally {
     newNode.setMachine({ syncDelayMs: 0 });
-    await Promise.all(writers.map(stop => stop()));
+    await newNode.crash();
+    await newNode.start();
   }
+  const written = await applied();
+  await eventually(async () => assert.ok((await newNode.get("health")).raft.applied >= written));
   await navigate(page, "#/alerts");
   await waitForText(page, "Recent events");
   await refreshUntil(page, alert, "detached");

@@ -11,6 +11,11 @@ from .waiting import eventually
 GROUP = "g/1"
 
 
+def millis_between(start, end):
+    parse = datetime.datetime.fromisoformat
+    return math.ceil((parse(end) - parse(start)) / datetime.timedelta(milliseconds=1))
+
+
 class ManualBroker(Broker):
     """`client_options` lets a client connect."""
 
@@ -75,9 +80,16 @@ class ManualBroker(Broker):
     def remaining_ms(self, queue, state):
         """How long the first partition in a state stays in it. Waits until there is one."""
         rows = eventually(lambda: [row for row in self.waiting(queue) if row["state"] == state])
-        parse = datetime.datetime.fromisoformat
-        remaining = min(parse(row["until"]) for row in rows) - parse(self.advance(0)["now"])
-        return math.ceil(remaining / datetime.timedelta(milliseconds=1))
+        now = self.advance(0)["now"]
+        return min(millis_between(now, row["until"]) for row in rows)
+
+    def advance_to_deadline(self, millis):
+        """Advances to the next deadline, but by at most `millis`. Returns the distance."""
+        clock = self.advance(0)
+        if clock["next"]:
+            millis = min(millis, max(1, millis_between(clock["now"], clock["next"]["at"])))
+        self.advance(millis)
+        return millis
 
     def skip_retry_delay(self, queue):
         """Advances the clock to the end of the next retry delay, and returns its length."""

@@ -113,9 +113,11 @@ class Workflow:
         eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
 
     def advance(self, millis):
+        """Settles at each deadline. One jump could fire a timer and also end its turn's lease."""
         self.settle()
-        self.broker.advance(millis)
-        self.settle()
+        while millis > 0:
+            millis -= self.broker.advance_to_deadline(millis)
+            self.settle()
 
     def record(self, run_id="r"):
         """After the workers have handled every message."""

@@ -124,6 +124,7 @@ def test_health_follows_handlers_outages_and_the_stop(sdk, broker, proxy, queue,
     idle = {"healthy": True, "state": "running", "running": 0, "oldestHandlerMillis": None}
     eventually(health_has(**idle, connected=True, slots=2, committed=0))
     broker.push(queue, [1])
+    gate.wait_for_arrivals()
     eventually(health_has(healthy=True, running=1, stuck=0))
     eventually(lambda: worker.health()["oldestHandlerMillis"] > 0)
     proxy.rule = lambda request: foreign(502)

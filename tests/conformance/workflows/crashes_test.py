@@ -55,6 +55,8 @@ class CrashTest:
         proxy.rule = lambda request: DROP if is_commit(request) else None
         driver = self.start_workers(proxy)
         eventually(lambda: len(proxy.commits()) >= 3)
+        if self._worker_options.get("without_result_lease"):
+            eventually(lambda: self._given)  # Those commits can all be resends of the first.
         driver.kill()
 
     def wait_for_progress(self, share):

@@ -92,7 +92,9 @@ def test_a_wrong_connection_string_is_reported_and_read_again(outbox, database):
         ("does not exist", database.url),
     ]:
         relay.wait_for_log(cause)
-        relay.database_file.write_text(next_url)
+        # The relay must not read a half-written file.
+        (staged := relay.database_file.with_suffix(".new")).write_text(next_url)
+        staged.replace(relay.database_file)
     assert outbox.drained() == [1]
     assert f"check the server and the connection string in {relay.database_file}" in relay.log()
 

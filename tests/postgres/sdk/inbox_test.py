@@ -259,7 +259,8 @@ def test_an_aborted_step_closes_its_connection(open_app, broker, database, gate,
         if not gate.arrivals:
             step.inbox(lambda sql: insert(sql) and gate.hold(sql.query("SELECT pg_backend_pid()")))
 
-    open_app(idleTimeout="1h").worker(queue, handler, lease="1s")
+    # An SDK gives the lease up too early if the machine stalls for two thirds of it.
+    open_app(idleTimeout="1h").worker(queue, handler, lease="6s")
     gate.wait_for_arrivals()
     broker.advance(60_000)
     eventually(lambda: not sessions(database, f"pid = {gate.arrivals[0]}"))
