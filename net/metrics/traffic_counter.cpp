@@ -36,7 +36,7 @@ traffic_count read_count(const rolling_count& count, int64_t second) {
 struct ack_run {
   size_t end = 0;
   uint64_t acked = 0, failed = 0;
-  std::string_view last_error;
+  std::optional<std::string_view> last_error;
   bool released = false; // never known for a short reply
 };
 
@@ -54,9 +54,10 @@ ack_run sum_acks(const domain::transaction& command,
       continue;
     const bool completed = ack.status == domain::ack_status::completed;
     run.acked += effect.also_completed + completed;
-    if (!completed && ack.status != domain::ack_status::retry) {
+    if (!completed) {
       ++run.failed;
-      run.last_error = ack.error;
+      if (!ack.error.empty() || ack.status != domain::ack_status::retry)
+        run.last_error = ack.error;
     }
     run.released |=
       run.end < reply.acks.size() && reply.acks[run.end].lease_released;
@@ -220,8 +221,8 @@ void traffic_counter::count_acks(const domain::transaction& command,
     if (!holder)
       continue;
     add_to(holder->counts);
-    if (run.failed > 0) {
-      holder->last_error = run.last_error.substr(0, worker_error_bytes_max);
+    if (run.last_error) {
+      holder->last_error = run.last_error->substr(0, worker_error_bytes_max);
       holder->last_failed = time.now;
     }
   }
