@@ -6,7 +6,7 @@
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
-#include "actors/timer_wheel/timer_wheel_state.hpp"
+#include "actors/timer_wheel/parked_timers.hpp"
 
 #include <caf/send.hpp>
 
@@ -21,7 +21,6 @@ constexpr size_t near_max = 65536;
 constexpr domain::time_us for_ever = 100ll * 365 * 86400 * domain::second_us;
 constexpr domain::time_us backoff_max = 60 * domain::second_us;
 constexpr uint32_t attempts_max = 5;
-constexpr domain::time_us full_queue_backoff_max = 10 * domain::second_us;
 // Ids of the wheel's own entries; the tenant group's count up from 1.
 constexpr sequence_number own_calls = sequence_number{1} << 62;
 
@@ -51,6 +50,10 @@ public:
   void decided(const queen::actors::decided& d);
   void on_applied(const applied& a);
   void wake(domain::time_us requested);
+  void on_space_changed() {
+    parked_.on_space_changed();
+    turn();
+  }
   void ended(const fire_ended& what);
   actor_status inspect(bool whole) const;
 
@@ -58,6 +61,8 @@ private:
   struct fire {
     timer_ref which;
     domain::uuid message_id;
+    domain::time_us due = 0;
+    bool was_parked = false;
   };
   struct refused_fire {
     sequence_number call;
@@ -69,7 +74,8 @@ private:
   /// What waits for its timers.
   using job = std::variant<prepare, refused_fire>;
 
-  void start_fire(const timer_ref& which);
+  bool start_fire(const timer_ref& which, bool was_parked = false);
+  void release_parked(domain::time_us now);
   void go_on(const job& what);
   /// These return the transaction if it needs its timers no longer; the caller
   /// releases them.
@@ -84,6 +90,7 @@ private:
   context_ptr context_;
   tenant_group_handle door_;
   timer_wheel_state state_;
+  parked_timers parked_{*context_->store};
   reservations<timer_ref, job> timers_;
   std::map<uint64_t, fire> fires_; // in flight
   std::shared_ptr<fire_port> port_;
@@ -175,6 +182,7 @@ void running_wheel::turn() {
   if (fires_.size() < fires_max)
     for (auto& which : state_.take_due(now, fires_max - fires_.size()))
       start_fire(which);
+  release_parked(now);
   if (fires_.size() >= fires_max)
     return; // the end of one goes on
   auto next = state_.next_wakeup(now);
@@ -186,12 +194,23 @@ void running_wheel::turn() {
   wake_at(self_, *context_, armed_at_);
 }
 
+void running_wheel::release_parked(domain::time_us now) {
+  while (fires_.size() < fires_max) {
+    const auto released = parked_.release(now, fires_max - fires_.size());
+    if (released.empty())
+      return;
+    for (const auto& timer : released)
+      if (!start_fire(timer, true))
+        parked_.on_fired(timer);
+  }
+}
+
 // A fire is a call like any other: the push and the end of the timer are one
 // entry, judged against cancels and dedup on the way.
-void running_wheel::start_fire(const timer_ref& which) {
+bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
   auto record = state_.stored(which);
-  if (!record)
-    return;
+  if (!record || (!was_parked && parked_.defer(which, record->deliver_at)))
+    return false;
   if (!port_)
     port_ = std::make_shared<fire_port>(self_);
   auto now = context_->now();
@@ -205,15 +224,18 @@ void running_wheel::start_fire(const timer_ref& which) {
   if (record->runs)
     op.next_id = context_->env->new_uuid();
   // Without its time zone, it is for a node that has it.
-  if (!after_run(*record, now, op.next_id))
-    return state_.again(which, now + backoff_max);
+  if (!after_run(*record, now, op.next_id)) {
+    state_.again(which, now + backoff_max);
+    return false;
+  }
   add_fire(call, *record, std::move(op), now);
   auto id = ++last_fire_;
-  fires_[id] = {which, record->message_id};
+  fires_[id] = {which, record->message_id, record->deliver_at, was_parked};
   submit out;
   out.epoch = context_->epoch;
   out.requests.push_back({std::move(command), {port_, id}});
   self_->send(door_, std::move(out));
+  return true;
 }
 
 void running_wheel::ended(const fire_ended& what) {
@@ -223,6 +245,10 @@ void running_wheel::ended(const fire_ended& what) {
   auto fire = std::move(i->second);
   fires_.erase(i);
   auto reply = std::get_if<domain::transaction_reply>(&what.answer);
+  if (fire.was_parked)
+    parked_.on_fired(fire.which);
+  if (reply && reply->reason == domain::abort_reason::queue_full)
+    parked_.park(fire.which, fire.due);
   if (!reply) {
     state_.again(fire.which, context_->now() + domain::second_us);
   } else if (reply->reason == domain::abort_reason::internal) {
@@ -250,6 +276,8 @@ running_wheel::record_refusal(const refused_fire& what) {
   auto record = state_.stored(what.what.which);
   if (!record || record->message_id != what.what.message_id)
     return what.call; // cancelled or scheduled anew meanwhile
+  if (what.queue_full && record->last_error == what.why)
+    return what.call; // a parked timer is written once, to show why it is late
   auto now = context_->now();
   auto next = after_run(*record, now, context_->env->new_uuid());
   ++record->attempts;
@@ -275,9 +303,9 @@ running_wheel::record_refusal(const refused_fire& what) {
         domain::put_timer{which.tenant, std::move(**next)});
   } else {
     auto shift = std::min<uint32_t>(record->attempts - 1, 6);
-    record->deliver_at =
-      now + std::min(what.queue_full ? full_queue_backoff_max : backoff_max,
-                     domain::second_us << shift);
+    if (!what.queue_full)
+      record->deliver_at =
+        now + std::min(backoff_max, domain::second_us << shift);
     entry->effects.push_back(
       domain::put_timer{which.tenant, std::move(*record)});
   }
@@ -316,6 +344,7 @@ timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
     [run](const decided& d) { run->decided(d); },
     [run](const applied& a) { run->on_applied(a); },
     [run](const wake& alarm) { run->wake(alarm.at); },
+    [run](const queue_space_changed&) { run->on_space_changed(); },
     [run](const fire_ended& what) { run->ended(what); },
   };
 }

@@ -16,6 +16,9 @@ struct fire_ended {
   domain::reply answer;
 };
 
+/// A full queue may have room now.
+struct queue_space_changed {};
+
 using timer_wheel_actor = caf::typed_actor<
   // Timer operations to judge.
   caf::reacts_to<prepare>,
@@ -24,7 +27,7 @@ using timer_wheel_actor = caf::typed_actor<
   // Its entry has applied.
   caf::reacts_to<applied>,
   // Something is due, or the near part is to be filled from the store.
-  caf::reacts_to<wake>,
+  caf::reacts_to<wake>, caf::reacts_to<queue_space_changed>,
   // What became of a fire.
   caf::reacts_to<fire_ended>>;
 
@@ -35,3 +38,4 @@ timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
 } // namespace queen::actors
 
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::fire_ended)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::queue_space_changed)

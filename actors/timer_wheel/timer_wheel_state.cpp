@@ -259,6 +259,9 @@ void timer_wheel_state::set(const timer_ref& which, time_us due) {
 
 void timer_wheel_state::applied(const applied_entry& entry) {
   for (auto& t : entry.timers) {
+    if (t.due == read_until_)
+      resume_key_ = std::min(
+        resume_key_, key::timer_due(t.due, t.tenant, t.queue, t.timer_key));
     timer_ref which{t.tenant, t.queue, t.timer_key};
     if (t.due != 0 && t.due < read_until_)
       set(which, t.due);
@@ -273,6 +276,7 @@ void timer_wheel_state::shed() {
     auto last = std::prev(due_.end());
     read_until_ = std::min(read_until_, last->first);
     auto which = last->second;
+    resume_key_.clear();
     forget(which);
   }
 }
@@ -282,7 +286,8 @@ void timer_wheel_state::read_on(time_us now) {
   if (read_until_ > now || due_.size() >= near_max_)
     return;
   // The bound keeps the scan off the tombstones of later, cancelled timers.
-  const auto from = key::timers_due_from(read_until_);
+  const auto from =
+    std::max(key::timers_due_from(read_until_), std::exchange(resume_key_, {}));
   auto rows = store_.scan(from, key::timers_due_from(until));
   for (rows->seek(from); rows->valid(); rows->next()) {
     time_us due = 0;
@@ -292,6 +297,7 @@ void timer_wheel_state::read_on(time_us now) {
       continue;
     if (due_.size() >= near_max_) {
       until = due; // itself and what follows is read later
+      resume_key_ = rows->key();
       break;
     }
     if (!near_.count(which))

@@ -91,6 +91,9 @@ private:
   std::set<std::pair<domain::time_us, timer_ref>> due_;
   std::map<timer_ref, domain::time_us> near_;
   domain::time_us read_until_ = 0; // all that is due before is in memory
+  /// If set, the timers due at `read_until_` have been read up to this key.
+  /// Parked ones stay in the index, and must not be read again and again.
+  std::string resume_key_;
 };
 
 } // namespace queen::actors
