@@ -6,7 +6,7 @@ queen_library(queen_net
     ${PROMETHEUS_LIBRARY} ${ZSTD_LIBRARY})
 queen_unit(queen_net api api)
 queen_unit(queen_net api_admin COLD api/cluster api/dead_letters api/groups api/queues
-  api/openapi)
+  api/jobs api/openapi)
 queen_unit(queen_net api_reports COLD api/analytics api/diagnostics)
 queen_unit(queen_net gateway gateway metrics scheduler)
 queen_unit(queen_net daemon COLD daemon)

@@ -1,9 +1,10 @@
 #include "actors/consumer_group/consumer_group_actor.hpp"
 
 #include "actors/consumer_group/flow_binding.hpp"
-#include "actors/consumer_group/granted_claim.hpp"
+#include "actors/consumer_group/label_watchers.hpp"
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/consumer_group/partition_progress.hpp"
+#include "actors/consumer_group/pending_skips.hpp"
 #include "actors/consumer_group/subscription_tracker.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
@@ -63,7 +64,7 @@ public:
   void cancel(const cancel_pop& cancellation);
   void watch(const watch_queue& request);
   void on_queue_created(const queen::actors::queue_created& event);
-  void on_queue_configured();
+  void on_queue_configured(const domain::queue_options& options);
   void
   on_subscription_changed(const queen::actors::subscription_changed& event);
   void on_flow_changing(const flow_changing& event);
@@ -86,7 +87,9 @@ public:
 private:
   using pop_position = std::map<ticket_id, open_pop>::iterator;
 
-  bool idle() const { return pops_.empty() && before_subscription_.empty(); }
+  bool idle() const {
+    return pops_.empty() && before_subscription_.empty() && skips_.idle();
+  }
   void load_subscription();
   void subscribe(const domain::pop& first);
   void store_subscription(subscription_tracker::write effect,
@@ -103,7 +106,9 @@ private:
   void on_partition_found(const std::string& name, domain::partition_id id);
   void run_actions(sync_hold_ptr pause = nullptr);
   void publish_waiting(bool waiting);
-  void notify_watchers();
+  void propose_claims(sequence_number sequence,
+                      std::vector<granted_claim>& claims);
+  void propose_skips();
   void claim_for(const start_claim& action, const sync_hold_ptr& pause);
   route_claim route_to(domain::partition_id partition, ticket_id ticket) const;
   void probe(domain::partition_id partition);
@@ -132,8 +137,8 @@ private:
   std::vector<serve_pop> before_subscription_;
   std::map<ticket_id, open_pop> pops_;
   std::map<domain::uuid, ticket_id> by_request_;
-  std::vector<label_listener> watchers_;
-  bool notified_empty_ = false; // all watchers know that the queue is empty
+  label_watchers watchers_{self_, state_};
+  pending_skips skips_;
   ticket_id last_ticket_ = 0;
   domain::time_us wakeup_at_ = 0;
   domain::time_us last_used_ = 0;
@@ -202,6 +207,7 @@ void consumer_group_impl::on_queue_created(
     return;
   on_queue_deleted();
   identity_.queue_id = event.id;
+  identity_.options = event.options;
   register_queue();
   flow_.load();
   // Its first messages may already have been applied.
@@ -227,17 +233,30 @@ void consumer_group_impl::on_queue_deleted() {
 
 void consumer_group_impl::on_subscription_changed(
   const queen::actors::subscription_changed& event) {
+  auto unchanged = subscription_.current();
+  if (unchanged && event.subscription)
+    unchanged->paused = event.subscription->paused;
+  const bool only_pauses = identity_.group == domain::queue_mode_group ||
+                           (unchanged && unchanged == event.subscription);
   state_.pause(event.subscription && event.subscription->paused);
   store_subscription(subscription_.on_changed(
     event.subscription, event.index, oldest_long_poll(), context_->now()));
-  if (identity_.group != domain::queue_mode_group && !subscription_.creating())
+  if (only_pauses)
+    return run_actions();
+  if (!subscription_.creating())
     state_.start_scan();
   // The group may now start before the delayed message that it waited for.
   state_.end_delays(context_->now());
   run_actions();
 }
 
-void consumer_group_impl::on_queue_configured() {
+void consumer_group_impl::on_queue_configured(
+  const domain::queue_options& options) {
+  const auto before = std::exchange(identity_.options, options);
+  if (same_retry_delays(before, options) &&
+      before.delayed_processing == options.delayed_processing &&
+      before.window_buffer == options.window_buffer)
+    return;
   state_.end_delays(context_->now());
   run_actions();
 }
@@ -284,9 +303,10 @@ void consumer_group_impl::add_candidate(const partition_progress& progress,
                                         bool may_defer) {
   auto& row = progress.row;
   if (progress.cursor || may_have_messages(subscription_.current(), row))
-    state_.scanned(progress.id, row.log_start, row.next, row.last_at,
-                   progress.cursor ? &*progress.cursor : nullptr,
-                   context_->now(), may_defer);
+    state_.scanned(
+      progress.id, row.first_deliverable(), row.next, row.last_at,
+      progress.cursor ? &*progress.cursor : nullptr, context_->now(), may_defer,
+      progress.cursor ? held_until(*progress.cursor, identity_.options) : 0);
 }
 
 // A pop of one partition does not wait for the scan to reach it.
@@ -332,10 +352,15 @@ void consumer_group_impl::open(serve_pop pop) {
     limits.only = stored_.find(identity_.queue_id, *limits.name);
   if (limits.only && !state_.knows(*limits.only))
     load_partition(*limits.only);
-  for (auto& released : pop.released)
-    if (released.group == identity_.group)
-      state_.released(released.partition, released.cursor, context_->now(),
-                      released.lease);
+  for (auto& released : pop.released) {
+    if (released.group != identity_.group)
+      continue;
+    if (!state_.knows(
+          released.partition)) // leased before this actor was loaded
+      load_partition(released.partition);
+    state_.released(released.partition, released.cursor, context_->now(),
+                    released.lease);
+  }
   by_request_[pop.command->request_id] = id;
   pops_[id].request = std::move(pop);
   state_.open(id, limits);
@@ -384,9 +409,11 @@ void consumer_group_impl::cancel(const cancel_pop& cancellation) {
 // -- claims -------------------------------------------------------------------
 
 void consumer_group_impl::run_actions(sync_hold_ptr pause) {
+  bool claiming = false;
   for (auto actions = state_.next(context_->now()); !actions.empty();
        actions = state_.next(context_->now()))
     for (auto& action : actions) {
+      claiming = claiming || std::holds_alternative<start_claim>(action);
       if (auto claim_action = std::get_if<start_claim>(&action))
         claim_for(*claim_action, pause);
       else if (auto done = std::get_if<commit_claims>(&action))
@@ -399,9 +426,12 @@ void consumer_group_impl::run_actions(sync_hold_ptr pause) {
         self_->send(
           self_, continue_scan{std::holds_alternative<scan_for_flow>(action)});
     }
+  // A claim's reply leads here again, perhaps with another skip.
+  if (!claiming || skips_.is_full())
+    propose_skips();
   flow_.publish();
   publish_waiting(identity_.queue_id != 0 && state_.waits());
-  notify_watchers();
+  watchers_.notify(identity_.queue_id);
   schedule_wakeup();
 }
 
@@ -470,6 +500,8 @@ void consumer_group_impl::on_claim_reply(claim_reply reply) {
   auto pause = std::move(reply.pause);
   if (reply.outcome.granted)
     pop.granted.emplace_back(std::move(reply));
+  else if (reply.outcome.skipped)
+    skips_.add(std::move(reply));
   // The queue may have been recreated during the claim.
   auto partition = pop.request.command->partition;
   if (pop.cancelled)
@@ -497,18 +529,31 @@ void consumer_group_impl::on_planned_append(const planned_append& next) {
   run_actions(next.hold);
 }
 
-void consumer_group_impl::commit(ticket_id id) {
+void consumer_group_impl::propose_claims(sequence_number sequence,
+                                         std::vector<granted_claim>& claims) {
   auto entry = std::make_shared<domain::log_entry>();
   entry->stamp = context_->now();
   auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = id;
+  waiting->sequence = sequence;
   waiting->listener = self_;
-  for (auto& granted : pops_.at(id).granted)
+  for (auto& granted : claims)
     waiting->participants.push_back(granted.propose_in(*entry));
   if (auto adopted = subscription_.take_unstored())
     entry->effects.emplace_back(std::move(*adopted));
   self_->send(context_->raft,
               propose{context_->epoch, std::move(entry), waiting});
+}
+
+void consumer_group_impl::propose_skips() {
+  if (!skips_.has_collected())
+    return;
+  auto claims = skips_.take(++last_ticket_);
+  propose_claims(last_ticket_, claims);
+}
+
+void consumer_group_impl::commit(ticket_id id) {
+  propose_skips();
+  propose_claims(id, pops_.at(id).granted);
   pops_.at(id).request.hold.reset();
 }
 
@@ -615,6 +660,9 @@ void consumer_group_impl::on_applied(const applied& notification) {
         open(std::move(pop));
     } else if (item.sequence == foreign_sequence) {
       on_entry(*item.entry);
+    } else if (auto pops = skips_.on_applied(item.sequence); !pops.empty()) {
+      for (const auto pop : pops)
+        state_.skip_applied(pop);
     } else {
       deliver(item.sequence);
     }
@@ -649,31 +697,10 @@ void consumer_group_impl::scan_next_slice(const continue_scan& scan) {
 
 void consumer_group_impl::watch(const watch_queue& request) {
   last_used_ = context_->now();
-  if (std::find(watchers_.begin(), watchers_.end(), request.listener) ==
-      watchers_.end())
-    watchers_.push_back(request.listener);
-  notified_empty_ = false;
   load_subscription();
   flow_.load();
-  state_.watch(true);
+  watchers_.add(request.listener);
   run_actions();
-}
-
-void consumer_group_impl::notify_watchers() {
-  if (watchers_.empty())
-    return;
-  bool ready = state_.candidates() > 0;
-  if (!ready && (notified_empty_ || !state_.scan_complete()))
-    return;
-  queue_status status{identity_.queue_id,
-                      ready ? queue_status::ready : queue_status::empty,
-                      state_.first_candidate()};
-  for (auto& watcher : watchers_)
-    self_->send(watcher, status);
-  notified_empty_ = !ready;
-  if (ready)
-    watchers_.clear();
-  state_.watch(!ready);
 }
 
 // -- time ---------------------------------------------------------------------
@@ -702,9 +729,7 @@ void consumer_group_impl::wake(domain::time_us scheduled_at) {
 
 void consumer_group_impl::passivate() {
   context_->consumers->remove(identity_.queue_id, self_, identity_.group);
-  for (auto& watcher : watchers_)
-    self_->send(watcher,
-                queue_status{identity_.queue_id, queue_status::unknown, 0});
+  watchers_.on_unload(identity_.queue_id);
   self_->quit();
 }
 
@@ -764,9 +789,9 @@ consumer_group(consumer_group_actor::pointer self, context_ptr context,
       impl->count_message();
       impl->on_subscription_changed(event);
     },
-    [impl](const queen::actors::queue_configured&) {
+    [impl](const queen::actors::queue_configured& event) {
       impl->count_message();
-      impl->on_queue_configured();
+      impl->on_queue_configured(event.options);
     },
     [impl](const wake& alarm) { impl->wake(alarm.at); },
     [impl](const continue_scan& scan) { impl->scan_next_slice(scan); },

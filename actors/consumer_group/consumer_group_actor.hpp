@@ -56,6 +56,7 @@ struct consumer_group_identity {
   domain::queue_id queue_id = 0; // 0: no such queue yet
   labels queue_labels;
   std::string key; // its key in the tenant group's registry
+  domain::queue_options options;
 };
 
 consumer_group_actor::behavior_type

@@ -11,8 +11,8 @@
 
 namespace queen::actors {
 
-/// A lease's reply to a claim. After a grant the lease is reserved until the
-/// entry with `effects` is applied, or `decided` aborts it.
+/// A lease's reply to a claim. After a grant or skip the lease is reserved
+/// until the entry with `effects` is applied, or `decided` aborts it.
 struct claim_reply {
   ticket_id ticket = 0;
   domain::partition_id partition = 0;
@@ -108,6 +108,7 @@ struct cancel_pop {
 struct queue_created {
   domain::queue_id id = 0;
   labels queue_labels;
+  domain::queue_options options;
 };
 
 /// The entry at `index` has rewritten the subscription, or removed it if there
@@ -119,7 +120,9 @@ struct subscription_changed {
 
 /// The queue's options have changed, so delayed messages may be deliverable
 /// now.
-struct queue_configured {};
+struct queue_configured {
+  domain::queue_options options;
+};
 
 /// An entry that replaces this policy is about to be proposed.
 struct flow_changing {

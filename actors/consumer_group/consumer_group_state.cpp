@@ -24,48 +24,35 @@ constexpr time_us busy_retry_us = 1000;
 
 void consumer_group_state::set(partition_id id, hint& h, status state,
                                time_us at) {
-  if (h.state != status::claiming)
-    (h.state == status::ready ? ready_ : later_).erase({h.at, id});
-  h.state = state;
-  h.at = at;
+  hints_.set(id, h, state, at);
   if (flow_)
     state == status::ready ? flow_->add_candidate(id, at)
                            : flow_->remove_candidate(id);
-  if (state == status::ready) {
-    ready_.insert({at, id});
-    if (auto p = pinned_.find(id); p != pinned_.end())
-      changed_.insert(p->second.begin(), p->second.end());
-  }
-  if (state == status::leased || state == status::delayed)
-    later_.insert({at, id});
+  if (state == status::ready)
+    pops_.reconsider_pinned(id);
 }
 
 void consumer_group_state::forget(partition_id id) {
-  auto i = hints_.find(id);
-  if (i == hints_.end())
-    return;
-  ready_.erase({i->second.at, id});
-  later_.erase({i->second.at, id});
-  hints_.erase(i);
-  if (flow_)
+  if (hints_.erase(id) && flow_)
     flow_->remove_candidate(id);
 }
 
 // Drops the newest hints, which a scan finds again.
 void consumer_group_state::shed() {
-  if (flow_ && ready_.size() > candidates_max_) {
+  if (flow_ && hints_.ready().size() > candidates_max_) {
     // It examines every key, so it makes room for many more.
     auto evicted = flow_->evict(candidates_max_ - candidates_max_ / 8);
     for (auto id : evicted.partitions)
-      if (!pinned_.contains(id))
+      if (!pops_.is_pinned(id))
         forget(id);
     if (evicted.rescan_from)
       scan_.include(*evicted.rescan_from);
   }
-  for (auto kept = ready_.end();
-       !flow_ && ready_.size() > candidates_max_ && kept != ready_.begin();) {
+  for (auto kept = hints_.ready().end();
+       !flow_ && hints_.ready().size() > candidates_max_ &&
+       kept != hints_.ready().begin();) {
     auto id = std::prev(kept)->second;
-    if (pinned_.contains(id)) {
+    if (pops_.is_pinned(id)) {
       --kept;
       continue;
     }
@@ -75,20 +62,15 @@ void consumer_group_state::shed() {
 }
 
 bool consumer_group_state::defers(partition_id id) {
-  return flow_ && !pinned_.contains(id) && flow_->defer(id);
-}
-
-bool consumer_group_state::is_ready(partition_id id) const {
-  auto found = hints_.find(id);
-  return found != hints_.end() && found->second.state == status::ready;
+  return flow_ && !pops_.is_pinned(id) && flow_->defer(id);
 }
 
 void consumer_group_state::appended(partition_id id, domain::offset_t end,
                                     time_us at) {
-  if (flow_ && !hints_.contains(id) && defers(id))
+  const bool fresh = !hints_.contains(id);
+  if (fresh && defers(id))
     return;
-  auto [i, fresh] = hints_.try_emplace(id);
-  auto& h = i->second;
+  auto& h = hints_[id];
   h.next = std::max(h.next, end);
   if (fresh) {
     set(id, h, status::ready, at);
@@ -134,10 +116,9 @@ void consumer_group_state::released(partition_id id, domain::offset_t cursor,
                                     time_us now, const domain::uuid& lease) {
   if (flow_)
     flow_->on_lease_ended(id, lease);
-  auto found = hints_.find(id);
-  if (found == hints_.end())
+  if (!hints_.contains(id))
     return;
-  auto& known = found->second;
+  auto& known = hints_[id];
   const bool held =
     known.state == status::leased || known.state == status::delayed;
   if (held && (known.next == 0 || known.next > cursor) && !defers(id))
@@ -147,17 +128,22 @@ void consumer_group_state::released(partition_id id, domain::offset_t cursor,
 void consumer_group_state::scanned(partition_id id, domain::offset_t log_start,
                                    domain::offset_t next, time_us last_at,
                                    const domain::cursor_record* cursor,
-                                   time_us now, bool may_defer) {
+                                   time_us now, bool may_defer,
+                                   time_us held_until) {
   auto from = cursor ? std::max(cursor->cursor, log_start) : log_start;
   bool leased = cursor && !cursor->lease_id.nil() && cursor->expires_at > now;
   if (next <= from || hints_.contains(id))
     return; // an existing hint is newer than the row
-  if (may_defer && !leased && defers(id))
+  if (may_defer && !leased && held_until <= now && defers(id))
     return;
   auto& h = hints_[id];
   h.next = next;
-  set(id, h, leased ? status::leased : status::ready,
-      leased ? cursor->expires_at : last_at);
+  if (leased)
+    set(id, h, status::leased, cursor->expires_at);
+  else if (held_until > now)
+    set(id, h, status::delayed, held_until);
+  else
+    set(id, h, status::ready, last_at);
 }
 
 void consumer_group_state::scan_ended(partition_id next_from, bool done,
@@ -165,35 +151,19 @@ void consumer_group_state::scan_ended(partition_id next_from, bool done,
   scanning_ = false;
   scan_.advance(done ? std::nullopt : std::optional{next_from}, now);
   shed();
-  reconsider_all();
-}
-
-void consumer_group_state::reconsider_all() {
-  for (auto& [id, t] : tickets_)
-    if (t.state == phase::seeking)
-      changed_.insert(id);
+  pops_.reconsider_all();
 }
 
 void consumer_group_state::forget_all() {
-  hints_.clear();
-  ready_.clear();
-  later_.clear();
+  hints_ = {};
   end_flow();
   scan_.finish();
-  for (auto& [id, t] : tickets_)
-    if (t.limits.name && t.limits.only) {
-      bool seeks = t.state == phase::seeking;
-      if (seeks)
-        stop_seeking(id, t);
-      t.limits.only.reset();
-      if (seeks)
-        seek(id, t);
-    }
+  pops_.unbind_all();
 }
 
 void consumer_group_state::rescan() {
-  while (!ready_.empty())
-    forget(ready_.begin()->second);
+  while (!hints_.ready().empty())
+    forget(hints_.ready().begin()->second);
   scan_.restart();
 }
 
@@ -206,9 +176,9 @@ void consumer_group_state::end_delays(time_us now) {
 }
 
 void consumer_group_state::release_due(time_us now) {
-  while (!later_.empty() && later_.begin()->first <= now) {
-    auto [at, id] = *later_.begin();
-    set(id, hints_.at(id), status::ready, at);
+  while (!hints_.later().empty() && hints_.later().begin()->first <= now) {
+    auto [at, id] = *hints_.later().begin();
+    set(id, hints_[id], status::ready, at);
   }
 }
 
@@ -217,9 +187,8 @@ void consumer_group_state::release_due(time_us now) {
 void consumer_group_state::start_flow(std::unique_ptr<flow_control> flow,
                                       std::set<ticket_id> busy) {
   flow_ = std::move(flow);
-  counting_leases_ = true;
-  uncounted_ = std::move(busy);
-  for (auto& [since, id] : ready_)
+  flow_startup_ = flow_startup{std::move(busy)};
+  for (auto& [since, id] : hints_.ready())
     flow_->add_candidate(id, since);
   if (!scan_.done())
     scan_.restart();
@@ -235,9 +204,9 @@ void consumer_group_state::change_flow(const domain::flow_policy& policy,
 void consumer_group_state::end_flow() {
   if (!std::exchange(flow_, nullptr))
     return;
-  uncounted_.clear();
+  flow_startup_ = {};
   scan_.restart();
-  reconsider_all();
+  pops_.reconsider_all();
 }
 
 void consumer_group_state::flow_scan_ended() {
@@ -246,7 +215,8 @@ void consumer_group_state::flow_scan_ended() {
 }
 
 bool consumer_group_state::flow_is_starting() const {
-  return counting_leases_ || !uncounted_.empty() || scan_.is_warming_up();
+  return flow_startup_.current() != flow_startup::stage::done ||
+         scan_.is_warming_up();
 }
 
 bool consumer_group_state::flow_is_settled() const {
@@ -254,7 +224,8 @@ bool consumer_group_state::flow_is_settled() const {
 }
 
 domain::hold_reason consumer_group_state::throttled_by() const {
-  const bool waiting = !paused_ && (!seekers_.empty() || !held_.empty());
+  const bool waiting =
+    !paused_ && (!pops_.seekers().empty() || pops_.any_held());
   return flow_ && waiting ? flow_->hold() : domain::hold_reason::ready;
 }
 
@@ -266,107 +237,44 @@ bool consumer_group_state::may_find_more() const {
     return true;
   return !flow_->group_is_held() &&
          (flow_->needs_key_scan() ||
-          (!scan_.done() && scan_.paused_until(ready_.size(), now_) == 0));
+          (!scan_.done() &&
+           scan_.paused_until(hints_.ready().size(), now_) == 0));
 }
 
 size_t consumer_group_state::candidates() const {
-  return paused_ || !pick_any(true) ? 0 : ready_.size();
+  return paused_ || !pick_any(true) ? 0 : hints_.ready().size();
 }
 
 // -- pops ---------------------------------------------------------------------
 
-void consumer_group_state::seek(ticket_id id, ticket& t) {
-  t.state = phase::seeking;
-  changed_.insert(id);
-  if (t.limits.wait)
-    deadlines_.insert({t.limits.deadline, id});
-  if (t.limits.only)
-    pinned_[*t.limits.only].insert(id);
-  else if (t.limits.name)
-    unknown_[*t.limits.name].insert(id);
-  else
-    seekers_.insert(id);
-  if (!t.limits.leases && !t.limits.only && !t.limits.name)
-    auto_ack_seekers_.insert(id);
-}
-
-void consumer_group_state::stop_seeking(ticket_id id, const ticket& t) {
-  changed_.erase(id);
-  deadlines_.erase({t.limits.deadline, id});
-  seekers_.erase(id);
-  auto_ack_seekers_.erase(id);
-  held_.erase(id);
-  auto leave = [id](auto& all, const auto& key) {
-    auto i = all.find(key);
-    if (i != all.end() && i->second.erase(id) && i->second.empty())
-      all.erase(i);
-  };
-  if (t.limits.only)
-    leave(pinned_, *t.limits.only);
-  else if (t.limits.name)
-    leave(unknown_, *t.limits.name);
-}
-
-void consumer_group_state::open(ticket_id id, pop_limits limits) {
-  if (limits.name)
-    named_[*limits.name].insert(id);
-  seek(id,
-       tickets_.emplace(id, ticket{limits, 0, phase::seeking}).first->second);
-}
-
-std::vector<std::string> consumer_group_state::unknown() const {
-  std::vector<std::string> out;
-  for (auto& [name, waiting] : unknown_)
-    out.push_back(name);
-  return out;
-}
-
-void consumer_group_state::found(const std::string& name,
-                                 partition_id partition) {
-  auto waiting = named_.find(name);
-  if (waiting == named_.end())
-    return;
-  for (auto id : waiting->second) {
-    auto& t = tickets_.at(id);
-    if (t.limits.only >= partition) // ids increase
-      continue;
-    const bool seeks = t.state == phase::seeking;
-    if (seeks)
-      stop_seeking(id, t);
-    t.limits.only = partition;
-    if (seeks)
-      seek(id, t);
-  }
-}
-
 void consumer_group_state::claimed(ticket_id id, partition_id partition,
                                    const claim_outcome& outcome, time_us now) {
-  auto h = hints_.find(partition);
-  if (h != hints_.end() && h->second.state == status::claiming &&
-      !outcome.granted) {
-    bool dirty = std::exchange(h->second.dirty, false);
-    bool outdated = std::exchange(h->second.outdated, false);
+  if (!outcome.granted && !outcome.skipped &&
+      hints_.has(partition, status::claiming)) {
+    auto& h = hints_[partition];
+    bool dirty = std::exchange(h.dirty, false);
+    bool outdated = std::exchange(h.outdated, false);
     if (outcome.suspect) // first in line, or it might never be alone
-      set(partition, h->second, status::ready, 1);
-    else if (outdated || outcome.skipped)
-      set(partition, h->second, status::ready, now);
+      set(partition, h, status::ready, 1);
+    else if (outdated || outcome.failed)
+      set(partition, h, status::ready, now);
     else if (outcome.retry_at > now)
-      set(partition, h->second, status::delayed, outcome.retry_at);
+      set(partition, h, status::delayed, outcome.retry_at);
     else if (outcome.busy)
-      set(partition, h->second, status::delayed, now + busy_retry_us);
+      set(partition, h, status::delayed, now + busy_retry_us);
     else if (dirty)
-      set(partition, h->second, status::ready, now);
+      set(partition, h, status::ready, now);
     else
       forget(partition);
   }
   if (flow_)
     flow_->end_claim(id, outcome.granted ? outcome.messages : 0);
-  auto i = tickets_.find(id);
-  if (i == tickets_.end())
+  if (!pops_.find(id))
     return;
-  auto& t = i->second;
+  auto& t = pops_.at(id);
+  t.skips += outcome.skipped ? 1 : 0;
   if (!outcome.granted && t.granted == 0)
-    uncounted_.erase(id);
+    flow_startup_.on_claims_ended(id);
   if (outcome.granted) {
     ++t.granted;
     t.limits.batch -= std::min(t.limits.batch, outcome.messages);
@@ -375,58 +283,40 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
   }
   if (outcome.ends_pop)
     t.limits.partitions = 0;
-  seek(id, t);
+  pops_.set_phase(id, phase::seeking);
+}
+
+void consumer_group_state::skip_applied(ticket_id id) {
+  if (auto* pop = pops_.find(id); pop && --pop->skips == 0)
+    pops_.reconsider(id);
 }
 
 bool consumer_group_state::cancel(ticket_id id) {
-  auto i = tickets_.find(id);
-  if (i == tickets_.end())
-    return false;
-  auto t = i->second;
-  remove_ticket(id);
-  return t.state == phase::seeking && t.granted == 0;
+  const bool parked = pops_.is_parked(id);
+  pops_.remove(id);
+  return parked;
 }
 
 void consumer_group_state::pause(bool enabled) {
   if (std::exchange(paused_, enabled) != enabled)
-    reconsider_all();
+    pops_.reconsider_all();
 }
 
 void consumer_group_state::close(ticket_id id) {
-  remove_ticket(id);
-  uncounted_.erase(id);
+  pops_.remove(id);
+  flow_startup_.on_claims_ended(id);
   if (flow_)
     flow_->close(id);
-}
-
-bool consumer_group_state::is_parked(ticket_id id) const {
-  auto found = tickets_.find(id);
-  return found != tickets_.end() && found->second.state == phase::seeking &&
-         found->second.granted == 0;
-}
-
-void consumer_group_state::remove_ticket(ticket_id id) {
-  auto i = tickets_.find(id);
-  if (i == tickets_.end())
-    return;
-  stop_seeking(id, i->second);
-  if (auto& name = i->second.limits.name) {
-    auto waiting = named_.find(*name);
-    waiting->second.erase(id);
-    if (waiting->second.empty())
-      named_.erase(waiting);
-  }
-  tickets_.erase(i);
 }
 
 // -- decisions ----------------------------------------------------------------
 
 std::optional<consumer_group_state::candidate>
 consumer_group_state::pick_any(bool leases) const {
-  if (ready_.empty())
+  if (hints_.ready().empty())
     return std::nullopt;
   if (!flow_)
-    return candidate{ready_.begin()->second};
+    return candidate{hints_.ready().begin()->second};
   // A key of higher priority may be about to get an expired lease's slot back.
   if (flow_is_starting() ||
       (!flow_->knows_slots() &&
@@ -435,7 +325,7 @@ consumer_group_state::pick_any(bool leases) const {
   auto choice = flow_->choose(leases);
   // The keys that a scan has yet to find have priority 0.
   if (!choice || (choice->priority < 0 && !scan_.done() &&
-                  scan_.paused_until(ready_.size(), now_) == 0))
+                  scan_.paused_until(hints_.ready().size(), now_) == 0))
     return std::nullopt;
   return candidate{choice->partition, choice->messages_max};
 }
@@ -459,13 +349,12 @@ consumer_group_state::pick(const ticket& t) const {
 void consumer_group_state::begin_claim(ticket_id id, ticket& t,
                                        const candidate& chosen,
                                        std::vector<group_action>& out) {
-  stop_seeking(id, t);
-  t.state = phase::claiming;
+  pops_.set_phase(id, phase::claiming);
   const auto messages =
     std::min({t.limits.batch, t.limits.per_partition, chosen.messages_max});
   if (flow_)
     flow_->begin_claim(id, chosen.partition, messages, t.limits.leases);
-  auto& h = hints_.at(chosen.partition);
+  auto& h = hints_[chosen.partition];
   h.dirty = h.outdated = false;
   set(chosen.partition, h, status::claiming, 0);
   scan_.count_claim();
@@ -478,11 +367,9 @@ bool consumer_group_state::is_exhausted(ticket_id id, ticket& t) {
   // A named partition is read when its pop opens, and is not dropped.
   if (!flow_)
     return !may_find_more() || (t.limits.only && !scan_.in_first_pass());
-  const bool held = t.limits.only ? is_ready(*t.limits.only) : !ready_.empty();
-  if (!t.limits.wait || (held && t.limits.only))
-    held_.insert(id);
-  else
-    held_.erase(id);
+  const bool held =
+    t.limits.only ? is_ready(*t.limits.only) : !hints_.ready().empty();
+  pops_.set_held(id, !t.limits.wait || (held && t.limits.only));
   if (may_find_more())
     return false;
   if (held && !t.held_after_claim)
@@ -492,26 +379,23 @@ bool consumer_group_state::is_exhausted(ticket_id id, ticket& t) {
 
 void consumer_group_state::evaluate(ticket_id id, time_us now,
                                     std::vector<group_action>& out) {
-  auto& t = tickets_.at(id);
-  changed_.erase(id);
+  auto& t = pops_.at(id);
   bool late = t.limits.wait && now + last_moments_us >= t.limits.deadline;
   bool full =
     t.limits.batch == 0 || t.limits.partitions == 0 || t.limits.bytes == 0;
   if (auto chosen = late || full || paused_ ? std::nullopt : pick(t))
     return begin_claim(id, t, *chosen, out);
   if (t.granted > 0) {
-    stop_seeking(id, t);
-    t.state = phase::ending;
+    pops_.set_phase(id, phase::ending);
     if (flow_)
       flow_->commit(id);
     out.push_back(commit_claims{id});
     return;
   }
-  bool over =
-    late || paused_ || t.limits.awaits_creation() || is_exhausted(id, t);
+  bool over = late || paused_ || t.limits.awaits_creation() ||
+              (is_exhausted(id, t) && t.skips == 0);
   if (over && (late || !t.limits.wait)) {
-    stop_seeking(id, t);
-    t.state = phase::ending;
+    pops_.set_phase(id, phase::ending);
     out.push_back(reply_empty{id});
   }
 }
@@ -519,24 +403,25 @@ void consumer_group_state::evaluate(ticket_id id, time_us now,
 // Each round ends the oldest seeker's search.
 void consumer_group_state::serve_seekers(time_us now,
                                          std::vector<group_action>& out) {
-  while (!paused_ && !seekers_.empty() && pick_any(true) &&
-         pick(tickets_.at(*seekers_.begin())))
-    evaluate(*seekers_.begin(), now, out);
-  while (!paused_ && !auto_ack_seekers_.empty() && pick_any(false))
-    evaluate(*auto_ack_seekers_.begin(), now, out);
+  while (!paused_ && !pops_.seekers().empty() && pick_any(true) &&
+         pick(pops_.at(*pops_.seekers().begin())))
+    evaluate(*pops_.seekers().begin(), now, out);
+  while (!paused_ && !pops_.auto_ack_seekers().empty() && pick_any(false))
+    evaluate(*pops_.auto_ack_seekers().begin(), now, out);
 }
 
 bool consumer_group_state::wants_scan() const {
-  if (scan_.done() || (flow_ && scan_.paused_until(ready_.size(), now_) != 0))
+  if (scan_.done() ||
+      (flow_ && scan_.paused_until(hints_.ready().size(), now_) != 0))
     return false;
-  if (scan_.is_due(ready_.size()))
+  if (scan_.is_due(hints_.ready().size()))
     return true;
-  const bool waiting = watched_ || !seekers_.empty() || !pinned_.empty();
+  const bool waiting = watched_ || pops_.any_seeking();
   if (!flow_)
-    return waiting && (scan_.in_first_pass() || ready_.empty());
+    return waiting && (scan_.in_first_pass() || hints_.ready().empty());
   return scan_.in_first_pass() ||
          ((waiting && !paused_ && !flow_->group_is_held()) ||
-          (!auto_ack_seekers_.empty() && ready_.empty()));
+          (!pops_.auto_ack_seekers().empty() && hints_.ready().empty()));
 }
 
 std::vector<group_action> consumer_group_state::next(time_us now) {
@@ -548,21 +433,16 @@ std::vector<group_action> consumer_group_state::next(time_us now) {
       out.push_back(probe_lease{partition});
   }
   release_due(now);
-  for (auto& [at, id] : deadlines_) {
-    if (at > now + last_moments_us)
-      break;
-    changed_.insert(id);
-  }
-  changed_.insert(held_.begin(), held_.end());
-  while (!changed_.empty())
-    evaluate(*changed_.begin(), now, out);
+  pops_.reconsider_due(now + last_moments_us);
+  while (const auto id = pops_.take_reconsidered())
+    evaluate(*id, now, out);
   serve_seekers(now, out);
   if (!scanning_ && wants_scan()) {
     scanning_ = true;
     out.push_back(scan_partitions{});
   }
   if (flow_ && !scanning_for_flow_ &&
-      (counting_leases_ || flow_->needs_key_scan())) {
+      (counts_leases() || flow_->needs_key_scan())) {
     scanning_for_flow_ = true;
     out.push_back(scan_for_flow{});
   }
@@ -574,15 +454,15 @@ time_us consumer_group_state::next_wakeup() const {
   auto consider = [&](time_us time) {
     at = at == 0 || (time != 0 && time < at) ? time : at;
   };
-  if (!deadlines_.empty())
-    at = std::max<time_us>(1, deadlines_.begin()->first - last_moments_us);
-  if (!watched_ && tickets_.empty())
+  if (const auto deadline = pops_.first_deadline())
+    at = std::max<time_us>(1, *deadline - last_moments_us);
+  if (!watched_ && pops_.size() == 0)
     return at;
-  if (!later_.empty())
-    consider(later_.begin()->first);
+  if (!hints_.later().empty())
+    consider(hints_.later().begin()->first);
   if (flow_) {
     consider(flow_->next_wakeup());
-    consider(scan_.paused_until(ready_.size(), now_));
+    consider(scan_.paused_until(hints_.ready().size(), now_));
   }
   return at;
 }

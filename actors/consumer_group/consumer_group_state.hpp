@@ -6,7 +6,9 @@
 
 #pragma once
 
+#include "actors/consumer_group/candidate_index.hpp"
 #include "actors/consumer_group/candidate_scan.hpp"
+#include "actors/consumer_group/flow_startup.hpp"
 #include "actors/domain/commands.hpp"
 #include "actors/domain/effects.hpp"
 #include "actors/flow/flow_control.hpp"
@@ -19,23 +21,6 @@
 #include <vector>
 
 namespace queen::actors {
-
-using ticket_id = uint64_t; // one pop in this consumer group
-
-struct pop_limits {
-  uint32_t batch = 1;                  // messages left in the pop's budget
-  uint32_t partitions = 1;             // partitions that it may still claim
-  uint64_t bytes = 1;                  // payload bytes left in its budget
-  uint32_t per_partition = UINT32_MAX; // messages from one partition
-  bool wait = false;
-  bool leases = true;           // false: autoAck
-  domain::time_us deadline = 0; // parked until then
-  // For a pop of one partition: its name, and its id if it exists.
-  std::optional<std::string> name;
-  std::optional<domain::partition_id> only;
-
-  bool awaits_creation() const { return name && !only; }
-};
 
 // -- actions for the actor ----------------------------------------------------
 
@@ -73,8 +58,10 @@ struct claim_outcome {
   domain::time_us retry_at = 0;
   // The lease is reserved by an in-flight transaction.
   bool busy = false;
-  // The filter accepted nothing and the cursor skipped ahead: claim again.
+  // The filter accepted nothing. The reply's effects move the cursor ahead.
   bool skipped = false;
+  // The batch could not be read.
+  bool failed = false;
   // Not granted: the message may be poison, and waits for a pop of its own.
   bool suspect = false;
   // The pop claims no further partitions.
@@ -101,7 +88,7 @@ public:
   void scanned(domain::partition_id, domain::offset_t log_start,
                domain::offset_t next, domain::time_us last_at,
                const domain::cursor_record* cursor, domain::time_us now,
-               bool may_defer = false);
+               bool may_defer = false, domain::time_us held_until = 0);
   domain::partition_id scan_from() const { return scan_.from(); }
   /// The scan read up to before `next_from`; `done` when the queue has no
   /// further partition.
@@ -126,8 +113,10 @@ public:
   void end_flow();
   /// Null without a policy.
   flow_control* flow() const { return flow_.get(); }
-  bool counts_leases() const { return flow_ && counting_leases_; }
-  void leases_counted() { counting_leases_ = false; }
+  bool counts_leases() const {
+    return flow_startup_.current() == flow_startup::stage::counting_leases;
+  }
+  void leases_counted() { flow_startup_.on_leases_counted(); }
   /// Call after the slice that `scan_for_flow` asked for.
   void flow_scan_ended();
   /// Whether the flow_control has all facts for a report.
@@ -136,22 +125,28 @@ public:
   domain::hold_reason throttled_by() const;
 
   // -- pops -------------------------------------------------------------------
-  void open(ticket_id, pop_limits);
+  void open(ticket_id id, pop_limits limits) {
+    pops_.add(id, std::move(limits));
+  }
   /// The names of partitions that pops wait for and that do not exist yet.
-  std::vector<std::string> unknown() const;
-  bool awaits(const std::string& name) const { return unknown_.contains(name); }
-  bool is_named(const std::string& name) const { return named_.contains(name); }
+  std::vector<std::string> unknown() const { return pops_.unknown_names(); }
+  bool awaits(const std::string& name) const { return pops_.awaits(name); }
+  bool is_named(const std::string& name) const { return pops_.is_named(name); }
   /// The partition with this name now exists, perhaps after an earlier one was
   /// removed.
-  void found(const std::string& name, domain::partition_id);
+  void found(const std::string& name, domain::partition_id id) {
+    pops_.bind(name, id);
+  }
   void claimed(ticket_id, domain::partition_id, const claim_outcome&,
                domain::time_us now);
+  /// One of its skips has applied. Until then, a pop does not end empty.
+  void skip_applied(ticket_id);
   /// Removes the ticket. Returns false if it has claims in flight or granted,
   /// which the caller must roll back.
   bool cancel(ticket_id);
   void close(ticket_id);
   /// Whether the pop waits for a candidate and has no claim.
-  bool is_parked(ticket_id) const;
+  bool is_parked(ticket_id id) const { return pops_.is_parked(id); }
   /// A paused group starts no claims.
   void pause(bool enabled);
 
@@ -165,40 +160,26 @@ public:
   /// All partitions have been scanned; applied entries report the rest.
   bool scan_complete() const { return !may_find_more() && !scanning_; }
   domain::time_us first_candidate() const {
-    return ready_.empty() ? 0 : ready_.begin()->first;
+    return hints_.ready().empty() ? 0 : hints_.ready().begin()->first;
   }
 
   /// Whether there is a hint for the partition, so that its rows need not be
   /// read.
   bool knows(domain::partition_id id) const { return hints_.contains(id); }
-  bool idle() const { return tickets_.empty(); }
+  bool idle() const { return pops_.size() == 0; }
   /// Whether a message pushed now would be claimed at once.
-  bool waits() const {
-    return !paused_ && (!seekers_.empty() || !pinned_.empty());
-  }
+  bool waits() const { return !paused_ && pops_.any_seeking(); }
   /// The partitions that a pop could claim now, or 0 if it could claim none.
   size_t candidates() const;
   /// The deliverable partitions in memory, whatever holds them back.
-  size_t known_candidates() const { return ready_.size(); }
-  size_t parked() const { return tickets_.size(); }
+  size_t known_candidates() const { return hints_.ready().size(); }
+  size_t parked() const { return pops_.size(); }
 
 private:
-  enum class status : uint8_t { ready, claiming, leased, delayed };
-  struct hint {
-    status state = status::ready;
-    domain::time_us at = 0; // ready: since; leased, delayed: until
-    domain::offset_t next = 0;
-    bool dirty = false;    // claiming: something was pushed meanwhile
-    bool outdated = false; // the queue's delays changed since the last claim
-  };
-  enum class phase : uint8_t { seeking, claiming, ending };
-  struct ticket {
-    pop_limits limits;
-    uint32_t granted = 0;
-    phase state = phase::seeking;
-    /// The last claim that had begun when a limit first held this pop back.
-    std::optional<uint64_t> held_after_claim = std::nullopt;
-  };
+  using status = candidate_index::status;
+  using hint = candidate_index::hint;
+  using phase = waiting_pops::phase;
+  using ticket = waiting_pops::ticket;
   struct candidate {
     domain::partition_id partition = 0;
     uint32_t messages_max = UINT32_MAX;
@@ -208,12 +189,10 @@ private:
   void forget(domain::partition_id);
   void shed();
   void release_due(domain::time_us now);
-  void seek(ticket_id, ticket&);
-  void stop_seeking(ticket_id, const ticket&);
-  void remove_ticket(ticket_id);
-  void reconsider_all();
   bool defers(domain::partition_id);
-  bool is_ready(domain::partition_id) const;
+  bool is_ready(domain::partition_id id) const {
+    return hints_.has(id, status::ready);
+  }
   bool flow_is_starting() const;
   bool may_find_more() const;
   std::optional<candidate> pick_any(bool leases) const;
@@ -226,20 +205,8 @@ private:
   bool wants_scan() const;
 
   size_t candidates_max_;
-  std::map<domain::partition_id, hint> hints_;
-  std::set<std::pair<domain::time_us, domain::partition_id>> ready_;
-  std::set<std::pair<domain::time_us, domain::partition_id>> later_;
-  std::map<ticket_id, ticket> tickets_;
-  // Ids increase, so the first seeker is the oldest. A pop of one partition
-  // waits in `pinned_` instead, so that a push evaluates only the pops that it
-  // can serve.
-  std::set<ticket_id> seekers_;
-  std::set<ticket_id> auto_ack_seekers_; // a subset
-  std::map<domain::partition_id, std::set<ticket_id>> pinned_;
-  std::map<std::string, std::set<ticket_id>> unknown_; // those without an id
-  std::map<std::string, std::set<ticket_id>> named_;   // in any phase
-  std::set<std::pair<domain::time_us, ticket_id>> deadlines_;
-  std::set<ticket_id> changed_; // to be evaluated by next()
+  candidate_index hints_;
+  waiting_pops pops_;
   candidate_scan scan_;
   domain::time_us now_ = 0; // of the last call of next()
   bool scanning_ = false;
@@ -247,9 +214,8 @@ private:
   bool paused_ = false;
 
   std::unique_ptr<flow_control> flow_;
-  bool counting_leases_ = false, scanning_for_flow_ = false;
-  std::set<ticket_id> uncounted_; // pops whose claims precede the policy
-  std::set<ticket_id> held_;      // evaluated whenever a limit may have opened
+  flow_startup flow_startup_;
+  bool scanning_for_flow_ = false;
 };
 
 } // namespace queen::actors

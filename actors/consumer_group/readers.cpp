@@ -1,5 +1,6 @@
 #include "actors/consumer_group/readers.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -37,6 +38,13 @@ void add_cursor_owners(const persistence::store& store, domain::queue_id queue,
   }
 }
 
+domain::offset_t
+start_without_cursor(const std::optional<domain::group_record>& subscription,
+                     const domain::partition_row& row,
+                     const block_reader& blocks) {
+  return subscription ? start_of(*subscription, row, blocks) : row.log_start;
+}
+
 } // namespace
 
 queue_readers readers_of(const persistence::store& store,
@@ -59,9 +67,19 @@ domain::offset_t
 consumed_offset(const std::optional<domain::group_record>& subscription,
                 const std::optional<domain::cursor_record>& cursor,
                 const domain::partition_row& row, const block_reader& blocks) {
-  if (cursor)
-    return std::clamp(cursor->cursor, row.log_start, row.next);
-  return subscription ? start_of(*subscription, row, blocks) : row.log_start;
+  return domain::first_pending(
+    row,
+    cursor ? cursor->cursor : start_without_cursor(subscription, row, blocks));
+}
+
+domain::reader_mark
+mark_of_reader(const std::optional<domain::group_record>& subscription,
+               const std::optional<domain::cursor_record>& cursor,
+               const domain::queue_options& options,
+               const domain::partition_row& row, const block_reader& blocks) {
+  return cursor ? domain::mark_of(*cursor, options)
+                : domain::reader_mark{
+                    start_without_cursor(subscription, row, blocks)};
 }
 
 domain::group_record resolve_start(const persistence::store& store,

@@ -31,6 +31,13 @@ consumed_offset(const std::optional<domain::group_record>& subscription,
                 const std::optional<domain::cursor_record>& cursor,
                 const domain::partition_row& row, const block_reader& blocks);
 
+/// The input of domain/message_state.hpp. `blocks` is read likewise.
+domain::reader_mark
+mark_of_reader(const std::optional<domain::group_record>& subscription,
+               const std::optional<domain::cursor_record>& cursor,
+               const domain::queue_options& options,
+               const domain::partition_row& row, const block_reader& blocks);
+
 /// Decides where a group starts in a queue, given the subscription that its
 /// first pop asks for. A start that a seek has stored wins. If the pop names
 /// none, the first group of an unordered queue gets the jobs that are waiting.

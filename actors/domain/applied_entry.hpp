@@ -115,6 +115,7 @@ struct applied_entry {
   std::vector<domain::put_flow> flows;
   std::vector<domain::erase_partitions> erased_partitions;
   std::vector<domain::queue_id> queues_with_idle; // whose idle index has grown
+  std::vector<domain::queue_id> queues_to_tally;  // that may need a new tally
   bool keys_expired = false;                      // watched keys have expired
 
   /// Call once, after the fields above are complete.

@@ -21,6 +21,7 @@
 #include "actors/domain/resources/dead_letters.hpp"
 #include "actors/domain/resources/fetch.hpp"
 #include "actors/domain/resources/flow.hpp"
+#include "actors/domain/resources/jobs.hpp"
 #include "actors/domain/resources/kv.hpp"
 #include "actors/domain/resources/messages.hpp"
 #include "actors/domain/resources/pop.hpp"

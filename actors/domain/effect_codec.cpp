@@ -243,6 +243,18 @@ void describe(Codec& field, survey_queue& x) {
 }
 
 template <class Codec>
+void describe(Codec& field, tally_queue& x) {
+  field(x.queue);
+}
+
+template <class Codec>
+void describe(Codec& field, cancel_messages& x) {
+  field(x.queue);
+  field(x.partition);
+  field(x.end);
+}
+
+template <class Codec>
 void describe(Codec& field, idle_partition& x) {
   field(x.id);
   field(x.name);

@@ -11,6 +11,16 @@
 
 namespace queen::domain {
 
+/// How the last finished message of a job's partition ended for one group.
+struct job_end {
+  job_status status = job_status::completed;
+  time_us at = 0;
+  uint32_t attempts = 0, retries = 0;
+  std::string error;
+
+  bool operator==(const job_end&) const = default;
+};
+
 /// The cursor of a group on a partition, with its lease: one row, written
 /// whole. [batch_start, batch_end) is out with a consumer while lease_id is
 /// not nil; it is live while the leader's clock is before expires_at.
@@ -40,9 +50,14 @@ struct cursor_record {
   /// as if the entry of this index had pushed them.
   uint64_t filter_floor = 0;
   uint32_t jitter_draw = 0; // of the retry delay: see retry_delay_us
+  std::optional<job_end> end = std::nullopt; // only in unordered queues
 
   bool operator==(const cursor_record&) const = default;
 };
+
+inline bool has_live_lease(const cursor_record& row, time_us now) {
+  return !row.lease_id.nil() && now < row.expires_at;
+}
 
 /// When the retry delay ends, or 0. Options that shorten the queue's delays
 /// also shorten a running one.
@@ -286,6 +301,20 @@ struct put_flow {
 struct survey_queue {
   queue_id queue = 0;
 };
+/// Adds the next slice of a queue's partitions to its tally. Starts the tally
+/// if it is missing or outdated. No earlier effect of the entry may touch the
+/// queue.
+struct tally_queue {
+  queue_id queue = 0;
+};
+
+/// No consumer group, present or future, gets the messages below `end`.
+struct cancel_messages {
+  queue_id queue = 0;
+  partition_id partition = 0;
+  offset_t end = 0;
+};
+
 struct idle_partition {
   partition_id id = 0;
   std::string name;

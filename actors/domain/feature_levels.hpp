@@ -22,5 +22,8 @@ inline constexpr format_level recorded_lag_level = 7;
 inline constexpr format_level expiry_mark_level = 8;
 /// The reply to a flow policy reports settings without effect.
 inline constexpr format_level flow_warning_level = 8;
+/// Cursors record how a job ended, and large queues get a tally. Neither raises
+/// the level.
+inline constexpr format_level job_state_level = 8;
 
 } // namespace queen::domain

@@ -413,6 +413,32 @@ std::string traces_of_partition(const uuid& tenant, partition_id partition) {
   return builder('T', 24).id(tenant).number(partition).done();
 }
 
+std::string tally(queue_id queue) {
+  return builder('J', 8).number(queue).done();
+}
+
+std::string all_tallies() {
+  return builder('J', 0).done();
+}
+
+std::string tally_index(queue_id queue, uint64_t section, time_us at,
+                        partition_id partition) {
+  return builder('j', 32)
+    .number(queue)
+    .number(section)
+    .time(at)
+    .number(partition)
+    .done();
+}
+
+std::string tally_section(queue_id queue, uint64_t section) {
+  return builder('j', 16).number(queue).number(section).done();
+}
+
+std::string tally_index_of(queue_id queue) {
+  return builder('j', 8).number(queue).done();
+}
+
 std::string prefix_end(std::string_view prefix) {
   std::string end{prefix};
   while (!end.empty() && static_cast<uint8_t>(end.back()) == 0xff)
@@ -490,6 +516,17 @@ bool parse_retention_index(std::string_view key, queue_id& queue,
 bool parse_expiry_index(std::string_view key, time_us& at,
                         std::string& row_key) {
   return parser(key, 'e').time(at).last_text(row_key);
+}
+
+bool parse_tally_index(std::string_view key, time_us& at,
+                       partition_id& partition) {
+  uint64_t queue = 0, section = 0;
+  return parser(key, 'j')
+    .number(queue)
+    .number(section)
+    .time(at)
+    .number(partition)
+    .done();
 }
 
 bool parse_accounts(std::string_view key, queue_id& queue) {

@@ -64,6 +64,13 @@ inline bool keeps_dead_letters(const queue_options& options) {
 time_us retry_delay_us(const queue_options& options, uint32_t failures,
                        uint32_t draw);
 
+/// Whether both options give the same `retry_delay_us`.
+inline bool same_retry_delays(const queue_options& a, const queue_options& b) {
+  return a.retry_delay == b.retry_delay && a.retry_backoff == b.retry_backoff &&
+         a.retry_delay_max == b.retry_delay_max &&
+         a.retry_jitter == b.retry_jitter;
+}
+
 /// The error of a push that `max_stored_bytes` rejects.
 std::string queue_full_message(const std::string& queue);
 

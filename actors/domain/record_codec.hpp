@@ -51,6 +51,15 @@ void describe(Codec& field, dead_letter_ref& record) {
 }
 
 template <class Codec>
+void describe(Codec& field, job_end& record) {
+  field.choice(record.status, job_status::skipped);
+  field(record.at);
+  field(record.attempts);
+  field(record.retries);
+  field(record.error);
+}
+
+template <class Codec>
 void describe(Codec& field, cursor_record& record) {
   field(record.cursor);
   field(record.lease_id);
@@ -72,6 +81,7 @@ void describe(Codec& field, cursor_record& record) {
   field.since(7, record.suspect_end);
   field.since(7, record.filter_floor);
   field.since(7, record.jitter_draw);
+  field.since(8, record.end);
 }
 
 template <class Codec>

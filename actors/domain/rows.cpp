@@ -2,8 +2,56 @@
 
 #include "actors/domain/record_codec.hpp"
 #include "actors/domain/replay_origin.hpp"
+#include "actors/domain/tally.hpp"
 
 namespace queen::domain {
+
+template <class Codec>
+void describe(Codec& field, reader_mark& x) {
+  field(x.consumed);
+  field(x.delivered);
+  field(x.has_cursor);
+  field(x.has_released);
+  field(x.has_lease);
+  field.choice(x.outcome, job_status::skipped);
+  field(x.held_until);
+  field(x.pending_since);
+}
+
+template <class Codec>
+void describe(Codec& field, tally_sums& x) {
+  field(x.pending);
+  field(x.behind);
+  field(x.cursors);
+  field(x.acked);
+  field(x.leases);
+  for (auto& count : x.jobs)
+    field(count);
+}
+
+template <class Codec>
+void describe(Codec& field, tally_reader& x) {
+  field(x.group);
+  field(x.start.mode);
+  field(x.start.since_index);
+  field(x.start.from);
+  field(x.sums);
+}
+
+template <class Codec>
+void describe(Codec& field, queue_tally& x) {
+  field(x.queue);
+  field.choice(x.phase, tally_phase::too_many_readers);
+  field(x.uncounted_from);
+  field(x.uncounted_end);
+  field(x.has_readers);
+  field(x.partitions);
+  field(x.retained);
+  field(x.removed);
+  field(x.unread);
+  field(x.slowest);
+  field(x.readers);
+}
 
 template <class Codec>
 void describe(Codec& field, partition_row& x) {
@@ -17,6 +65,10 @@ void describe(Codec& field, partition_row& x) {
   field.since(7, x.stored_bytes);
   field.since(7, x.dead_letters);
   field.since(7, x.listed_idle);
+  field.since(8, x.cancelled_end);
+  if (x.cancelled_end != 0)
+    field.since(8, x.cancelled_at);
+  field.since(8, x.marks);
 }
 
 template <class Codec>
@@ -145,7 +197,7 @@ std::string encode(const queue_record& row, format_level level) {
 }
 
 std::string encode(const partition_row& row, format_level level) {
-  return encode_row(row, level, 48 + row.name.size());
+  return encode_row(row, level, 48 + row.name.size() + 32 * row.marks.size());
 }
 
 std::string encode(const cursor_record& row, format_level level) {
@@ -207,6 +259,14 @@ std::string encode(const queue_accounts& row, format_level level) {
 
 std::string encode(const flow_policy& row, format_level level) {
   return encode_row(row, level, 64 + 48 * row.keys.size());
+}
+
+std::string encode(const queue_tally& row, format_level level) {
+  return encode_row(row, level, 256 + 96 * row.readers.size());
+}
+
+result<queue_tally> decode_tally(std::string_view bytes) {
+  return decode_row<queue_tally>(bytes, "queue tally");
 }
 
 result<queue_accounts> decode_accounts(std::string_view bytes) {

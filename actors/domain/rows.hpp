@@ -31,6 +31,8 @@
 //   accounts     'A' queue                              queue_accounts
 //   idle         'z' queue last_at partition            (empty)
 //   flow policy  'F' queue group                        flow_policy
+//   tally        'J' queue                              queue_tally
+//   tally index  'j' queue section time partition       (empty)
 
 #pragma once
 
@@ -41,6 +43,20 @@
 #include <functional>
 
 namespace queen::domain {
+
+/// What decides the status of a partition's messages for one consumer group.
+struct reader_mark {
+  offset_t consumed = 0; // its cursor, or where its subscription starts
+  offset_t delivered = 0;
+  bool has_cursor = false, has_released = false;
+  bool has_lease = false;                   // live or not
+  job_status outcome = job_status::waiting; // `waiting`: none is recorded
+  time_us held_until = 0;
+  /// At most the push time of its oldest pending message.
+  time_us pending_since = 0;
+
+  bool operator==(const reader_mark&) const = default;
+};
 
 /// The stored state of a partition.
 struct partition_row {
@@ -54,7 +70,16 @@ struct partition_row {
   // These are kept only as far as the queue's accounts say.
   uint64_t stored_bytes = 0;
   uint64_t dead_letters = 0;
-  bool listed_idle = false; // in the idle index, under `last_at`
+  bool listed_idle = false;   // in the idle index, under `last_at`
+  offset_t cancelled_end = 0; // see cancel_messages
+  time_us cancelled_at = 0;
+  /// By reader of the queue's tally. Use `tallied_mark`.
+  std::vector<reader_mark> marks = {};
+
+  /// No message below this offset is delivered.
+  offset_t first_deliverable() const {
+    return log_start > cancelled_end ? log_start : cancelled_end;
+  }
 
   bool operator==(const partition_row&) const = default;
 };
@@ -282,6 +307,13 @@ std::string idle_index_of(queue_id); // prefix
 std::string flow(queue_id, std::string_view group);
 std::string flows_of(queue_id);                                    // prefix
 std::string traces_of_partition(const uuid& tenant, partition_id); // prefix
+std::string tally(queue_id);
+std::string all_tallies(); // prefix
+/// Lists a partition in one section of its queue's tally index.
+std::string tally_index(queue_id, uint64_t section, time_us at, partition_id);
+std::string tally_section(queue_id, uint64_t section); // prefix
+std::string tally_index_of(queue_id);                  // prefix
+
 /// The end of the range that a prefix covers.
 std::string prefix_end(std::string_view prefix);
 
@@ -310,6 +342,7 @@ bool parse_timer_due(std::string_view key, time_us&, uuid& tenant,
 bool parse_retention_index(std::string_view key, queue_id&, time_us& since,
                            partition_id&);
 bool parse_expiry_index(std::string_view key, time_us&, std::string& row_key);
+bool parse_tally_index(std::string_view key, time_us& at, partition_id&);
 bool parse_accounts(std::string_view key, queue_id&);
 bool parse_idle_index(std::string_view key, queue_id&, time_us& last_at,
                       partition_id&);

@@ -31,4 +31,20 @@ std::optional<Row> read_row(const persistence::store& store,
   return row;
 }
 
+/// A cursor over the rows with this prefix, at the first key from `from` on.
+inline std::unique_ptr<persistence::cursor>
+scan_prefix(const persistence::store& store, std::string_view prefix,
+            std::string_view from = {}) {
+  auto rows = store.scan(prefix, key::prefix_end(prefix));
+  rows->seek(prefix < from ? from : prefix);
+  return rows;
+}
+
+/// Takes the result of a `key::parse_` function for a key of its own table.
+inline void require_key(bool parsed) {
+  if (!parsed)
+    throw persistence::read_failure{
+      error{errc::damaged, "invalid key of a stored row"}};
+}
+
 } // namespace queen::domain

@@ -1,6 +1,8 @@
 #include "actors/janitor/janitor_actor.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/janitor/janitor_state.hpp"
+#include "actors/janitor/tally_planner.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
 
@@ -23,7 +25,8 @@ public:
     : self_(self), context_(std::move(context)),
       tenant_group_(std::move(tenant_group)),
       state_(*context_->store, context_->limits.retention_interval_us,
-             context_->now()) {}
+             context_->now()),
+      tallies_(*context_->store, context_->limits.tally_partitions_min) {}
 
   void step();
   void on_applied(const applied& batch);
@@ -54,6 +57,7 @@ private:
   context_ptr context_;
   removal_proposer tenant_group_;
   janitor_state state_;
+  tally_planner tallies_;
   bool armed_ = false;
   bool in_flight_ = false;   // its entry
   bool catching_up_ = false; // until nothing is due
@@ -76,6 +80,12 @@ void janitor_impl::step() {
     return submit(std::move(*rotation));
   state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
+  if (context_->level() >= domain::job_state_level) {
+    if (const auto slice = tallies_.step())
+      effects.insert(effects.begin(), *slice);
+    if (tallies_.has_work())
+      state_.step_soon(now);
+  }
   if (effects.empty()) {
     catching_up_ = false;
     return schedule();
@@ -107,8 +117,10 @@ void janitor_impl::submit(domain::log_entry planned) {
 
 void janitor_impl::on_applied(const applied& batch) {
   for (auto& item : batch.items) {
-    if (item.entry)
+    if (item.entry) {
       state_.applied(*item.entry, context_->now());
+      tallies_.applied(*item.entry);
+    }
     if (item.sequence != own_request)
       continue;
     in_flight_ = false;

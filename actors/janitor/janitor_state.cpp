@@ -54,6 +54,17 @@ void read_cursors(const persistence::store& store, queue_id queue,
       read_row<cursor_record>(store, key::cursor(queue, group.name, partition));
 }
 
+/// When the last group finished the partition's job; 0 if that is unknown.
+time_us job_finished_at(const partition_row& row,
+                        const std::vector<group_progress>& groups) {
+  auto at = row.cancelled_at;
+  for (const auto& group : groups)
+    if (group.cursor && group.cursor->end &&
+        group.cursor->end->status != job_status::skipped)
+      at = std::max(at, group.cursor->end->at);
+  return at;
+}
+
 void spend_budget(size_t& budget, uint64_t cost) {
   budget -= std::min<uint64_t>(budget, cost);
 }
@@ -108,11 +119,18 @@ trim_partition janitor_state::plan_trim(
   out.upto = row.log_start;
   if (policy.max_age != 0)
     out.upto = first_younger(policy.max_age, out.upto, row.next);
-  if (policy.consumed_age != 0 && !groups.empty()) {
-    auto consumed = row.next;
+  time_us readable_until = 0; // of a finished job
+  if (policy.consumed_age != 0) {
+    auto consumed = groups.empty() ? row.cancelled_end : row.next;
     for (auto& group : groups)
       consumed = std::min(consumed, consumed_offset(group.subscription,
                                                     group.cursor, row, blocks));
+    const auto finished_at =
+      policy.keeps_finished_jobs ? job_finished_at(row, groups) : 0;
+    if (finished_at != 0 && consumed == row.next && consumed > out.upto)
+      readable_until = finished_at + policy.consumed_age;
+    if (readable_until > now)
+      --consumed;
     if (consumed > out.upto)
       out.upto = first_younger(policy.consumed_age, out.upto, consumed);
   }
@@ -137,6 +155,9 @@ trim_partition janitor_state::plan_trim(
   };
   if (out.upto < row.next)
     consider(out.upto, policy.shortest_age());
+  if (readable_until > now && out.upto + 1 == row.next)
+    revisit_at = policy.max_age == 0 ? readable_until
+                                     : std::min(revisit_at, readable_until);
   if (out.rows_from < out.upto)
     consider(out.rows_from, policy.dedup_window);
   out.list_at = revisit_at - policy.shortest_age();
@@ -205,6 +226,18 @@ std::vector<effect> janitor_state::step(time_us now) {
   return out;
 }
 
+void janitor_state::step_soon(time_us now) {
+  next_step_ = std::min(next_step_, now + busy_interval);
+}
+
+// From the level at which the queue-filling alert starts.
+bool janitor_state::is_short_of_space(const queue& state,
+                                      const queue_accounts& accounts) const {
+  return disk_full_ ||
+         (state.bytes_max != 0 &&
+          accounts.stored_bytes >= state.bytes_max - state.bytes_max / 5);
+}
+
 /// Returns false if the queue has more that is due.
 bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
                                 size_t& budget,
@@ -219,6 +252,7 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
     out.emplace_back(survey_queue{id});
     return false;
   }
+  state.policy.keeps_finished_jobs = !is_short_of_space(state, accounts);
   if (state.next_idle_scan <= now && !scan_idle(id, state, now, budget, out))
     return false;
   if (state.policy.shortest_age() == 0)
@@ -245,7 +279,7 @@ bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
     return std::any_of(groups.begin(), groups.end(), [&](auto& group) {
       const auto cursor =
         read_row<cursor_record>(store_, key::cursor(id, group.name, partition));
-      return cursor && !cursor->lease_id.nil() && cursor->expires_at > now;
+      return cursor && has_live_lease(*cursor, now);
     });
   };
   const auto prefix = key::idle_index_of(id);
@@ -342,10 +376,7 @@ bool janitor_state::review_queue(queue_id id, queue& state,
                                  size_t& budget,
                                  std::vector<effect>& out) const {
   auto& pass = state.pass;
-  // The level at which the queue-filling alert starts.
-  const bool filling =
-    accounts.stored_bytes >= state.bytes_max - state.bytes_max / 5;
-  if (!pass.running && !disk_full_ && !filling) {
+  if (!pass.running && !is_short_of_space(state, accounts)) {
     pass.next_at = now + review_interval;
     return true;
   }

@@ -18,6 +18,8 @@ struct retention_policy {
   domain::time_us max_age = 0;      // delivered or not
   domain::time_us consumed_age = 0; // once consumed by every group
   domain::time_us dedup_window = 0; // their rows are kept at least this long
+  /// A job's `consumed_age` counts from its end, unless space is short.
+  bool keeps_finished_jobs = true;
 
   bool operator==(const retention_policy&) const = default;
 
@@ -48,6 +50,8 @@ public:
   /// The effects to propose now, if any. Do not call again until they are
   /// applied.
   std::vector<domain::effect> step(domain::time_us now);
+  /// Other work waits for the next step.
+  void step_soon(domain::time_us now);
   domain::time_us next_step() const { return next_step_; }
   /// The number of queues with retention.
   size_t queues() const { return queues_.size(); }
@@ -89,6 +93,8 @@ private:
   bool scan_queue(domain::queue_id id, queue& state, bool counts_bytes,
                   domain::time_us now, size_t& budget,
                   std::vector<domain::effect>& out) const;
+  bool is_short_of_space(const queue& state,
+                         const domain::queue_accounts& accounts) const;
   bool is_review_due(const queue& state, domain::time_us now) const;
   bool review_queue(domain::queue_id id, queue& state,
                     const domain::queue_accounts& accounts, domain::time_us now,

@@ -1,9 +1,11 @@
 #include "actors/lease/lease_actor.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/lease/batch_lookup.hpp"
 #include "actors/lease/batch_selector.hpp"
+#include "actors/lease/job_decisions.hpp"
 #include "actors/partition/partition_state.hpp"
 #include "actors/protocol/idle_passivation.hpp"
 #include "actors/protocol/reply_details.hpp"
@@ -79,11 +81,16 @@ private:
   struct pending_read {
     claim request;
     uint64_t token = 0;
-    offset_t start = 0; // of a group that has no cursor here
+    offset_t start = 0; // see start_of
   };
 
   void vote_on_prepare(const prepare& request);
   vote vote_on_acks(const prepare& request, domain::time_us now);
+  void vote_on_job(const prepare& request, const domain::job_change& change,
+                   domain::time_us now, vote& out) const;
+  void record_end(const job_outcome& outcome,
+                  std::vector<domain::effect>& effects) const;
+  void skip(const claim& request, offset_t to);
   uint64_t filter_floor_after(const domain::move_group& seek);
   group_rows_view group_rows() const {
     return {*context_->store, identity_.tenant, identity_.queue, state_};
@@ -124,7 +131,6 @@ private:
   std::optional<sequence_number> loaded_for_; // the seek that loaded it
   // Claims are large and short-lived, so an idle lease keeps no space for them.
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
-  std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
   claimant_actor prober_; // waits until no write is in flight
   bool is_job_ = false;   // its queue is unordered
@@ -187,6 +193,12 @@ void lease_impl::vote_on_prepare(const prepare& request) {
                           filter_floor_after(**seek));
     out.moved = decision.moved;
     out.effects = std::move(decision.effects);
+    const bool cancelled = row && row->cancelled_end == row->next;
+    record_end(
+      {cancelled ? domain::job_status::cancelled : domain::job_status::skipped},
+      out.effects);
+  } else if (auto& change = request.transaction().job) {
+    vote_on_job(request, *change, now, out);
   } else {
     out = vote_on_acks(request, now);
   }
@@ -204,6 +216,10 @@ vote lease_impl::vote_on_acks(const prepare& request, domain::time_us now) {
     request.transaction(), request.items, writable_options(request.options),
     now, messages, context_->level() >= worker_name_level);
   keep_origins(decision.effects);
+  if (is_job_)
+    record_end(
+      outcome_of_acks(request.transaction(), request.items, decision.acks),
+      decision.effects);
   auto out = vote_on(request, decision);
   out.acks = std::move(decision.acks);
   out.live_lease = state_.live_lease(now);
@@ -215,6 +231,24 @@ vote lease_impl::vote_on_acks(const prepare& request, domain::time_us now) {
         !context_->can_write(isolation_level))
       ack.also_completed = 0;
   return out;
+}
+
+void lease_impl::vote_on_job(const prepare& request,
+                             const domain::job_change& change,
+                             domain::time_us now, vote& out) const {
+  if (change.action == domain::job_change::kind::retry)
+    out.effects = plan_retry(state_, request.options, now);
+  else if (const auto row = stored_.row();
+           row &&
+           (state_.row() || request.items.front() < change.optional_from))
+    out.effects = plan_cancel(state_, *row, change.end, now);
+  out.acks.emplace_back().success = !out.effects.empty();
+}
+
+void lease_impl::record_end(const job_outcome& outcome,
+                            std::vector<domain::effect>& effects) const {
+  if (is_job_ && context_->level() >= domain::job_state_level)
+    record_job_end(state_, outcome, context_->now(), effects);
 }
 
 // A seek of the whole queue clears the group's filter history instead.
@@ -308,11 +342,6 @@ void lease_impl::on_applied(const applied& notification) {
         });
     drop_finished_batch();
     release(item.sequence);
-    if (skipping_claim_ && item.sequence == last_own_sequence_) {
-      claim_outcome declined;
-      declined.skipped = true;
-      decline(*std::exchange(skipping_claim_, nullptr), declined);
-    }
   }
   idle_.used();
   offer_if_done();
@@ -353,7 +382,7 @@ void lease_impl::fail(const claim& request, error failure) {
   out.ticket = request.ticket;
   out.partition = identity_.partition;
   out.sequence = request.sequence;
-  out.outcome.skipped = out.outcome.ends_pop = true;
+  out.outcome.failed = out.outcome.ends_pop = true;
   out.failure = std::move(failure);
   send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
 }
@@ -367,14 +396,16 @@ bool lease_impl::dead_letter_if_exhausted(
     options, context_->env->new_uuid(), row ? row->log_start : 0,
     context_->can_write(isolation_level));
   keep_origins(effects);
+  record_end({domain::job_status::dead, "delivery limit"}, effects);
   return propose_own_entry(std::move(effects));
 }
 
+// The lowest offset that a claim may take. Any job may have been cancelled.
 offset_t lease_impl::start_of(const claim& request) const {
-  auto row =
-    state_.row() || !request.subscription ? std::nullopt : stored_.row();
+  const bool needs_row = is_job_ || (!state_.row() && request.subscription);
+  const auto row = needs_row ? stored_.row() : std::nullopt;
   return row
-           ? consumed_offset(request.subscription, std::nullopt, *row, stored_)
+           ? consumed_offset(request.subscription, state_.row(), *row, stored_)
            : 0;
 }
 
@@ -404,7 +435,7 @@ void lease_impl::on_claim(claim request) {
     request.batch = 1;
   auto start = start_of(request);
   auto range = state_.plan_claim(
-    {start, 0, request.batch, request.options.delivery_limit});
+    {start, start, request.batch, request.options.delivery_limit});
   read_batch read{plan_read(terms_of(request, range)), ++last_token_, self_};
   read.undelivered_from = state_.row() ? state_.row()->seen_below : 0;
   // A group's starting position is found in the store, so it cannot use planned
@@ -449,8 +480,9 @@ void lease_impl::on_read(const batch_read& batch) {
 void lease_impl::select_batch(claim request, const batch_read& batch,
                               offset_t start) {
   // Clamps to the retained range, as the partition did.
-  auto range = state_.plan_claim(
-    {start, batch.log_start, request.batch, request.options.delivery_limit});
+  auto range =
+    state_.plan_claim({start, std::max(start, batch.log_start), request.batch,
+                       request.options.delivery_limit});
   claim_outcome declined;
   if (range.suspect && request.joins_others) {
     declined.suspect = declined.ends_pop = true;
@@ -464,13 +496,24 @@ void lease_impl::select_batch(claim request, const batch_read& batch,
     return fail(request, choice.reason());
   if (auto selected = std::get_if<selected_batch>(&*choice))
     return grant(request, std::move(*selected), range.suspect);
-  if (auto skip = std::get_if<skip_messages>(&*choice)) {
-    propose_own_entry({state_.skip_to(skip->offset)});
-    skipping_claim_ = std::make_unique<claim>(std::move(request));
-    return;
-  }
+  if (auto unwanted = std::get_if<skip_messages>(&*choice))
+    return skip(request, unwanted->offset);
   declined.retry_at = batch.retry_at;
   decline(request, declined);
+}
+
+// The consumer group logs the skips of many partitions in one entry.
+void lease_impl::skip(const claim& request, offset_t to) {
+  reserved_for_ = request.sequence;
+  claim_reply out;
+  out.ticket = request.ticket;
+  out.partition = identity_.partition;
+  out.sequence = request.sequence;
+  out.lease = self_;
+  out.outcome.skipped = true;
+  out.effects = {state_.skip_to(to)};
+  record_end({domain::job_status::skipped}, out.effects);
+  send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
 }
 
 const std::string& lease_impl::partition_name() {
@@ -509,6 +552,8 @@ void lease_impl::grant(const claim& request, selected_batch batch,
   for (auto& message : messages)
     out.outcome.bytes += message.payload.size() + message.headers.size();
   out.effects = std::move(granted.effects);
+  if (request.auto_ack)
+    record_end({.delivers = true}, out.effects);
   out.popped.queue = identity_.queue;
   out.popped.partition = partition_name();
   out.popped.id = identity_.partition;

@@ -15,8 +15,6 @@ namespace {
 
 // Up to this many required leases are scanned linearly.
 constexpr size_t linear_scan_leases_max = 8;
-// The error is stored in the cursor row, which is rewritten with every batch.
-constexpr size_t error_bytes_max = 512;
 // An unfenced ack may repeat one of this many messages below the cursor,
 // however old they are.
 constexpr offset_t repeat_distance_max = 256;
@@ -246,6 +244,12 @@ ack_result lease_state::check_ack(const transaction& request,
   if (!offset) {
     if (out.error.empty())
       out.error = ack_rejection::no_message;
+    return out;
+  }
+  // The ack of a cancelled job must not pass for a repeat.
+  if (*offset < row_->cursor && row_->end &&
+      row_->end->status == job_status::cancelled) {
+    out.error = no_such_lease;
     return out;
   }
   if (*offset < row_->cursor) {

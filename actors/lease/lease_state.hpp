@@ -12,6 +12,9 @@
 
 namespace queen::actors {
 
+/// The error is stored in the cursor row, which is rewritten with every batch.
+inline constexpr size_t error_bytes_max = 512;
+
 /// Finds the partition's messages by transaction id.
 class message_lookup {
 public:

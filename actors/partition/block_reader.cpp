@@ -43,6 +43,9 @@ offset_t start_of(const domain::group_record& subscription,
   bool only_new = subscription.mode == subscription_mode::from_new;
   if (only_new && row.last_index <= subscription.since_index)
     return row.next;
+  if (row.log_start + 1 == row.next) // the row describes its only message
+    return only_new || row.last_at >= subscription.from ? row.log_start
+                                                        : row.next;
   return first_offset_where(
     row.log_start, row.next,
     [&](offset_t offset) { return blocks.holding(offset); },
@@ -58,13 +61,13 @@ std::optional<offset_t> target_of(const domain::move_group& seek,
   if (seek.to == domain::group_target::nowhere)
     return std::nullopt;
   if (seek.offset)
-    return std::clamp(*seek.offset, row.log_start, row.next);
+    return std::clamp(*seek.offset, row.first_deliverable(), row.next);
   if (seek.to == domain::group_target::end)
     return row.next;
   domain::group_record from;
   from.mode = domain::subscription_mode::timestamp;
   from.from = seek.at;
-  return start_of(from, row, blocks);
+  return std::max(start_of(from, row, blocks), row.cancelled_end);
 }
 
 static domain::block_ptr stored_block(persistence::shared_row row,

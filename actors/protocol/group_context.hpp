@@ -38,6 +38,7 @@ struct group_limits {
   // How long a request waits for a leader before it is rejected.
   int64_t leader_wait_us = 2000000;
   int64_t retention_interval_us = 1000000;
+  uint64_t tally_partitions_min = 1024; // see tally_planner
   // Rows of a partition's dedup window to load per slice; about a millisecond.
   uint32_t dedup_load_rows = 1024;
   // Partitions per log entry when a command covers a whole queue; a few hundred

@@ -16,7 +16,8 @@ partition_depth initial_depth(const position& pos) {
   out.partition = pos.partition;
   out.name = pos.name;
   out.next = pos.next;
-  out.retained = out.unread = pos.next - pos.start;
+  out.retained = pos.next - pos.start;
+  out.unread = pos.next - std::max(pos.start, pos.cancelled_end);
   return out;
 }
 
@@ -31,21 +32,12 @@ void add_delivered(partition_depth& depth, const cursor_record& cursor) {
 void add_deliveries(const persistence::store& store, queue_id queue,
                     const std::string& group,
                     std::vector<partition_depth>& depths) {
-  constexpr int steps_per_seek = 8; // a seek costs about as much
-  auto prefix = key::cursors_of(queue, group);
-  auto rows = store.scan(prefix, key::prefix_end(prefix));
-  rows->seek(prefix);
-  for (auto& depth : depths) {
-    if (depth.unread == 0)
-      continue;
-    if (!rows->valid())
-      return;
-    auto target = key::cursor(queue, group, depth.partition);
-    for (int steps = 0; rows->valid() && rows->key() < target; ++steps)
-      steps < steps_per_seek ? rows->next() : rows->seek(target);
-    if (rows->valid() && rows->key() == target)
-      add_delivered(depth, stored_row<cursor_record>(rows->value()));
-  }
+  row_finder<cursor_record> cursors{store, key::cursors_of(queue, group)};
+  for (auto& depth : depths)
+    if (depth.unread != 0)
+      if (const auto cursor =
+            cursors.find(key::cursor(queue, group, depth.partition)))
+        add_delivered(depth, *cursor);
 }
 
 void add_position(partition_depth& depth, const position& pos) {
@@ -60,14 +52,14 @@ void add_position(partition_depth& depth, const position& pos) {
 
 } // namespace
 
-std::vector<partition_depth> depth_of(const persistence::store& store,
-                                      time_us now, const queue_record& queue,
-                                      const std::optional<std::string>& group) {
+std::vector<partition_depth> depth_for(const persistence::store& store,
+                                       time_us now, const queue_record& queue,
+                                       const queue_readers& readers,
+                                       partition_range range) {
   // Every scan visits the partitions in the same order. Partitions created
   // after the first scan are ignored.
   std::vector<partition_depth> out;
-  auto scan_group = [&](const std::string& name,
-                        const std::optional<group_record>& subscription) {
+  for (const auto& [name, subscription] : readers) {
     bool first = out.empty();
     size_t index = 0;
     auto visit = [&](const position& pos) {
@@ -78,20 +70,24 @@ std::vector<partition_depth> depth_of(const persistence::store& store,
       if (index < out.size() && out[index].partition == pos.partition)
         add_position(out[index], pos);
     };
-    each_position(store, now, queue, name, subscription,
-                  partition_scope::all_partitions, visit);
-  };
-  auto groups = readers_of(store, queue);
-  if (group) {
-    scan_group(*group, groups[*group]);
-    // `unread` depends on all groups.
-    for (auto& [name, subscription] : groups)
-      if (name != *group)
-        add_deliveries(store, queue.id, name, out);
-    return out;
+    each_position(store, now, queue, name, subscription, visit, range);
   }
-  for (auto& [name, subscription] : or_default_reader(std::move(groups)))
-    scan_group(name, subscription);
+  return out;
+}
+
+std::vector<partition_depth> depth_of(const persistence::store& store,
+                                      time_us now, const queue_record& queue,
+                                      const std::optional<std::string>& group,
+                                      partition_range range) {
+  auto readers = readers_of(store, queue);
+  if (!group)
+    return depth_for(store, now, queue, or_default_reader(std::move(readers)),
+                     range);
+  auto out = depth_for(store, now, queue, {{*group, readers[*group]}}, range);
+  // `unread` depends on all groups.
+  for (auto& [name, subscription] : readers)
+    if (name != *group)
+      add_deliveries(store, queue.id, name, out);
   return out;
 }
 
@@ -101,6 +97,8 @@ void depth_totals::add(const partition_depth& partition) {
   pending += partition.pending;
   processing += partition.processing;
   unread += partition.unread;
+  leased += partition.pending - partition.ready();
+  removed += partition.next - partition.retained;
   partitions_pending += partition.pending > 0;
   partitions_ready += partition.ready() > 0;
   approximate = approximate || partition.approximate;
@@ -112,9 +110,31 @@ void depth_totals::add(const depth_totals& other) {
   pending += other.pending;
   processing += other.processing;
   unread += other.unread;
+  leased += other.leased;
+  removed += other.removed;
   partitions_pending += other.partitions_pending;
   partitions_ready += other.partitions_ready;
   approximate = approximate || other.approximate;
+}
+
+partition_counts counts_of(const partition_depth& depth) {
+  return {.name = depth.name,
+          .id = depth.partition,
+          .log_start = depth.next - depth.retained,
+          .next = depth.next,
+          .pending = depth.ready(),
+          .processing = depth.pending - depth.ready(),
+          .completed =
+            depth.retained - std::min(depth.retained, depth.pending)};
+}
+
+void set_counts(queue_summary& summary, const depth_totals& totals) {
+  summary.partitions = totals.partitions;
+  summary.messages = totals.retained;
+  summary.pending = totals.pending - totals.leased;
+  summary.processing = totals.leased;
+  summary.completed =
+    totals.retained - std::min(totals.retained, totals.pending);
 }
 
 message_times times_of(const persistence::store& store, domain::queue_id queue,

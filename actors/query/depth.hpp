@@ -26,19 +26,33 @@ struct partition_depth {
 std::vector<partition_depth> depth_of(const persistence::store& store,
                                       domain::time_us now,
                                       const domain::queue_record& queue,
-                                      const std::optional<std::string>& group);
+                                      const std::optional<std::string>& group,
+                                      partition_range range = {});
+/// The slowest of these readers.
+std::vector<partition_depth> depth_for(const persistence::store& store,
+                                       domain::time_us now,
+                                       const domain::queue_record& queue,
+                                       const queue_readers& readers,
+                                       partition_range range);
 
 /// Sums over partitions.
 struct depth_totals {
   uint64_t partitions = 0, retained = 0, pending = 0, processing = 0,
            unread = 0;
   uint64_t partitions_pending = 0, partitions_ready = 0;
+  uint64_t leased = 0; // `processing`, but a message counts once for all groups
+  uint64_t removed = 0; // by retention, from the partitions that still exist
   bool approximate = false; // see position
 
   void add(const partition_depth& partition);
   void add(const depth_totals& other);
   uint64_t ready() const { return pending - std::min(pending, processing); }
 };
+
+/// The same figures as queue lists report them: leased messages are not
+/// pending.
+domain::partition_counts counts_of(const partition_depth& depth);
+void set_counts(domain::queue_summary& summary, const depth_totals& totals);
 
 /// Push times of a partition's retained messages; 0 if it has none.
 struct message_times {

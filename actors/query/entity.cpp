@@ -1,5 +1,6 @@
 #include "actors/query/entity.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/domain/tenant_keys.hpp"
@@ -266,9 +267,7 @@ private:
     for (const auto& cursor : cursors) {
       if (message.offset < cursor.cursor)
         continue;
-      if (!cursor.lease_id.nil() && cursor.expires_at > now_ &&
-          message.offset >= cursor.batch_start &&
-          message.offset < cursor.batch_end)
+      if (is_leased(cursor, message.offset, now_))
         return status::processing;
       pending = true;
     }

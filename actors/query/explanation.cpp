@@ -36,7 +36,7 @@ hold_of(const queue_record& queue,
   out.partition = row.name;
   out.pending = row.next - std::min(position.offset, row.next);
   if (out.pending == 0) {
-    out.pending = row.next - row.log_start;
+    out.pending = row.next - row.first_deliverable();
     out.reason = hold_reason::older;
     return position.cursor || out.pending == 0 ? std::nullopt
                                                : std::optional{out};
@@ -85,6 +85,21 @@ hold_of(const queue_record& queue,
   if (out.reason == hold_reason::leased)
     out.lease_id = position.cursor->lease_id;
   return out;
+}
+
+std::optional<held_partition>
+hold_of(const store& store, time_us now, const queue_record& queue,
+        const std::optional<group_record>& subscription,
+        const position& progress) {
+  group_position reader;
+  reader.row.name = progress.name;
+  reader.row.log_start = progress.start;
+  reader.row.next = progress.next;
+  reader.cursor = progress.cursor;
+  reader.offset = std::max(progress.cursor.cursor, progress.start);
+  return hold_of(queue, subscription, reader,
+                 stored_blocks{store, queue.id, progress.partition}, now,
+                 store.payload_key);
 }
 
 // -- all partitions -----------------------------------------------------------

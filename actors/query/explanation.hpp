@@ -6,6 +6,7 @@
 #include "actors/consumer_group/labels.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/long_read.hpp"
+#include "actors/query/positions.hpp"
 
 #include <deque>
 #include <functional>
@@ -27,6 +28,11 @@ hold_of(const domain::queue_record& queue,
         const std::optional<domain::group_record>& subscription,
         const group_position& position, const block_reader& blocks,
         domain::time_us now, const persistence::payload_key_ptr& key = nullptr);
+std::optional<domain::held_partition>
+hold_of(const persistence::store& store, domain::time_us now,
+        const domain::queue_record& queue,
+        const std::optional<domain::group_record>& subscription,
+        const position& progress);
 
 /// Visits the partitions that a consumer group reads, in slices.
 class position_scan {

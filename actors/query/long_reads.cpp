@@ -1,6 +1,6 @@
 #include "actors/query/explanation.hpp"
 #include "actors/query/long_read.hpp"
-#include "actors/query/positions.hpp"
+#include "actors/query/queue_view.hpp"
 
 #include "actors/domain/stored_rows.hpp"
 
@@ -18,120 +18,74 @@ constexpr size_t detail_max = 1000; // partitions per reply
 
 // -- queues -------------------------------------------------------------------
 
-/// Counts one queue's messages by state.
+/// Counts one queue's messages by state. Filters take too long for an actor, so
+/// the HTTP front end corrects the counts of queues that have any.
 class queue_count {
 public:
   queue_count(queue_record record, time_us now, bool detailed)
     : now_(now), detailed_(detailed),
-      cursors_(key::cursors_of_queue(record.id)),
-      partitions_(key::partitions_of(record.id)),
       dead_letters_(key::dead_letters_of(record.id)) {
     reply_.queue = std::move(record);
   }
 
-  bool step(const store& store, size_t& budget);
-  queue_summary take() { return std::move(reply_); }
+  bool step(const store& store, size_t& budget) {
+    if (budget != 0 && readers_.empty())
+      start(store, budget);
+    while (budget != 0 && needs_partitions())
+      read_partitions(store, budget);
+    return budget != 0 && dead_letters_.step(store, budget, [this](auto, auto) {
+      ++reply_.dead_letter;
+      return true;
+    });
+  }
+  queue_summary take() {
+    set_counts(reply_, totals_);
+    return std::move(reply_);
+  }
 
 private:
-  struct progress {      // of all groups in one partition
-    offset_t cursor = 0; // the lowest
-    uint64_t leased = 0; // messages under a live lease
-    size_t groups = 0;   // that have a cursor
-  };
-  void add_cursor(std::string_view row_key, std::string_view value);
-  void add_partition(const store& store, std::string_view row_key,
-                     std::string_view value, size_t& budget);
-  offset_t lowest_start(const store& store, partition_id id,
-                        const partition_row& row, bool has_cursors) const;
+  bool needs_detail() const {
+    return detailed_ && reply_.detail.size() < detail_max;
+  }
+  bool needs_partitions() const {
+    return !scanned_ && (!tallied_ || needs_detail());
+  }
+
+  void start(const store& store, size_t& budget) {
+    const queue_view view{store, now_, reply_.queue,
+                          without_filters(readers_of(store, reply_.queue))};
+    readers_ = or_default_reader(view.readers());
+    tallied_ = view.find_tally(std::nullopt).has_value();
+    if (tallied_)
+      totals_ = view.totals();
+    charge(budget,
+           seek_cost + totals_.partitions_pending - totals_.partitions_ready);
+  }
+
+  void read_partitions(const store& store, size_t& budget) {
+    const auto cost = 2 * readers_.size(); // a partition's and a cursor's row
+    const auto limit = std::clamp<size_t>(budget / cost, 1, detail_max);
+    const auto depths =
+      depth_for(store, now_, reply_.queue, readers_, {next_partition_, limit});
+    charge(budget, cost * (seek_cost + depths.size()));
+    scanned_ = depths.size() < limit;
+    for (const auto& depth : depths) {
+      next_partition_ = depth.partition + 1;
+      if (!tallied_)
+        totals_.add(depth);
+      if (needs_detail())
+        reply_.detail.push_back(counts_of(depth));
+    }
+  }
 
   time_us now_;
-  bool detailed_;
-  row_scan cursors_, partitions_, dead_letters_;
-  std::optional<queue_readers> groups_;
-  std::map<partition_id, progress> progress_;
+  bool detailed_, tallied_ = false, scanned_ = false;
+  row_scan dead_letters_;
+  queue_readers readers_;
+  partition_id next_partition_ = 0;
+  depth_totals totals_;
   queue_summary reply_;
 };
-
-void queue_count::add_cursor(std::string_view row_key, std::string_view value) {
-  queue_id queue = 0;
-  partition_id partition = 0;
-  std::string group;
-  auto row = stored_row<cursor_record>(value);
-  if (!key::parse_cursor(row_key, queue, group, partition))
-    return;
-  auto [entry, inserted] =
-    progress_.try_emplace(partition, progress{row.cursor, 0});
-  auto& groups = entry->second;
-  ++groups.groups;
-  groups.cursor = std::min(groups.cursor, row.cursor);
-  if (!row.lease_id.nil() && row.expires_at > now_)
-    groups.leased += row.batch_end - std::max(row.cursor, row.batch_start);
-}
-
-/// Returns the lowest start offset of the groups that have no cursor in the
-/// partition.
-offset_t queue_count::lowest_start(const store& store, partition_id id,
-                                   const partition_row& row,
-                                   bool has_cursors) const {
-  auto lowest = row.next;
-  stored_blocks blocks{store, reply_.queue.id, id};
-  for (auto& [group, subscription] : *groups_)
-    if (!has_cursors || !read_row<cursor_record>(
-                          store, key::cursor(reply_.queue.id, group, id)))
-      lowest = std::min(
-        lowest, consumed_offset(subscription, std::nullopt, row, blocks));
-  return lowest;
-}
-
-void queue_count::add_partition(const store& store, std::string_view row_key,
-                                std::string_view value, size_t& budget) {
-  queue_id queue = 0;
-  partition_counts counts;
-  auto row = stored_row<partition_row>(value);
-  if (!key::parse_partition(row_key, queue, counts.id))
-    return;
-  counts.name = row.name;
-  counts.log_start = row.log_start;
-  counts.next = row.next;
-  // Extracting spreads the cost of freeing the map over the slices.
-  auto entry = progress_.extract(counts.id);
-  auto groups = entry ? entry.mapped() : progress{row.next};
-  if (groups.cursor > row.log_start && groups.groups < groups_->size()) {
-    // Only a subscription or another group's cursor can cause a read.
-    if (groups_->size() > 1 || groups_->begin()->second)
-      charge(budget, seek_cost * groups_->size());
-    groups.cursor = std::min(
-      groups.cursor, lowest_start(store, counts.id, row, groups.groups > 0));
-  }
-  auto consumed = std::clamp(groups.cursor, row.log_start, row.next);
-  auto unconsumed = row.next - consumed;
-  counts.completed = consumed - row.log_start;
-  // Several groups may have leased the same message.
-  counts.processing = std::min<uint64_t>(unconsumed, groups.leased);
-  counts.pending = unconsumed - counts.processing;
-  ++reply_.partitions;
-  reply_.messages += row.next - row.log_start;
-  reply_.pending += counts.pending;
-  reply_.processing += counts.processing;
-  reply_.completed += counts.completed;
-  if (detailed_ && reply_.detail.size() < detail_max)
-    reply_.detail.push_back(std::move(counts));
-}
-
-bool queue_count::step(const store& store, size_t& budget) {
-  if (!groups_)
-    groups_ = or_default_reader(readers_of(store, reply_.queue));
-  return cursors_.step(store, budget, [this](auto row_key, auto value) {
-    add_cursor(row_key, value);
-    return true;
-  }) && partitions_.step(store, budget, [&](auto row_key, auto value) {
-    add_partition(store, row_key, value, budget);
-    return true;
-  }) && dead_letters_.step(store, budget, [this](auto, auto) {
-    ++reply_.dead_letter;
-    return true;
-  });
-}
 
 class queue_list final : public long_read {
 public:

@@ -1,5 +1,6 @@
 #include "actors/query/messages.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
@@ -50,15 +51,13 @@ public:
     out.queue = queue_;
     out.partition = partition;
     out.partition_name = row.name;
+    out.cancelled = message.offset < row.cancelled_end;
     out.payload = decrypt_payload(message, store_.payload_key);
-    for (auto& [group, cursor] : cursors_) {
-      bool leased = !cursor.lease_id.nil() && cursor.expires_at > now_ &&
-                    message.offset >= cursor.batch_start &&
-                    message.offset < cursor.batch_end &&
-                    message.offset >= cursor.cursor;
-      out.groups.push_back({group, message.offset < cursor.cursor,
-                            leased ? cursor.expires_at : 0});
-    }
+    for (auto& [group, state] : cursors_)
+      out.groups
+        .emplace_back(
+          progress_of(row, state.first, state.second, message.offset, now_))
+        .group = group;
     if (auto found = dead_.find(message.message_id); found != dead_.end())
       out.dead_letter = found->second;
     out.message = std::move(message);
@@ -77,8 +76,9 @@ private:
     for (auto& [group, subscription] : readers_) {
       const auto stored = read_row<cursor_record>(
         store_, key::cursor(queue_->id, group, partition));
-      auto& cursor = cursors_[group] = stored.value_or(cursor_record{});
-      cursor.cursor = consumed_offset(subscription, stored, row, blocks);
+      cursors_[group] = {
+        mark_of_reader(subscription, stored, queue_->options, row, blocks),
+        stored.value_or(cursor_record{})};
     }
   }
 
@@ -88,7 +88,7 @@ private:
   dead_letter_index dead_;
   queue_readers readers_;
   std::optional<partition_id> partition_; // that `cursors_` belong to
-  std::map<std::string, cursor_record> cursors_;
+  std::map<std::string, std::pair<reader_mark, cursor_record>> cursors_;
 };
 
 bool newer(const message_details& a, const message_details& b) {
@@ -186,13 +186,13 @@ result<void> collect_messages(const store& store, const block_reader& blocks,
 
 message_status
 message_details::status(const std::optional<std::string>& group) const {
-  bool processing = false, consumed = true, any = false;
+  bool processing = false, consumed = true, any = cancelled;
   for (auto& state : groups) {
     if (group && state.group != *group)
       continue;
     any = true;
-    processing = processing || state.leased_until != 0;
-    consumed = consumed && state.consumed;
+    processing = processing || state.status == job_status::running;
+    consumed = consumed && is_finished(state.status);
   }
   if (dead_letter && (!group || dead_letter->group == *group))
     return message_status::dead_letter;

@@ -19,21 +19,15 @@ enum class message_status : uint8_t {
   dead_letter
 };
 
-/// A message's state in one consumer group.
-struct message_group_state {
-  std::string group;
-  bool consumed = false;
-  domain::time_us leased_until = 0; // 0: not under a live lease
-};
-
 struct message_details {
   std::shared_ptr<const domain::queue_record> queue;
   domain::partition_id partition = 0;
   std::string partition_name;
   domain::message_view message;
   domain::payload_state payload = domain::payload_state::plain;
-  std::vector<message_group_state> groups;
+  std::vector<domain::job_progress> groups;
   std::optional<domain::dead_letter_row> dead_letter; // of any group
+  bool cancelled = false;
 
   /// The status in `group`, or across all groups if that is empty.
   message_status status(const std::optional<std::string>& group) const;

@@ -48,34 +48,15 @@ private:
   std::optional<next_event> found_;
 };
 
-/// Considers the end of the hold on one partition for one consumer group.
-void consider_partition(const store& store, const queue_record& queue,
-                        const std::optional<group_record>& subscription,
-                        const position& progress, time_us now,
-                        earliest_event& out) {
-  queries::group_position reader;
-  reader.offset = std::max(progress.start, progress.cursor.cursor);
-  if (reader.offset >= progress.next)
-    return;
-  reader.row.name = progress.name;
-  reader.row.log_start = progress.start;
-  reader.row.next = progress.next;
-  if (progress.has_cursor)
-    reader.cursor = progress.cursor;
-  const stored_blocks blocks{store, queue.id, progress.partition};
-  if (auto held = queries::hold_of(queue, subscription, reader, blocks, now,
-                                   store.payload_key))
-    out.consider(name_of(held->reason), held->until);
-}
-
 void consider_queue(const store& store, const queue_record& queue, time_us now,
                     earliest_event& out) {
   for (const auto& group : or_default_reader(readers_of(store, queue)))
-    each_position(
-      store, now, queue, group.first, group.second,
-      partition_scope::all_partitions, [&](const position& progress) {
-        consider_partition(store, queue, group.second, progress, now, out);
-      });
+    each_position(store, now, queue, group.first, group.second,
+                  [&](const position& progress) {
+                    if (auto held =
+                          hold_of(store, now, queue, group.second, progress))
+                      out.consider(name_of(held->reason), held->until);
+                  });
 }
 
 } // namespace

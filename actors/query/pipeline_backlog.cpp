@@ -1,8 +1,6 @@
 #include "actors/query/pipeline_backlog.hpp"
 
 #include "actors/domain/stored_rows.hpp"
-#include "actors/query/explanation.hpp"
-#include "actors/query/queue_blocks.hpp"
 
 #include <algorithm>
 
@@ -27,58 +25,6 @@ partition_id first_of_newest(const persistence::store& store, queue_id queue,
            ? excluded + 1
            : 0;
 }
-
-/// Sums a consumer group's positions in one queue.
-class group_backlog_sum {
-public:
-  group_backlog_sum(const persistence::store& store, time_us now,
-                    const queue_record& queue, size_t blocks_max)
-    : blocks_(store, queue.id), now_(now), options_(queue.options),
-      blocks_left_(blocks_max) {}
-
-  void add(const position& pos) {
-    const auto pending = pos.pending(), leased = pos.leased_messages();
-    if (pending == 0)
-      return;
-    sum_.lag += pending;
-    sum_.processing += leased;
-    sum_.approximate = sum_.approximate || pos.approximate;
-    const auto oldest_at = pushed_at(pos, pos.oldest);
-    sum_.lag_us = std::max(sum_.lag_us, now_ - oldest_at);
-    if (pending <= leased)
-      return;
-    const time_us delay_us =
-      std::max(options_.delayed_processing, options_.window_buffer) *
-      time_us{1'000'000};
-    const auto waiting_since =
-      leased > 0 ? pushed_at(pos, pos.cursor.batch_end) : oldest_at;
-    const auto due_at =
-      std::max(waiting_since + delay_us, held_until(pos.cursor, options_));
-    sum_.overdue_us = std::max(sum_.overdue_us, now_ - due_at);
-  }
-
-  const group_backlog& sum() const { return sum_; }
-
-private:
-  // Beyond the block limit, the newest message's time understates the age.
-  time_us pushed_at(const position& pos, offset_t offset) {
-    if (offset + 1 >= pos.next)
-      return pos.last_at;
-    if (blocks_left_ == 0) {
-      sum_.approximate = true;
-      return pos.last_at;
-    }
-    --blocks_left_;
-    auto block = blocks_.select(pos.partition).holding(offset);
-    return block ? block->created_at() : pos.last_at;
-  }
-
-  queue_blocks blocks_;
-  time_us now_;
-  const queue_options& options_;
-  size_t blocks_left_;
-  group_backlog sum_;
-};
 
 void add_dead_letters(const persistence::store& store, queue_id queue,
                       size_t limit, queue_backlog& out) {
@@ -110,22 +56,19 @@ queue_backlog read_queue_backlog(const persistence::store& store, time_us now,
                                  const pipeline_limits& share) {
   auto& record = queue.record;
   queue_backlog out{record.name_space, record.task};
+  const queue_view view{store, now, record, queue.groups};
   const partition_range range{
-    first_of_newest(store, record.id, share.positions), share.positions};
-  out.approximate = range.first != 0;
-  if (queue.groups.empty())
-    each_position(
-      store, now, record, std::string{queue_mode_group}, std::nullopt,
-      partition_scope::all_partitions,
-      [&](const position& pos) { out.pending += pos.pending(); }, range);
+    view.find_tally(std::nullopt)
+      ? 0
+      : first_of_newest(store, record.id, share.positions),
+    share.positions};
+  if (queue.groups.empty()) {
+    out.pending = view.backlog(std::string{queue_mode_group}, range, 0).lag;
+    out.approximate = range.first != 0;
+  }
   for (auto& [name, subscription] : queue.groups) {
-    group_backlog_sum positions{store, now, record, share.blocks};
-    each_position(
-      store, now, record, name, subscription, partition_scope::all_partitions,
-      [&](const position& pos) { positions.add(pos); }, range);
-    auto& group = out.groups[name] = positions.sum();
-    group.paused = subscription && subscription->paused;
-    group.approximate = group.approximate || range.first != 0;
+    const auto& group = out.groups[name] =
+      view.backlog(name, range, share.blocks);
     out.pending = std::max(out.pending, group.lag);
     out.approximate = out.approximate || group.approximate;
   }

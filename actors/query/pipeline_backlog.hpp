@@ -3,21 +3,9 @@
 
 #pragma once
 
-#include "actors/query/positions.hpp"
+#include "actors/query/queue_view.hpp"
 
 namespace queen::actors::queries {
-
-struct group_backlog {
-  bool paused = false;
-  uint64_t lag = 0;        // unconsumed messages
-  uint64_t processing = 0; // of them, under a live lease
-  int64_t lag_us = 0;      // the age of the oldest one
-  /// How long the longest-waiting message has been due for delivery. Leased
-  /// messages and delays that the queue's options ask for do not count.
-  int64_t overdue_us = 0;
-  uint64_t dead_letters = 0;
-  bool approximate = false;
-};
 
 struct queue_backlog {
   std::string name_space = {}, task = {};

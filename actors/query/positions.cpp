@@ -1,6 +1,6 @@
 #include "actors/query/positions.hpp"
 
-#include "actors/domain/stored_rows.hpp"
+#include "actors/domain/tally.hpp"
 #include "actors/query/queue_blocks.hpp"
 #include "actors/query/waiting_count.hpp"
 
@@ -41,59 +41,62 @@ uint64_t position::pending() const {
 }
 
 uint64_t position::leased_messages() const {
-  auto from = std::max({cursor.cursor, cursor.batch_start, start});
-  return leased && cursor.batch_end > from
-           ? cursor.batch_end - from - leased_filtered_out
-           : 0;
+  return leased ? leased_count(cursor, start) - leased_filtered_out : 0;
+}
+
+position_reader::position_reader(const store& store, time_us now,
+                                 const queue_record& queue, std::string group,
+                                 std::optional<group_record> subscription)
+  : now_(now), queue_(queue), group_(std::move(group)),
+    subscription_(std::move(subscription)),
+    filter_(subscription_ ? group_filter{*subscription_, store.payload_key}
+                          : group_filter{group_}),
+    partitions_(store, key::partitions_of(queue.id)),
+    cursors_(store, key::cursors_of(queue.id, group_)),
+    blocks_(store, queue.id) {}
+
+std::optional<position> position_reader::at(partition_id partition) {
+  const auto row = partitions_.find(key::partition(queue_.id, partition));
+  return row ? std::optional{at(partition, *row)} : std::nullopt;
+}
+
+position position_reader::at(partition_id partition, const partition_row& row) {
+  auto cursor = cursors_.find(key::cursor(queue_.id, group_, partition));
+  auto& blocks = blocks_.select(partition);
+  position out;
+  out.partition = partition;
+  out.name = row.name;
+  out.cancelled_end = row.cancelled_end;
+  out.start = row.log_start;
+  out.next = row.next;
+  out.last_at = row.last_at;
+  out.mark = mark_of_reader(subscription_, cursor, queue_.options, row, blocks);
+  out.has_cursor = cursor.has_value();
+  if (cursor)
+    out.cursor = std::move(*cursor);
+  out.cursor.cursor = std::max(out.mark.consumed, row.cancelled_end);
+  out.oldest = first_pending(row, out.mark.consumed);
+  out.leased = has_live_lease(out.cursor, now_);
+  out.status = status_of_job(row, out.mark, out.leased, now_);
+  if (filter_.filters() && out.oldest < out.next)
+    apply_filter(filter_, blocks, queue_.name, out);
+  if (out.filtered_out != 0 && out.pending() == 0)
+    out.status = job_status::skipped;
+  return out;
 }
 
 void each_position(const store& store, time_us now, const queue_record& queue,
                    const std::string& group,
                    const std::optional<group_record>& subscription,
-                   partition_scope scope,
-                   const std::function<void(const position&)>& visit,
-                   partition_range range) {
-  auto filter = subscription ? group_filter{*subscription, store.payload_key}
-                             : group_filter{group};
-  // Both tables are ordered by partition id, so they can be merged in one pass.
-  auto cursors = key::cursors_of(queue.id, group);
-  auto cursor_rows = store.scan(cursors, key::prefix_end(cursors));
-  cursor_rows->seek(key::cursor(queue.id, group, range.first));
-  auto partitions = key::partitions_of(queue.id);
-  auto rows = store.scan(partitions, key::prefix_end(partitions));
-  queue_blocks shared_blocks{store, queue.id};
-  for (rows->seek(key::partition(queue.id, range.first));
+                   const position_visitor& visit, partition_range range) {
+  position_reader positions{store, now, queue, group, subscription};
+  for (auto rows = scan_prefix(store, key::partitions_of(queue.id),
+                               key::partition(queue.id, range.first));
        rows->valid() && range.limit > 0; rows->next(), --range.limit) {
-    if (scope == partition_scope::read_partitions && !cursor_rows->valid())
-      return;
-    position out;
     queue_id owner = 0;
-    if (!key::parse_partition(rows->key(), owner, out.partition))
-      continue;
-    auto cursor_key = key::cursor(queue.id, group, out.partition);
-    while (cursor_rows->valid() && cursor_rows->key() < cursor_key)
-      cursor_rows->next();
-    out.has_cursor = cursor_rows->valid() && cursor_rows->key() == cursor_key;
-    if (!out.has_cursor && scope == partition_scope::read_partitions)
-      continue;
-    auto row = stored_row<partition_row>(rows->value());
-    auto& blocks = shared_blocks.select(out.partition);
-    std::optional<cursor_record> cursor;
-    if (out.has_cursor)
-      cursor = stored_row<cursor_record>(cursor_rows->value());
-    out.oldest = consumed_offset(subscription, cursor, row, blocks);
-    if (cursor)
-      out.cursor = std::move(*cursor);
-    else
-      out.cursor.cursor = out.oldest;
-    out.name = row.name;
-    out.start = row.log_start;
-    out.next = row.next;
-    out.last_at = row.last_at;
-    out.leased = !out.cursor.lease_id.nil() && out.cursor.expires_at > now;
-    if (filter.filters() && out.oldest < out.next)
-      apply_filter(filter, blocks, queue.name, out);
-    visit(out);
+    partition_id partition = 0;
+    require_key(key::parse_partition(rows->key(), owner, partition));
+    visit(positions.at(partition, stored_row<partition_row>(rows->value())));
   }
 }
 

@@ -5,7 +5,9 @@
 #pragma once
 
 #include "actors/consumer_group/readers.hpp"
-#include "persistence/store/store.hpp"
+#include "actors/partition/group_filter.hpp"
+#include "actors/query/queue_blocks.hpp"
+#include "actors/query/row_finder.hpp"
 
 #include <functional>
 #include <map>
@@ -15,9 +17,10 @@ namespace queen::actors::queries {
 /// One consumer group's position in one partition.
 struct position {
   domain::partition_id partition = 0;
-  std::string_view name;                // of the partition
+  std::string name;                     // of the partition
   domain::offset_t start = 0, next = 0; // the retained offsets
   domain::time_us last_at = 0;          // push time of the newest message
+  domain::offset_t cancelled_end = 0;
   bool has_cursor = false;
   domain::cursor_record cursor; // without a cursor, holds the start offset
   bool leased = false;          // a batch is under a live lease
@@ -26,15 +29,38 @@ struct position {
   uint64_t leased_filtered_out = 0; // the same, within the leased batch
   /// The filter was not applied to every message, so `pending` may be too high.
   bool approximate = false;
+  domain::reader_mark mark;
+  /// Of its current message, if the partition has one.
+  domain::job_status status = domain::job_status::waiting;
 
   /// The unconsumed messages, and those of them that are leased.
   uint64_t pending() const;
   uint64_t leased_messages() const;
 };
 
-/// Whether to include partitions in which the group has no cursor. There it
-/// starts where its subscription says, or at the first message.
-enum class partition_scope : uint8_t { read_partitions, all_partitions };
+using position_visitor = std::function<void(const position&)>;
+
+/// Reads the positions of one group. The store and the queue must outlive it.
+class position_reader {
+public:
+  position_reader(const persistence::store& store, domain::time_us now,
+                  const domain::queue_record& queue, std::string group,
+                  std::optional<domain::group_record> subscription);
+
+  /// None if the partition does not exist.
+  std::optional<position> at(domain::partition_id partition);
+  position at(domain::partition_id partition, const domain::partition_row& row);
+
+private:
+  domain::time_us now_;
+  const domain::queue_record& queue_;
+  std::string group_;
+  std::optional<domain::group_record> subscription_;
+  group_filter filter_;
+  row_finder<domain::partition_row> partitions_;
+  row_finder<domain::cursor_record> cursors_;
+  queue_blocks blocks_;
+};
 
 /// At most `limit` partitions, from the id `first` on.
 struct partition_range {
@@ -46,9 +72,8 @@ struct partition_range {
 void each_position(const persistence::store& store, domain::time_us now,
                    const domain::queue_record& queue, const std::string& group,
                    const std::optional<domain::group_record>& subscription,
-                   partition_scope scope,
-                   const std::function<void(const position&)>& visit,
-                   partition_range range = {});
+
+                   const position_visitor& visit, partition_range range = {});
 
 /// Returns the age of the oldest pending message, or 0 if there is none.
 int64_t lag_us(const persistence::store& store, domain::time_us now,

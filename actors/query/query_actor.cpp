@@ -3,6 +3,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/stored_queue.hpp"
+#include "actors/query/jobs.hpp"
 #include "actors/query/long_read.hpp"
 #include "actors/query/queries.hpp"
 
@@ -91,6 +92,8 @@ void query_impl::read() {
     fetch(*fetch_command);
   else if (auto offsets = std::get_if<domain::fetch_offsets>(command_.get()))
     finish(queries::run(store, *offsets));
+  else if (auto job = std::get_if<domain::find_job>(command_.get()))
+    finish(queries::run(store, now, *job));
   else if (auto peek = std::get_if<domain::peek_timer>(command_.get()))
     finish(queries::run(store, *peek));
   else if (auto timers = std::get_if<domain::list_timers>(command_.get()))

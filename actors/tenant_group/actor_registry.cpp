@@ -144,6 +144,7 @@ consumer_group_actor actor_registry::consumer_group(const domain::uuid& tenant,
     identity.key = source + name;
     if (auto known = queues_.find(tenant, queue)) {
       identity.queue_id = known->record.id;
+      identity.options = known->record.options;
       identity.queue_labels = labels_of(known->record);
     }
     entry.handle =
@@ -177,8 +178,11 @@ void actor_registry::forward_applied(const applied_item& item) {
     for (auto& partition : removal.partitions)
       removed_.erase(partition.id);
   if (!entry.queues.empty() || !entry.erased_queues.empty() ||
-      !entry.queues_with_idle.empty())
+      !entry.queues_with_idle.empty() || !entry.queues_to_tally.empty())
     self_->send(directory_.janitor, applied{{item}});
+  if (!entry.queues.empty() || !entry.erased_queues.empty() ||
+      !entry.trims.empty())
+    self_->send(directory_.wheel, queue_space_changed{});
   for (auto& change : entry.changed_groups) {
     auto& group = change.group;
     subscription_changed event{

@@ -104,8 +104,27 @@ const dispatch_table_ptr& pop_router::dispatch_table() const {
 
 // -- requests of consumer groups ----------------------------------------------
 
+std::shared_ptr<const void>
+pop_router::block_claims(domain::partition_id partition) {
+  std::erase_if(blocked_, [](auto& entry) { return entry.second.expired(); });
+  auto token = blocked_[partition].lock();
+  if (!token)
+    blocked_[partition] = token = std::make_shared<char>();
+  return token;
+}
+
 void pop_router::route(route_claim claim) {
   auto& message = claim.request;
+  const auto decline = [&](bool busy) {
+    claim_reply declined;
+    declined.ticket = message.ticket;
+    declined.partition = claim.partition;
+    declined.outcome.busy = busy;
+    self_->send(message.claimant, std::move(declined));
+  };
+  if (const auto block = blocked_.find(claim.partition);
+      block != blocked_.end() && !block->second.expired() && !message.probe)
+    return decline(true);
   auto queue = queues_.by_id(claim.queue);
   // Without an actor, no push is in flight, and a job is read from the store.
   const bool stored_job =
@@ -116,13 +135,8 @@ void pop_router::route(route_claim claim) {
   auto partition = queue && !stored_job
                      ? registry_.partition(*queue, claim.partition)
                      : std::nullopt;
-  if (!partition && !stored_job) {
-    claim_reply deleted;
-    deleted.ticket = message.ticket;
-    deleted.partition = claim.partition;
-    self_->send(message.claimant, std::move(deleted));
-    return;
-  }
+  if (!partition && !stored_job)
+    return decline(false); // it has been deleted
   message.sequence = log_.next_sequence();
   if (partition)
     message.partition = partition->handle;

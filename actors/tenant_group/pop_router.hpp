@@ -35,6 +35,8 @@ public:
   void route(route_claim claim);
   void route(route_to_queue routed);
   void list(const list_labelled& query);
+  /// Claims of the partition are declined as busy while the result lives.
+  std::shared_ptr<const void> block_claims(domain::partition_id partition);
 
 private:
   domain::reply_to with_completion(const pop_ptr& pop, domain::reply_to client);
@@ -46,6 +48,7 @@ private:
   actor_registry& registry_;
   leader_log& log_;
   std::shared_ptr<lease_index> leases_;
+  std::map<domain::partition_id, std::weak_ptr<const void>> blocked_;
 };
 
 } // namespace queen::actors

@@ -83,7 +83,7 @@ void queue_admin::configure(const domain::configure_queue& command,
     notify_label_groups(*before, false);
   if (!before || relabelled)
     announce(record);
-  registry_.send_to_groups(record, queue_configured{});
+  registry_.send_to_groups(record, queue_configured{record.options});
   std::vector<domain::effect> effects{domain::put_queue{record, false}};
   if (auto event = to_audit_event(command, before, record))
     effects.push_back(log_.record(command.tenant, std::move(*event)));
@@ -167,7 +167,8 @@ queue_table::entry* queue_admin::owner(const domain::uuid& tenant,
 
 // Pops may be waiting for the queue's name or for its labels.
 void queue_admin::announce(const domain::queue_record& queue) {
-  registry_.send_to_groups(queue, queue_created{queue.id, labels_of(queue)});
+  registry_.send_to_groups(
+    queue, queue_created{queue.id, labels_of(queue), queue.options});
   notify_label_groups(queue, true);
 }
 

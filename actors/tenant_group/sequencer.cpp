@@ -255,6 +255,18 @@ void sequencer::execute(const domain::pause_group& command, request received) {
 }
 
 template <>
+void sequencer::execute(const domain::cancel_job& command, request received) {
+  raise_level_for(*received.command, *context_, log_);
+  jobs_.cancel(command, std::move(received.client), received.is_retry);
+}
+
+template <>
+void sequencer::execute(const domain::retry_jobs& command, request received) {
+  raise_level_for(*received.command, *context_, log_);
+  jobs_.retry(command, std::move(received.client));
+}
+
+template <>
 void sequencer::execute(const domain::set_flow& command, request received) {
   flows_.set(command, std::move(received.client));
 }

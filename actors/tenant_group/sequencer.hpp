@@ -7,6 +7,7 @@
 
 #include "actors/query/query_registry.hpp"
 #include "actors/tenant_group/flow_admin.hpp"
+#include "actors/tenant_group/job_admin.hpp"
 #include "actors/tenant_group/loaded_actors.hpp"
 #include "actors/tenant_group/step_runner.hpp"
 #include "actors/tenant_group/subscription_admin.hpp"
@@ -95,6 +96,7 @@ private:
   flow_admin flows_;
   pop_router pops_;
   step_runner steps_;
+  job_admin jobs_{{self_, context_, log_, pops_, work_}};
 };
 
 } // namespace queen::actors

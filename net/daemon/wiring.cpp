@@ -60,6 +60,7 @@ actors::node_settings node_settings_of(const config::settings& from,
     static_cast<uint32_t>(from.timers_max_payload_bytes);
   out.limits.idle_unload_us =
     static_cast<int64_t>(from.idle_unload_s) * 1000000;
+  out.limits.tally_partitions_min = from.counters_min_partitions;
   out.limits.retention_interval_us =
     static_cast<int64_t>(from.retention_interval_ms) * 1000;
   out.limits.trace_retention_us =

@@ -1,6 +1,6 @@
 // Samples queue depth and consumer lag for a whole Raft group. The scan reads
-// every partition and cursor, so the leader runs it periodically on a
-// background thread.
+// every partition of the queues without a tally, so the leader runs it
+// periodically on a background thread.
 
 #pragma once
 

@@ -50,8 +50,7 @@ size_t examine_contents(const persistence::store& store, domain::time_us now,
       most = std::max(most, position.pending());
     };
     for (const auto range : ranges)
-      queries::each_position(store, now, queue, group, subscription,
-                             queries::partition_scope::all_partitions, visit,
+      queries::each_position(store, now, queue, group, subscription, visit,
                              range);
     if (has_groups && lag > highest_lag) {
       highest_lag = lag;

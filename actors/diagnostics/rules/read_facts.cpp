@@ -6,7 +6,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
-#include "actors/query/positions.hpp"
+#include "actors/query/queue_view.hpp"
 #include "actors/query/signature.hpp"
 
 #include <algorithm>
@@ -24,39 +24,92 @@ constexpr time_us late_after = 5 * minute_us;
 
 class fact_reader {
 public:
-  fact_reader(const store& store, const row_limits& limits, facts& out)
+  fact_reader(const store& store, const row_limits& limits, size_t groups,
+              facts& out)
     : store_(store), limits_(limits), partitions_left_(limits.partitions),
-      out_(out) {}
+      groups_left_(groups),
+      reserve_(limits.partitions / 2 / std::max<size_t>(groups, 1)), out_(out) {
+  }
 
-  void read(const queue_record& queue);
+  void read(const queue_record& queue, queue_readers readers);
   void read_timers(const uuid& tenant);
 
 private:
-  void read_group(const queue_record& queue, const std::string& name,
-                  const std::optional<group_record>& subscription);
+  void sample(const queries::queue_view& view, const queue_record& queue,
+              group_facts& out, const queries::position_visitor& visit);
+  void read_group(const queries::queue_view& view, const queue_record& queue,
+                  const std::string& name);
   void examine_late(const queue_record& queue,
                     const std::optional<group_record>& subscription,
                     const queries::position& position, group_facts& out) const;
-  void read_unread(const queue_record& queue);
+  void read_unread(const queries::queue_view& view, const queue_record& queue);
   void read_dead_letters(const queue_record& queue);
 
   const store& store_;
   row_limits limits_;
-  size_t partitions_left_;
+  size_t partitions_left_, groups_left_;
+  size_t reserve_; // of partitions, for each group that has not been read yet
   facts& out_;
 };
 
-void fact_reader::read(const queue_record& queue) {
-  auto groups = readers_of(store_, queue);
-  for (auto& [name, subscription] : groups)
-    read_group(queue, name, subscription);
-  if (groups.empty())
-    read_unread(queue);
+void fact_reader::read(const queue_record& queue, queue_readers readers) {
+  const queries::queue_view view{store_, out_.now, queue, std::move(readers)};
+  for (auto& [name, subscription] : view.readers())
+    read_group(view, queue, name);
+  if (view.readers().empty())
+    read_unread(view, queue);
   read_dead_letters(queue);
 }
 
-void fact_reader::read_group(const queue_record& queue, const std::string& name,
-                             const std::optional<group_record>& subscription) {
+/// Visits pending positions within the group's share of the limits, and fills
+/// in the group's counts.
+void fact_reader::sample(const queries::queue_view& view,
+                         const queue_record& queue, group_facts& out,
+                         const queries::position_visitor& visit) {
+  const auto reserved = std::min(partitions_left_, --groups_left_ * reserve_);
+  const auto limit =
+    std::min(partitions_left_ - reserved, limits_.partitions_per_group);
+  const auto count = [&](const queries::position& position) {
+    ++out.partitions;
+    partitions_left_ -= std::min<size_t>(partitions_left_, 1);
+    if (position.pending() == 0)
+      return;
+    ++out.behind;
+    out.pending += position.pending();
+    out_.complete = out_.complete && !position.approximate;
+    visit(position);
+  };
+  const bool unordered = queue.options.unordered;
+  if (const auto source = view.find_tally(out.group)) {
+    // Of a job queue, the rules ask only whether none or all are late.
+    view.sample_pending(
+      out.group, unordered ? std::min(limit, limits_.late_per_group) : limit,
+      count);
+    const auto& sums = source->view.sums(source->reader);
+    const bool saw_all = out.behind >= sums.behind;
+    if (out.late != 0 && out.late == out.behind)
+      out.late = sums.behind;
+    out_.complete =
+      out_.complete && !source->approximate &&
+      (unordered || saw_all || out.late == 0 || out.late == sums.behind);
+    out.partitions = source->view.tally().partitions;
+    out.behind = sums.behind;
+    out.pending = sums.pending;
+    return;
+  }
+  const auto ranges = unordered
+                        ? sample_partitions(store_, queue.id, limit)
+                        : std::vector<queries::partition_range>{{0, limit}};
+  for (auto range : ranges)
+    queries::each_position(store_, out_.now, queue, out.group,
+                           view.subscription(out.group), count, range);
+  out_.complete = out_.complete && ranges.size() == 1 && out.partitions < limit;
+}
+
+void fact_reader::read_group(const queries::queue_view& view,
+                             const queue_record& queue,
+                             const std::string& name) {
+  const auto subscription = view.subscription(name);
   group_facts out;
   out.queue = queue.name;
   out.group = name;
@@ -65,22 +118,9 @@ void fact_reader::read_group(const queue_record& queue, const std::string& name,
                          queue.options.completed_retention_seconds != 0;
   out.unordered = queue.options.unordered;
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
-  auto limit = std::min(partitions_left_, limits_.partitions_per_group);
-  size_t scanned = 0;
   auto visit = [&](const queries::position& position) {
-    ++scanned;
-    ++out.partitions;
-    auto pending = position.pending();
-    if (pending == 0)
-      return;
-    ++out.behind;
-    out.pending += pending;
-    out_.complete = out_.complete && !position.approximate;
-    auto block = stored_blocks{store_, queue.id, position.partition}.holding(
-      position.oldest);
-    if (!block)
-      return;
-    auto pushed_at = block->created_at();
+    const auto pushed_at =
+      out_.now - queries::lag_us(store_, out_.now, queue.id, position);
     if (out.oldest == 0 || pushed_at < out.oldest) {
       out.oldest = pushed_at;
       out.oldest_partition = position.name;
@@ -91,15 +131,7 @@ void fact_reader::read_group(const queue_record& queue, const std::string& name,
     if (out.late++ < limits_.late_per_group)
       examine_late(queue, subscription, position, out);
   };
-  const auto ranges = out.unordered
-                        ? sample_partitions(store_, queue.id, limit)
-                        : std::vector<queries::partition_range>{{0, limit}};
-  for (auto range : ranges)
-    queries::each_position(store_, out_.now, queue, name, subscription,
-                           queries::partition_scope::all_partitions, visit,
-                           range);
-  partitions_left_ -= std::min(partitions_left_, scanned);
-  out_.complete = out_.complete && ranges.size() == 1 && scanned < limit;
+  sample(view, queue, out, visit);
   if (out.behind > 0)
     out_.groups.push_back(std::move(out));
 }
@@ -108,16 +140,7 @@ void fact_reader::examine_late(const queue_record& queue,
                                const std::optional<group_record>& subscription,
                                const queries::position& position,
                                group_facts& out) const {
-  queries::group_position reader;
-  reader.row.name = position.name;
-  reader.row.log_start = position.start;
-  reader.row.next = position.next;
-  reader.cursor = position.cursor;
-  reader.offset = std::max(position.cursor.cursor, position.start);
-  auto held =
-    queries::hold_of(queue, subscription, reader,
-                     stored_blocks{store_, queue.id, position.partition},
-                     out_.now, store_.payload_key);
+  auto held = queries::hold_of(store_, out_.now, queue, subscription, position);
   if (!held)
     return;
   ++out.held[held->reason];
@@ -132,30 +155,20 @@ void fact_reader::examine_late(const queue_record& queue,
 }
 
 // Reports a queue with messages both older and newer than an hour.
-void fact_reader::read_unread(const queue_record& queue) {
+void fact_reader::read_unread(const queries::queue_view& view,
+                              const queue_record& queue) {
   unread_facts out{queue.name};
   bool grows = false;
-  auto prefix = key::partitions_of(queue.id);
-  auto cursor = store_.scan(prefix, key::prefix_end(prefix));
-  auto limit = std::min(partitions_left_, limits_.partitions_per_group);
-  size_t scanned = 0;
-  for (cursor->seek(prefix); cursor->valid() && scanned < limit;
-       cursor->next(), ++scanned) {
-    queue_id owner = 0;
-    partition_id id = 0;
-    auto row = stored_row<partition_row>(cursor->value());
-    if (!key::parse_partition(cursor->key(), owner, id) ||
-        row.next == row.log_start)
-      continue;
-    out.messages += row.next - row.log_start;
-    grows = grows || out_.now - row.last_at < hour_us;
+  group_facts reader;
+  reader.group = queue_mode_group;
+  sample(view, queue, reader, [&](const queries::position& position) {
+    grows = grows || out_.now - position.last_at < hour_us;
     // The first non-empty partition is enough to estimate the age.
     if (out.oldest == 0)
-      if (auto block = stored_blocks{store_, owner, id}.holding(row.log_start))
-        out.oldest = block->created_at();
-  }
-  partitions_left_ -= std::min(partitions_left_, scanned);
-  out_.complete = out_.complete && scanned < limit;
+      out.oldest =
+        out_.now - queries::lag_us(store_, out_.now, queue.id, position);
+  });
+  out.messages = reader.pending;
   if (grows && out.oldest != 0 && out_.now - out.oldest > hour_us)
     out_.unread.push_back(std::move(out));
 }
@@ -228,10 +241,15 @@ void fact_reader::read_timers(const uuid& tenant) {
 
 void read_facts(const store& store, const uuid& tenant,
                 const row_limits& limits, facts& out) {
-  fact_reader reader{store, limits, out};
   const auto queues = queries::queues_of(store, tenant);
+  std::vector<queue_readers> readers;
+  size_t groups = 0;
   for (auto& queue : queues)
-    reader.read(queue);
+    groups += std::max<size_t>(
+      1, readers.emplace_back(readers_of(store, queue)).size());
+  fact_reader reader{store, limits, groups, out};
+  for (size_t i = 0; i < queues.size(); ++i)
+    reader.read(queues[i], std::move(readers[i]));
   reader.read_timers(tenant);
   out.sizes = read_sizes(store, out.now, queues, limits);
 }

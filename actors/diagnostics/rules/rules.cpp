@@ -35,7 +35,8 @@ std::string format_time(time_us time) {
 
 action view_group(const group_facts& group) {
   return {"View the consumer group", "GET",
-          "/api/v1/consumer-groups/" + path_segment(group.group)};
+          "/api/v1/consumer-groups/" + path_segment(group.group) +
+            (group.partitions > 1000 ? "?limit=1000" : "")};
 }
 
 finding group_finding(const group_facts& group, std::string title) {
@@ -590,7 +591,11 @@ std::string explain_lag(const group_facts& group) {
              ? "No consumer has popped since " + format_time(recent->last_pop) +
                  "."
              : "No consumer is popping messages.";
-  bool failing = recent ? recent->failed > recent->acked : !error.empty();
+  // One partition can fail again and again while all others are acked.
+  const bool in_retry_loop =
+    !error.empty() && 2 * group.redelivered > examined(group);
+  bool failing =
+    in_retry_loop || (recent ? recent->failed > recent->acked : !error.empty());
   if (failing)
     return error.empty()
              ? "Consumers are failing messages without an error text."
@@ -606,7 +611,7 @@ std::string explain_lag(const group_facts& group) {
     return "A queue option delays the messages until " +
            format_time(group.held_until) + ".";
   std::string deficit;
-  if (recent && recent->pushed_per_s > recent->acked_per_s)
+  if (recent && recent->pushed_per_s >= recent->acked_per_s + 0.05)
     deficit =
       fmt::format(" by {:.1f}/s", recent->pushed_per_s - recent->acked_per_s);
   return "Consumers are too slow" + deficit + ". " +

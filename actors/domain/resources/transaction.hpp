@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "actors/domain/resources/jobs.hpp"
 #include "actors/domain/resources/kv.hpp"
 #include "actors/domain/resources/messages.hpp"
 #include "actors/domain/resources/timers.hpp"
@@ -52,6 +53,8 @@ struct transaction {
   /// An ack without effect aborts the transaction, even a repeated one inside a
   /// live batch.
   bool strict = false;
+  /// Only in the leader's own transactions, so it is not encoded.
+  std::optional<job_change> job = std::nullopt;
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {

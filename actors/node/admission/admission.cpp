@@ -192,14 +192,16 @@ void admission::cancel(const pending_request& request) {
   delegate_.cancel(request, done);
 }
 
-// A seek of a whole queue takes time in proportion to its partitions, and it
+// A change of a whole queue takes time in proportion to its partitions, and it
 // continues after a timeout anyway, so its client may as well get the result.
 bool admission::extend_deadline(pending_request& request) {
   constexpr uint8_t extensions_max = 19;
   if (request.stage != state::submitted)
     return false;
   auto* seek = std::get_if<domain::move_group>(request.command.get());
-  if (!seek || seek->partition || request.extensions == extensions_max ||
+  auto* retry = std::get_if<domain::retry_jobs>(request.command.get());
+  const bool whole_queue = (seek && !seek->partition) || (retry && retry->all);
+  if (!whole_queue || request.extensions == extensions_max ||
       !delegate_.has_leader(request.group))
     return false;
   ++request.extensions;

@@ -175,8 +175,10 @@ result<void> account_dead_letter(apply_context& context, queue_id queue,
   auto* head = TRY(context.batch.find_head(queue, letter.partition));
   if (!head || (letter.group == timer_group && !letter.offset))
     return {};
+  tally_update tally{context.batch, *head};
   auto& count = head->row.dead_letters;
   count = change > 0 ? count + 1 : count - std::min<uint64_t>(count, 1);
+  tally.finish();
   context.batch.heads.mark_changed(*head);
   update_idle_index(context, *head);
   return {};

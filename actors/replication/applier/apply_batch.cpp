@@ -18,6 +18,7 @@ result<void> apply_batch::load() {
     ids->next = next.value_or(1);
   }
   TRY(accounts.load(rows.store()));
+  tallies.load(rows.store());
   return changes.load();
 }
 
@@ -32,6 +33,7 @@ result<void> apply_batch::write() {
     if (std::exchange(ids->changed, false))
       rows.put_unread(key::meta(ids->row_name), encode_number(ids->next));
   accounts.write(rows, level);
+  tallies.write(rows, level);
   TRY(rows.write());
   heads.trim();
   return {};

@@ -9,6 +9,7 @@
 #include "actors/replication/applier/change_index.hpp"
 #include "actors/replication/applier/partition_heads.hpp"
 #include "actors/replication/applier/pending_rows.hpp"
+#include "actors/replication/applier/tally_book.hpp"
 
 namespace queen::actors {
 
@@ -60,6 +61,7 @@ struct apply_batch {
   partition_heads heads;
   change_index changes;
   account_book accounts;
+  tally_book tallies;
   format_level level = first_level;
   domain::time_us clock_lag_us = 0;
   uint64_t newest_outcome_range = 0;

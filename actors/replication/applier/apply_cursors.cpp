@@ -44,6 +44,10 @@ result<void> apply_effect(apply_context& context, const put_cursor& effect) {
       key::lease(effect.cursor.lease_id, effect.partition),
       encode(lease_row{effect.queue, effect.group, tenant}, batch.level));
   }
+  batch.tallies.on_cursor(effect, context.out);
+  tally_update tally{batch, *head};
+  tally.on_cursor(effect);
+  tally.finish();
   context.out.cursors.push_back(
     {effect.queue, effect.partition, effect.group, effect.cursor});
   return {};
@@ -53,6 +57,7 @@ result<void> apply_effect(apply_context& context, const erase_cursor& effect) {
   auto& rows = context.batch.rows;
   if (!effect.closed_lease.nil())
     rows.erase_unread(key::lease(effect.closed_lease, effect.partition));
+  context.batch.tallies.outdate(effect.queue, context.out);
   rows.erase_unread(key::cursor(effect.queue, effect.group, effect.partition));
   context.out.cursors.push_back(
     {effect.queue, effect.partition, effect.group, {}, true});
@@ -92,6 +97,7 @@ result<void> apply_effect(apply_context& context, const put_group& effect) {
   if (group.mode == subscription_mode::from_new && group.since_index == 0)
     group.since_index = context.out.index;
   batch.rows.put_unread(row_key, encode(group, batch.level));
+  batch.tallies.on_subscription({effect.tenant, group}, context.out);
   context.out.groups.push_back({effect.tenant, std::move(group)});
   return {};
 }
@@ -102,6 +108,7 @@ result<void> apply_effect(apply_context& context, const change_group& effect) {
   if (group.where_since == this_entry)
     group.where_since = context.out.index;
   const auto row_key = key::group(effect.tenant, group.queue, group.group);
+  batch.tallies.on_subscription(effect, context.out);
   if (effect.erased)
     batch.rows.erase_unread(row_key);
   else

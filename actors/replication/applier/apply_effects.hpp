@@ -7,7 +7,7 @@
 
 #pragma once
 
-#include "actors/replication/applier/apply_batch.hpp"
+#include "actors/replication/applier/tally_update.hpp"
 
 namespace queen::actors {
 
@@ -15,6 +15,7 @@ namespace queen::actors {
 result<void> apply_effect(apply_context&, const domain::put_queue&);
 result<void> apply_effect(apply_context&, const domain::ensure_partition&);
 result<void> apply_effect(apply_context&, const domain::append&);
+result<void> apply_effect(apply_context&, const domain::cancel_messages&);
 
 // apply_cursors.cpp
 result<void> apply_effect(apply_context&, const domain::put_cursor&);
@@ -64,6 +65,9 @@ bool counts_dead_letter(const apply_batch&, domain::queue_id,
 /// `change` is 1 or -1.
 result<void> account_dead_letter(apply_context&, domain::queue_id,
                                  const domain::dead_letter_row&, int change);
+
+// apply_tally.cpp
+result<void> apply_effect(apply_context&, const domain::tally_queue&);
 
 // apply_partition_removal.cpp
 result<void> apply_effect(apply_context&, const domain::erase_partitions&);

@@ -1,4 +1,4 @@
-// Applies the creation of queues and partitions, and appends.
+// Applies the creation of queues and partitions, appends and cancellations.
 
 #include "actors/replication/applier/apply_effects.hpp"
 
@@ -27,6 +27,7 @@ result<void> apply_effect(apply_context& context, const put_queue& effect) {
   batch.rows.put(record_key, encode(queue, batch.level));
   batch.rows.put(key::queue_by_id(queue.id),
                  encode(queue_address{queue.tenant, queue.name}, batch.level));
+  batch.tallies.on_queue(queue, context.out);
   context.out.queues.push_back(queue);
   return {};
 }
@@ -50,8 +51,10 @@ result<void> apply_effect(apply_context& context,
   }
   partition_row row;
   row.name = effect.name;
-  batch.heads.mark_changed(
-    batch.heads.add(queue, effect.partition, std::move(row)));
+  auto& added = batch.heads.add(queue, effect.partition, std::move(row));
+  batch.heads.mark_changed(added);
+  tally_update{batch, added, true}.finish();
+  batch.tallies.on_new_partition(queue, context.out);
   batch.rows.put(name_key, encode_number(effect.partition));
   batch.rows.put_unread(key::owner(effect.partition), encode_number(queue));
   context.out.partitions.push_back({queue, effect.partition, effect.name});
@@ -87,6 +90,7 @@ result<void> apply_effect(apply_context& context,
   batch.space.appended_bytes += encoded.bytes.size();
   auto block = append_block::parse(encoded, applied.first);
   ENSURE(block && (*block)->end() == applied.end);
+  tally_update tally{batch, *head};
   account_append(batch, *head, *block);
   if (row.log_start == row.next)
     batch.move_retention(*head, applied.created_at);
@@ -94,9 +98,26 @@ result<void> apply_effect(apply_context& context,
   row.last_at = applied.created_at;
   row.last_index = context.out.index;
   batch.heads.mark_changed(*head);
+  tally.on_append(applied.first);
+  tally.finish();
   applied.log_start = row.log_start;
   applied.rows_from = row.rows_from;
   applied.block = std::move(*block);
+  return {};
+}
+
+result<void> apply_effect(apply_context& context,
+                          const cancel_messages& effect) {
+  auto& batch = context.batch;
+  auto* head = TRY(batch.find_head(effect.queue, effect.partition));
+  if (!head || effect.end <= head->row.cancelled_end)
+    return {};
+  ENSURE(effect.end <= head->row.next);
+  tally_update tally{batch, *head};
+  head->row.cancelled_end = effect.end;
+  head->row.cancelled_at = context.out.stamp;
+  batch.heads.mark_changed(*head);
+  tally.finish();
   return {};
 }
 

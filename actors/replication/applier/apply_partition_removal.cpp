@@ -66,7 +66,7 @@ result<void> apply_effect(apply_context& context,
   const auto groups = TRY(keep_readers(batch, queue));
   std::vector<partition_id> erased;
   for (const auto& partition : effect.partitions) {
-    const auto* head = TRY(batch.find_head(queue, partition.id));
+    auto* head = TRY(batch.find_head(queue, partition.id));
     if (!head || !head->row.listed_idle || head->row.next != partition.next)
       continue;
     if (head->row.rows_from != head->row.next || head->row.dead_letters != 0)
@@ -75,6 +75,7 @@ result<void> apply_effect(apply_context& context,
                      " is listed as idle, but has messages or dead letters"};
     batch.rows.erase_unread(
       key::idle_index(queue, head->row.last_at, partition.id));
+    tally_update{batch, *head}.finish_erased();
     batch.heads.erase(partition.id);
     batch.rows.erase(key::partition(queue, partition.id));
     batch.rows.erase(key::partition_by_name(queue, partition.name));

@@ -140,6 +140,10 @@ result<void> apply_effect(apply_context& context, const erase_queue& effect) {
     rows.erase_unread(key::accounts(queue));
     rows.erase_prefix(key::idle_index_of(queue), written);
   }
+  if (batch.tallies.drop(queue)) {
+    rows.erase_unread(key::tally(queue));
+    rows.erase_prefix(key::tally_index_of(queue), written);
+  }
   rows.erase(key::queue_by_id(queue));
   const auto marker = deleted_queue_key(queue);
   rows.put(marker, "");

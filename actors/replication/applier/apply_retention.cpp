@@ -74,7 +74,9 @@ result<void> apply_effect(apply_context& context,
   if (!head)
     return {};
   auto& row = head->row;
+  tally_update tally{batch, *head};
   row.log_start = std::clamp(effect.upto, row.log_start, row.next);
+  tally.finish();
   TRY(erase_appends(
     batch, *head, std::clamp(effect.rows_from, row.rows_from, row.log_start)));
   auto list_at = effect.list_at;

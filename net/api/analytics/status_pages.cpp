@@ -2,7 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
-#include "actors/query/depth.hpp"
+#include "actors/query/queue_view.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
@@ -35,15 +35,6 @@ struct queue_filter {
   }
 };
 
-queries::depth_totals totals_of(const persistence::store& store,
-                                domain::time_us now,
-                                const queue_record& queue) {
-  queries::depth_totals out;
-  for (auto& partition : queries::depth_of(store, now, queue, std::nullopt))
-    out.add(partition);
-  return out;
-}
-
 void write_messages(json_writer& out, const queries::depth_totals& totals,
                     uint64_t dead) {
   out.key("messages")
@@ -59,7 +50,7 @@ void write_messages(json_writer& out, const queries::depth_totals& totals,
 
 void write_listed(json_writer& out, const persistence::store& store,
                   domain::time_us now, const queue_record& queue) {
-  auto totals = totals_of(store, now, queue);
+  auto totals = queries::queue_view{store, now, queue}.totals();
   auto dead = queries::count_dead_letters(store, queue.id);
   out.begin_object()
     .digits("id", queue.id)
@@ -155,10 +146,9 @@ parsed<local_query> show_queue_status(const request_context& request,
     auto queue = queries::queue_named(store, tenant, name);
     if (!queue)
       return error_response(errc::not_found, "no queue is named " + name);
-    auto depths = queries::depth_of(store, now, *queue, std::nullopt);
-    queries::depth_totals sum;
-    for (auto& partition : depths)
-      sum.add(partition);
+    const auto depths = queries::depth_of(store, now, *queue, std::nullopt,
+                                          {0, partitions ? partitions_max : 0});
+    const auto sum = queries::queue_view{store, now, *queue}.totals();
     json_writer out{8192};
     out.begin_object()
       .key("queue")
@@ -182,11 +172,10 @@ parsed<local_query> show_queue_status(const request_context& request,
       .end_object()
       .key("partitions")
       .begin_array();
-    auto listed = partitions ? std::min(depths.size(), partitions_max) : 0;
-    for (size_t i = 0; i < listed; ++i)
-      write_partition(out, store, queue->id, depths[i]);
+    for (const auto& depth : depths)
+      write_partition(out, store, queue->id, depth);
     out.end_array()
-      .boolean("partitionsTruncated", listed < depths.size())
+      .boolean("partitionsTruncated", depths.size() < sum.partitions)
       .number("statsAge", 0)
       .end_object();
     return http_response{200, out.take(), {}};
@@ -244,13 +233,11 @@ http_response render_overview(const persistence::store& store,
     if (!filter.selects(queue))
       continue;
     names.insert(queue.name);
-    totals.add(totals_of(store, now, queue));
+    const queries::queue_view view{store, now, queue};
+    totals.add(view.totals());
     dead += queries::count_dead_letters(store, queue.id);
-    for (auto& [group, subscription] : actors::readers_of(store, queue))
-      queries::each_position(
-        store, now, queue, group, subscription,
-        queries::partition_scope::read_partitions,
-        [&](const queries::position& pos) { leases += pos.leased; });
+    for (auto& [group, subscription] : view.readers())
+      leases += view.backlog(group, {}, 0).leases;
   }
   usage window;
   for (auto& [bucket, bucket_rows] : history.buckets)

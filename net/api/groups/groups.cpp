@@ -2,6 +2,7 @@
 
 #include "actors/flow/flow_holds.hpp"
 #include "actors/query/explanation.hpp"
+#include "actors/query/queue_view.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/groups/gather_holds.hpp"
@@ -9,6 +10,8 @@
 #include "net/api/messages/pop.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"
+
+#include <absl/strings/ascii.h>
 
 #include <algorithm>
 #include <set>
@@ -25,23 +28,10 @@ using queries::position;
 constexpr int64_t lagging_after_s = 300;
 constexpr size_t lagging_max = 1000;
 
-/// The totals of a consumer group on one queue.
-struct group_totals {
-  uint64_t lag = 0, lagging_partitions = 0, cursors = 0;
-  int64_t lag_s = 0;
-  bool acked = false; // the group has acked at least once
-  bool approximate = false;
-
-  std::string_view state() const {
-    if (lag_s > lagging_after_s)
-      return "Lagging";
-    return acked || cursors == 0 ? "Stable" : "Dead";
-  }
-};
-
-bool has_acked(const position& progress) {
-  return progress.has_cursor && (!progress.cursor.released_lease.nil() ||
-                                 progress.cursor.cursor > progress.start);
+std::string_view state_name(const queries::group_backlog& backlog) {
+  if (backlog.lag_us / domain::second_us > lagging_after_s)
+    return "Lagging";
+  return backlog.has_acked || backlog.cursors == 0 ? "Stable" : "Dead";
 }
 
 /// Whether partitions that the group had read have been removed since.
@@ -79,23 +69,12 @@ void write_filter(json_writer& out,
 }
 
 void write_group(json_writer& out, const persistence::store& store,
-                 domain::time_us now, const domain::queue_record& queue,
-                 const std::string& name,
-                 const std::optional<domain::group_record>& subscription) {
-  group_totals summary;
-  summary.acked = has_removed_cursors(store, queue.id, name);
-  queries::each_position(
-    store, now, queue, name, subscription,
-    queries::partition_scope::all_partitions, [&](const position& progress) {
-      summary.cursors += progress.has_cursor;
-      summary.approximate = summary.approximate || progress.approximate;
-      summary.lag += progress.pending();
-      summary.lagging_partitions += progress.pending() > 0;
-      summary.acked = summary.acked || has_acked(progress);
-      summary.lag_s = std::max(summary.lag_s,
-                               queries::lag_us(store, now, queue.id, progress) /
-                                 domain::second_us);
-    });
+                 const queries::queue_view& view,
+                 const domain::queue_record& queue, const std::string& name) {
+  const auto subscription = view.subscription(name);
+  auto summary = view.backlog(name);
+  summary.has_acked =
+    summary.has_acked || has_removed_cursors(store, queue.id, name);
   out.begin_object()
     .text("name", name)
     .text("queueName", queue.name)
@@ -104,10 +83,11 @@ void write_group(json_writer& out, const persistence::store& store,
     .text(queue.name)
     .end_array()
     .text("kind", "queen")
-    .text("state", summary.state())
+    .text("state", state_name(summary))
     .number("totalLag", summary.lag)
-    .number("maxTimeLag", static_cast<uint64_t>(summary.lag_s))
-    .number("partitionsWithLag", summary.lagging_partitions)
+    .number("maxTimeLag",
+            static_cast<uint64_t>(summary.lag_us / domain::second_us))
+    .number("partitionsWithLag", summary.behind)
     .number("partitionCursors", summary.cursors)
     .number("members", summary.cursors)
     .boolean("conflation", subscription && subscription->conflation);
@@ -158,22 +138,15 @@ void respond_with_holds(const node_services& services,
 void write_holder(json_writer& out, const persistence::store& store,
                   domain::time_us now, const group_on_queue& reader,
                   const position& progress) {
-  actors::queries::group_position state;
-  state.row.name = progress.name;
-  state.row.log_start = progress.start;
-  state.row.next = progress.next;
-  state.cursor = progress.cursor;
-  state.offset = std::max(progress.cursor.cursor, progress.start);
-  auto hold = actors::queries::hold_of(
-    reader.queue, reader.subscription, state,
-    actors::stored_blocks{store, reader.queue.id, progress.partition}, now,
-    store.payload_key);
+  auto hold =
+    queries::hold_of(store, now, reader.queue, reader.subscription, progress);
   if (hold && reader.holds)
     reader.holds->apply(*hold);
   bool redelivered = progress.cursor.cursor < progress.cursor.seen_below;
   out.text_or_null("state", hold ? hold_name(hold->reason) : "")
     .time("until", hold ? hold->until : 0)
     .number("attempts", redelivered ? progress.cursor.redeliveries : 0)
+    .number("retryCount", progress.cursor.retries)
     .text_or_null("lastError", progress.cursor.last_error)
     .text_or_null("worker", progress.leased ? progress.cursor.worker : "");
   write_approximate(out, progress.approximate);
@@ -201,8 +174,7 @@ void write_position(json_writer& out, const persistence::store& store,
 
 struct lagging_partition {
   reader_ptr reader;
-  std::string name;
-  position progress; // its `name` view is no longer valid
+  position progress;
   int64_t lag_us = 0;
 };
 
@@ -213,29 +185,29 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
                                             int64_t min_lag_us) {
   std::vector<lagging_partition> out;
   auto lags_more = [](auto& a, auto& b) { return a.lag_us > b.lag_us; };
-  for (auto& queue : queues_in_scope(store, tenant, scope))
-    for (auto& entry : actors::readers_of(store, queue)) {
-      auto& group = entry.first;
+  auto horizon = min_lag_us == 0 ? INT64_MAX : now - min_lag_us;
+  for (auto& queue : queues_in_scope(store, tenant, scope)) {
+    const queries::queue_view view{store, now, queue};
+    for (auto& [group, subscription] : view.readers()) {
       if (!scope.allows_group(group))
         continue;
       auto reader = std::make_shared<group_on_queue>(
-        group_on_queue{queue, group, entry.second});
-      queries::each_position(
-        store, now, queue, group, entry.second,
-        queries::partition_scope::all_partitions,
-        [&](const position& progress) {
-          auto lag = queries::lag_us(store, now, queue.id, progress);
-          if (progress.pending() == 0 || lag < min_lag_us)
-            return;
-          // A min-heap on lag, so the partition to evict is on top.
-          out.push_back({reader, std::string{progress.name}, progress, lag});
-          std::push_heap(out.begin(), out.end(), lags_more);
-          if (out.size() <= lagging_max)
-            return;
-          std::pop_heap(out.begin(), out.end(), lags_more);
-          out.pop_back();
-        });
+        group_on_queue{queue, group, subscription});
+      view.each_pending(group, horizon, [&](const position& progress) {
+        auto lag = queries::lag_us(store, now, queue.id, progress);
+        if (progress.pending() == 0 || lag < min_lag_us)
+          return;
+        // A min-heap on lag, so the partition to evict is on top.
+        out.push_back({reader, progress, lag});
+        std::push_heap(out.begin(), out.end(), lags_more);
+        if (out.size() <= lagging_max)
+          return;
+        std::pop_heap(out.begin(), out.end(), lags_more);
+        out.pop_back();
+        horizon = now - out.front().lag_us - 1;
+      });
     }
+  }
   std::sort_heap(out.begin(), out.end(), lags_more);
   return out;
 }
@@ -247,17 +219,21 @@ parsed<local_query> list_groups(const request_context& request) {
   return [tenant = request.tenant, scope = scope_of(request),
           page_request](const persistence::store& store, domain::time_us now) {
     std::vector<list_element> elements;
-    for (auto& queue : queues_in_scope(store, tenant, scope))
-      for (auto& group : actors::readers_of(store, queue)) {
+    const auto queues = queues_in_scope(store, tenant, scope);
+    for (auto& queue : queues) {
+      const auto view =
+        std::make_shared<queries::queue_view>(store, now, queue);
+      for (auto& group : view->readers()) {
         if (!scope.allows_group(group.first))
           continue;
-        auto write = [&store, now, queue, group] {
+        auto write = [&store, &queue, &name = group.first, view] {
           json_writer element{512};
-          write_group(element, store, now, queue, group.first, group.second);
+          write_group(element, store, *view, queue, name);
           return element.take();
         };
         elements.push_back({group.first, std::move(write), queue.name});
       }
+    }
     auto page = page_of(std::move(elements), page_request);
     if (!page)
       return render_error(page.reason());
@@ -268,9 +244,50 @@ parsed<local_query> list_groups(const request_context& request) {
   };
 }
 
+/// Which partitions a group's detail lists, in each queue.
+struct position_filter {
+  std::optional<std::string> partition;
+  std::string search; // in lower case
+  size_t limit = SIZE_MAX;
+};
+
+/// Returns false if the limit has left partitions out.
+bool each_listed(const persistence::store& store, domain::time_us now,
+                 const group_on_queue& reader, const position_filter& filter,
+                 const queries::position_visitor& visit) {
+  auto queue = reader.queue.id;
+  auto prefix = domain::key::partitions_of(queue);
+  if (filter.partition)
+    prefix = domain::key::partition(
+      queue, domain::read_row<uint64_t>(
+               store, domain::key::partition_by_name(queue, *filter.partition))
+               .value_or(domain::no_partition));
+  queries::position_reader positions{store, now, reader.queue, reader.group,
+                                     reader.subscription};
+  size_t listed = 0;
+  for (auto rows = domain::scan_prefix(store, prefix); rows->valid();
+       rows->next()) {
+    const auto row = domain::stored_row<domain::partition_row>(rows->value());
+    if (absl::AsciiStrToLower(row.name).find(filter.search) ==
+        std::string::npos)
+      continue;
+    domain::partition_id partition = 0;
+    domain::require_key(
+      domain::key::parse_partition(rows->key(), queue, partition));
+    const auto progress = positions.at(partition, row);
+    if (!progress.has_cursor && progress.pending() == 0)
+      continue;
+    if (listed++ == filter.limit)
+      return false;
+    visit(progress);
+  }
+  return true;
+}
+
 /// Writes nothing for a queue in which the group has never had a position.
 void write_positions(json_writer& out, const persistence::store& store,
-                     domain::time_us now, const group_on_queue& reader) {
+                     domain::time_us now, const group_on_queue& reader,
+                     const position_filter& filter) {
   auto& subscription = reader.subscription;
   bool started = false;
   auto start = [&] {
@@ -286,16 +303,17 @@ void write_positions(json_writer& out, const persistence::store& store,
   };
   if (has_removed_cursors(store, reader.queue.id, reader.group))
     start();
-  auto visit = [&](const position& progress) {
-    if (!progress.has_cursor && progress.pending() == 0)
-      return;
-    start();
-    write_position(out, store, now, reader, progress);
-  };
-  queries::each_position(store, now, reader.queue, reader.group, subscription,
-                         queries::partition_scope::all_partitions, visit);
-  if (started)
-    out.end_array().end_object();
+  const bool complete =
+    each_listed(store, now, reader, filter, [&](const position& progress) {
+      start();
+      write_position(out, store, now, reader, progress);
+    });
+  if (!started)
+    return;
+  out.end_array();
+  if (!complete)
+    out.boolean("truncated", true);
+  out.end_object();
 }
 
 std::vector<reader_ptr> readers_named(const persistence::store& store,
@@ -317,31 +335,36 @@ parsed<node_task> describe_group(const request_context& request,
   auto& name = request.path.at(0);
   TRY(check_path_name("group", name, bounds));
   TRY(require_group(scope_of(request), name));
-  return
-    [tenant = request.tenant, scope = scope_of(request), now = request.now,
-     name](const node_services& services, const response_callback& respond) {
-      services.read([=, &services, store = services.store_of(tenant)] {
-        auto readers = readers_named(*store, tenant, scope, name);
-        auto render = [store, now, readers] {
-          json_writer out{4096};
-          out.begin_object();
-          for (auto& reader : readers)
-            write_positions(out, *store, now, *reader);
-          return http_response{200, out.end_object().take(), {}};
-        };
-        respond_with_holds(services, *store, tenant, readers, render, respond);
-      });
-    };
+  query_reader in{request.query};
+  position_filter filter{in.text("partition"),
+                         absl::AsciiStrToLower(in.text("q").value_or(""))};
+  if (const auto limit = in.integer("limit", INT64_MIN, INT64_MAX))
+    filter.limit = static_cast<size_t>(std::max<int64_t>(*limit, 1));
+  TRY(in.status());
+  return [tenant = request.tenant, scope = scope_of(request), now = request.now,
+          name, filter](const node_services& services,
+                        const response_callback& respond) {
+    services.read([=, &services, store = services.store_of(tenant)] {
+      auto readers = readers_named(*store, tenant, scope, name);
+      auto render = [store, now, readers, filter] {
+        json_writer out{4096};
+        out.begin_object();
+        for (auto& reader : readers)
+          write_positions(out, *store, now, *reader, filter);
+        return http_response{200, out.end_object().take(), {}};
+      };
+      respond_with_holds(services, *store, tenant, readers, render, respond);
+    });
+  };
 }
 
 void write_lagging(json_writer& out, const persistence::store& store,
                    domain::time_us now, const lagging_partition& lagging) {
-  auto progress = lagging.progress;
-  progress.name = lagging.name;
+  const auto& progress = lagging.progress;
   out.begin_object()
     .text("consumer_group", lagging.reader->group)
     .text("queue_name", lagging.reader->queue.name)
-    .text("partition_name", lagging.name)
+    .text("partition_name", progress.name)
     .digits("partition_id", progress.partition)
     .id_or_null("worker_id",
                 progress.leased ? progress.cursor.lease_id : domain::uuid{})
@@ -427,6 +450,7 @@ GroupInQueue = {
   liveMembers: null
   lastSeenAt: null
   inactiveSeconds: null
+  truncated?: bool "the limit has left partitions out"
   partitions: [{
     partition: text
     offsetLag: int
@@ -438,6 +462,7 @@ GroupInQueue = {
     state?: text | null
     until?: time | null
     attempts?: int | null
+    retryCount?: int "spent retries; `retry` acks and expired leases spend none"
     lastError?: text | null
     worker?: text | null
     approximate?: bool
@@ -457,6 +482,7 @@ LaggingPartition = {
   state?: text | null
   until?: time | null
   attempts?: int | null
+  retryCount?: int
   lastError?: text | null
   worker?: text | null
   approximate?: bool
@@ -490,7 +516,10 @@ constexpr route groups_routes[] = {
    {.id = "getGroup",
     .summary =
       "Returns a consumer group's position in each partition, by queue",
-    .query = list_parameters_doc,
+    .query = R"({
+     partition?: text "only the partition with this name"
+     q?: text "only partitions whose name contains this text, ignoring case"
+     limit?: int "partitions per queue; default all"})",
     .responses = "200: {*: GroupInQueue | Projection}"}},
 };
 

@@ -94,7 +94,7 @@ struct consumer_summary {
 domain::time_us lease_expiry_of(const message_details& message) {
   domain::time_us until = 0;
   for (auto& entry : message.groups)
-    until = std::max(until, entry.leased_until);
+    until = std::max(until, entry.lease_expires_at);
   return until;
 }
 
@@ -138,7 +138,7 @@ void write_listed_message(json_writer& out, const message_details& stored,
     bool is_queue_mode = entry.group == domain::queue_mode_group;
     queue_mode = queue_mode || is_queue_mode;
     groups += !is_queue_mode;
-    consumed += !is_queue_mode && entry.consumed;
+    consumed += !is_queue_mode && is_finished(entry.status);
   }
   out.begin_object();
   write_identity(out, stored);
@@ -170,25 +170,38 @@ void write_listed_message(json_writer& out, const message_details& stored,
     .end_object();
 }
 
+/// Of its dead letter, or else of the unfinished group that has failed most
+/// often.
+std::pair<uint32_t, std::string_view>
+failures_of(const message_details& stored) {
+  if (stored.dead_letter)
+    return {stored.dead_letter->retries, stored.dead_letter->error};
+  std::pair<uint32_t, std::string_view> out;
+  for (const auto& group : stored.groups)
+    if (!is_finished(group.status))
+      out = std::max(out, decltype(out){group.retries, group.error});
+  return out;
+}
+
 http_response render_message(const message_details& stored) {
   json_writer out{1024 + 2 * stored.message.payload.size()};
   consumer_summary consumers;
   consumers.add(stored);
+  const auto [retries, last_error] = failures_of(stored);
   out.begin_object();
   write_identity(out, stored);
   out.number("offset", stored.message.offset)
     .text("status", status_name(stored.status(std::nullopt)))
-    .number("retryCount", stored.dead_letter ? stored.dead_letter->retries : 0)
-    .text_or_null("errorMessage",
-                  stored.dead_letter ? stored.dead_letter->error : "")
+    .number("retryCount", retries)
+    .text_or_null("errorMessage", last_error)
     .key("consumerGroups")
     .begin_array();
   for (auto& entry : stored.groups)
     out.begin_object()
       .text("name", entry.group)
-      .boolean("committed", entry.consumed)
-      .boolean("consumed", entry.consumed)
-      .time("leaseExpiresAt", entry.leased_until)
+      .boolean("committed", is_finished(entry.status))
+      .boolean("consumed", is_finished(entry.status))
+      .time("leaseExpiresAt", entry.lease_expires_at)
       .end_object();
   out.end_array();
   consumers.write(out);

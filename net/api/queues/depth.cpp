@@ -1,8 +1,8 @@
 // Backlog counts by queue, partition, namespace and task.
 
-#include "actors/query/depth.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/query/queue_view.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
@@ -31,11 +31,9 @@ http_response queue_not_found(const std::string& name) {
 http_response
 write_depth(const queue_record& queue, const std::optional<std::string>& group,
             const std::optional<domain::group_record>& subscription,
-            const std::vector<queries::partition_depth>& partitions) {
+            const std::vector<queries::partition_depth>& partitions,
+            const queries::depth_totals& totals) {
   bool conflation = subscription && subscription->conflation;
-  queries::depth_totals totals;
-  for (auto& partition : partitions)
-    totals.add(partition);
   // A conflating group receives one message per partition.
   json_writer out{512 + 100 * std::min(partitions.size(), listed_max)};
   out.begin_object()
@@ -68,15 +66,6 @@ write_depth(const queue_record& queue, const std::optional<std::string>& group,
   return {200, out.take(), {}};
 }
 
-queries::depth_totals totals_of(const persistence::store& store,
-                                domain::time_us now,
-                                const queue_record& queue) {
-  queries::depth_totals out;
-  for (auto& partition : queries::depth_of(store, now, queue, std::nullopt))
-    out.add(partition);
-  return out;
-}
-
 /// Sums the queues by one of their labels.
 local_query by_label(const request_context& request, std::string_view list,
                      std::string_view label, std::string queue_record::*field) {
@@ -86,7 +75,7 @@ local_query by_label(const request_context& request, std::string_view list,
     for (auto& queue : queues_in_scope(store, tenant, scope)) {
       auto& [queues, sum] = by_name[queue.*field];
       ++queues;
-      sum.add(totals_of(store, now, queue));
+      sum.add(queries::queue_view{store, now, queue}.totals());
     }
     json_writer out{1024};
     out.begin_object().key(list).begin_array();
@@ -159,9 +148,16 @@ parsed<local_query> queue_depth(const request_context& request,
     auto queue = queries::queue_named(store, tenant, name);
     if (!queue)
       return queue_not_found(name);
+    const auto listed =
+      queries::depth_of(store, now, *queue, group, {0, listed_max});
+    queries::depth_totals totals;
+    for (auto& partition : listed)
+      totals.add(partition);
+    if (listed.size() == listed_max)
+      totals = queries::queue_view{store, now, *queue}.totals(group);
     return write_depth(
       *queue, group, actors::subscription_of(store, *queue, group.value_or("")),
-      queries::depth_of(store, now, *queue, group));
+      listed, totals);
   };
 }
 
@@ -250,19 +246,11 @@ http_response write_overview(const persistence::store& store,
     namespaces.insert(queue.name_space);
     tasks.insert(queue.task);
     dead_letters += queries::count_dead_letters(store, queue.id);
-    // Partition ids are assigned in the order of their first messages. Once a
-    // partition's first message is pending, no later partition has an older
-    // one.
-    bool found_oldest = false;
-    for (auto& partition : queries::depth_of(store, now, queue, std::nullopt)) {
-      totals.add(partition);
-      if (partition.pending == 0 || found_oldest)
-        continue;
-      lag = std::max(lag, lag_s(store, now, {partition, queue.id}));
-      found_oldest =
-        partition.pending == partition.retained &&
-        queries::times_of(store, queue.id, partition.partition).first != 0;
-    }
+    const queries::queue_view view{store, now, queue};
+    totals.add(view.totals());
+    for (auto& [group, subscription] :
+         actors::or_default_reader(view.readers()))
+      lag = std::max(lag, view.backlog(group).lag_us / domain::second_us);
   }
   json_writer out{512};
   out.begin_object()

@@ -1,10 +1,11 @@
 // Lists, describes and deletes queues.
 
 #include "actors/domain/tenant_keys.hpp"
-#include "actors/query/depth.hpp"
 #include "actors/query/long_read.hpp"
+#include "actors/query/queue_view.hpp"
 #include "actors/query/stored_bytes.hpp"
 #include "actors/runtime/environment.hpp"
+#include "net/api/approximate.hpp"
 #include "net/api/list_page.hpp"
 #include "net/api/queues/configure.hpp"
 #include "net/api/response_cache.hpp"
@@ -17,7 +18,8 @@ namespace queen::net {
 
 namespace {
 
-// Counting unread messages reads every partition, so larger queues report null.
+// Without a tally, a larger queue reports null for `unread` and ignores
+// filters.
 constexpr uint64_t unread_partitions_max = 10'000;
 
 void write_counts(json_writer& out, uint64_t pending, uint64_t processing,
@@ -32,20 +34,36 @@ struct local_counts {
   uint64_t bytes = 0;
   std::optional<uint64_t> unread; // empty if there are too many partitions
   std::optional<uint64_t> stored_bytes;
+  bool approximate = false;
 };
 
+/// Also applies the groups' filters to `summary`.
 local_counts read_local_counts(const persistence::store& store,
                                domain::time_us now,
-                               const domain::queue_summary& summary) {
+                               domain::queue_summary& summary) {
   local_counts out;
   out.bytes = retained_bytes(store, summary.queue.id);
   out.stored_bytes = actors::queries::stored_bytes(store, summary.queue);
-  if (summary.partitions > unread_partitions_max)
+  const actors::queries::queue_view view{store, now, summary.queue};
+  const auto& readers = view.readers();
+  const bool filtered =
+    std::any_of(readers.begin(), readers.end(), [](auto& reader) {
+      return reader.second && !reader.second->where.empty();
+    });
+  out.approximate = filtered;
+  if (summary.partitions > unread_partitions_max &&
+      !view.find_tally(std::nullopt))
     return out;
-  out.unread = 0;
-  for (auto& partition :
-       actors::queries::depth_of(store, now, summary.queue, std::nullopt))
-    *out.unread += partition.unread;
+  const auto totals = view.totals();
+  out.unread = totals.unread;
+  out.approximate = totals.approximate;
+  if (!filtered)
+    return out;
+  set_counts(summary, totals);
+  const auto listed = std::exchange(summary.detail, {}).size();
+  for (auto& depth : actors::queries::depth_for(store, now, summary.queue,
+                                                readers, {0, listed}))
+    summary.detail.push_back(counts_of(depth));
   return out;
 }
 
@@ -59,7 +77,7 @@ void write_messages(json_writer& out, std::string_view name,
     out.number("unread", *local.unread);
   else
     out.null("unread");
-  out.end_object();
+  write_approximate(out, local.approximate).end_object();
 }
 
 void write_summary(json_writer& out, const domain::queue_summary& summary,
@@ -113,8 +131,7 @@ void write_partition(json_writer& out, const persistence::store& store,
 }
 
 void write_listed_queue(json_writer& out, const persistence::store& store,
-                        domain::time_us now,
-                        const domain::queue_summary& summary) {
+                        domain::time_us now, domain::queue_summary summary) {
   out.begin_object();
   write_summary(out, summary, read_local_counts(store, now, summary));
   out.number("partitions", summary.partitions).end_object();
@@ -170,7 +187,7 @@ http_response render_queue(const persistence::store& store, domain::time_us now,
                            uint64_t default_retry_delay_ms) {
   if (!reply.queue)
     return error_response(errc::not_found, "no queue is named " + name);
-  const auto& summary = *reply.queue;
+  auto summary = *reply.queue;
   auto local = read_local_counts(store, now, summary);
   json_writer out{1024 + summary.detail.size() * 320};
   out.begin_object();
@@ -318,6 +335,7 @@ MessageCounts = {
   completed: int
   deadLetter: int
   unread: int | null
+  approximate?: bool "a filter was not applied to every message: pending may be too high"
 }
 QueueRow = {
   id: digits

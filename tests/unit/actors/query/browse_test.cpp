@@ -59,7 +59,7 @@ TEST_CASE("lag counts every unconsumed message, leased or not") {
   std::string summary;
   queries::each_position(
     state.store(), now, state.queue(), "g", std::nullopt,
-    queries::partition_scope::read_partitions,
+
     [&](const queries::position& pos) {
       summary += std::string{pos.name} + " " + std::to_string(pos.pending()) +
                  "/" + std::to_string(pos.leased_messages()) + " ";

@@ -1,0 +1,129 @@
+// Counts jobs by status: see job_list.hpp.
+
+#include "actors/query/job_list.hpp"
+#include "persistence/store/range_sizes.hpp"
+
+namespace queen::actors::queries {
+
+using namespace domain;
+
+namespace {
+
+uint64_t& count_of(job_totals& totals, job_status status) {
+  return totals.by_status[static_cast<size_t>(status)];
+}
+
+/// Adds the partitions whose retry delay ends in [from, until]. Returns false
+/// if there are too many.
+bool collect_delays(const job_selection& selection,
+                    const queue_view::tallied& source, time_us from,
+                    time_us until, std::set<partition_id>& out) {
+  out.clear();
+  for (const auto reader : source.readers())
+    for (section_cursor rows{selection.store,
+                             selection.queue.id,
+                             delay_section(reader),
+                             {from, 0},
+                             until};
+         rows.valid(); rows.next()) {
+      if (out.size() == examined_jobs_max)
+        return false;
+      out.insert(rows.current().second);
+    }
+  return true;
+}
+
+// The tally knows neither leases nor the time. Usually few delays have ended,
+// or, after an outage, few have not; only those and the leased jobs are read.
+job_totals count_tallied(const job_selection& selection,
+                         const queue_view::tallied& source) {
+  job_totals out{source.view.sums(source.reader).jobs, source.approximate};
+  std::set<partition_id> exceptions, running_delays;
+  time_us assumed_time = 0;
+  if (!collect_delays(selection, source, 0, selection.now, exceptions)) {
+    if (collect_delays(selection, source, selection.now + 1, INT64_MAX,
+                       running_delays)) {
+      exceptions = std::move(running_delays);
+      assumed_time = INT64_MAX;
+      count_of(out, job_status::waiting) +=
+        std::exchange(count_of(out, job_status::retrying), 0);
+    } else {
+      out.approximate = true;
+    }
+  }
+  const auto& leases = source.view.leases();
+  for (const auto& [partition, leased] : leases)
+    exceptions.insert(partition);
+  const auto readers = source.readers();
+  row_finder<partition_row> rows{selection.store,
+                                 key::partitions_of(selection.queue.id)};
+  for (const auto partition : exceptions) {
+    const auto row = rows.find(key::partition(selection.queue.id, partition));
+    if (!row || row->log_start == row->next)
+      continue;
+    const auto lease = leases.find(partition);
+    auto assumed = job_status::skipped, actual = job_status::skipped;
+    for (const auto reader : readers) {
+      const auto mark = tallied_mark(*row, reader);
+      const bool leased =
+        lease != leases.end() && lease->second.messages.contains(reader);
+      assumed =
+        std::min(assumed, status_of_job(*row, mark, false, assumed_time));
+      actual =
+        std::min(actual, status_of_job(*row, mark, leased, selection.now));
+    }
+    if (count_of(out, assumed) != 0) {
+      --count_of(out, assumed);
+      ++count_of(out, actual);
+    }
+  }
+  return out;
+}
+
+job_totals count_scanned(const job_selection& selection) {
+  job_totals out;
+  job_reader job{selection.store, selection.now, selection.queue,
+                 selection.readers()};
+  auto rows = scan_prefix(selection.store, selection.scanned_rows());
+  for (size_t read = 0;
+       rows->valid() && (!selection.partition || read < examined_jobs_max);
+       ++read, rows->next())
+    if (job.load(selection.partition_at(*rows)) && selection.selects(job))
+      ++count_of(out, job.status());
+  out.approximate = rows->valid();
+  return out;
+}
+
+void count_scheduled(const job_selection& selection, job_totals& out) {
+  const auto prefix = selection.timer_rows();
+  auto& count = count_of(out, job_status::scheduled);
+  constexpr size_t timers_max = 10'000, bytes_max = 16 << 20;
+  uint64_t bytes = 0;
+  auto rows = scan_prefix(selection.store, prefix);
+  for (size_t read = 0; rows->valid() && read < timers_max && bytes < bytes_max;
+       ++read, rows->next()) {
+    bytes += rows->key().size() + rows->value().size();
+    count +=
+      !selection.partition ||
+      stored_row<timer_record>(rows->value()).partition == *selection.partition;
+  }
+  if (!rows->valid() || bytes == 0)
+    return;
+  out.approximate = true;
+  count = std::max(
+    count, count *
+             bytes_between(selection.store, prefix, key::prefix_end(prefix)) /
+             bytes);
+}
+
+} // namespace
+
+job_totals count_jobs(const job_selection& selection) {
+  const auto source = selection.view.find_tally(selection.group);
+  auto out = source && !selection.partition ? count_tallied(selection, *source)
+                                            : count_scanned(selection);
+  count_scheduled(selection, out);
+  return out;
+}
+
+} // namespace queen::actors::queries

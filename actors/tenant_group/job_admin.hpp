@@ -1,0 +1,37 @@
+// Executes the commands that change jobs. Each becomes a transaction on which
+// the jobs' leases vote, so it is ordered with their claims and acks. Use only
+// inside the tenant group's activation.
+
+#pragma once
+
+#include "actors/tenant_group/pop_router.hpp"
+#include "actors/tenant_group/work_queue.hpp"
+
+namespace queen::actors {
+
+class job_admin {
+public:
+  struct dependencies {
+    tenant_group_actor::pointer self;
+    context_ptr context;
+    leader_log& log;
+    pop_router& pops;
+    work_queue& work;
+  };
+  explicit job_admin(dependencies parts) : parts_(std::move(parts)) {}
+
+  /// `is_retry`: an earlier leader may have executed it.
+  void cancel(const domain::cancel_job& command, domain::reply_to client,
+              bool is_retry);
+  void retry(const domain::retry_jobs& command, domain::reply_to client);
+
+private:
+  /// Submits a command to this leadership, from any thread.
+  using submitter = std::function<void(domain::command, domain::reply_to)>;
+  submitter make_submitter() const;
+  void run(domain::transaction change, domain::reply_to on_done);
+
+  dependencies parts_;
+};
+
+} // namespace queen::actors
