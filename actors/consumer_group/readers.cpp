@@ -12,9 +12,9 @@ namespace {
 void add_subscribers(const persistence::store& store,
                      const domain::queue_record& queue,
                      const std::string& subscribed_to, queue_readers& readers) {
-  const auto prefix = domain::key::groups_of(queue.tenant, subscribed_to);
-  const auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next()) {
+  const auto rows = domain::scan_prefix(
+    store, domain::key::groups_of(queue.tenant, subscribed_to));
+  for (; rows->valid(); rows->next()) {
     const auto group =
       domain::stored_row<domain::group_record>(rows->value()).group;
     if (!readers.contains(group))
@@ -25,9 +25,9 @@ void add_subscribers(const persistence::store& store,
 // One cursor per group is enough, so this seeks past the group's other cursors.
 void add_cursor_owners(const persistence::store& store, domain::queue_id queue,
                        queue_readers& readers) {
-  const auto prefix = domain::key::cursors_of_queue(queue);
-  const auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid();) {
+  const auto rows =
+    domain::scan_prefix(store, domain::key::cursors_of_queue(queue));
+  for (; rows->valid();) {
     domain::partition_id partition = 0;
     std::string group;
     if (!domain::key::parse_cursor(rows->key(), queue, group, partition))

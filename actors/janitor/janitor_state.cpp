@@ -167,9 +167,8 @@ trim_partition janitor_state::plan_trim(
 janitor_state::janitor_state(const persistence::store& store, time_us interval,
                              time_us now)
   : store_(store), interval_(interval), next_step_(now) {
-  auto prefix = key::all_queues();
-  auto rows = store_.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next())
+  const auto rows = scan_prefix(store_, key::all_queues());
+  for (; rows->valid(); rows->next())
     configure(stored_row<queue_record>(rows->value()), now, false);
 }
 

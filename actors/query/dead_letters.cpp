@@ -52,9 +52,8 @@ dead_letter_page list_dead_letter_page(const persistence::store& store,
   for (auto& queue : queues) {
     if (!filter.scope.allows_queue(queue.name))
       continue;
-    auto prefix = key::dead_letters_of(queue.id);
-    auto cursor = store.scan(prefix, key::prefix_end(prefix));
-    for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+    const auto cursor = scan_prefix(store, key::dead_letters_of(queue.id));
+    for (; cursor->valid(); cursor->next()) {
       auto row = stored_row<dead_letter_row>(cursor->value());
       if (!selects_dead_letter(row, queue.options.unordered, filter))
         continue;

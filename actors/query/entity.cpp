@@ -90,9 +90,8 @@ private:
     if (auto value = store_.get(exact); value && !visit(filter_.name, *value))
       return;
     for (const char separator : separators) {
-      const auto prefix = exact + separator;
-      const auto rows = store_.scan(prefix, key::prefix_end(prefix));
-      for (rows->seek(prefix); rows->valid(); rows->next())
+      const auto rows = scan_prefix(store_, exact + separator);
+      for (; rows->valid(); rows->next())
         if (!visit(rows->key().substr(section.size()), rows->value()))
           return;
     }

@@ -21,9 +21,8 @@ std::string tenant_kv_prefix(const uuid& tenant) {
 std::vector<namespace_size> namespaces_of(const store& store,
                                           const uuid& tenant) {
   std::vector<namespace_size> out;
-  auto prefix = tenant_kv_prefix(tenant);
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor = scan_prefix(store, tenant_kv_prefix(tenant));
+  for (; cursor->valid(); cursor->next()) {
     uuid owner;
     std::string ns, name;
     if (!key::parse_kv(cursor->key(), owner, ns, name))

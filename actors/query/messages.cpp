@@ -22,9 +22,8 @@ using dead_letter_index = std::map<uuid, dead_letter_row>; // by message id
 
 dead_letter_index dead_letters_of(const store& store, queue_id queue) {
   dead_letter_index out;
-  auto prefix = key::dead_letters_of(queue);
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor = scan_prefix(store, key::dead_letters_of(queue));
+  for (; cursor->valid(); cursor->next()) {
     auto row = stored_row<dead_letter_row>(cursor->value());
     row.payload.clear();
     row.headers.clear();
@@ -245,10 +244,8 @@ public:
 
 private:
   bool has_jobs(queue_id queue, const std::string& partition) const {
-    const auto prefix =
-      key::partition_by_name(queue, job_partition(partition, {}));
-    const auto names = store_.scan(prefix, key::prefix_end(prefix));
-    names->seek(prefix);
+    const auto names = scan_prefix(
+      store_, key::partition_by_name(queue, job_partition(partition, {})));
     return names->valid();
   }
 

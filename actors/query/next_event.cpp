@@ -63,9 +63,8 @@ void consider_queue(const store& store, const queue_record& queue, time_us now,
 
 std::optional<next_event> next_event_of(const store& store, time_us now) {
   earliest_event out{now};
-  auto queues = key::all_queues();
-  auto records = store.scan(queues, key::prefix_end(queues));
-  for (records->seek(queues); records->valid(); records->next())
+  const auto records = scan_prefix(store, key::all_queues());
+  for (; records->valid(); records->next())
     consider_queue(store, stored_row<queue_record>(records->value()), now, out);
 
   auto timers = key::timers_due();

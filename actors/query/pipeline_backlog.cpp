@@ -28,10 +28,8 @@ partition_id first_of_newest(const persistence::store& store, queue_id queue,
 
 void add_dead_letters(const persistence::store& store, queue_id queue,
                       size_t limit, queue_backlog& out) {
-  auto prefix = key::dead_letters_of(queue);
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid() && out.dead_letters < limit;
-       cursor->next()) {
+  const auto cursor = scan_prefix(store, key::dead_letters_of(queue));
+  for (; cursor->valid() && out.dead_letters < limit; cursor->next()) {
     ++out.dead_letters;
     auto group =
       out.groups.find(stored_row<dead_letter_row>(cursor->value()).group);

@@ -106,9 +106,8 @@ std::optional<reply> find_stored_pop(const store& from, time_us now,
   pop_reply out;
   out.lease_id = command.request_id; // one pop has one lease, under its own id
   out.group = command.group;
-  auto prefix = key::leases_of(command.request_id);
-  auto rows = from.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next()) {
+  const auto rows = scan_prefix(from, key::leases_of(command.request_id));
+  for (; rows->valid(); rows->next()) {
     uuid lease_id;
     partition_id partition = 0;
     auto row = stored_row<lease_row>(rows->value());

@@ -44,9 +44,9 @@ trace_page traces_of(const store& store, const uuid& tenant,
                      partition_id partition, const std::string& transaction_id,
                      const page_range& page, const domain::token_scope& scope) {
   trace_collector out{page};
-  auto prefix = key::traces_of(tenant, {partition, id_hash(transaction_id)});
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor = scan_prefix(
+    store, key::traces_of(tenant, {partition, id_hash(transaction_id)}));
+  for (; cursor->valid(); cursor->next()) {
     auto row = stored_row<trace_row>(cursor->value());
     if (row.record.transaction_id == transaction_id &&
         scope.allows_queue(row.record.queue) &&
@@ -59,9 +59,8 @@ trace_page traces_of(const store& store, const uuid& tenant,
 trace_page traces_named(const store& store, const uuid& tenant,
                         const std::string& name, const page_range& page) {
   trace_collector out{page};
-  auto prefix = key::traces_named(tenant, name);
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor = scan_prefix(store, key::traces_named(tenant, name));
+  for (; cursor->valid(); cursor->next()) {
     uuid owner, id;
     std::string named;
     auto location = stored_row<trace_location>(cursor->value());
@@ -82,9 +81,8 @@ trace_names_page trace_names(const store& store, const uuid& tenant,
   };
   std::vector<name_summary> found;
   std::set<trace_location> messages; // of the current name
-  auto prefix = key::trace_names(tenant);
-  auto cursor = store.scan(prefix, key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor = scan_prefix(store, key::trace_names(tenant));
+  for (; cursor->valid(); cursor->next()) {
     uuid owner, id;
     std::string name;
     auto location = stored_row<trace_location>(cursor->value());

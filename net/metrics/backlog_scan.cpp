@@ -14,9 +14,8 @@ namespace key = domain::key;
 
 std::vector<domain::queue_record> all_queues(const persistence::store& store) {
   std::vector<domain::queue_record> out;
-  auto prefix = key::all_queues();
-  auto rows = store.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next())
+  const auto rows = domain::scan_prefix(store, key::all_queues());
+  for (; rows->valid(); rows->next())
     out.push_back(domain::stored_row<domain::queue_record>(rows->value()));
   return out;
 }

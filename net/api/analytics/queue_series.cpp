@@ -347,9 +347,9 @@ void write_partition_liveness(json_writer& out, const persistence::store& store,
                               const gathered_history& day) {
   uint64_t total = 0, hour = 0, today = 0, week = 0;
   domain::time_us oldest = 0, newest = 0;
-  auto prefix = domain::key::partitions_of(queue.id);
-  auto cursor = store.scan(prefix, domain::key::prefix_end(prefix));
-  for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
+  const auto cursor =
+    domain::scan_prefix(store, domain::key::partitions_of(queue.id));
+  for (; cursor->valid(); cursor->next()) {
     auto partition = domain::stored_row<domain::partition_row>(cursor->value());
     auto last = partition.last_at;
     ++total;
