@@ -1,5 +1,6 @@
 #include "actors/domain/call_codec.hpp"
 #include "actors/domain/replay_origin.hpp"
+#include "actors/domain/tally.hpp"
 #include "actors/replication/peer/peer_message_codec.hpp"
 #include "tests/support/domain_samples.hpp"
 #include "tests/support/filled.hpp"
@@ -284,11 +285,33 @@ TEST_CASE("golden bytes of format level 8") {
   };
   add([](auto x) { return command{std::move(x)}; },
       static_cast<const transaction*>(nullptr),
-      static_cast<const configure_queue*>(nullptr));
+      static_cast<const configure_queue*>(nullptr),
+      static_cast<const find_job*>(nullptr),
+      static_cast<const cancel_job*>(nullptr),
+      static_cast<const retry_jobs*>(nullptr));
   add([](auto x) { return reply{std::move(x)}; },
       static_cast<const pop_reply*>(nullptr),
       static_cast<const configure_reply*>(nullptr),
-      static_cast<const flow_reply*>(nullptr));
+      static_cast<const flow_reply*>(nullptr),
+      static_cast<const job_reply*>(nullptr));
+  add(
+    [](auto x) {
+      return log_entry{samples::noon, samples::id(20), {std::move(x)}, 8};
+    },
+    static_cast<const put_cursor*>(nullptr),
+    static_cast<const tally_queue*>(nullptr),
+    static_cast<const cancel_messages*>(nullptr));
+  partition_row job{"acme/7", 0, 0, 2, samples::noon, 9};
+  job.cancelled_end = 1;
+  job.cancelled_at = samples::noon + 1;
+  job.marks = {{1, 2, true, false, true, job_status::cancelled, 3, 4}};
+  queue_tally tally;
+  tally.readers = {{"mailer", {subscription_mode::from_new, 5, 0}}};
+  tally.add(job, 1);
+  CHECK(*decode_partition(encode(job, 8)) == job);
+  CHECK(*decode_tally(encode(tally, 8)) == tally);
+  encoded.emplace_back("partition_row", hex(encode(job, 8)));
+  encoded.emplace_back("tally_row", hex(encode(tally, 8)));
   for (const auto& [name, bytes] : encoded)
     CHECK(bytes.starts_with("08"));
   golden::check("level_8.hex", encoded);

@@ -1,0 +1,166 @@
+"""Jobs by name, counters, and the work that skips, backoffs and parked timers cause."""
+
+import pytest
+from queen_testing import Broker, Cluster, Connection, Processes, eventually, token
+from queen_testing.jobs import GROUP, JobClient, ack
+
+HOUR_MS = 3_600_000
+
+
+@pytest.fixture(scope="module")
+def single():
+    with Processes(in_memory=True) as processes:
+        yield Cluster(processes, 1, secure=True, QUEEN_CLOCK="manual")
+
+
+@pytest.fixture
+def node(single) -> Broker:
+    return single.nodes[0]
+
+
+@pytest.fixture
+def jobs(single):
+    return JobClient(single)
+
+
+@pytest.fixture
+def queue(request, jobs):
+    jobs.configure(request.node.name, unordered=True, retryDelay=HOUR_MS)
+    yield request.node.name
+    jobs.call(f"resources/queues/{request.node.name}", method="DELETE")
+
+
+def counts(client, queue, **query):
+    found = client.call(f"jobs/{queue}", limit=1, **query)
+    assert "approximate" not in found
+    return {status: count for status, count in found["counts"].items() if count}
+
+
+def listed(client, queue, **query):
+    names, after = [], ""
+    for _ in range(100):
+        page = client.call(f"jobs/{queue}", after=after, limit=700, **query)
+        names += [job["name"] for job in page["jobs"]]
+        if not (after := page["nextAfter"]):
+            return sorted(names)
+    raise AssertionError("the list does not end")
+
+
+def test_a_cancelled_job_cannot_be_acked_with_or_without_its_lease(jobs, queue):
+    jobs.push(queue, range(1))
+    [message] = jobs.pop(queue)
+    cancels = [jobs.call(f"jobs/{queue}/Default/0", method="DELETE") for _ in range(2)]
+    assert [each["changed"] for each in cancels] == [True, False]
+    assert {each["status"] for each in cancels} == {"cancelled"}
+    for attempt in ack(message), ack(message, leaseId=None):
+        assert jobs.call("transaction", {"operations": [attempt]})["reason"] == "rejected_ack"
+
+
+def test_a_job_cancelled_before_any_group_exists_never_runs(node, jobs, queue):
+    jobs.push(queue, range(2))
+    assert jobs.call(f"jobs/{queue}/Default/0", method="DELETE")["changed"]
+    assert node.groups(queue) == []
+    assert jobs.drain(queue) == ["1"]
+    jobs.call(f"consumer-groups/{GROUP}/queues/{queue}/seek", {"timestamp": "2000-01-01T00:00:00Z"})
+    assert jobs.drain(queue) == ["1"]
+    assert counts(jobs, queue) == {"cancelled": 1, "completed": 1}
+
+
+def test_a_job_stays_readable_for_the_retention_after_its_end(node, jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.advance(5 * HOUR_MS)
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq", error="no such user")])
+    jobs.advance(HOUR_MS - 60_000)
+    job = jobs.call(f"jobs/{queue}/Default/0")
+    assert (job["status"], job["error"], job["attempts"]) == ("dead", "no such user", 1)
+    jobs.advance(120_000)
+    eventually(lambda: node.request("GET", f"jobs/{queue}/Default/0")[0] == 404)
+
+
+def test_roles_and_scopes_limit_what_a_token_sees_and_changes(node, jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], "failed", error="private")])
+    path = f"jobs/{queue}/Default/0"
+    reader = Connection(node.port, token("read-only"), node.tls)
+    other = Connection(node.port, token("read-write", queen={"groups": ["other"]}), node.tls)
+    assert reader.call(path)["error"] == "private"
+    assert (other.call(path)["error"], other.call(path)["groups"]) == (None, [])
+    for client in reader, other:
+        assert client.request(path, None, "DELETE")[0] == 403
+        assert client.request(f"jobs/{queue}/retry", {"all": True})[0] == 403
+    assert counts(jobs, queue) == {"retrying": 1}
+
+
+def test_bad_requests_are_rejected(node, queue):
+    node.configure("ordered")
+    for body in {}, {"names": "a"}, {"names": [1]}, {"names": [], "all": True}:
+        assert node.request("POST", f"jobs/{queue}/retry", body)[0] == 400
+    for path in "ordered", "ordered/a/b", f"{queue}?status=done", f"{queue}?after=AAAA":
+        assert node.request("GET", f"jobs/{path}")[0] == 400
+    assert node.request("DELETE", f"jobs/{queue}/a/b")[0] == 404
+
+
+def test_all_backoffs_end_at_once_and_spent_retries_stay(jobs, queue):
+    jobs.push(queue, range(1500))
+    while messages := jobs.pop(queue):
+        jobs.commit([ack(each, "failed") for each in messages])
+    jobs.advance(1)
+    assert counts(jobs, queue) == {"retrying": 1500}
+    retrying = listed(jobs, queue, status="retrying")
+    assert jobs.call(f"jobs/{queue}/retry", {"all": True})["retried"] == len(retrying) == 1500
+    assert counts(jobs, queue) == {"waiting": 1500}
+    assert listed(jobs, queue, status="waiting") == retrying
+    assert {each["retryCount"] for each in jobs.pop(queue)} == {1}
+
+
+def test_skipped_jobs_share_log_entries(node, jobs, queue):
+    jobs.push(queue, range(1000), payload=lambda number: {"n": number})
+    before = node.metric("queen_log_fsync_duration_seconds_count")
+    assert [each["data"] for each in jobs.pop(queue, where="data.n = 999")] == [{"n": 999}]
+    assert node.metric("queen_log_fsync_duration_seconds_count") - before < 50
+    assert counts(jobs, queue) == {"skipped": 999, "running": 1}
+
+
+def test_the_timers_of_a_full_queue_fire_in_due_order(node):
+    node.fill("full")
+    timer = {"op": "schedule", "queue": "full", "partition": "p"}
+    for first in range(0, 600, 100):
+        numbers = range(first, first + 100)
+        batch = [{**timer, "timerKey": f"t{n}", "delayMs": 1 + n, "data": n} for n in numbers]
+        node.api("timers", {"operations": batch})
+    node.advance(HOUR_MS)
+    node.configure("full", maxStoredBytes=0)
+    eventually(lambda: len(node.payloads("full", "p")) == 600)
+    assert node.payloads("full", "p") == list(range(600))
+
+
+def test_older_data_gets_its_counters_while_the_cluster_serves():
+    total = 10_500  # Without counters, `unread` is null from 10,001 partitions on.
+    with Processes(in_memory=True) as processes:
+        cluster = Cluster(processes, 3, QUEEN_FORMAT_HOLD="7")
+        client = JobClient(cluster)
+        client.configure("old", unordered=True, retryDelay=HOUR_MS, leaseTime=3600)
+        client.push("old", range(total))
+        for status in "completed", "failed", "dlq":
+            client.commit([ack(each, status) for each in client.pop("old", 10)])
+        assert client.summary("old")["messages"]["unread"] is None
+        for member in cluster.nodes:
+            member.settings["QUEEN_FORMAT_HOLD"] = "0"
+            member.restart(clean=True)
+            cluster.leader()
+        eventually(lambda: cluster.leader().request("POST", "admin/format", {"level": 8})[0] == 200)
+        cluster.kill_leader()
+        cancelled = 0
+
+        def is_counted():
+            nonlocal cancelled
+            cancelled += 1
+            client.call(f"jobs/old/Default/{total - 7 * cancelled}", method="DELETE")
+            return client.summary("old")["messages"]["unread"] is not None
+
+        eventually(is_counted)
+        expected = {"completed": 10, "retrying": 10, "dead": 10, "cancelled": cancelled}
+        expected["waiting"] = total - sum(expected.values())
+        members = [JobClient(cluster, index) for index in range(3)]
+        eventually(lambda: all(counts(each, "old") == expected for each in members))
+        assert client.summary("old")["pending"] == expected["waiting"] + 10
