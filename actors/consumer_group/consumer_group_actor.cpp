@@ -139,6 +139,7 @@ private:
   std::map<domain::uuid, ticket_id> by_request_;
   label_watchers watchers_{self_, state_};
   pending_skips skips_;
+  size_t open_claims_ = 0;
   ticket_id last_ticket_ = 0;
   domain::time_us wakeup_at_ = 0;
   domain::time_us last_used_ = 0;
@@ -409,11 +410,9 @@ void consumer_group_impl::cancel(const cancel_pop& cancellation) {
 // -- claims -------------------------------------------------------------------
 
 void consumer_group_impl::run_actions(sync_hold_ptr pause) {
-  bool claiming = false;
   for (auto actions = state_.next(context_->now()); !actions.empty();
        actions = state_.next(context_->now()))
     for (auto& action : actions) {
-      claiming = claiming || std::holds_alternative<start_claim>(action);
       if (auto claim_action = std::get_if<start_claim>(&action))
         claim_for(*claim_action, pause);
       else if (auto done = std::get_if<commit_claims>(&action))
@@ -427,7 +426,7 @@ void consumer_group_impl::run_actions(sync_hold_ptr pause) {
           self_, continue_scan{std::holds_alternative<scan_for_flow>(action)});
     }
   // A claim's reply leads here again, perhaps with another skip.
-  if (!claiming || skips_.is_full())
+  if (open_claims_ == 0 || skips_.is_full())
     propose_skips();
   flow_.publish();
   publish_waiting(identity_.queue_id != 0 && state_.waits());
@@ -462,6 +461,7 @@ void consumer_group_impl::claim_for(const start_claim& claim_action,
                                     const sync_hold_ptr& pause) {
   auto& command = *pops_.at(claim_action.ticket).request.command;
   auto route = route_to(claim_action.partition, claim_action.ticket);
+  ++open_claims_;
   // One pop has one lease id, whatever it claims.
   if (!command.auto_ack)
     route.request.lease_id = command.request_id;
@@ -485,6 +485,7 @@ void consumer_group_impl::on_claim_reply(claim_reply reply) {
   }
   auto i = pops_.find(ticket);
   ENSURE(i != pops_.end()); // a pop stays open until its claim is answered
+  --open_claims_;
   auto& pop = i->second;
   state_.claimed(reply.ticket, reply.partition, reply.outcome, context_->now());
   // If the pop already has messages they are delivered, and the next pop

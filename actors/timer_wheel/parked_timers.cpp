@@ -17,9 +17,13 @@ void include_timer(std::string& from, const timer_ref& timer, time_us due) {
 
 } // namespace
 
+std::optional<queue_record>
+parked_timers::stored_queue(const queue_name& name) const {
+  return read_row<queue_record>(store_, key::queue(name.first, name.second));
+}
+
 bool parked_timers::is_full(const queue_name& name) const {
-  const auto queue =
-    read_row<queue_record>(store_, key::queue(name.first, name.second));
+  const auto queue = stored_queue(name);
   if (!queue || queue->options.max_stored_bytes == 0)
     return false;
   const auto accounts =
@@ -48,9 +52,18 @@ void parked_timers::on_space_changed() {
     to_check_.insert(name);
 }
 
-void parked_timers::read_due(const queue_name& name, std::string& from,
-                             time_us now, size_t count,
-                             std::vector<timer_ref>& out) const {
+// Concurrent fires commit in any order, so a round has one rejected timer per
+// partition. Deferred ones are exempt, or a busy partition would never catch
+// up.
+void parked_timers::read_round(const queue_name& name, parked_queue& queue,
+                               time_us now, size_t count,
+                               std::vector<timer_ref>& out) const {
+  auto& from = is_full(name) ? queue.untried_from : queue.from;
+  const auto record = stored_queue(name);
+  const bool ordered =
+    record && !record->options.unordered &&
+    (queue.untried_from.empty() || from < queue.untried_from);
+  std::set<std::string> partitions;
   if (from.empty())
     return;
   const auto rows =
@@ -60,8 +73,12 @@ void parked_timers::read_due(const queue_name& name, std::string& from,
     timer_ref timer;
     require_key(key::parse_timer_due(rows->key(), due, timer.tenant,
                                      timer.queue, timer.timer_key));
-    if (timer.tenant == name.first && timer.queue == name.second)
-      out.push_back(std::move(timer));
+    if (timer.tenant != name.first || timer.queue != name.second)
+      continue;
+    const auto stored = ordered ? read_timer(store_, timer) : std::nullopt;
+    if (stored && !partitions.insert(stored->partition).second)
+      break;
+    out.push_back(std::move(timer));
   }
   from = rows->valid() ? rows->key() : std::string_view{};
 }
@@ -74,8 +91,7 @@ std::vector<timer_ref> parked_timers::release(time_us now, size_t count) {
     if (queue.in_flight != 0)
       continue;
     const auto before = out.size();
-    read_due(name, is_full(name) ? queue.untried_from : queue.from, now, count,
-             out);
+    read_round(name, queue, now, count, out);
     queue.in_flight = out.size() - before;
     if (queue.in_flight == 0 && queue.from.empty())
       queues_.erase(name);

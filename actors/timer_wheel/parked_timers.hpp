@@ -34,9 +34,11 @@ private:
   };
 
   bool is_full(const queue_name& name) const;
-  /// Advances `from` past the timers that it adds, or clears it at the end.
-  void read_due(const queue_name& name, std::string& from, domain::time_us now,
-                size_t count, std::vector<timer_ref>& out) const;
+  std::optional<domain::queue_record>
+  stored_queue(const queue_name& name) const;
+  void read_round(const queue_name& name, parked_queue& queue,
+                  domain::time_us now, size_t count,
+                  std::vector<timer_ref>& out) const;
 
   const persistence::store& store_;
   std::map<queue_name, parked_queue> queues_;

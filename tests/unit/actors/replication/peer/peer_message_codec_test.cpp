@@ -15,8 +15,8 @@ namespace {
 // of alternatives.
 constexpr size_t picks = 9 * 23 * 25 * 5;
 static_assert(std::variant_size_v<decltype(peer_message::body)> == 9);
-static_assert(std::variant_size_v<domain::reply> == 23);
-static_assert(std::variant_size_v<domain::command> == 25);
+static_assert(std::variant_size_v<domain::reply> == 24);
+static_assert(std::variant_size_v<domain::command> == 28);
 
 auto shared(std::string bytes) {
   return std::make_shared<const std::string>(std::move(bytes));
