@@ -16,7 +16,21 @@ class Correction(NamedTuple):
 
 LAG = "Lag includes the partitions that a group has never read."
 ISOLATION = "With deliveryLimit 1, the expiry of a batch dead-letters none of its messages."
+PARKED = "The timer of a full queue waits for room; its own retries had reordered timers."
 CORRECTIONS = [
+    *(
+        Correction("81fff62/wire/queue_full.txt", line, "body.advancedMs", PARKED)
+        for line in range(143, 164, 4)
+    ),
+    Correction("81fff62/wire/queue_full.txt", 167, "body.attempts", PARKED),
+    Correction("81fff62/questions.txt", 57, "body.next", PARKED),
+    Correction("81fff62/questions.txt", "ae4b688:85", "body.next.at", PARKED),
+    Correction(
+        "81fff62/questions.txt",
+        10,
+        "body.keys",
+        "After a restart, a job in backoff is not waiting for its flow key, as before the restart.",
+    ),
     Correction("ae4b688/wire/groups.txt", 17, "body[0].totalLag", LAG),
     Correction("ae4b688/wire/groups.txt", 17, "body[0].partitionsWithLag", LAG),
     Correction("ae4b688/wire/groups.txt", 20, "body.o.partitions", LAG),

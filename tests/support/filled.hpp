@@ -153,7 +153,11 @@ inline constexpr size_t members_of_7<domain::trim_partition> = 1;
 template <class T>
 inline constexpr size_t members_of_8 = 0;
 template <>
-inline constexpr size_t members_of_8<domain::transaction> = 1;
+inline constexpr size_t members_of_8<domain::transaction> = 2;
+template <>
+inline constexpr size_t members_of_8<domain::cursor_record> = 1;
+template <>
+inline constexpr size_t members_of_8<domain::partition_row> = 3;
 template <>
 inline constexpr size_t members_of_8<domain::popped_partition> = 1;
 template <>
@@ -225,6 +229,7 @@ private:
     x = std::make_shared<const T>(make<T>());
   }
   void fill(std::shared_ptr<const void>&) {} // keeps views alive, is no value
+  void fill(std::optional<domain::job_change>&) {} // never leaves the leader
   template <class... Ts>
   void fill(std::variant<Ts...>& x) {
     constexpr size_t all = std::variant_size_v<std::variant<Ts...>>;

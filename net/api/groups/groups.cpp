@@ -146,9 +146,10 @@ void write_holder(json_writer& out, const persistence::store& store,
   out.text_or_null("state", hold ? hold_name(hold->reason) : "")
     .time("until", hold ? hold->until : 0)
     .number("attempts", redelivered ? progress.cursor.redeliveries : 0)
-    .number("retryCount", progress.cursor.retries)
     .text_or_null("lastError", progress.cursor.last_error)
     .text_or_null("worker", progress.leased ? progress.cursor.worker : "");
+  if (progress.cursor.retries != 0)
+    out.number("retryCount", progress.cursor.retries);
   write_approximate(out, progress.approximate);
 }
 
@@ -462,7 +463,7 @@ GroupInQueue = {
     state?: text | null
     until?: time | null
     attempts?: int | null
-    retryCount?: int "spent retries; `retry` acks and expired leases spend none"
+    retryCount?: int "spent retries, if any; `retry` acks and expired leases spend none"
     lastError?: text | null
     worker?: text | null
     approximate?: bool
@@ -516,10 +517,8 @@ constexpr route groups_routes[] = {
    {.id = "getGroup",
     .summary =
       "Returns a consumer group's position in each partition, by queue",
-    .query = R"({
-     partition?: text "only the partition with this name"
-     q?: text "only partitions whose name contains this text, ignoring case"
-     limit?: int "partitions per queue; default all"})",
+    .query = R"({partition?: text "only the partition with this name"})",
+    .shared_query = list_parameters_doc,
     .responses = "200: {*: GroupInQueue | Projection}"}},
 };
 

@@ -57,15 +57,16 @@ TEST_CASE("lag counts every unconsumed message, leased or not") {
   shop state;
   auto now = begin + 10 * second;
   std::string summary;
-  queries::each_position(
-    state.store(), now, state.queue(), "g", std::nullopt,
-
-    [&](const queries::position& pos) {
-      summary += std::string{pos.name} + " " + std::to_string(pos.pending()) +
-                 "/" + std::to_string(pos.leased_messages()) + " ";
-      CHECK(queries::lag_us(state.store(), now, 1, pos) == 10 * second);
-    });
-  CHECK(summary == "a 2/1 ");
+  queries::each_position(state.store(), now, state.queue(), "g", std::nullopt,
+                         [&](const queries::position& pos) {
+                           summary += std::string{pos.name} + " " +
+                                      std::to_string(pos.pending()) + "/" +
+                                      std::to_string(pos.leased_messages()) +
+                                      " ";
+                           CHECK(queries::lag_us(state.store(), now, 1, pos) ==
+                                 (pos.has_cursor ? 10 : 9) * second);
+                         });
+  CHECK(summary == "a 2/1 b 1/0 ");
   auto groups = actors::readers_of(state.store(), state.queue());
   REQUIRE(groups.size() == 1);
   CHECK(groups.begin()->first == "g");

@@ -13,7 +13,7 @@ namespace {
 
 // The product of the variants' sizes, so that the picks cover every combination
 // of alternatives.
-constexpr size_t picks = 9 * 23 * 25 * 5;
+constexpr size_t picks = 9 * 24 * 28 * 5;
 static_assert(std::variant_size_v<decltype(peer_message::body)> == 9);
 static_assert(std::variant_size_v<domain::reply> == 24);
 static_assert(std::variant_size_v<domain::command> == 28);
