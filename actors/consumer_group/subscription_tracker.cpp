@@ -1,8 +1,8 @@
 #include "actors/consumer_group/subscription_tracker.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/replication/applier/former_groups.hpp"
 
 #include <utility>
 

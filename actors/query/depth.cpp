@@ -143,7 +143,10 @@ message_times times_of(const persistence::store& store, domain::queue_id queue,
     store, domain::key::partition(queue, partition));
   if (!row || row->next == row->log_start)
     return {};
-  auto block = stored_blocks{store, queue, partition}.holding(row->log_start);
+  auto block =
+    row->log_start + 1 == row->next
+      ? nullptr
+      : stored_blocks{store, queue, partition}.holding(row->log_start);
   auto oldest = block ? block->created_at() : row->last_at;
   return {oldest, row->last_at, row->log_start == 0 ? oldest : 0};
 }

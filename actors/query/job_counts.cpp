@@ -85,11 +85,16 @@ job_totals count_scanned(const job_selection& selection) {
   job_reader job{selection.store, selection.now, selection.queue,
                  selection.readers()};
   auto rows = scan_prefix(selection.store, selection.scanned_rows());
-  for (size_t read = 0;
-       rows->valid() && (!selection.partition || read < examined_jobs_max);
-       ++read, rows->next())
-    if (job.load(selection.partition_at(*rows)) && selection.selects(job))
-      ++count_of(out, job.status());
+  do {
+    // Names are in another order than rows, which are cheapest to read in
+    // theirs.
+    std::set<partition_id> slice;
+    for (; rows->valid() && slice.size() < examined_jobs_max; rows->next())
+      slice.insert(selection.partition_at(*rows));
+    for (const auto partition : slice)
+      if (job.load(partition) && selection.selects(job))
+        ++count_of(out, job.status());
+  } while (rows->valid() && !selection.partition);
   out.approximate = rows->valid();
   return out;
 }

@@ -8,11 +8,6 @@ using namespace domain;
 
 namespace {
 
-/// The row's value is its expiry time.
-std::string former_group_row(std::string_view subscription_key) {
-  return key::meta(std::string{"former_group_"}.append(subscription_key));
-}
-
 void erase_former_group(pending_rows& rows, const std::string& row_key) {
   auto expires_at = rows.get(row_key);
   if (!expires_at)
@@ -42,13 +37,6 @@ void forget(pending_rows& rows, const uuid& tenant,
             const group_record& subscription) {
   erase_former_group(rows, former_group_row(key::group(
                              tenant, subscription.queue, subscription.group)));
-}
-
-bool contains(const persistence::store& store, const uuid& tenant,
-              const std::string& queue, const std::string& group, time_us now) {
-  auto expires_at = read_row<uint64_t>(
-    store, former_group_row(key::group(tenant, queue, group)));
-  return expires_at && static_cast<time_us>(*expires_at) > now;
 }
 
 } // namespace queen::actors::former_groups
