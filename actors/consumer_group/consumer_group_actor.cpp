@@ -95,6 +95,7 @@ private:
   void store_subscription(subscription_tracker::write effect,
                           std::shared_ptr<const in_flight> waiting = nullptr);
   const domain::pop* oldest_long_poll() const;
+  const domain::pop* resubscribing_pop() const;
   void on_queue_deleted();
   void open(serve_pop pop);
   bool reject_filter_mismatch(const serve_pop& pop) const;
@@ -199,6 +200,17 @@ const domain::pop* consumer_group_impl::oldest_long_poll() const {
   return nullptr;
 }
 
+// A pop that outlives its group goes on claiming, which needs a start and a
+// filter.
+const domain::pop* consumer_group_impl::resubscribing_pop() const {
+  if (const auto* waiting = oldest_long_poll())
+    return waiting;
+  for (auto& [ticket, pop] : pops_)
+    if (!pop.request.label_group)
+      return pop.request.command.get();
+  return nullptr;
+}
+
 // -- the queue ----------------------------------------------------------------
 
 void consumer_group_impl::on_queue_created(
@@ -241,7 +253,7 @@ void consumer_group_impl::on_subscription_changed(
                            (unchanged && unchanged == event.subscription);
   state_.pause(event.subscription && event.subscription->paused);
   store_subscription(subscription_.on_changed(
-    event.subscription, event.index, oldest_long_poll(), context_->now()));
+    event.subscription, event.index, resubscribing_pop(), context_->now()));
   if (only_pauses)
     return run_actions();
   if (!subscription_.creating())

@@ -51,9 +51,18 @@ queue_readers readers_of(const persistence::store& store,
                          const domain::queue_record& queue) {
   queue_readers readers;
   add_subscribers(store, queue, queue.name, readers);
+  const bool only_by_labels = readers.empty();
   for (const auto& selector : selectors_matching(labels_of(queue)))
     add_subscribers(store, queue, name_of(selector), readers);
   add_cursor_owners(store, queue.id, readers);
+  // `resolve_start` will give this group the waiting jobs at its next pop, so
+  // retention must keep them.
+  if (queue.options.unordered && only_by_labels && readers.size() == 1)
+    if (auto& first = readers.begin()->second;
+        first && has_default_start(*first)) {
+      first->mode = domain::subscription_mode::all;
+      first->from = 0;
+    }
   return readers;
 }
 

@@ -119,6 +119,9 @@ subscription_tracker::restart(uint64_t since_index, const domain::pop* waiting,
                               domain::time_us now) {
   if (waiting) {
     subscription_ = first_subscription(*waiting, queue_, now);
+    // A deleted queue has no jobs, although its rows may still be stored.
+    if (const auto queue = stored_queue(); queue && since_index != before_all)
+      subscription_ = resolve_start(store_, *queue, std::move(*subscription_));
   } else if (!creating_) {
     // The store may still hold the old row, which is about to be deleted, so
     // whatever is loaded next must be written again.

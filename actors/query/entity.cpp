@@ -256,13 +256,14 @@ private:
     return cursor;
   }
 
-  entity_view::status status_of(const message_view& message,
+  entity_view::status status_of(const partition_row& row,
+                                const message_view& message,
                                 const std::vector<cursor_record>& cursors,
                                 const dead_messages& dead) const {
     using status = entity_view::status;
     if (dead.ids.contains(message.message_id))
       return status::dead_letter;
-    bool pending = cursors.empty();
+    bool pending = cursors.empty() && message.offset >= row.cancelled_end;
     for (const auto& cursor : cursors) {
       if (message.offset < cursor.cursor)
         continue;
@@ -292,8 +293,8 @@ private:
         view_.messages.push_back(
           {queue.name, row.name, std::string{message.transaction_id},
            partition.id, message.offset, message.created_at,
-           message.trace_id.value_or(uuid{}), status_of(message, cursors, dead),
-           std::move(payload)});
+           message.trace_id.value_or(uuid{}),
+           status_of(row, message, cursors, dead), std::move(payload)});
         return true;
       });
   }

@@ -121,7 +121,7 @@ void position_scan::add(const store& store, std::string_view record) {
   if (name_ ? *name_ != queue.name
             : !selector_matches(labels_, labels_of(queue)))
     return;
-  auto subscription = subscription_of(store, queue, group_);
+  auto subscription = readers_of(store, queue)[group_];
   if (initial_subscription_ &&
       (!subscription || awaits_first_pop(subscription))) {
     subscription = resolve_start(store, queue, *initial_subscription_);

@@ -80,6 +80,27 @@ job_totals count_tallied(const job_selection& selection,
   return out;
 }
 
+// A filter can change the status only of jobs that the tally counts as pending.
+job_totals count_filtered(const job_selection& selection,
+                          const queue_view::tallied& source) {
+  job_totals out{source.view.sums(source.reader).jobs};
+  std::set<partition_id> pending;
+  for (const auto status : {job_status::retrying, job_status::waiting}) {
+    count_of(out, status) = 0;
+    for (const auto reader : source.readers())
+      for (section_cursor rows{selection.store, selection.queue.id,
+                               status_section(reader, status)};
+           rows.valid(); rows.next())
+        pending.insert(rows.current().second);
+  }
+  job_reader job{selection.store, selection.now, selection.queue,
+                 selection.readers()};
+  for (const auto partition : pending)
+    if (job.load(partition))
+      ++count_of(out, job.status());
+  return out;
+}
+
 job_totals count_scanned(const job_selection& selection) {
   job_totals out;
   job_reader job{selection.store, selection.now, selection.queue,
@@ -124,9 +145,15 @@ void count_scheduled(const job_selection& selection, job_totals& out) {
 } // namespace
 
 job_totals count_jobs(const job_selection& selection) {
-  const auto source = selection.view.find_tally(selection.group);
-  auto out = source && !selection.partition ? count_tallied(selection, *source)
-                                            : count_scanned(selection);
+  const auto source = selection.view.find_unfiltered_tally(selection.group);
+  job_totals out;
+  if (!source || selection.partition)
+    out = count_scanned(selection);
+  else if (source->approximate &&
+           source->view.sums(source->reader).behind <= filtered_jobs_max)
+    out = count_filtered(selection, *source);
+  else
+    out = count_tallied(selection, *source);
   count_scheduled(selection, out);
   return out;
 }

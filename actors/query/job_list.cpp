@@ -166,7 +166,7 @@ result<job_page> list_jobs(const job_selection& selection,
     return error{errc::bad_request,
                  "after must be the nextAfter of the previous page"};
   const auto status = request.status;
-  const auto source = selection.view.find_tally(selection.group);
+  const auto source = selection.view.find_unfiltered_tally(selection.group);
   const bool indexed =
     source && status && status != job_status::skipped && !selection.partition;
   job_lister lister{selection, request};

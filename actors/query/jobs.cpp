@@ -51,8 +51,8 @@ job_view scheduled_job(const timer_record& timer,
   out.headers = timer.headers;
   out.status = job_status::scheduled;
   out.deliver_at = timer.deliver_at;
-  for (const auto& [group, subscription] : readers)
-    out.groups.push_back({.group = group,
+  for (const auto& [group, subscription] : or_default_reader(readers))
+    out.groups.push_back({.group = readers.empty() ? "" : group,
                           .status = out.status,
                           .error = timer.last_error,
                           .next_attempt_at = timer.deliver_at});
@@ -107,11 +107,11 @@ std::optional<job_view> job_reader::view() const {
   out.headers = message->headers;
   out.replay_of = message->replay_of;
   out.status = status();
-  for (size_t i = 0; has_readers_ && i < groups_.size(); ++i) {
+  for (size_t i = 0; i < groups_.size(); ++i) {
     const auto& pos = positions_[i];
     auto& progress = out.groups.emplace_back(progress_of(
       row_, pos.mark, pos.cursor, current_job(row_, pos.oldest), now_));
-    progress.group = groups_[i];
+    progress.group = has_readers_ ? groups_[i] : "";
     progress.status = pos.status; // with the group's filter
   }
   return out;

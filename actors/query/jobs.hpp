@@ -1,5 +1,6 @@
 // Reads the jobs of an unordered queue from committed rows. A job is a
-// partition that has a message, or a timer of the queue.
+// partition that has a message, or a timer of the queue. In a queue without
+// readers, a job's `groups` has one element, with an empty name.
 
 #pragma once
 

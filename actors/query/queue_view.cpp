@@ -9,9 +9,6 @@ using namespace domain;
 
 namespace {
 
-// A group's filter is applied to at most this many pending jobs.
-constexpr uint64_t filtered_jobs_max = 10'000;
-
 /// Sums a consumer group's positions in one queue.
 class group_backlog_sum {
 public:
@@ -174,8 +171,8 @@ queue_view::unfiltered_positions(const std::string& group) const {
   return {store_, now_, queue_, group, without_filter(subscription(group))};
 }
 
-std::optional<queue_view::tallied>
-queue_view::find_tally(const std::optional<std::string>& group) const {
+std::optional<queue_view::tallied> queue_view::find_unfiltered_tally(
+  const std::optional<std::string>& group) const {
   if (!tally_)
     return std::nullopt;
   if (readers_.empty()) // any group would get all messages
@@ -188,8 +185,15 @@ queue_view::find_tally(const std::optional<std::string>& group) const {
     if ((!group || name == *group) && stored && !stored->where.empty() &&
         tally_->sums(tally.find_reader(name)).behind != 0)
       out.approximate = true;
-  if (out.approximate && (!queue_.options.unordered ||
-                          tally_->sums(out.reader).behind <= filtered_jobs_max))
+  return out;
+}
+
+std::optional<queue_view::tallied>
+queue_view::find_tally(const std::optional<std::string>& group) const {
+  auto out = find_unfiltered_tally(group);
+  if (out && out->approximate &&
+      (!queue_.options.unordered ||
+       out->view.sums(out->reader).behind <= filtered_jobs_max))
     return std::nullopt;
   return out;
 }

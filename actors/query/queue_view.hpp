@@ -8,6 +8,9 @@
 
 namespace queen::actors::queries {
 
+/// A group's filter is applied to at most this many pending jobs.
+inline constexpr uint64_t filtered_jobs_max = 10'000;
+
 struct group_backlog {
   bool paused = false;
   uint64_t lag = 0;        // unconsumed messages
@@ -50,6 +53,9 @@ public:
   /// None if the figures of this group, or of all groups, need a scan.
   std::optional<tallied>
   find_tally(const std::optional<std::string>& group) const;
+  /// The same, for a caller that applies the filters itself.
+  std::optional<tallied>
+  find_unfiltered_tally(const std::optional<std::string>& group) const;
 
   /// Without `group`, of the slowest group in each partition.
   depth_totals

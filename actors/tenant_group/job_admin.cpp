@@ -1,5 +1,6 @@
 #include "actors/tenant_group/job_admin.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
@@ -77,6 +78,18 @@ void add_readers(const persistence::store& store, domain::time_us now,
   change.job = cancellation;
 }
 
+// A cursor keeps its delay after retention has erased the job.
+bool is_retrying(const persistence::store& store, domain::time_us now,
+                 const domain::queue_record& queue,
+                 domain::partition_id partition,
+                 const domain::cursor_record& cursor) {
+  if (held_until(cursor, queue.options) <= now)
+    return false;
+  const auto row = domain::read_row<domain::partition_row>(
+    store, domain::key::partition(queue.id, partition));
+  return row && domain::first_pending(*row, cursor.cursor) < row->next;
+}
+
 void add_named_retries(const persistence::store& store, domain::time_us now,
                        const domain::queue_record& queue,
                        const domain::retry_jobs& command,
@@ -92,7 +105,7 @@ void add_named_retries(const persistence::store& store, domain::time_us now,
     for (const auto& [group, subscription] : readers) {
       const auto cursor = domain::read_row<domain::cursor_record>(
         store, domain::key::cursor(queue.id, group, *partition));
-      if (cursor && held_until(*cursor, queue.options) > now)
+      if (cursor && is_retrying(store, now, queue, *partition, *cursor))
         add_job(change, *partition, group);
     }
   }
@@ -118,8 +131,8 @@ std::string add_next_retries(const persistence::store& store,
     std::string group;
     domain::require_key(
       domain::key::parse_cursor(rows->key(), owner, group, partition));
-    if (held_until(domain::stored_row<domain::cursor_record>(rows->value()),
-                   queue.options) > now)
+    if (is_retrying(store, now, queue, partition,
+                    domain::stored_row<domain::cursor_record>(rows->value())))
       add_job(change, partition, group);
   }
   return {};

@@ -1,6 +1,6 @@
 #include "actors/tenant_group/subscription_admin.hpp"
 
-#include "actors/consumer_group/subscriptions.hpp"
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/tenant_group/audit_events.hpp"
 #include "actors/tenant_group/filter_change.hpp"
@@ -254,7 +254,7 @@ subscription_admin::subscription_to_pause(const domain::pause_group& command) {
     parts_.queues.erasing(command.tenant, command.queue)
       ? labelled_subscription(store, command.tenant, command.queue,
                               labels_of(queue->record), command.group)
-      : subscription_of(store, queue->record, command.group);
+      : readers_of(store, queue->record)[command.group];
   // The first pop replaces this row, and could undo a concurrent pause.
   if (awaits_first_pop(group))
     return std::nullopt;

@@ -53,6 +53,26 @@ usage sample_queue(const persistence::store& store,
   return out;
 }
 
+// Timers that wait for a full queue are no sign of a stalled timer wheel.
+int64_t timer_lag_us(const persistence::store& store, domain::time_us now,
+                     const std::map<usage_key, queue_size>& sizes) {
+  constexpr size_t keys_max = 100'000;
+  const auto rows = store.scan(key::timers_due(), key::timers_due_from(now));
+  rows->seek(key::timers_due());
+  for (size_t read = 0; rows->valid(); ++read, rows->next()) {
+    domain::time_us due = 0;
+    domain::uuid tenant;
+    std::string queue, timer;
+    domain::require_key(
+      key::parse_timer_due(rows->key(), due, tenant, queue, timer));
+    const auto size = sizes.find({tenant, queue, {}});
+    if (read == keys_max || size == sizes.end() ||
+        size->second.stored_bytes.value_or(0) < size->second.max_stored_bytes)
+      return now - due;
+  }
+  return 0;
+}
+
 usage sample_group(const queries::group_backlog& backlog) {
   usage out;
   out[metric::sampled] = 1;
@@ -118,14 +138,7 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
   }
   out.timers = rows_in(store, key::timers_due());
   out.keys = rows_in(store, "k");
-  auto due = store.scan(key::timers_due(), key::prefix_end(key::timers_due()));
-  due->seek(key::timers_due());
-  domain::time_us due_at = 0;
-  domain::uuid tenant;
-  std::string name, timer;
-  if (due->valid() &&
-      key::parse_timer_due(due->key(), due_at, tenant, name, timer))
-    out.timer_lag_us = std::max<int64_t>(0, now - due_at);
+  out.timer_lag_us = timer_lag_us(store, now, out.sizes);
   return out;
 }
 

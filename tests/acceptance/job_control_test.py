@@ -60,6 +60,9 @@ def test_a_job_cancelled_before_any_group_exists_never_runs(node, jobs, queue):
     jobs.push(queue, range(2))
     assert jobs.call(f"jobs/{queue}/Default/0", method="DELETE")["changed"]
     assert node.groups(queue) == []
+    job = jobs.call(f"jobs/{queue}/Default/0")
+    assert (job["groups"], bool(job["finishedAt"])) == ([], True)
+    assert jobs.call("entities/Default%2F0")["messages"][0]["status"] == "completed"
     assert jobs.drain(queue) == ["1"]
     jobs.call(f"consumer-groups/{GROUP}/queues/{queue}/seek", {"timestamp": "2000-01-01T00:00:00Z"})
     assert jobs.drain(queue) == ["1"]
@@ -111,6 +114,29 @@ def test_all_backoffs_end_at_once_and_spent_retries_stay(jobs, queue):
     assert counts(jobs, queue) == {"waiting": 1500}
     assert listed(jobs, queue, status="waiting") == retrying
     assert {each["retryCount"] for each in jobs.pop(queue)} == {1}
+
+
+def test_an_erased_job_is_not_retried(jobs, queue):
+    jobs.configure(queue, maxWaitTimeSeconds=5)
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], "failed")])
+    jobs.advance(10_000)
+    eventually(lambda: counts(jobs, queue) == {})
+    for body in {"all": True}, {"names": ["Default/0"]}:
+        assert jobs.call(f"jobs/{queue}/retry", body)["retried"] == 0
+
+
+def test_a_push_between_pages_repeats_no_job_of_a_group_that_filters(deploy):
+    client = JobClient(deploy(QUEEN_CLOCK="manual", QUEEN_COUNTERS_MIN_PARTITIONS="0"))
+    client.configure("paged", unordered=True)
+    client.push("paged", range(4))
+    client.commit([ack(each) for each in client.pop("paged", where="data < 5")])
+    client.advance(10_000)
+    first = client.call("jobs/paged", status="completed", limit=2)
+    client.push("paged", range(4, 6))
+    rest = client.call("jobs/paged", status="completed", after=first["nextAfter"])
+    assert sorted(job["data"] for job in first["jobs"] + rest["jobs"]) == [0, 1, 2, 3]
+    assert counts(client, "paged") == {"completed": 4, "waiting": 1, "skipped": 1}
 
 
 def test_skipped_jobs_share_log_entries(node, jobs, queue):

@@ -204,3 +204,56 @@ def test_a_job_is_overdue_only_from_the_end_of_its_backoff(processes):
         assert node.metric("queen_consumer_group_overdue_seconds") == overdue_s
         if not overdue_s:
             assert not {"stalled", "behind"} & {row["rule"] for row in node.api("needs")["needs"]}
+
+
+@pytest.mark.parametrize("paused", [False, True])
+def test_jobs_are_kept_for_a_first_group_that_a_new_label_adds(node, queue, paused):
+    node.configure(queue, unordered=True)
+    node.push(queue, [1])
+    reader = {"namespace": f"new-{queue}", "consumerGroup": "first"}
+    node.api("pop", **reader)
+    node.restart()
+    node.wait_until_healthy().configure(queue, namespace=reader["namespace"])
+    for state in (True, False) if paused else ():
+        node.api(f"consumer-groups/first/queues/{queue}/pause", {"paused": state})
+    node.advance(2 * HOUR_MS)
+    assert counts(node, queue)["pending"] == 1
+    assert data(node.api("pop", **reader)["messages"]) == [1]
+
+
+def test_a_long_poll_that_recreates_the_only_group_gets_the_unfinished_jobs(node, queue):
+    node.configure(queue, unordered=True)
+    node.push(queue, [1])
+    settle(node, node.pop(queue, consumerGroup="only"), "failed")
+    worker = node.connect()
+    worker.send(f"pop/queue/{queue}?consumerGroup=only&wait=true&timeout=30000")
+    assert not node.pop(queue, consumerGroup="only")
+    node.request("DELETE", f"consumer-groups/only/queues/{queue}")
+    assert worker.http.getresponse().status == 200
+
+
+def test_a_pop_keeps_its_filter_while_its_group_is_deleted(node, queue):
+    node.configure(queue, unordered=True)
+    for _ in range(3):
+        node.push(queue, [1] * 1000)
+    worker = node.connect()
+    worker.send(f"pop/queue/{queue}?consumerGroup=twos&where=data%3D2")
+    eventually(lambda: node.groups(queue))
+    node.request("DELETE", f"consumer-groups/twos/queues/{queue}")
+    assert b"transactionId" not in worker.http.getresponse().read()
+    node.request("DELETE", f"resources/queues/{queue}")
+
+
+def test_the_timers_of_a_full_queue_are_counted_and_cause_no_timer_lag(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    node.fill("full")
+    node.pop("full")
+    timer = {"op": "schedule", "queue": "full", "delayMs": 1, "data": 1}
+    for first in range(0, 1200, 200):
+        batch = [{**timer, "timerKey": str(n)} for n in range(first, first + 200)]
+        node.api("timers", {"operations": batch})
+    node.advance(HOUR_MS)
+    eventually(lambda: node.metric("queen_consumer_group_lag_seconds") == 3600)
+    assert node.metric("queen_timers_fire_lag_seconds") == 0
+    [alert] = [each for each in node.api("needs")["needs"] if each["rule"] == "queue-full"]
+    assert "1,200 timers" in alert["why"]

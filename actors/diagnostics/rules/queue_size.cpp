@@ -122,9 +122,10 @@ finding size_finding(const size_facts& size, const std::string& title) {
   out.actions = {{"View the queue", "GET",
                   "/api/v1/resources/queues/" + path_segment(size.queue)}};
   if (is_mostly_unread(size) && !size.slowest_group.empty())
-    out.actions.push_back(
-      {"View the consumer group", "GET",
-       "/api/v1/consumer-groups/" + path_segment(size.slowest_group)});
+    out.actions.push_back({"View the consumer group", "GET",
+                           "/api/v1/consumer-groups/" +
+                             path_segment(size.slowest_group) +
+                             (size.options.unordered ? "?limit=1000" : "")});
   return out;
 }
 

@@ -206,9 +206,12 @@ void fact_reader::read_timers(const uuid& tenant) {
   std::map<std::string, timer_facts> queues;
   auto prefix = key::timers_due();
   auto cursor = store_.scan(prefix, key::timers_due_from(out_.now + hour_us));
-  size_t scanned = 0;
+  // The timers of a full queue stay at the front of the index. Their keys are
+  // cheap to read, and show that they are overdue.
+  constexpr size_t keys_per_row = 100;
+  size_t keys = 0, rows = 0;
   for (cursor->seek(prefix); cursor->valid(); cursor->next()) {
-    if (scanned++ == limits_.timers) {
+    if (keys++ == keys_per_row * limits_.timers || rows == limits_.timers) {
       out_.complete = false;
       break;
     }
@@ -218,11 +221,19 @@ void fact_reader::read_timers(const uuid& tenant) {
     if (!key::parse_timer_due(cursor->key(), due, owner, queue, name) ||
         owner != tenant)
       continue;
+    const bool overdue = out_.now - due > minute_us;
+    if (const auto known = queues.find(queue);
+        overdue && known != queues.end() &&
+        known->second.error == queue_full_message(queue)) {
+      ++known->second.overdue;
+      continue;
+    }
+    ++rows;
     auto timer =
       read_row<timer_record>(store_, key::timer(tenant, queue, name));
     if (!timer)
       continue;
-    bool overdue = out_.now - due > minute_us, rejected = timer->attempts > 0;
+    const bool rejected = timer->attempts > 0;
     if (!overdue && !rejected)
       continue;
     auto& summary = queues[queue];

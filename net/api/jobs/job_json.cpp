@@ -28,7 +28,7 @@ void job_writer::write_groups(json_writer& out,
                               const domain::job_view& job) const {
   out.key("groups").begin_array();
   for (const auto& progress : job.groups) {
-    if (!scope.allows_group(progress.group))
+    if (progress.group.empty() || !scope.allows_group(progress.group))
       continue;
     write_job_progress(out.begin_object().text("consumerGroup", progress.group),
                        progress);
@@ -58,7 +58,7 @@ void job_writer::write(json_writer& out, domain::job_view job) const {
   const auto deciding =
     std::find_if(job.groups.begin(), job.groups.end(), [&](auto& progress) {
       return progress.status == job.status &&
-             scope.allows_group(progress.group);
+             (progress.group.empty() || scope.allows_group(progress.group));
     });
   write_job_progress(
     out, deciding != job.groups.end()
