@@ -9,6 +9,8 @@ if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
   target_include_directories(catch_main PUBLIC support/catch2_v3)
 endif()
 add_subdirectory(support)
+# A command prefix for suites that start many nodes and do not test the disk.
+set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)
 foreach(layer tidy unit wire sim process fuzz client console packaging monitoring
     model compatibility deployment acceptance sdk/typescript sdk/python
     conformance postgres)
@@ -16,17 +18,18 @@ foreach(layer tidy unit wire sim process fuzz client console packaging monitorin
 endforeach()
 
 # What config/scripts/check builds and runs. Its small runs exist only with `ctest -C check`.
+# It leaves the cases with the tag [long] to config/scripts/test.
 set(whole unit_config unit_persistence unit_raft unit_actors unit_net client_units wire)
 add_custom_target(check_programs DEPENDS ${whole} queen_sim)
 function(queen_check name)
-  add_test(NAME check_${name} CONFIGURATIONS check COMMAND ${ARGN})
+  add_test(NAME check_${name} CONFIGURATIONS check COMMAND ${in_memory} ${ARGN})
   set_tests_properties(check_${name} PROPERTIES LABELS check TIMEOUT 600
     ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>")
 endfunction()
 foreach(program ${whole})
-  queen_check(${program} ${program})
+  queen_check(${program} $<TARGET_FILE:${program}> "~[long]~[.]")
 endforeach()
 queen_check(model /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR}/model/model_test.py -k all_features)
-queen_check(sim queen_sim --seeds 1..60)
-queen_check(sim_disasters queen_sim --disasters --seeds 1..30)
+queen_check(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
+queen_check(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..30)

@@ -17,7 +17,7 @@ RUN = "eu/order 7#ü"
 
 @pytest.fixture(scope="module")
 def started():
-    with Processes() as processes:
+    with Processes(in_memory=True) as processes:
         yield processes
 
 

@@ -2,7 +2,9 @@
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
 set(console ${CMAKE_BINARY_DIR}/net/console)
-find_program(QUEEN_CHROMIUM NAMES chromium chromium-browser google-chrome)
+# The headless shell needs less CPU than the full browser.
+find_program(QUEEN_CHROMIUM NO_CACHE
+  NAMES chromium-headless-shell chromium chromium-browser google-chrome)
 if(NOT QUEEN_NPM OR NOT QUEEN_NODE OR NOT QUEEN_CHROMIUM OR QUEEN_CONSOLE_HTML OR QUEEN_SANITIZE)
   add_test(NAME console COMMAND ${CMAKE_COMMAND} -E echo
     "skipped: needs npm, Node, Chromium, and a page built here without sanitizers")
@@ -22,7 +24,11 @@ add_custom_command(OUTPUT ${packages}
 add_custom_target(console_tests ALL DEPENDS ${packages})
 add_dependencies(console_tests worse_machine)
 
-add_test(NAME console COMMAND ${source_dir}/run ${binary_dir} ${console} $<TARGET_FILE:queend>)
-# Serial, because a browser, four nodes and their load need two cores.
-set_tests_properties(console PROPERTIES LABELS process RUN_SERIAL ON TIMEOUT 1800
+set(run ${in_memory} ${source_dir}/run ${binary_dir} ${console} $<TARGET_FILE:queend>)
+add_test(NAME console COMMAND ${run} live)
+add_test(NAME console_mocked COMMAND ${run} mocked)
+add_test(NAME console_lint COMMAND ${run} lint)
+set_tests_properties(console console_mocked console_lint PROPERTIES LABELS process TIMEOUT 1800
   ENVIRONMENT "QUEEN_TEST_CHROMIUM=${QUEEN_CHROMIUM};QUEEN_NODE=${QUEEN_NODE};WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>")
+set_tests_properties(console PROPERTIES COST 300) # the longest suite starts first
+set_tests_properties(console_lint PROPERTIES LABELS lint)

@@ -9,7 +9,7 @@ const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core/
 
 export const launchBrowser = () =>
   chromium.launch({
-    executablePath: process.env.QUEEN_TEST_CHROMIUM ?? "/usr/bin/chromium",
+    executablePath: process.env.QUEEN_TEST_CHROMIUM ?? "/usr/bin/chromium-headless-shell",
     args: [
       "--disable-gpu",
       "--disable-background-networking",

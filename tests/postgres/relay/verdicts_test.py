@@ -12,7 +12,7 @@ NAMESPACES = ["queen-outbox", "queen-locks"]
 
 @pytest.fixture(scope="module")
 def secure_broker():
-    with Processes() as processes:
+    with Processes(in_memory=True) as processes:
         yield Broker(processes, secure=True)
 
 

@@ -14,7 +14,7 @@ from queen_testing.postgres import GRANTS, SCHEMA
 
 @pytest.fixture(scope="session")
 def broker(tmp_path_factory):
-    with Processes(tmp_path_factory.mktemp("broker")) as started:
+    with Processes(tmp_path_factory.mktemp("broker"), in_memory=True) as started:
         yield ManualBroker(started, secure=True)
 
 

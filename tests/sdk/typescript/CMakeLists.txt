@@ -24,5 +24,5 @@ set_tests_properties(sdk_typescript_build PROPERTIES LABELS sdk TIMEOUT 900
 set_tests_properties(sdk_typescript_lint PROPERTIES LABELS lint TIMEOUT 900
   FIXTURES_REQUIRED sdk_typescript_tree)
 set_tests_properties(sdk_typescript PROPERTIES LABELS sdk TIMEOUT 1800
-  PROCESSORS 2 FIXTURES_REQUIRED sdk_typescript_tree
+  COST 100 FIXTURES_REQUIRED sdk_typescript_tree
   ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>")

@@ -217,7 +217,8 @@ TEST_CASE(
   "no term has two leaders, logs match, nothing committed is lost, no read is "
   "stale, and in the end all agree, whatever happens to messages, disks, "
   "clocks "
-  "and members") {
+  "and members",
+  "[long]") {
   tally amid;
   for (uint64_t seed = 1; seed <= 300; ++seed)
     survive(seed, amid);

@@ -90,7 +90,7 @@ uint64_t election_takes(size_t nodes, uint64_t sync_takes, uint64_t seed) {
 
 } // namespace
 
-TEST_CASE("an election ends, however slow the disks are") {
+TEST_CASE("an election ends, however slow the disks are", "[long]") {
   for (size_t nodes : {3, 5})
     for (uint64_t sync : {1, 3, 6, 10, 20}) {
       std::vector<uint64_t> took;

@@ -53,7 +53,7 @@ TEST_CASE("a range that meets a table of the cache leaves nothing in it") {
 
 // Against a map, in all sizes: what is found is the newest, and the newest rows
 // that fit are found.
-TEST_CASE("a row cache never gives an old row, whatever makes room") {
+TEST_CASE("a row cache never gives an old row, whatever makes room", "[long]") {
   for (uint32_t seed = 0; seed < 200; ++seed) {
     CAPTURE(seed);
     std::minstd_rand any{seed};

@@ -134,7 +134,8 @@ TEST_CASE("victim: replaces a store until it dies", "[.victim]") {
   }
 }
 
-TEST_CASE("a kill at any moment leaves the old rows or the new ones, whole") {
+TEST_CASE("a kill at any moment leaves the old rows or the new ones, whole",
+          "[long]") {
   scratch dir;
   {
     auto a =
