@@ -37,6 +37,16 @@ TEST_CASE("a view gives members as their original text") {
   CHECK(object.members().size() == 3);
 }
 
+TEST_CASE("a view finds the end of escaped, empty and truncated values") {
+  json_view object{R"({ "a" : "\\" , "b":"\",]", "c":[ ], "d":"\ud800" })"};
+  CHECK(object["a"].string() == "\\");
+  CHECK(object["b"].string() == "\",]");
+  CHECK(object["c"].elements().empty());
+  CHECK(object["d"].string() == "\uFFFD");
+  for (auto text : {R"({"a")", R"({"a":[1)", R"({"a":"\)"})
+    CHECK(json_view{text}["a"].is_absent());
+}
+
 TEST_CASE("base64 survives a round trip, and malformed text is rejected") {
   for (std::string bytes : {"", "a", "ab", "abc", "\xff\xfe\x01\x02"})
     CHECK(decode_base64(encode_base64(bytes)) == bytes);

@@ -1,6 +1,8 @@
 # The client library, which queenctl uses too. It links no library of the broker,
-# so that it can be installed by itself.
+# so that it can be installed by itself, and compiles its own copy of the JSON scanner.
 queen_library(queen_client)
+target_sources(queen_client PRIVATE ${QUEEN_JSON_SCANNER})
+queen_unit(queen_client json_scanner ${QUEEN_JSON_SCANNER})
 target_compile_options(queen_client PRIVATE $<$<CONFIG:Quick>:-Og>)
 set(linked OpenSSL::SSL fmt::fmt Threads::Threads)
 target_link_libraries(queen_client PRIVATE Boost::headers ${linked})
