@@ -1,5 +1,6 @@
 """The programs in docs/examples/python, and their versions in earlier releases."""
 
+import hashlib
 import runpy
 from collections import Counter
 from pathlib import Path
@@ -17,6 +18,14 @@ def versions_of(name):
     distinct = {file.read_text(): file for file in files}.values()
     modules = [SimpleNamespace(**runpy.run_path(str(file))) for file in distinct]
     return pytest.mark.parametrize(name, modules, ids=[file.parts[-3] for file in distinct])
+
+
+@pytest.mark.parametrize("release", DIRECTORIES[:-1], ids=lambda folder: folder.parent.name)
+def test_every_released_example_is_among_the_versions(release):
+    files = [file for each in DIRECTORIES for file in each.glob("*.py")]
+    versions = {f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}" for file in files}
+    for line in (release / "SHA256SUMS").read_text().splitlines():
+        assert line in versions, f"the example has changed; copy its released version to {release}"
 
 
 def start(broker, example):

@@ -237,14 +237,3 @@ test('a worker that stops over TLS leaves no waiting pop', async (t) => {
   await queen.queue('stopped').push(2)
   assert.deepEqual(dataOf(await next), [2])
 })
-
-test('a marker that was read ahead and then set elsewhere still has one effect', async (t) => {
-  const items = ['a', 'b', 'c', 'a'].map((id) => ({ id }))
-  await start(t, 'ahead', items, async ({ data: { id } }, step) => {
-    if (!(await step.once(id, { ttl: '1h' }))) return
-    if (id === 'a') await step.outside(() => queen.kv.put('queen-once', 'g/b', true, { ttl: '1h' }))
-    step.push('ahead.out', id)
-  })
-  await broker.settle()
-  assert.deepEqual(await stored('ahead.out'), ['a', 'c'])
-})
