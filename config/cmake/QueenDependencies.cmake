@@ -7,6 +7,11 @@ if(CCACHE)
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 CCACHE_NOHASHDIR=1
     CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
 endif()
+# A merged unit takes over 1 GiB to compile, so many cores could exhaust the memory.
+cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilers_max "(${memory_mib} + 2047) / 2048")
+set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers_max})
+set(CMAKE_JOB_POOL_COMPILE compilers)
 find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
@@ -29,6 +34,9 @@ find_package(absl REQUIRED)
 # CAF ships neither a CMake config nor a .pc file in Debian. The tsan preset
 # points QUEEN_CAF_ROOT at a build of Debian's source with -fsanitize=thread.
 set(QUEEN_CAF_ROOT "" CACHE PATH "Where to look for CAF before the system")
+if(QUEEN_CAF_ROOT AND NOT EXISTS ${QUEEN_CAF_ROOT}) # the system's would be cached instead
+  message(FATAL_ERROR "${QUEEN_CAF_ROOT} does not exist; run config/scripts/build-caf-tsan")
+endif()
 find_path(CAF_INCLUDE_DIR caf/all.hpp HINTS ${QUEEN_CAF_ROOT}/include REQUIRED)
 find_library(CAF_CORE_LIBRARY caf_core HINTS ${QUEEN_CAF_ROOT}/lib REQUIRED)
 add_library(CAF::core SHARED IMPORTED)

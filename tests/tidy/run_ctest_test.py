@@ -39,6 +39,7 @@ def test_a_skipped_suite_is_named_with_its_reason_before_the_summary(run):
         ("passes|skips", "", True),
         ("passes|skips", "1", False),
         ("fails|skips", "", False),
+        ("misspelled", "", False),
     ],
 )
 def test_a_skip_fails_the_run_only_on_request(run, pattern, fail_on_skip, succeeds):
