@@ -1,6 +1,7 @@
 # The warnings, definitions and sanitizers that every target of ours shares.
 set(QUEEN_SANITIZE "" CACHE STRING "address,undefined or thread")
 option(QUEEN_WERROR "Treat warnings as errors, as the presets and CI do" OFF)
+string(REPLACE , _ sanitizers "${QUEEN_SANITIZE}") # a comma would split a generator expression
 add_library(queen_options INTERFACE)
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   # Warnings are checked with GCC, and by clang-tidy.
@@ -13,7 +14,7 @@ else()
     # In a unit, GCC takes sources for headers, which must not have local types.
     -Wno-subobject-linkage
     # Below -O2 and with sanitizers, an empty std::optional looks uninitialized.
-    $<$<OR:$<CONFIG:Quick>,$<BOOL:${QUEEN_SANITIZE}>>:-Wno-maybe-uninitialized>
+    $<$<OR:$<CONFIG:Quick>,$<BOOL:${sanitizers}>>:-Wno-maybe-uninitialized>
     # The compiler collects no garbage below 1 GiB.
     --param=ggc-min-heapsize=1048576)
 endif()
