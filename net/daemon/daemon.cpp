@@ -1,5 +1,6 @@
 #include "net/daemon/daemon.hpp"
 
+#include "actors/node/buffered_store.hpp"
 #include "config/version.hpp"
 #include "net/daemon/backup_scheduler.hpp"
 #include "net/daemon/certificate_expiry.hpp"
@@ -20,7 +21,6 @@
 #include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/rocks_store.hpp"
 #include "persistence/store/shared_resources.hpp"
-#include "persistence/store/write_behind.hpp"
 
 #include <boost/asio/ip/host_name.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -226,16 +226,10 @@ daemon::open_store(const std::string& directory) {
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
   const auto row_cache_bytes =
     (settings_.memory_mb << 18) / settings_.raft_groups;
-  // The last four are read for every new partition, and so for every job.
-  auto cached_tables = std::string{domain::key::looked_up_tables} +
-                       domain::key::owner(0).front() +
-                       domain::key::queue_by_id(0).front() +
-                       domain::key::all_queues() + domain::key::all_accounts();
-  auto store = std::make_unique<persistence::write_behind>(
-    std::move(rocks), write_behind_bytes, row_cache_bytes,
-    std::move(cached_tables), domain::key::all_leases().front());
+  auto store = actors::make_buffered_store(std::move(rocks), write_behind_bytes,
+                                           row_cache_bytes);
   store->payload_key = config_.payload_key;
-  return std::unique_ptr<persistence::store>{std::move(store)};
+  return store;
 }
 
 actors::node_parts daemon::node_parts() {

@@ -1,10 +1,10 @@
 #include "tests/sim/machine.hpp"
 
 #include "actors/node/backup/restore.hpp"
+#include "actors/node/buffered_store.hpp"
 #include "actors/replication/applier/applier_actor.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
-#include "persistence/store/write_behind.hpp"
 #include "tests/sim/checkers/history.hpp"
 #include "tests/sim/damage.hpp"
 #include "tests/sim/watched_store.hpp"
@@ -113,9 +113,8 @@ machine::open_store(const std::string& directory) {
     who.verify_error = corrupt;
   who.read_error = [this] { return next_read_error(); };
   return std::unique_ptr<persistence::store>(new watched_store(
-    std::make_unique<persistence::write_behind>(
-      std::move(*opened), rows_waiting_bytes, rows_cached_bytes,
-      domain::key::looked_up_tables, domain::key::all_leases().front()),
+    actors::make_buffered_store(std::move(*opened), rows_waiting_bytes,
+                                rows_cached_bytes),
     std::move(who)));
 }
 

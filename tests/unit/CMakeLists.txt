@@ -10,5 +10,8 @@ queen_unit(unit_actors participants actors)
 queen_unit(unit_actors replication actors/replication actors/node actors/runtime
   actors/tenant_group actors/protocol)
 queen_unit(unit_net net net)
+# A separate program, because it replaces operator new.
+queen_test(unit_cost SOURCES cost/step_work_test.cpp LIBS queen_actors test_storage
+  LABELS unit)
 queen_test(unit_bench SOURCES bench/report_test.cpp
   ${PROJECT_SOURCE_DIR}/bench/load/report.cpp LIBS fmt::fmt LABELS unit)

@@ -23,7 +23,8 @@ class test_node : private environment {
 public:
   explicit test_node(
     uint32_t groups = 1,
-    const std::function<void(node_settings&)>& configure = nullptr) {
+    const std::function<void(node_settings&)>& configure = nullptr,
+    const std::function<void(node_parts&)>& replace_parts = nullptr) {
     config_.set("scheduler.policy", caf::atom("testing"));
     system_ = std::make_unique<caf::actor_system>(config_);
     scheduler_ =
@@ -44,6 +45,8 @@ public:
     parts.notice = [this](const std::string& notice) {
       notices.push_back(notice);
     };
+    if (replace_parts)
+      replace_parts(parts);
     auto booted = node::boot(*system_, settings, parts);
     REQUIRE(booted);
     node_ = std::move(*booted);

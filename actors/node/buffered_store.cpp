@@ -1,0 +1,22 @@
+#include "actors/node/buffered_store.hpp"
+
+#include "actors/domain/rows.hpp"
+#include "persistence/store/write_behind.hpp"
+
+namespace queen::actors {
+
+std::unique_ptr<persistence::store>
+make_buffered_store(std::unique_ptr<persistence::store> below,
+                    size_t buffer_bytes, size_t cache_bytes) {
+  namespace key = domain::key;
+  // The tables that a push, a pop or a step reads by key.
+  std::string cached_tables = key::looked_up_tables;
+  for (const auto& sample : {key::owner(0), key::queue_by_id(0),
+                             key::all_queues(), key::all_accounts()})
+    cached_tables += sample.front();
+  return std::make_unique<persistence::write_behind>(
+    std::move(below), buffer_bytes, cache_bytes, std::move(cached_tables),
+    key::all_leases().front());
+}
+
+} // namespace queen::actors
