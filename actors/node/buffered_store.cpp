@@ -11,8 +11,10 @@ make_buffered_store(std::unique_ptr<persistence::store> below,
   namespace key = domain::key;
   // The tables that a push, a pop or a step reads by key.
   std::string cached_tables = key::looked_up_tables;
-  for (const auto& sample : {key::owner(0), key::queue_by_id(0),
-                             key::all_queues(), key::all_accounts()})
+  for (const auto& sample :
+       {key::owner(0), key::queue_by_id(0), key::all_queues(),
+        key::all_accounts(), key::cursors_of_queue(0), key::kv_of({}, ""),
+        key::kv_version({})})
     cached_tables += sample.front();
   return std::make_unique<persistence::write_behind>(
     std::move(below), buffer_bytes, cache_bytes, std::move(cached_tables),

@@ -13,10 +13,14 @@ constexpr size_t row_bytes_max = 512;
 
 } // namespace
 
-row_cache::row_cache(size_t bytes_max, std::string tables)
+row_cache::row_cache(size_t bytes_max, const std::optional<std::string>& tables)
   : bytes_max_(std::min<size_t>(bytes_max, std::numeric_limits<place>::max())),
-    tables_(std::move(tables)), gap_at_(bytes_max_),
-    places_(0, by_key{this}, by_key{this}) {}
+    gap_at_(bytes_max_), places_(0, by_key{this}, by_key{this}) {
+  if (!tables)
+    tables_.set();
+  for (const char table : tables.value_or(""))
+    tables_.set(static_cast<uint8_t>(table));
+}
 
 size_t row_cache::by_key::operator()(std::string_view key) const {
   return std::hash<std::string_view>{}(key);
@@ -113,9 +117,9 @@ void row_cache::erase(std::string_view key) {
 
 // Ranges of the tables that are kept here go with their queue: rarely enough.
 void row_cache::erase_range(std::string_view begin, std::string_view end) {
-  for (char table : tables_) {
-    std::string first(1, table);
-    if (begin < std::string(1, static_cast<char>(table + 1)) && end > first)
+  for (size_t table = 0; table < tables_.size(); ++table) {
+    const std::string first(1, static_cast<char>(table));
+    if (tables_[table] && begin.substr(0, 1) <= first && end > first)
       return clear();
   }
 }

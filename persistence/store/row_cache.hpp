@@ -10,6 +10,7 @@
 
 #include <boost/unordered/unordered_flat_set.hpp>
 
+#include <bitset>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -20,9 +21,9 @@ namespace queen::persistence {
 
 class row_cache {
 public:
-  /// Takes rows whose keys begin with one of the letters of `tables`. At most
-  /// 4 GiB; memory is only used as it fills.
-  row_cache(size_t bytes_max, std::string tables);
+  /// Takes rows whose keys begin with one of the letters of `tables`, or all
+  /// rows if there is no list. At most 4 GiB; memory is only used as it fills.
+  row_cache(size_t bytes_max, const std::optional<std::string>& tables);
   row_cache(const row_cache&) = delete;
 
   std::optional<std::string_view> find(std::string_view key) const;
@@ -33,7 +34,7 @@ public:
   void clear();
 
   bool takes(std::string_view key) const {
-    return !key.empty() && tables_.find(key.front()) != tables_.npos;
+    return !key.empty() && tables_[static_cast<uint8_t>(key.front())];
   }
   size_t size() const { return places_.size(); }
 
@@ -64,7 +65,7 @@ private:
   void drop_oldest();
 
   const size_t bytes_max_;
-  const std::string tables_;
+  std::bitset<256> tables_;
   // A ring: rows lie one behind the other from the oldest to `next_`, with a
   // gap at its end where the next one did not fit.
   std::unique_ptr<char[]> rows_;

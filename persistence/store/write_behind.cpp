@@ -1,7 +1,7 @@
 #include "persistence/store/write_behind.hpp"
 
+#include "config/ensure.hpp"
 #include "persistence/store/read_cancellation.hpp"
-
 #include "persistence/store/recorded_batch.hpp"
 
 #include <algorithm>
@@ -70,6 +70,20 @@ result<void> write_behind::write(write_batch& batch) {
   return too_much ? send_down() : result<void>{};
 }
 
+template <class Invalidate, class Change>
+result<void> write_behind::change_below(Invalidate invalidate, Change change) {
+  std::unique_lock lock{guard_};
+  ENSURE(waiting_.empty() && leaving_.empty());
+  bypassing_ = true;
+  invalidate();
+  lock.unlock();
+  auto changed = change();
+  lock.lock();
+  bypassing_ = false;
+  ++sendings_;
+  return changed;
+}
+
 result<void> write_behind::write_below(const std::vector<operation>& all) {
   const std::lock_guard alone{sending_};
   TRY(send_down_alone());
@@ -77,15 +91,21 @@ result<void> write_behind::write_below(const std::vector<operation>& all) {
   for (const auto& each : all)
     if (short_lived_.admit(each))
       add(*direct, floors_, each);
-  auto written = below_->write(*direct);
+  const auto invalidate = [&] {
+    for (const auto& change : all)
+      if (change.type == operation::kind::erase_range)
+        cache_.erase_range(change.key, change.value);
+      else
+        cache_.invalidate(change.key);
+  };
+  return change_below(invalidate, [&] { return below_->write(*direct); });
+}
+
+bool write_behind::is_redundant(const row& change) const {
+  if (!erases(change))
+    return false;
   const std::lock_guard lock{guard_};
-  ++sendings_;
-  for (const auto& each : all)
-    if (each.type == operation::kind::erase_range)
-      cache_.erase_range(each.key, each.value);
-    else
-      cache_.erase(each.key);
-  return written;
+  return cache_.is_absent(change.key);
 }
 
 result<void> write_behind::send_down() const {
@@ -107,7 +127,7 @@ result<void> write_behind::send_down_alone() const {
   const auto all = leaving_.sorted();
   short_lived_.refresh(*below_);
   for (const auto* each : all)
-    if (short_lived_.admit(*each))
+    if (short_lived_.admit(*each) && !is_redundant(*each))
       add(*batch_, floors_, *each);
   const bool usual = batch_->bytes() <= 2 * enough_bytes_;
   auto written = below_->write(*batch_);
@@ -159,14 +179,18 @@ std::optional<std::string> write_behind::get(std::string_view key) const {
                           : std::optional{std::string{row->bytes()}};
     if (const auto found = cache_.find(key))
       return std::optional{std::string{*found}};
+    if (cache_.is_absent(key))
+      return std::nullopt;
     sendings = sendings_;
   }
   auto row = below_->get(key);
-  if (row && cache_.takes(key)) {
-    const std::lock_guard lock{guard_};
-    if (sendings == sendings_)
-      cache_.put(key, *row);
-  }
+  const std::lock_guard lock{guard_};
+  if (sendings != sendings_ || bypassing_)
+    return row;
+  if (row)
+    cache_.put(key, *row);
+  else
+    cache_.mark_absent(key);
   return row;
 }
 
@@ -251,13 +275,10 @@ result<void> write_behind::checkpoint(const std::string& directory) {
 result<void> write_behind::replace_by(const std::string& directory) {
   const std::lock_guard alone{sending_};
   TRY(send_down_alone());
-  auto replaced = below_->replace_by(directory);
   short_lived_.invalidate();
   floors_.clear();
-  const std::lock_guard lock{guard_};
-  ++sendings_;
-  cache_.clear();
-  return replaced;
+  return change_below([this] { cache_.clear(); },
+                      [&] { return below_->replace_by(directory); });
 }
 
 store::sizes write_behind::size() const {

@@ -7,15 +7,15 @@
 // flush(). Whole batches wait, so what a crash leaves is the state after one of
 // them.
 //
-// Behind what waits stands a cache of small rows, for those that are looked up
-// among very many.
+// Behind the buffer is a cache of small rows and absent keys, so that apply
+// does not repeat the reads of a vote.
 
 #pragma once
 
 #include "persistence/store/index_floors.hpp"
 #include "persistence/store/range_sizes.hpp"
+#include "persistence/store/read_cache.hpp"
 #include "persistence/store/recent_rows.hpp"
-#include "persistence/store/row_cache.hpp"
 #include "persistence/store/scrubbable.hpp"
 #include "persistence/store/short_lived_keys.hpp"
 #include "persistence/store/store.hpp"
@@ -78,6 +78,12 @@ private:
   /// The same, for who has `sending_` already.
   result<void> send_down_alone() const;
   result<void> write_below(const std::vector<write_batch::operation>& all);
+  /// Runs `change`, which bypasses the buffer. `invalidate` first removes what
+  /// it affects from the cache, so that readers see it all at once.
+  template <class Invalidate, class Change>
+  result<void> change_below(Invalidate invalidate, Change change);
+  /// Whether this erases a key that the store below is known not to have.
+  bool is_redundant(const row& change) const;
   void remember(const std::vector<const row*>& written) const;
   /// Null: not among the newest. With `guard_` held.
   const row* newest(std::string_view key) const;
@@ -97,7 +103,9 @@ private:
   // Still shown here until the store below shows them. Only who has `sending_`
   // changes it.
   mutable recent_rows leaving_;
-  mutable row_cache cache_;
+  // Matches the store below for every key that is not in `leaving_`.
+  mutable read_cache cache_;
+  bool bypassing_ = false; // `change_below` is running: reads are not cached
   // How often rows began to go below: what a reader found there before may be
   // old by the time it could be remembered.
   mutable uint64_t sendings_ = 0;

@@ -23,8 +23,10 @@ constexpr uint64_t checkpoint_bytes = segment_bytes;
 // So little that a node which was away for a while needs a snapshot.
 constexpr size_t retain_bytes = segment_bytes / 4;
 constexpr uint32_t retain_ticks = 10;
-constexpr size_t rows_waiting_bytes = 16384; // a few dozen calls
-constexpr size_t rows_cached_bytes = 1024;   // of a dozen partitions
+// From a store that writes every batch through and caches nothing, to one that
+// buffers a few dozen requests and caches every row.
+constexpr size_t buffer_sizes[] = {1, 1024, 16384, 16384};
+constexpr size_t cache_sizes[] = {1, 1024, 8192, 1 << 18};
 // A turn of an actor, and each row that it touches, take so long.
 constexpr int64_t turn_us = 5;
 // Turns are too short to stop for each.
@@ -112,9 +114,10 @@ machine::open_store(const std::string& directory) {
   if (state == store_state::fails_verification)
     who.verify_error = corrupt;
   who.read_error = [this] { return next_read_error(); };
+  const auto buffer_bytes = buffer_sizes[chance_() % std::size(buffer_sizes)];
+  const auto cache_bytes = cache_sizes[chance_() % std::size(cache_sizes)];
   return std::unique_ptr<persistence::store>(new watched_store(
-    actors::make_buffered_store(std::move(*opened), rows_waiting_bytes,
-                                rows_cached_bytes),
+    actors::make_buffered_store(std::move(*opened), buffer_bytes, cache_bytes),
     std::move(who)));
 }
 

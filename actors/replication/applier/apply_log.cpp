@@ -35,11 +35,14 @@ result<void> apply_effect(apply_context& context, const put_queue& effect) {
 result<void> apply_effect(apply_context& context,
                           const ensure_partition& effect) {
   auto& batch = context.batch;
+  const bool id_is_new = effect.partition >= batch.partition_ids.next;
   batch.partition_ids.observe(effect.partition);
   const queue_id queue = context.queues.resolve(effect.queue);
-  const auto* head = TRY(batch.find_head(queue, effect.partition));
-  if (head)
-    return {};
+  if (!id_is_new) {
+    const auto* head = TRY(batch.find_head(queue, effect.partition));
+    if (head)
+      return {};
+  }
   const auto address = TRY(batch.find_queue(queue));
   if (!address)
     return {};

@@ -170,7 +170,7 @@ TEST_CASE("the work of a step is bounded, with 16 steps per request") {
   const auto counts = measure(16);
   CHECK(counts.per_step(counts.spawns) <= 3);
   CHECK(counts.per_step(counts.messages) <= 25.5);
-  CHECK(counts.per_step(counts.reads) <= 13.1);
+  CHECK(counts.per_step(counts.reads) <= 6.2);
   CHECK(counts.per_step(counts.writes) <= 12.6);
   CHECK(counts.per_step(counts.allocations) <= 290);
 }
