@@ -16,9 +16,11 @@ make_buffered_store(std::unique_ptr<persistence::store> below,
         key::all_accounts(), key::cursors_of_queue(0), key::kv_of({}, ""),
         key::kv_version({})})
     cached_tables += sample.front();
+  // Most of their rows are erased within milliseconds.
+  const std::string short_lived_tables = key::all_leases();
   return std::make_unique<persistence::write_behind>(
     std::move(below), buffer_bytes, cache_bytes, std::move(cached_tables),
-    key::all_leases().front());
+    short_lived_tables);
 }
 
 } // namespace queen::actors

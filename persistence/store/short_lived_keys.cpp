@@ -4,7 +4,7 @@ namespace queen::persistence {
 
 namespace {
 
-using kind = write_batch::operation::kind;
+using kind = row_change::kind;
 
 // A refresh that finds too many keys costs as much as a few batches.
 constexpr unsigned batches_between_refreshes = 1024;
@@ -12,12 +12,12 @@ constexpr unsigned batches_between_refreshes = 1024;
 } // namespace
 
 void short_lived_keys::refresh(const store& source) {
-  if (known_ || !table_ || batches_until_refresh_-- > 0)
+  if (known_ || batches_until_refresh_-- > 0)
     return;
   batches_until_refresh_ = batches_between_refreshes;
-  const std::string first(1, *table_);
+  const std::string first(1, table_);
   const auto rows =
-    source.scan(first, std::string(1, static_cast<char>(*table_ + 1)));
+    source.scan(first, std::string(1, static_cast<char>(table_ + 1)));
   known_ = true;
   for (rows->seek(first); known_ && rows->valid(); rows->next())
     add(rows->key());
@@ -31,7 +31,7 @@ void short_lived_keys::add(std::string_view key) {
   batches_until_refresh_ = batches_between_refreshes;
 }
 
-bool short_lived_keys::admit(const write_batch::operation& operation) {
+bool short_lived_keys::admit(const row_change& operation) {
   if (!tracks(operation))
     return true;
   if (operation.type == kind::put)
@@ -39,7 +39,7 @@ bool short_lived_keys::admit(const write_batch::operation& operation) {
   return operation.type != kind::erase || keys_.contains(operation.key);
 }
 
-void short_lived_keys::written(const write_batch::operation& operation) {
+void short_lived_keys::written(const row_change& operation) {
   if (operation.type == kind::erase && tracks(operation))
     keys_.erase(operation.key);
 }

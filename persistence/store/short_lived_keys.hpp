@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include "persistence/store/row_change.hpp"
 #include "persistence/store/store.hpp"
 
 #include <boost/unordered/unordered_flat_set.hpp>
@@ -16,28 +17,32 @@ public:
   /// Above this many keys tracking stops, and every deletion is written.
   static constexpr size_t keys_max = 16384;
 
-  /// `table` is the first byte of the keys; empty disables tracking.
-  explicit short_lived_keys(std::optional<char> table) : table_(table) {}
+  /// `table` is the first byte of the keys.
+  explicit short_lived_keys(char table) : table_(table) {}
 
   /// Call before each batch. While the keys are unknown, it periodically tries
   /// to load them.
   void refresh(const store& source);
   /// Call before a write. Returns false if the operation would have no effect.
-  bool admit(const write_batch::operation& operation);
+  bool admit(const row_change& operation);
   /// Call after a successful write.
-  void written(const write_batch::operation& operation);
+  void written(const row_change& operation);
   /// Call when the store's contents were replaced.
   void invalidate();
 
 private:
-  bool tracks(const write_batch::operation& operation) const {
-    return known_ && operation.key.starts_with(*table_);
+  struct key_hash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+
+  bool tracks(const row_change& operation) const {
+    return known_ && operation.key.starts_with(table_);
   }
   void add(std::string_view key);
 
-  std::optional<char> table_;
+  char table_;
   bool known_ = false; // `keys_` includes every stored key of the table
-  boost::unordered_flat_set<std::string, std::hash<std::string>> keys_;
+  boost::unordered_flat_set<std::string, key_hash, std::equal_to<>> keys_;
   unsigned batches_until_refresh_ = 0;
 };
 

@@ -27,18 +27,6 @@ namespace queen::persistence {
 /// ones, a range deletion only hits what was there before it in the batch too.
 class write_batch {
 public:
-  struct operation {
-    enum class kind : uint8_t { put, erase, erase_range };
-    kind type;
-    std::string key;
-    std::string value; // put: the value; erase_range: the exclusive end
-    shared_row shared; // put_shared: the value
-
-    std::string_view bytes() const {
-      return shared.owner ? shared.bytes : std::string_view{value};
-    }
-  };
-
   virtual ~write_batch() = default;
   virtual void put(std::string_view key, std::string_view value) = 0;
   /// The same, without a copy where the store can do without.

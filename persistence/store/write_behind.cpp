@@ -10,37 +10,18 @@ namespace queen::persistence {
 
 namespace {
 
-using operation = write_batch::operation;
-
-// What a row costs beside its bytes: its place in the index and two strings.
-constexpr size_t row_bytes = 128;
 // Of the bytes that are enough, before a writer has to wait for the store
 // below.
 constexpr size_t most = 8;
-
-bool erases(const operation& what) {
-  return what.type == operation::kind::erase;
-}
-
-void add(write_batch& to, index_floors& floors, const operation& what) {
-  switch (what.type) {
-  case operation::kind::put:
-    floors.on_put(what.key);
-    return to.put(what.key, what.bytes());
-  case operation::kind::erase:
-    return to.erase(what.key);
-  case operation::kind::erase_range:
-    return to.erase_range(what.key, what.value);
-  }
-}
 
 } // namespace
 
 write_behind::write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                            size_t cached_bytes, std::string cached_tables,
-                           std::optional<char> short_lived)
+                           std::string_view short_lived_tables)
   : below_(std::move(below)), enough_bytes_(waiting_bytes),
-    short_lived_(short_lived), cache_(cached_bytes, std::move(cached_tables)) {}
+    short_lived_(short_lived_tables.begin(), short_lived_tables.end()),
+    cache_(cached_bytes, std::move(cached_tables)) {}
 
 std::unique_ptr<write_batch> write_behind::new_batch() const {
   return std::make_unique<recorded_batch>();
@@ -52,7 +33,7 @@ result<void> write_behind::write(write_batch& batch) {
   auto& all = ours.operations();
   // Ranges are rare, and would have to hide rows of the store below.
   if (std::any_of(all.begin(), all.end(), [](auto& o) {
-        return o.type == operation::kind::erase_range;
+        return o.type == row_change::kind::erase_range;
       })) {
     auto written = write_below(all);
     ours.clear();
@@ -61,19 +42,33 @@ result<void> write_behind::write(write_batch& batch) {
   bool too_much = false;
   {
     const std::lock_guard lock{guard_};
-    waiting_bytes_ += ours.bytes() + all.size() * row_bytes;
-    too_much = waiting_bytes_ / most > enough_bytes_;
-    for (auto& each : all)
-      waiting_.write(std::move(each));
+    for (auto& change : all)
+      waiting_->write(std::move(change));
+    too_much = waiting_->bytes() / most > enough_bytes_;
   }
   ours.clear();
   return too_much ? send_down() : result<void>{};
 }
 
+void write_behind::add(write_batch& batch, const row_change& change) const {
+  for (auto& keys : short_lived_)
+    if (!keys.admit(change))
+      return;
+  switch (change.type) {
+  case row_change::kind::put:
+    floors_.on_put(change.key);
+    return batch.put(change.key, change.value);
+  case row_change::kind::erase:
+    return batch.erase(change.key);
+  case row_change::kind::erase_range:
+    return batch.erase_range(change.key, change.value);
+  }
+}
+
 template <class Invalidate, class Change>
 result<void> write_behind::change_below(Invalidate invalidate, Change change) {
   std::unique_lock lock{guard_};
-  ENSURE(waiting_.empty() && leaving_.empty());
+  ENSURE(waiting_->empty() && leaving_->empty());
   bypassing_ = true;
   invalidate();
   lock.unlock();
@@ -84,16 +79,15 @@ result<void> write_behind::change_below(Invalidate invalidate, Change change) {
   return changed;
 }
 
-result<void> write_behind::write_below(const std::vector<operation>& all) {
+result<void> write_behind::write_below(const std::vector<row_change>& all) {
   const std::lock_guard alone{sending_};
   TRY(send_down_alone());
   const auto direct = below_->new_batch();
   for (const auto& each : all)
-    if (short_lived_.admit(each))
-      add(*direct, floors_, each);
+    add(*direct, each);
   const auto invalidate = [&] {
     for (const auto& change : all)
-      if (change.type == operation::kind::erase_range)
+      if (change.type == row_change::kind::erase_range)
         cache_.erase_range(change.key, change.value);
       else
         cache_.invalidate(change.key);
@@ -101,8 +95,8 @@ result<void> write_behind::write_below(const std::vector<operation>& all) {
   return change_below(invalidate, [&] { return below_->write(*direct); });
 }
 
-bool write_behind::is_redundant(const row& change) const {
-  if (!erases(change))
+bool write_behind::is_redundant(const row_change& change) const {
+  if (!change.erases())
     return false;
   const std::lock_guard lock{guard_};
   return cache_.is_absent(change.key);
@@ -114,56 +108,57 @@ result<void> write_behind::send_down() const {
 }
 
 result<void> write_behind::send_down_alone() const {
+  TRY(write_leaving()); // what a failed attempt has left
   {
     const std::lock_guard lock{guard_};
+    ENSURE(leaving_->empty());
     leaving_.swap(waiting_);
-    waiting_bytes_ = 0;
     ++sendings_;
   }
-  if (leaving_.empty())
+  return write_leaving();
+}
+
+result<void> write_behind::write_leaving() const {
+  if (leaving_->empty())
     return {};
-  if (!batch_)
-    batch_ = below_->new_batch();
-  const auto all = leaving_.sorted();
-  short_lived_.refresh(*below_);
-  for (const auto* each : all)
-    if (short_lived_.admit(*each) && !is_redundant(*each))
-      add(*batch_, floors_, *each);
-  const bool usual = batch_->bytes() <= 2 * enough_bytes_;
-  auto written = below_->write(*batch_);
-  if (!usual || !written)
-    batch_.reset();
-  if (written) {
-    for (const auto* each : all)
-      short_lived_.written(*each);
-    remember(all);
-  }
-  recent_rows gone; // after the lock
+  for (auto& keys : short_lived_)
+    keys.refresh(*below_);
+  auto batch = batch_ ? std::move(batch_) : below_->new_batch();
+  const auto changes = leaving_->sorted();
+  for (const auto* change : changes)
+    if (!is_redundant(*change))
+      add(*batch, *change);
+  const bool reusable = batch->bytes() <= 2 * enough_bytes_;
+  TRY(below_->write(*batch));
+  if (reusable)
+    batch_ = std::move(batch);
+  for (auto& keys : short_lived_)
+    for (const auto* change : changes)
+      keys.written(*change);
+  remember(changes);
+  // The written table is freed after the unlock.
+  auto written = std::make_unique<row_table>(changes.size());
   const std::lock_guard lock{guard_};
-  if (!written)
-    for (const auto* each : all)
-      if (!waiting_.find(each->key)) // else that is newer
-        waiting_.write(row{*each});
-  gone.swap(leaving_);
-  return written;
+  leaving_.swap(written);
+  return {};
 }
 
 // A few at a time: readers, who find these rows in `leaving_` meanwhile, do not
 // wait for all of them.
-void write_behind::remember(const std::vector<const row*>& written) const {
+void write_behind::remember(const row_table::row_list& written) const {
   constexpr int at_once = 64;
   for (auto i = written.begin(); i != written.end();) {
     const std::lock_guard lock{guard_};
     for (int n = 0; n < at_once && i != written.end(); ++n, ++i)
-      if (erases(**i))
+      if ((*i)->erases())
         cache_.erase((*i)->key);
       else
-        cache_.put((*i)->key, (*i)->bytes());
+        cache_.put((*i)->key, (*i)->value);
   }
 }
 
-const write_behind::row* write_behind::newest(std::string_view key) const {
-  for (const auto* rows : {&waiting_, &leaving_})
+const row_change* write_behind::newest(std::string_view key) const {
+  for (const auto* rows : {waiting_.get(), leaving_.get()})
     if (const auto* found = rows->find(key))
       return found;
   return nullptr;
@@ -175,8 +170,8 @@ std::optional<std::string> write_behind::get(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key))
-      return erases(*row) ? std::nullopt
-                          : std::optional{std::string{row->bytes()}};
+      return row->erases() ? std::nullopt
+                           : std::optional{std::string{row->value}};
     if (const auto found = cache_.find(key))
       return std::optional{std::string{*found}};
     if (cache_.is_absent(key))
@@ -199,10 +194,10 @@ std::optional<shared_row> write_behind::read(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key)) {
-      if (erases(*row))
+      if (row->erases())
         return std::optional<shared_row>{};
-      return std::optional{row->shared.owner ? row->shared
-                                             : shared_row{row->value}};
+      return std::optional{row->owner ? shared_row{row->owner, row->value}
+                                      : shared_row{std::string{row->value}}};
     }
   }
   return below_->read(key);
@@ -213,7 +208,8 @@ void write_behind::expose(std::string_view lower,
   bool hidden = false;
   {
     const std::lock_guard lock{guard_};
-    hidden = waiting_.overlaps(lower, upper) || leaving_.overlaps(lower, upper);
+    hidden = !waiting_->range(lower, upper, 1).empty() ||
+             !leaving_->range(lower, upper, 1).empty();
   }
   if (hidden)
     if (auto sent = send_down(); !sent)
@@ -259,7 +255,7 @@ result<void> write_behind::scrub(const pacer& pace) const {
 
 bool write_behind::needs_drain() const {
   const std::lock_guard lock{guard_};
-  return waiting_bytes_ > enough_bytes_;
+  return waiting_->bytes() > enough_bytes_;
 }
 
 result<void> write_behind::flush() {
@@ -275,7 +271,8 @@ result<void> write_behind::checkpoint(const std::string& directory) {
 result<void> write_behind::replace_by(const std::string& directory) {
   const std::lock_guard alone{sending_};
   TRY(send_down_alone());
-  short_lived_.invalidate();
+  for (auto& keys : short_lived_)
+    keys.invalidate();
   floors_.clear();
   return change_below([this] { cache_.clear(); },
                       [&] { return below_->replace_by(directory); });
@@ -284,7 +281,7 @@ result<void> write_behind::replace_by(const std::string& directory) {
 store::sizes write_behind::size() const {
   auto all = below_->size();
   const std::lock_guard lock{guard_};
-  all.memtable_bytes += waiting_bytes_;
+  all.memtable_bytes += waiting_->bytes();
   return all;
 }
 

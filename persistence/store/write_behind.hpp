@@ -15,7 +15,7 @@
 #include "persistence/store/index_floors.hpp"
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cache.hpp"
-#include "persistence/store/recent_rows.hpp"
+#include "persistence/store/row_table.hpp"
 #include "persistence/store/scrubbable.hpp"
 #include "persistence/store/short_lived_keys.hpp"
 #include "persistence/store/store.hpp"
@@ -30,11 +30,12 @@ public:
   /// write does that by itself, so that memory is bounded.
   ///
   /// Up to `cached_bytes` of the rows whose keys begin with a letter of
-  /// `cached_tables` are found without asking `below`. Rows of the table
-  /// `short_lived` that come and go while they wait leave no trace there.
+  /// `cached_tables` are found without asking `below`. Rows of the
+  /// `short_lived_tables` that come and go while they wait leave no trace
+  /// there.
   write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                size_t cached_bytes = 0, std::string cached_tables = {},
-               std::optional<char> short_lived = std::nullopt);
+               std::string_view short_lived_tables = {});
 
   std::unique_ptr<write_batch> new_batch() const override;
   result<void> write(write_batch& batch) override;
@@ -70,23 +71,25 @@ public:
   }
 
 private:
-  using row = recent_rows::row;
-
   /// Drains the buffer if it has a row in the range. Throws read_failure.
   void expose(std::string_view lower, std::string_view upper) const;
   result<void> send_down() const;
   /// The same, for who has `sending_` already.
   result<void> send_down_alone() const;
-  result<void> write_below(const std::vector<write_batch::operation>& all);
+  /// Empties `leaving_`, unless the write fails. Requires `sending_`.
+  result<void> write_leaving() const;
+  /// Adds `change` to a batch for the store below. Requires `sending_`.
+  void add(write_batch& batch, const row_change& change) const;
+  result<void> write_below(const std::vector<row_change>& all);
   /// Runs `change`, which bypasses the buffer. `invalidate` first removes what
   /// it affects from the cache, so that readers see it all at once.
   template <class Invalidate, class Change>
   result<void> change_below(Invalidate invalidate, Change change);
   /// Whether this erases a key that the store below is known not to have.
-  bool is_redundant(const row& change) const;
-  void remember(const std::vector<const row*>& written) const;
+  bool is_redundant(const row_change& change) const;
+  void remember(const row_table::row_list& written) const;
   /// Null: not among the newest. With `guard_` held.
-  const row* newest(std::string_view key) const;
+  const row_change* newest(std::string_view key) const;
 
   const std::unique_ptr<store> below_;
   const size_t enough_bytes_;
@@ -94,15 +97,14 @@ private:
   // their way.
   mutable std::mutex sending_;
   mutable std::mutex guard_; // of what follows
-  mutable recent_rows waiting_;
-  mutable size_t waiting_bytes_ = 0;
+  mutable std::unique_ptr<row_table> waiting_ = std::make_unique<row_table>();
   // For whoever has `sending_`: its memory is used again.
   mutable std::unique_ptr<write_batch> batch_;
-  mutable short_lived_keys short_lived_; // also for whoever has `sending_`
+  mutable std::vector<short_lived_keys> short_lived_; // requires `sending_`
   mutable index_floors floors_; // of the store below; requires `sending_`
   // Still shown here until the store below shows them. Only who has `sending_`
   // changes it.
-  mutable recent_rows leaving_;
+  mutable std::unique_ptr<row_table> leaving_ = std::make_unique<row_table>();
   // Matches the store below for every key that is not in `leaving_`.
   mutable read_cache cache_;
   bool bypassing_ = false; // `change_below` is running: reads are not cached

@@ -15,16 +15,15 @@ namespace {
 using rows = memory_volume::rows;
 
 void apply(recorded_batch& batch, rows& target) {
-  using operation = write_batch::operation;
   for (const auto& each : batch.operations()) {
     switch (each.type) {
-    case operation::kind::put:
-      target.insert_or_assign(each.key, std::string{each.bytes()});
+    case row_change::kind::put:
+      target.insert_or_assign(std::string{each.key}, each.value);
       break;
-    case operation::kind::erase:
-      target.erase(each.key);
+    case row_change::kind::erase:
+      target.erase(std::string{each.key});
       break;
-    case operation::kind::erase_range:
+    case row_change::kind::erase_range:
       target.erase(target.lower_bound(each.key),
                    target.lower_bound(each.value));
       break;

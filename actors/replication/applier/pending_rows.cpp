@@ -11,12 +11,12 @@ pending_rows::pending_rows(persistence::store& store)
 
 void pending_rows::put(const std::string& key, std::string value) {
   batch_->put(key, value);
-  overlay_[key] = std::move(value);
+  overlay_->write({change_kind::put, key, value});
 }
 
 void pending_rows::erase(const std::string& key) {
   batch_->erase(key);
-  overlay_[key] = std::nullopt;
+  overlay_->write({change_kind::erase, key});
 }
 
 // Point deletions are preferred: each range tombstone slows down reads until it
@@ -49,9 +49,8 @@ void pending_rows::erase_prefix(const std::string& prefix, bool written) {
     erase_written(prefix, end_of(prefix));
   else
     batch_->erase_range(prefix, end_of(prefix));
-  for (auto i = overlay_.lower_bound(prefix);
-       i != overlay_.end() && i->first.starts_with(prefix);)
-    i = overlay_.erase(i);
+  for (const auto* row : overlay_->range(prefix, end_of(prefix)))
+    overlay_->write({change_kind::erase, row->key});
   erased_prefixes_.push_back(prefix);
 }
 
@@ -74,9 +73,9 @@ void pending_rows::erase_range_unread(std::string_view begin,
 }
 
 std::optional<std::string> pending_rows::get(const std::string& key) const {
-  auto found = overlay_.find(key);
-  if (found != overlay_.end())
-    return found->second;
+  if (const auto* row = overlay_->find(key))
+    return row->erases() ? std::nullopt
+                         : std::optional{std::string{row->value}};
   if (erased(key))
     return std::optional<std::string>{};
   return store_.get(key);
@@ -84,7 +83,8 @@ std::optional<std::string> pending_rows::get(const std::string& key) const {
 
 result<void> pending_rows::write() {
   TRY(store_.write(*batch_));
-  overlay_.clear();
+  if (!overlay_->empty())
+    overlay_ = std::make_unique<persistence::row_table>();
   erased_prefixes_.clear();
   return {};
 }

@@ -4,9 +4,10 @@
 
 #pragma once
 
+#include "persistence/store/row_table.hpp"
 #include "persistence/store/store.hpp"
 
-#include <map>
+#include <utility>
 #include <vector>
 
 namespace queen::actors {
@@ -66,13 +67,15 @@ public:
   result<void> write();
 
 private:
+  using change_kind = persistence::row_change::kind;
+
   bool erased(std::string_view key) const;
   static std::string end_of(std::string_view prefix);
 
   persistence::store& store_;
   std::unique_ptr<persistence::write_batch> batch_;
-  // Sorted, so that a prefix is a range.
-  std::map<std::string, std::optional<std::string>, std::less<>> overlay_;
+  std::unique_ptr<persistence::row_table> overlay_ =
+    std::make_unique<persistence::row_table>();
   std::vector<std::string> erased_prefixes_;
   size_t bulk_erases_ = 0;
 };
@@ -80,15 +83,14 @@ private:
 template <class Visitor>
 void pending_rows::for_each(const std::string& prefix, Visitor visit) const {
   auto end = end_of(prefix);
-  for (auto i = overlay_.lower_bound(prefix);
-       i != overlay_.end() && i->first.starts_with(prefix); ++i)
-    if (i->second)
-      visit(std::string_view{i->first}, std::string_view{*i->second});
+  for (const auto* row : overlay_->range(prefix, end))
+    if (!row->erases())
+      visit(row->key, row->value);
   if (erased(prefix))
     return;
   auto rows = store_.scan(prefix, end);
   for (rows->seek(prefix); rows->valid(); rows->next())
-    if (!overlay_.contains(rows->key()) && !erased(rows->key()))
+    if (!overlay_->find(rows->key()) && !erased(rows->key()))
       visit(rows->key(), rows->value());
 }
 

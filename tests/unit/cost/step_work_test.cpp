@@ -172,7 +172,7 @@ TEST_CASE("the work of a step is bounded, with 16 steps per request") {
   CHECK(counts.per_step(counts.messages) <= 25.5);
   CHECK(counts.per_step(counts.reads) <= 6.2);
   CHECK(counts.per_step(counts.writes) <= 12.6);
-  CHECK(counts.per_step(counts.allocations) <= 290);
+  CHECK(counts.per_step(counts.allocations) <= 275);
 }
 
 TEST_CASE("the work of a step is bounded, with one step per request") {

@@ -43,7 +43,7 @@ struct two_stores {
   std::unique_ptr<counting_store> owned = std::make_unique<counting_store>(
     std::make_shared<memory_volume>(&disk), "a");
   counting_store& below = *owned;
-  write_behind front{std::move(owned), 1 << 30, 0, {}, 'l'};
+  write_behind front{std::move(owned), 1 << 30, 0, {}, "lm"};
 };
 
 } // namespace

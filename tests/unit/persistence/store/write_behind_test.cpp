@@ -45,7 +45,7 @@ struct observed_store : memory_store {
 /// Tables c and l are cached, and l is short-lived.
 struct layers {
   explicit layers(size_t buffer_bytes = 1 << 20, size_t cache_bytes = 1 << 16)
-    : front(std::move(owned), buffer_bytes, cache_bytes, "cl", 'l') {}
+    : front(std::move(owned), buffer_bytes, cache_bytes, "cl", "l") {}
 
   simulated_disk disk;
   std::unique_ptr<observed_store> owned = std::make_unique<observed_store>(
