@@ -15,15 +15,24 @@ namespace queen::actors {
 
 namespace {
 
-class running_kv {
+class running_kv : public direct_receiver {
 public:
   running_kv(kv_actor::pointer self, context_ptr context,
              tenant_group_handle door, const domain::uuid& tenant,
              std::string key)
-    : self_(self), context_(std::move(context)),
+    : direct_receiver(context->lanes.of_kv(context->group).dispatch_table,
+                      self),
+      self_(self), context_(std::move(context)),
       state_(tenant, *context_->store),
       watches_(self, context_, tenant, state_.last_version()),
       idle_(context_, std::move(door), std::move(key)) {}
+
+  using direct_receiver::take;
+  void take(prepare& request) override { asked(std::move(request)); }
+  void take(const queen::actors::decided& decision) override {
+    decided(decision);
+  }
+  void take(const applied& notification) override { on_applied(notification); }
 
   void asked(prepare b);
   void decided(const queen::actors::decided& d);
@@ -102,7 +111,7 @@ std::optional<sequence_number> running_kv::judge(const prepare& b) {
   bool keeps = out.reason == domain::abort_reason::none &&
                !(alone && verdict.writes.empty());
   calls_.at(b.sequence).writes = std::move(verdict.writes);
-  self_->send(b.collector, std::move(out));
+  send_or_call(dispatch_table(), self_, b.collector, std::move(out));
   if (keeps)
     return std::nullopt;
   calls_.erase(b.sequence);

@@ -65,6 +65,7 @@ public:
   using direct_receiver::take;
   void take(prepare& request) override { on_prepare(std::move(request)); }
   void take(claim& request) override { on_claim(std::move(request)); }
+  void take(const decided& decision) override { on_decided(decision); }
   void take(const applied& notification) override { on_applied(notification); }
 
   void on_prepare(prepare request);

@@ -30,6 +30,7 @@ public:
 
   using direct_receiver::take;
   void take(prepare& request) override { on_prepare(std::move(request)); }
+  void take(const decided& decision) override { on_decided(decision); }
   void take(const applied& notification) override { on_applied(notification); }
   /// Leaves `out` without a token if the batch follows in a message.
   void read_now(const read_batch& request, batch_read& out) override;

@@ -32,7 +32,7 @@ direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
     for (auto& lane : all_lanes_->lanes)
       if ((receiver = lane.find(id)))
         break;
-  if (!receiver)
+  if (!receiver || direct_receiver::depth_ == direct_receiver::depth_max)
     return nullptr;
   prefetch_state(receiver);
   // An actor's mailbox is blocked exactly while the actor waits for messages.

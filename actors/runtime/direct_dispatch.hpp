@@ -16,9 +16,11 @@
 namespace queen::actors {
 
 struct applied;
+struct decided;
 struct prepare;
 struct vote;
 struct begin_transaction;
+struct end_series;
 struct claim;
 struct claim_reply;
 struct read_batch;
@@ -90,8 +92,10 @@ public:
   // A receiver must override these for the messages that it accepts. The
   // defaults abort, because they would otherwise drop a message.
   virtual void take(begin_transaction&) { unhandled_message(); }
+  virtual void take(end_series&) { unhandled_message(); }
   virtual void take(prepare&) { unhandled_message(); }
   virtual void take(vote&) { unhandled_message(); }
+  virtual void take(const decided&) { unhandled_message(); }
   virtual void take(const applied&) { unhandled_message(); }
   virtual void take(serve_pop&) { unhandled_message(); }
   virtual void take(claim&) { unhandled_message(); }
@@ -102,12 +106,14 @@ public:
   template <class Handler>
   void call(caf::execution_unit* unit, Handler handler) {
     running_ = true;
+    ++depth_;
     self_->context(unit);
     try {
       handler();
     } catch (...) {
       fail(std::current_exception());
     }
+    --depth_;
     running_ = false;
   }
 
@@ -118,6 +124,11 @@ private:
   friend direct_dispatch_table;
   static void unhandled_message();
   void fail(const std::exception_ptr& exception);
+
+  // A decision can release a vote that completes the next transaction, and so
+  // on. Beyond this depth the chain continues through a mailbox.
+  static constexpr unsigned depth_max = 8;
+  static inline thread_local unsigned depth_ = 0; // of nested calls
 
   dispatch_table_ptr table_; // null: direct dispatch is off
   caf::scheduled_actor* self_;

@@ -46,6 +46,11 @@ public:
     auto reserved = role_lanes();
     return at(group + reserved + id % (lanes_.size() - reserved));
   }
+  /// These participants stay out of the roles' lanes, which saturate first.
+  const lane& of_kv(uint32_t group) const { return of_partition(group, 0); }
+  const lane& of_timer_wheel(uint32_t group) const {
+    return of_partition(group, 1);
+  }
 
 private:
   static constexpr size_t roles = 4;

@@ -11,8 +11,12 @@ actor_registry::actor_registry(tenant_group_actor::pointer self,
                                context_ptr context, queue_table& queues)
   : self_(self), context_(std::move(context)), queues_(queues),
     entities_(context_->loaded_actors) {
-  directory_.wheel = self_->spawn<caf::monitored>(actors::timer_wheel, context_,
-                                                  tenant_group_handle{self_});
+  directory_.wheel =
+    self_->spawn<lane_actor<timer_wheel_actor>, caf::monitored>(
+      context_->lanes.of_timer_wheel(context_->group).number,
+      [context = context_, parent = tenant_group_handle{self_}](auto wheel) {
+        return actors::timer_wheel(wheel, context, parent);
+      });
   directory_.janitor =
     self_->spawn<caf::monitored>(janitor, context_, removal_proposer{self_});
 }
@@ -125,8 +129,10 @@ lease_actor actor_registry::lease(const queue_table::entry& queue,
 kv_actor actor_registry::kv(const domain::uuid& tenant) {
   auto key = directory::kv_key(tenant);
   auto spawn = [&](loaded_kv& entry) {
-    entry.handle = self_->spawn<caf::monitored>(
-      actors::kv, context_, tenant_group_handle{self_}, tenant, key);
+    entry.handle = self_->spawn<lane_actor<kv_actor>, caf::monitored>(
+      context_->lanes.of_kv(context_->group).number,
+      [context = context_, parent = tenant_group_handle{self_}, tenant, key](
+        auto self) { return actors::kv(self, context, parent, tenant, key); });
     entry.listing = kvs_.add(entry.handle);
   };
   return find_or_spawn(directory_.kvs, key, spawn).handle;

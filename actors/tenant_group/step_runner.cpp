@@ -106,6 +106,8 @@ private:
     if (!key.nil() && !parts_.keys.try_lock(key)) {
       parts_.keys.wait(
         key, [self = shared_from_this()] { self->parts_.work.submit(self); });
+      if (coordinator_)
+        parts_.self->send(coordinator_, pause_series{});
       return false;
     }
     domain::reply_to client{results_, next_};
@@ -128,7 +130,7 @@ private:
     end_series message{id};
     if (runner_.waiting_pops_.contains(id))
       message.listener = parts_.self;
-    parts_.self->send(coordinator_, std::move(message));
+    parts_.launcher.end(coordinator_, std::move(message));
   }
 
   step_runner& runner_;

@@ -2,7 +2,28 @@
 
 #include "actors/runtime/lane_actor.hpp"
 
+#include <algorithm>
+
 namespace queen::actors {
+
+namespace {
+
+/// Whether the votes of KV and the timer wheel may take long. They then run as
+/// separate activations, between which the scheduler can yield.
+bool has_long_votes(const voted_command& command) {
+  constexpr size_t short_operations_max = 8;
+  const auto* transaction = std::get_if<transaction_ptr>(&command);
+  if (!transaction)
+    return false;
+  const auto& kv = (*transaction)->kv;
+  return kv.size() + (*transaction)->timers.size() > short_operations_max ||
+         std::any_of(kv.begin(), kv.end(), [](const auto& op) {
+           return op.lock || op.kind == domain::kv_op_kind::get_prefix ||
+                  op.kind == domain::kv_op_kind::get_many;
+         });
+}
+
+} // namespace
 
 uint32_t transaction_draft::add(participant_plan participant,
                                 participant_actor actor,
@@ -69,6 +90,12 @@ void transaction_launcher::launch_in_series(transaction_draft draft,
   send_prepares(std::move(draft), coordinator);
 }
 
+void transaction_launcher::end(const transaction_actor& coordinator,
+                               end_series message) {
+  send_or_call(own_lane().dispatch_table, self_, coordinator,
+               std::move(message));
+}
+
 const lane& transaction_launcher::own_lane() const {
   return context_->lanes.of(lane_role::tenant_group, context_->group);
 }
@@ -116,6 +143,7 @@ void transaction_launcher::send_prepares(transaction_draft draft,
     message.now = plan.now;
     message.collector = coordinator;
   }
+  const bool long_votes = has_long_votes(plan.command);
   // The plan belongs to the coordinator from here on.
   const auto recipients = plan.actors;
   const auto& table = own_lane().dispatch_table;
@@ -125,7 +153,10 @@ void transaction_launcher::send_prepares(transaction_draft draft,
     send_or_call(table, self_, coordinator, std::move(rejection));
   for (auto& message : draft.prepares) {
     const auto& recipient = recipients[message.slot];
-    send_or_call(table, self_, recipient, std::move(message));
+    if (long_votes)
+      self_->send(recipient, std::move(message));
+    else
+      send_or_call(table, self_, recipient, std::move(message));
   }
 }
 

@@ -37,9 +37,10 @@ public:
   transaction_draft new_draft(voted_command command, domain::reply_to client);
   void launch(transaction_draft draft);
   /// Adds the transaction to the series that `coordinator` runs, or starts a
-  /// series if it is null. The caller must end it with `end_series`.
+  /// series if it is null. The caller must call `end`.
   void launch_in_series(transaction_draft draft,
                         transaction_actor& coordinator);
+  void end(const transaction_actor& coordinator, end_series message);
 
   const spawned_actors& coordinators() const { return coordinators_; }
 

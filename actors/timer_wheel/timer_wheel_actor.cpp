@@ -35,15 +35,24 @@ private:
   timer_wheel_actor wheel_;
 };
 
-class running_wheel {
+class running_wheel : public direct_receiver {
 public:
   running_wheel(timer_wheel_actor::pointer self, context_ptr context,
                 tenant_group_handle door)
-    : self_(self), context_(std::move(context)), door_(std::move(door)),
+    : direct_receiver(
+        context->lanes.of_timer_wheel(context->group).dispatch_table, self),
+      self_(self), context_(std::move(context)), door_(std::move(door)),
       // Where time is moved by hand, only what is due needs a step.
       state_(*context_->store, near_max,
              context_->env->manual() ? for_ever
                                      : timer_wheel_state::usual_horizon) {}
+
+  using direct_receiver::take;
+  void take(prepare& request) override { asked(std::move(request)); }
+  void take(const queen::actors::decided& decision) override {
+    decided(decision);
+  }
+  void take(const applied& notification) override { on_applied(notification); }
 
   void turn();
   void asked(prepare b);
@@ -144,7 +153,7 @@ std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   auto out = vote_on(b, verdict);
   out.timers = std::move(verdict.results);
   bool refused = out.reason != domain::abort_reason::none;
-  self_->send(b.collector, std::move(out));
+  send_or_call(dispatch_table(), self_, b.collector, std::move(out));
   return refused ? std::optional{b.sequence} : std::nullopt;
 }
 

@@ -63,7 +63,8 @@ public:
   void take(begin_transaction& message) override;
   void take(vote& received) override;
   void take(const applied& notification) override;
-  void on_end(end_series message);
+  void take(end_series& message) override;
+  void on_pause();
   void on_stall_check(uint64_t decided_then);
   actor_status inspect(bool detailed) const;
 
@@ -83,6 +84,7 @@ private:
     std::optional<end_series> end = std::nullopt;
     std::vector<released_partition> released = {};
     sync_hold_ptr hold = nullptr;
+    bool was_paused = false;
   };
 
   open_transaction& find(sequence_number sequence);
@@ -141,7 +143,13 @@ void transaction_impl::take(const applied& notification) {
   advance();
 }
 
-void transaction_impl::on_end(end_series message) {
+void transaction_impl::on_pause() {
+  ENSURE(series_.has_value());
+  series_->was_paused = true;
+  advance();
+}
+
+void transaction_impl::take(end_series& message) {
   ENSURE(series_.has_value());
   series_->end = std::move(message);
   advance();
@@ -251,11 +259,14 @@ void transaction_impl::commit(open_transaction& open,
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
     const auto kind = open.state.participants()[slot].kind;
     if (open.state.vote_of(slot).awaited)
-      self_->send(plan.actors[slot], decided{plan.sequence, true, entry, hold});
+      send_or_call(dispatch_table(), self_, plan.actors[slot],
+                   decided{plan.sequence, true, entry, hold});
     else if (kind == participant_kind::kv)
-      self_->send(plan.actors[slot], decided{plan.sequence, true});
+      send_or_call(dispatch_table(), self_, plan.actors[slot],
+                   decided{plan.sequence, true});
     else if (kind == participant_kind::lease && plan.in_series)
-      self_->send(plan.actors[slot], decided{plan.sequence, true, entry});
+      send_or_call(dispatch_table(), self_, plan.actors[slot],
+                   decided{plan.sequence, true, entry});
   }
 }
 
@@ -296,8 +307,11 @@ sync_hold_ptr transaction_impl::series_hold() {
   return series_->hold;
 }
 
+// A timer wakes the clock's thread, so none is set while steps are still being
+// launched: most series are decided by the time that they end.
 void transaction_impl::schedule_stall_check() {
-  if (series_->hold && !std::exchange(stall_check_pending_, true))
+  if (series_->hold && (series_->end || series_->was_paused) &&
+      !std::exchange(stall_check_pending_, true))
     self_->delayed_send(self_, series_stall_timeout,
                         wake{static_cast<int64_t>(decided_total_)});
 }
@@ -401,7 +415,8 @@ transaction_behavior(transaction_actor::pointer self, context_ptr context,
     [impl](vote& received) { impl->take(received); },
     [impl](const applied& notification) { impl->take(notification); },
     [impl](begin_transaction& message) { impl->take(message); },
-    [impl](end_series& message) { impl->on_end(std::move(message)); },
+    [impl](end_series& message) { impl->take(message); },
+    [impl](const pause_series&) { impl->on_pause(); },
     [impl](const wake& check) {
       impl->on_stall_check(static_cast<uint64_t>(check.at));
     },

@@ -53,9 +53,13 @@ struct end_series {
   series_listener listener = {}; // null: nothing follows the series
 };
 
+/// The next step of the series waits for its idempotency key.
+struct pause_series {};
+
 using transaction_actor =
   caf::typed_actor<caf::reacts_to<begin_transaction>,
-                   caf::reacts_to<end_series>, caf::reacts_to<vote>,
+                   caf::reacts_to<end_series>, caf::reacts_to<pause_series>,
+                   caf::reacts_to<vote>,
                    // An entry or a read barrier has applied; the participants
                    // know already.
                    caf::reacts_to<applied>,
@@ -89,4 +93,5 @@ transaction_behavior(transaction_actor::pointer self, context_ptr context,
 
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::begin_transaction)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::end_series)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::pause_series)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::series_decided)

@@ -137,6 +137,16 @@ TEST_CASE("a step that waits for an earlier one to apply ends the sync hold") {
   CHECK(node.committed() == 4);
 }
 
+TEST_CASE("a step that waits for its idempotency key ends the sync hold") {
+  slow_disks node{1};
+  auto request = node.steps();
+  for (const size_t position : {size_t{0}, size_t{2}}) {
+    request.steps[position].body.key_id = request.steps[0].body.request_id;
+    request.steps[position].body.fingerprint = 1;
+  }
+  CHECK(node.syncs_of(request) == 2);
+}
+
 TEST_CASE("the first use of steps or state raises an upgraded cluster") {
   world::options options;
   options.nodes = 3;

@@ -98,6 +98,28 @@ TEST_CASE(
   CHECK(reason == "unlucky");
 }
 
+TEST_CASE("nested direct calls have a bounded depth") {
+  caf::actor_system_config config;
+  config.set("scheduler.policy", caf::atom("testing"));
+  caf::actor_system system{config};
+  const auto lanes = std::make_shared<lane_tables>(1);
+  const dispatch_table_ptr table{lanes, &lanes->lanes[0]};
+  std::vector<vote_collector> chain(20);
+  for (auto& link : chain)
+    link = system.spawn(listen, table, call_log{});
+  dynamic_cast<caf::scheduler::test_coordinator&>(system.scheduler()).run();
+  size_t depth = 0;
+  std::function<void()> call_next = [&] {
+    if (auto* receiver = table->find_idle(chain.at(depth).id())) {
+      ++depth;
+      receiver->call(nullptr, call_next);
+    }
+  };
+  call_next();
+  CHECK(depth == 8);
+  CHECK(table->find_idle(chain.back().id()) != nullptr);
+}
+
 TEST_CASE("dropping an actor's last handle does not modify its lane's table") {
   caf::actor_system_config config;
   config.set("scheduler.policy", caf::atom("testing"));

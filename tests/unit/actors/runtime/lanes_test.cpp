@@ -50,4 +50,13 @@ TEST_CASE("all lanes have work, and partitions never share one with a role") {
   CHECK(work_of(lane_plan{8}, 0)[0] == 1);
 }
 
+TEST_CASE("KV and the timer wheel never share the applier's lane") {
+  for (size_t count = 2; count <= 8; ++count) {
+    const lane_plan plan{count};
+    const auto applier = plan.of(lane_role::applier, 1).number;
+    CHECK(plan.of_kv(1).number != applier);
+    CHECK(plan.of_timer_wheel(1).number != applier);
+  }
+}
+
 } // namespace lanes_test
