@@ -19,13 +19,13 @@ class running_kv : public direct_receiver {
 public:
   running_kv(kv_actor::pointer self, context_ptr context,
              tenant_group_handle door, const domain::uuid& tenant,
-             std::string key)
+             binding_ptr binding)
     : direct_receiver(context->lanes.of_kv(context->group).dispatch_table,
                       self),
       self_(self), context_(std::move(context)),
       state_(tenant, *context_->store),
       watches_(self, context_, tenant, state_.last_version()),
-      idle_(context_, std::move(door), std::move(key)) {}
+      idle_(context_, std::move(door), std::move(binding)) {}
 
   using direct_receiver::take;
   void take(prepare& request) override { asked(std::move(request)); }
@@ -189,9 +189,9 @@ actor_status running_kv::inspect(bool whole) const {
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
                            tenant_group_handle door, domain::uuid tenant,
-                           std::string key) {
+                           binding_ptr binding) {
   auto run = std::make_shared<running_kv>(
-    self, std::move(context), std::move(door), tenant, std::move(key));
+    self, std::move(context), std::move(door), tenant, std::move(binding));
   enable_inspection(self, run.get());
   return {
     [run](prepare& b) { run->asked(std::move(b)); },

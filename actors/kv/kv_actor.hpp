@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/runtime/wake.hpp"
 
@@ -37,7 +38,7 @@ using kv_actor = caf::typed_actor<
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
                            tenant_group_handle door, domain::uuid tenant,
-                           std::string key);
+                           binding_ptr binding);
 
 } // namespace queen::actors
 

@@ -7,7 +7,7 @@
 #include "actors/lease/batch_selector.hpp"
 #include "actors/lease/job_decisions.hpp"
 #include "actors/partition/partition_state.hpp"
-#include "actors/protocol/idle_passivation.hpp"
+#include "actors/protocol/pooled_participant.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
@@ -46,27 +46,19 @@ batch_terms terms_of(const claim& request,
           request.bytes, !request.auto_ack};
 }
 
-class lease_impl : public direct_receiver {
+class lease_impl {
 public:
   lease_impl(lease_actor::pointer self, context_ptr context,
-             tenant_group_handle tenant_group, lease_identity identity)
-    : direct_receiver(
-        context->lanes.of_partition(context->group, identity.partition)
-          .dispatch_table,
-        self),
-      self_(self), context_(std::move(context)), identity_(std::move(identity)),
+             const dispatch_table_ptr& table, lease_identity identity,
+             idle_passivation passivation)
+    : self_(self), context_(std::move(context)), table_(table),
+      identity_(std::move(identity)),
       stored_(*context_->store, identity_.queue_id, identity_.partition),
       state_({identity_.queue_id, identity_.partition, identity_.group},
              stored_cursor(*context_->store, identity_),
              context_->clustered() ? context_->limits.clock_skew_us : 0),
       selector_(identity_.group, stored_, context_->store->payload_key),
-      idle_(context_, std::move(tenant_group), identity_.key) {}
-
-  using direct_receiver::take;
-  void take(prepare& request) override { on_prepare(std::move(request)); }
-  void take(claim& request) override { on_claim(std::move(request)); }
-  void take(const decided& decision) override { on_decided(decision); }
-  void take(const applied& notification) override { on_applied(notification); }
+      idle_(std::move(passivation)) {}
 
   void on_prepare(prepare request);
   void on_decided(const queen::actors::decided& decision);
@@ -74,7 +66,9 @@ public:
   void on_claim(claim request);
   void on_read(const batch_read& batch);
   void wake();
-  void on_evict();
+  void on_evict() { idle_.request_eviction(); }
+  bool idle() const { return is_free() && folded_.empty(); }
+  void on_idle();
   actor_status inspect(bool detailed) const;
   void rest() { idle_.offer(self_); }
 
@@ -102,7 +96,6 @@ private:
   bool is_free() const {
     return !reserved_for_ && !pending_read_ && waiting_.empty();
   }
-  bool idle() const { return is_free() && folded_.empty(); }
   void fold(sequence_number sequence, const domain::log_entry& entry);
   void drop_finished_batch();
   void release(sequence_number sequence);
@@ -112,7 +105,6 @@ private:
   void decline(const claim& request, claim_outcome outcome);
   void answer_probe();
   batch_read read_stored_job(const read_batch& request);
-  void offer_if_done();
   void skip_read(const claim& request);
   offset_t start_of(const claim& request) const;
   void select_batch(claim request, const batch_read& batch, offset_t start);
@@ -121,6 +113,7 @@ private:
 
   lease_actor::pointer self_;
   context_ptr context_;
+  const dispatch_table_ptr& table_;
   lease_identity identity_;
   stored_blocks stored_;
   lease_state state_;
@@ -129,7 +122,6 @@ private:
   std::optional<sequence_number> reserved_for_;
   // The steps whose cursors are in `state_` but have not applied yet.
   std::vector<sequence_number> folded_;
-  std::optional<sequence_number> loaded_for_; // the seek that loaded it
   // Claims are large and short-lived, so an idle lease keeps no space for them.
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
   std::list<prepare> waiting_;
@@ -150,7 +142,6 @@ void lease_impl::on_prepare(prepare request) {
   if (!is_free())
     return waiting_.push_back(std::move(request));
   vote_on_prepare(request);
-  idle_.offer_if_evicting(self_, idle()); // a rejection reserves nothing
 }
 
 void lease_impl::process_waiting() {
@@ -160,16 +151,6 @@ void lease_impl::process_waiting() {
     waiting_.pop_front();
     vote_on_prepare(request);
   }
-  offer_if_done();
-}
-
-// A job's lease is rarely used again once it has ended.
-void lease_impl::offer_if_done() {
-  const auto& row = state_.row();
-  if (is_job_ && idle() && (!row || row->lease_id.nil()))
-    idle_.offer(self_);
-  else
-    idle_.offer_if_evicting(self_, idle());
 }
 
 void lease_impl::vote_on_prepare(const prepare& request) {
@@ -187,7 +168,7 @@ void lease_impl::vote_on_prepare(const prepare& request) {
     // A seek may load a lease for each of a million partitions, so those are
     // unloaded at once.
     if (idle_.is_new())
-      loaded_for_ = request.sequence;
+      idle_.request_eviction();
     auto row = stored_.row();
     auto decision =
       state_.prepare_move(row ? target_of(**seek, *row, stored_) : std::nullopt,
@@ -206,7 +187,7 @@ void lease_impl::vote_on_prepare(const prepare& request) {
   out.on_planned = !folded_.empty();
   if (out.reason == domain::abort_reason::none)
     reserved_for_ = request.sequence;
-  send_or_call(dispatch_table(), self_, request.collector, std::move(out));
+  send_or_call(table_, self_, request.collector, std::move(out));
 }
 
 // The request may have no acks for this lease and only require it.
@@ -298,8 +279,6 @@ void lease_impl::release(sequence_number sequence) {
     return;
   reserved_for_.reset();
   process_waiting();
-  if (loaded_for_ == sequence && idle_.is_new() && idle())
-    idle_.offer(self_);
 }
 
 void lease_impl::on_decided(const queen::actors::decided& decision) {
@@ -335,6 +314,7 @@ void lease_impl::on_applied(const applied& notification) {
     // The planned state is at least as new as a folded step.
     if (std::erase(folded_, item.sequence) > 0)
       continue;
+    ENSURE(reserved_for_ == item.sequence); // so not for an earlier binding
     if (item.entry)
       item.entry->for_each_cursor(
         identity_.queue_id, identity_.partition, [this](auto& cursor) {
@@ -345,7 +325,6 @@ void lease_impl::on_applied(const applied& notification) {
     release(item.sequence);
   }
   idle_.used();
-  offer_if_done();
 }
 
 // -- claims -------------------------------------------------------------------
@@ -362,7 +341,7 @@ void lease_impl::decline(const claim& request, claim_outcome outcome) {
   out.partition = identity_.partition;
   out.sequence = request.sequence;
   out.outcome = outcome;
-  send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
+  send_or_call(table_, self_, request.claimant, std::move(out));
 }
 
 // Once the lease has expired here, no later extension can succeed.
@@ -385,7 +364,7 @@ void lease_impl::fail(const claim& request, error failure) {
   out.sequence = request.sequence;
   out.outcome.failed = out.outcome.ends_pop = true;
   out.failure = std::move(failure);
-  send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
+  send_or_call(table_, self_, request.claimant, std::move(out));
 }
 
 bool lease_impl::dead_letter_if_exhausted(
@@ -450,8 +429,7 @@ void lease_impl::on_claim(claim request) {
     pending_read{std::move(request), read.token, start});
   if (!partition)
     return on_read(read_stored_job(read));
-  auto receiver =
-    dispatch_table() ? dispatch_table()->find_idle(partition.id()) : nullptr;
+  auto receiver = table_ ? table_->find_idle(partition.id()) : nullptr;
   if (!receiver)
     return self_->send(partition, std::move(read));
   batch_read batch;
@@ -514,7 +492,7 @@ void lease_impl::skip(const claim& request, offset_t to) {
   out.outcome.skipped = true;
   out.effects = {state_.skip_to(to)};
   record_end({domain::job_status::skipped}, out.effects);
-  send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
+  send_or_call(table_, self_, request.claimant, std::move(out));
 }
 
 const std::string& lease_impl::partition_name() {
@@ -572,7 +550,7 @@ void lease_impl::grant(const claim& request, selected_batch batch,
   if (!request.auto_ack)
     batch_.keep(std::move(batch.blocks), batch.from, batch.end,
                 std::move(delivered));
-  send_or_call(dispatch_table(), self_, request.claimant, std::move(out));
+  send_or_call(table_, self_, request.claimant, std::move(out));
 }
 
 // -- passivation --------------------------------------------------------------
@@ -581,9 +559,12 @@ void lease_impl::wake() {
   idle_.on_wake(self_, idle());
 }
 
-void lease_impl::on_evict() {
-  idle_.request_eviction();
-  idle_.offer_if_evicting(self_, idle());
+void lease_impl::on_idle() {
+  // A job's lease is rarely used again once it has ended.
+  const auto& row = state_.row();
+  if (is_job_ && (!row || row->lease_id.nil()))
+    idle_.request_eviction();
+  idle_.settle(self_);
 }
 
 actor_status lease_impl::inspect(bool detailed) const {
@@ -617,22 +598,32 @@ actor_status lease_impl::inspect(bool detailed) const {
   return out;
 }
 
+struct pooled_lease
+  : pooled_participant<lease_actor, lease_identity, lease_impl> {
+  using pooled_participant::pooled_participant;
+  using pooled_participant::take;
+  void take(claim& request) override {
+    run(&lease_impl::on_claim, std::move(request));
+  }
+};
+
 } // namespace
 
 lease_actor::behavior_type lease(lease_actor::pointer self, context_ptr context,
                                  tenant_group_handle tenant_group,
-                                 lease_identity identity) {
-  auto impl = std::make_shared<lease_impl>(
-    self, std::move(context), std::move(tenant_group), std::move(identity));
+                                 dispatch_table_ptr table) {
+  auto impl = std::make_shared<pooled_lease>(
+    self, std::move(context), std::move(tenant_group), std::move(table));
   enable_inspection(self, impl.get());
   return {
-    [impl](const applied& notification) { impl->on_applied(notification); },
-    [impl](prepare& request) { impl->on_prepare(std::move(request)); },
-    [impl](claim& request) { impl->on_claim(std::move(request)); },
-    [impl](const batch_read& batch) { impl->on_read(batch); },
-    [impl](const decided& decision) { impl->on_decided(decision); },
-    [impl](const wake&) { impl->wake(); },
-    [impl](const evict&) { impl->on_evict(); },
+    [impl](const applied& notification) { impl->take(notification); },
+    [impl](prepare& request) { impl->take(request); },
+    [impl](bind_lease& message) { impl->take(message); },
+    [impl](const decided& decision) { impl->take(decision); },
+    [impl](claim& request) { impl->take(request); },
+    [impl](const batch_read& batch) { impl->run(&lease_impl::on_read, batch); },
+    [impl](const evict&) { impl->run(&lease_impl::on_evict); },
+    [impl](const wake&) { impl->run(&lease_impl::wake); },
     [self](const passivate&) { self->quit(); },
   };
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/consumer_group/consumer_group_messages.hpp"
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/actor_budget.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/runtime/wake.hpp"
@@ -14,7 +15,18 @@
 
 namespace queen::actors {
 
+struct lease_identity {
+  domain::queue_id queue_id = 0;
+  domain::partition_id partition = 0;
+  std::string queue, partition_name, group;
+  domain::uuid tenant = {};
+};
+
+using bind_lease = bind_actor<lease_identity>;
+
 using lease_actor = caf::typed_actor<
+  // The lease to serve from now on. Precedes all other messages.
+  caf::reacts_to<bind_lease>,
   // Acks, an extension or a seek to vote on.
   caf::reacts_to<prepare>,
   // The transaction that reserved it has been decided.
@@ -32,16 +44,10 @@ using lease_actor = caf::typed_actor<
   // The tenant group has agreed to unload it.
   caf::reacts_to<passivate>>;
 
-struct lease_identity {
-  domain::queue_id queue_id = 0;
-  domain::partition_id partition = 0;
-  std::string queue, partition_name, group;
-  std::string key; // its key in the tenant group's registry
-  domain::uuid tenant = {};
-};
-
 lease_actor::behavior_type lease(lease_actor::pointer self, context_ptr context,
                                  tenant_group_handle tenant_group,
-                                 lease_identity identity);
+                                 dispatch_table_ptr table);
 
 } // namespace queen::actors
+
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::bind_lease)

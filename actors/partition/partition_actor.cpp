@@ -2,8 +2,9 @@
 
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
-#include "actors/protocol/idle_passivation.hpp"
+#include "actors/protocol/leadership.hpp"
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/protocol/pooled_participant.hpp"
 #include "actors/protocol/reservations.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
@@ -14,26 +15,21 @@ namespace queen::actors {
 
 namespace {
 
-class partition_impl : public direct_receiver {
+class partition_impl {
 public:
   partition_impl(partition_actor::pointer self, context_ptr context,
-                 tenant_group_handle tenant_group, partition_identity identity)
-    : direct_receiver(
-        context->lanes.of_partition(context->group, identity.id).dispatch_table,
-        self),
-      self_(self), context_(std::move(context)), queue_(identity.queue_id),
+                 const dispatch_table_ptr& table, partition_identity identity,
+                 idle_passivation passivation)
+    : self_(self), context_(std::move(context)), table_(table),
+      queue_(identity.queue_id),
       stored_(*context_->store, identity.queue_id, identity.id),
       state_({identity.queue_id, identity.id, identity.queue, identity.name,
               identity.stored},
              stored_, context_->tails),
-      idle_(context_, std::move(tenant_group), identity.key) {}
+      idle_(std::move(passivation)) {}
 
-  using direct_receiver::take;
-  void take(prepare& request) override { on_prepare(std::move(request)); }
-  void take(const decided& decision) override { on_decided(decision); }
-  void take(const applied& notification) override { on_applied(notification); }
   /// Leaves `out` without a token if the batch follows in a message.
-  void read_now(const read_batch& request, batch_read& out) override;
+  void read_now(const read_batch& request, batch_read& out);
 
   void on_prepare(prepare request);
   void on_decided(const queen::actors::decided& decision);
@@ -42,6 +38,8 @@ public:
   void continue_loading_window();
   void wake();
   void on_evict(bool forced);
+  bool idle() const { return reservations_.empty() && loads_ == 0; }
+  void on_idle() { idle_.settle(self_, state_.resists_eviction()); }
   actor_status inspect(bool detailed) const;
   void rest() { idle_.offer(self_); }
 
@@ -50,7 +48,6 @@ private:
   /// Returns the transaction if it was rejected; the caller releases it.
   std::optional<sequence_number> cast_vote(prepare request);
   void release(sequence_number sequence);
-  bool idle() const { return reservations_.empty() && loads_ == 0; }
   /// Whether no other transaction is in flight on this partition.
   bool is_only_transaction(sequence_number sequence) const {
     return reservations_.size() == 1 && reservations_.contains(sequence);
@@ -58,6 +55,7 @@ private:
 
   partition_actor::pointer self_;
   context_ptr context_;
+  const dispatch_table_ptr& table_;
   domain::queue_id queue_;
   stored_blocks stored_;
   partition_state state_;
@@ -127,14 +125,13 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare request) {
   bool aborted = out.reason != domain::abort_reason::none;
   out.awaited = !aborted && is_only_transaction(request.sequence) &&
                 !context_->consumers->waiting(queue_).empty();
-  send_or_call(dispatch_table(), self_, request.collector, std::move(out));
+  send_or_call(table_, self_, request.collector, std::move(out));
   return aborted ? std::optional{request.sequence} : std::nullopt;
 }
 
 void partition_impl::release(sequence_number sequence) {
   reservations_.leave(
     sequence, [this](prepare next) { return cast_vote(std::move(next)); });
-  idle_.offer_if_evicting(self_, idle());
 }
 
 void partition_impl::on_decided(const queen::actors::decided& decision) {
@@ -151,6 +148,9 @@ void partition_impl::on_decided(const queen::actors::decided& decision) {
 
 void partition_impl::on_applied(const applied& notification) {
   for (auto& item : notification.items) {
+    // So it is not for an earlier binding.
+    ENSURE(item.sequence == foreign_sequence ||
+           reservations_.contains(item.sequence));
     if (item.entry)
       state_.applied(*item.entry);
     release(item.sequence);
@@ -179,13 +179,12 @@ void partition_impl::read_now(const read_batch& request, batch_read& out) {
   out.token = request.token;
   if (backlog)
     loaders->latency->add(context_->env->steady_us() - started_us);
-  idle_.offer_if_evicting(self_, idle());
 }
 
 void partition_impl::read(const read_batch& request) {
   if (!request.receiver) {
     idle_.count(); // the lease declined the claim without reading
-    return idle_.offer_if_evicting(self_, idle());
+    return;
   }
   batch_read batch;
   read_now(request, batch);
@@ -201,7 +200,6 @@ void partition_impl::on_evict(bool forced) {
   if (!forced && state_.resists_eviction())
     return;
   idle_.request_eviction();
-  idle_.offer_if_evicting(self_, idle());
 }
 
 actor_status partition_impl::inspect(bool detailed) const {
@@ -214,23 +212,38 @@ actor_status partition_impl::inspect(bool detailed) const {
   return out;
 }
 
+struct pooled_partition
+  : pooled_participant<partition_actor, partition_identity, partition_impl> {
+  using pooled_participant::pooled_participant;
+  void read_now(const read_batch& request, batch_read& out) override {
+    run(&partition_impl::read_now, request, out);
+  }
+};
+
 } // namespace
 
 partition_actor::behavior_type partition(partition_actor::pointer self,
                                          context_ptr context,
                                          tenant_group_handle tenant_group,
-                                         partition_identity identity) {
-  auto impl = std::make_shared<partition_impl>(
-    self, std::move(context), std::move(tenant_group), std::move(identity));
+                                         dispatch_table_ptr table) {
+  auto impl = std::make_shared<pooled_partition>(
+    self, std::move(context), std::move(tenant_group), std::move(table));
   enable_inspection(self, impl.get());
   return {
-    [impl](prepare& request) { impl->on_prepare(std::move(request)); },
-    [impl](const applied& notification) { impl->on_applied(notification); },
-    [impl](const read_batch& request) { impl->read(request); },
-    [impl](const decided& decision) { impl->on_decided(decision); },
-    [impl](const load_dedup_window&) { impl->continue_loading_window(); },
-    [impl](const wake&) { impl->wake(); },
-    [impl](const evict& request) { impl->on_evict(request.forced); },
+    [impl](const applied& notification) { impl->take(notification); },
+    [impl](prepare& request) { impl->take(request); },
+    [impl](bind_partition& message) { impl->take(message); },
+    [impl](const decided& decision) { impl->take(decision); },
+    [impl](const read_batch& request) {
+      impl->run(&partition_impl::read, request);
+    },
+    [impl](const load_dedup_window&) {
+      impl->run(&partition_impl::continue_loading_window);
+    },
+    [impl](const evict& request) {
+      impl->run(&partition_impl::on_evict, request.forced);
+    },
+    [impl](const wake&) { impl->run(&partition_impl::wake); },
     [self](const passivate&) { self->quit(); },
   };
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/partition/partition_messages.hpp"
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/actor_budget.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/runtime/wake.hpp"
@@ -15,7 +16,18 @@ namespace queen::actors {
 
 struct load_dedup_window {};
 
+struct partition_identity {
+  domain::queue_id queue_id = 0;
+  domain::partition_id id = 0;
+  std::string queue, name;
+  bool stored = false; // false: planned, no entry has created it yet
+};
+
+using bind_partition = bind_actor<partition_identity>;
+
 using partition_actor = caf::typed_actor<
+  // The partition to serve from now on. Precedes all other messages.
+  caf::reacts_to<bind_partition>,
   // Pushes to vote on.
   caf::reacts_to<prepare>,
   // A transaction that holds a reservation has been decided.
@@ -33,19 +45,12 @@ using partition_actor = caf::typed_actor<
   // The tenant group has agreed to unload it.
   caf::reacts_to<passivate>>;
 
-struct partition_identity {
-  domain::queue_id queue_id = 0;
-  domain::partition_id id = 0;
-  std::string queue, name;
-  bool stored = false; // false: planned, no entry has created it yet
-  std::string key;     // its key in the tenant group's registry
-};
-
 partition_actor::behavior_type partition(partition_actor::pointer self,
                                          context_ptr context,
                                          tenant_group_handle tenant_group,
-                                         partition_identity identity);
+                                         dispatch_table_ptr table);
 
 } // namespace queen::actors
 
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::load_dedup_window)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::bind_partition)

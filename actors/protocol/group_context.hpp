@@ -122,6 +122,7 @@ struct offer_passivation {
   uint64_t epoch = 0;
   std::string key;
   uint64_t received = 0;
+  bool evicted = false; // it leaves under load, so its actor is worth reusing
 };
 
 using tenant_group_handle =

@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/runtime/wake.hpp"
 
@@ -17,9 +18,9 @@ namespace queen::actors {
 class idle_passivation {
 public:
   idle_passivation(context_ptr context, tenant_group_handle tenant_group,
-                   std::string key)
+                   binding_ptr binding)
     : context_(std::move(context)), tenant_group_(std::move(tenant_group)),
-      key_(std::move(key)), last_used_(context_->now()) {}
+      binding_(std::move(binding)), last_used_(context_->now()) {}
 
   /// Call for every message that the tenant group counts as sent.
   void count() { ++received_; }
@@ -37,29 +38,38 @@ public:
   /// Call on `evict`. The request stands until an offer is accepted, because it
   /// may overtake messages that the tenant group has already counted.
   void request_eviction() { evicting_ = true; }
-  /// Call whenever the actor may have become quiescent.
+  /// Call when the actor has nothing in flight. The tenant group may then evict
+  /// it without asking, unless it resists.
   template <class Self>
-  void offer_if_evicting(Self* self, bool quiescent) {
-    if (quiescent && evicting_)
+  void settle(Self* self, bool resists_eviction = false) {
+    binding_->resists_eviction.store(resists_eviction,
+                                     std::memory_order_relaxed);
+    publish_count();
+    if (evicting_)
       offer(self);
   }
 
   /// Whether the actor has received only the message that it was loaded for.
   bool is_new() const { return received_ == 1; }
   /// Offers to exit without waiting for the idle timeout. An offer is refused
-  /// only if more messages are in flight. It is never repeated, because a
-  /// repeat could arrive after this actor has left, and unload its successor.
+  /// only if more messages are in flight.
   template <class Self>
   void offer(Self* self) {
+    publish_count();
     if (std::exchange(offered_at_, received_) != received_)
       self->send(tenant_group_,
-                 offer_passivation{context_->epoch, key_, received_});
+                 offer_passivation{context_->epoch, binding_->key, received_,
+                                   evicting_});
   }
 
 private:
+  void publish_count() {
+    binding_->settled_count.store(received_, std::memory_order_release);
+  }
+
   context_ptr context_;
   tenant_group_handle tenant_group_;
-  std::string key_;
+  binding_ptr binding_;
   domain::time_us last_used_;
   uint64_t received_ = 0;
   uint64_t offered_at_ = UINT64_MAX; // `received_` at the last offer

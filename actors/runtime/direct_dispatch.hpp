@@ -26,6 +26,10 @@ struct claim_reply;
 struct read_batch;
 struct batch_read;
 struct serve_pop;
+struct lease_identity;
+struct partition_identity;
+template <class Identity>
+struct bind_actor;
 
 class direct_receiver;
 
@@ -100,6 +104,8 @@ public:
   virtual void take(serve_pop&) { unhandled_message(); }
   virtual void take(claim&) { unhandled_message(); }
   virtual void take(claim_reply&) { unhandled_message(); }
+  virtual void take(bind_actor<lease_identity>&) { unhandled_message(); }
+  virtual void take(bind_actor<partition_identity>&) { unhandled_message(); }
   virtual void read_now(const read_batch&, batch_read&) { unhandled_message(); }
 
   /// Runs `handler` as an activation of this actor, on the caller's thread.

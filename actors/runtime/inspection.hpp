@@ -60,6 +60,7 @@ private:
 
 struct inspect_request {
   std::shared_ptr<inspect_port> port;
+  std::shared_ptr<const void> binding = nullptr; // see live_actor
 };
 
 /// Converts an exception to an exit reason, which is all that a supervisor
@@ -95,7 +96,13 @@ void enable_inspection(Self* self, Impl* impl) {
                  caf::message_view& message) -> caf::result<caf::message> {
       if (!message.content().template match_elements<inspect_request>())
         return caf::print_and_drop(receiver, message);
-      auto port = message.content().template get_as<inspect_request>(0).port;
+      const auto& request =
+        message.content().template get_as<inspect_request>(0);
+      // An actor that was rebound meanwhile counts as exited.
+      if constexpr (requires { impl->is_bound_to(nullptr); })
+        if (!impl->is_bound_to(request.binding.get()))
+          return caf::message{};
+      const auto& port = request.port;
       auto out = impl->inspect(port->detailed());
       out.mailbox = self->mailbox().size();
       if constexpr (requires { impl->rest(); })

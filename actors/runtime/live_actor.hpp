@@ -7,6 +7,7 @@
 
 #include <caf/actor.hpp>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,8 @@ struct live_actor {
   std::string queue; // empty if it belongs to no queue
   std::string name;  // human-readable
   caf::actor handle;
+  /// Identifies what a pooled actor served when it was looked up.
+  std::shared_ptr<const void> binding = nullptr;
 };
 
 /// Builds an id from the kind, the Raft group and identifying parts. `/` and

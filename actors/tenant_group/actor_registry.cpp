@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/lane_actor.hpp"
+#include "config/ensure.hpp"
 
 #include <caf/send.hpp>
 
@@ -10,7 +11,8 @@ namespace queen::actors {
 actor_registry::actor_registry(tenant_group_actor::pointer self,
                                context_ptr context, queue_table& queues)
   : self_(self), context_(std::move(context)), queues_(queues),
-    entities_(context_->loaded_actors) {
+    entities_(context_->loaded_actors), partition_pool_(self, context_),
+    lease_pool_(self, context_) {
   directory_.wheel =
     self_->spawn<lane_actor<timer_wheel_actor>, caf::monitored>(
       context_->lanes.of_timer_wheel(context_->group).number,
@@ -27,31 +29,30 @@ template <class Table, class Spawn>
 typename Table::mapped_type&
 actor_registry::find_or_spawn(Table& table, const std::string& key,
                               Spawn spawn) {
-  auto position = table.find(key);
-  if (position == table.end()) {
-    typename Table::mapped_type added;
-    spawn(added); // may throw if it reads the store
-    position = table.emplace(key, std::move(added)).first;
+  using entry_type = typename Table::mapped_type;
+  constexpr bool is_participant = requires(entry_type entry) {
+    entry.binding;
+  };
+  if (const auto known = table.find(key); known != table.end()) {
+    ++known->second.sent;
+    if constexpr (is_participant)
+      known->second.listing.touch();
+    return known->second;
   }
-  auto& entry = position->second;
-  ++entry.sent;
-  if constexpr (requires { entry.listing; })
-    entry.listing.touch();
+  entry_type added;
+  added.sent = 1; // not idle, so the evictions below leave it in the table
+  if constexpr (is_participant)
+    added.binding = std::make_shared<actor_binding>(key);
+  spawn(added); // may throw if it reads the store
+  auto& entry = table.emplace(key, std::move(added)).first->second;
+  entities_.enforce_budget(
+    [this](auto* victim) { evict_participant(*victim); });
   return entry;
 }
 
-recency_list<evictable_actor>::listing
-actor_registry::admit(evictable_actor actor) {
-  auto listing = entities_.add(std::move(actor));
-  entities_.enforce_budget(
-    [this](auto& victim) { self_->send(victim, evict{}); });
-  return listing;
-}
-
-void actor_registry::spawn_partition(const queue_table::entry& queue,
-                                     const std::string& name,
-                                     const std::string& key,
-                                     loaded_partition& entry) {
+void actor_registry::load_partition(const queue_table::entry& queue,
+                                    const std::string& name,
+                                    loaded_partition& entry) {
   // Also if the queue is not known to be stored: the partition's previous actor
   // may have seen that entry applied, and left, before the tenant group did.
   auto stored_id = domain::read_row<uint64_t>(
@@ -60,20 +61,15 @@ void actor_registry::spawn_partition(const queue_table::entry& queue,
   identity.queue_id = queue.record.id;
   identity.queue = queue.record.name;
   identity.name = name;
-  identity.key = key;
   identity.stored = stored_id && !is_removed(*stored_id);
   identity.id =
     identity.stored ? stored_id.value_or(0) : queues_.plan_partition();
   entry.id = identity.id;
   entry.was_stored = identity.stored;
-  entry.handle = self_->spawn<lane_actor<partition_actor>, caf::monitored>(
-    context_->lanes.of_partition(context_->group, entry.id).number,
-    [context = context_, parent = tenant_group_handle{self_},
-     identity = std::move(identity)](auto self) {
-      return actors::partition(self, context, parent, identity);
-    });
-  entry.listing = admit(entry.handle);
-  directory_.partition_keys[entry.id] = key;
+  entry.handle =
+    partition_pool_.bind(entry.id, std::move(identity), entry.binding);
+  entry.listing = entities_.add(entry.binding.get());
+  directory_.partition_keys[entry.id] = entry.binding->key;
 }
 
 actor_registry::partition_ref
@@ -81,7 +77,7 @@ actor_registry::partition(const queue_table::entry& queue,
                           const std::string& name) {
   auto key = directory::partition_key(queue.record.id, name);
   auto& entry = find_or_spawn(directory_.partitions, key, [&](auto& added) {
-    spawn_partition(queue, name, key, added);
+    load_partition(queue, name, added);
   });
   return {entry.id, entry.handle, entry.was_stored};
 }
@@ -114,14 +110,8 @@ lease_actor actor_registry::lease(const queue_table::entry& queue,
     identity.queue = queue.record.name;
     identity.group = group;
     identity.tenant = queue.record.tenant;
-    identity.key = key;
-    entry.handle = self_->spawn<lane_actor<lease_actor>, caf::monitored>(
-      context_->lanes.of_partition(context_->group, id).number,
-      [context = context_, parent = tenant_group_handle{self_},
-       identity = std::move(identity)](auto self) {
-        return actors::lease(self, context, parent, identity);
-      });
-    entry.listing = admit(entry.handle);
+    entry.handle = lease_pool_.bind(id, std::move(identity), entry.binding);
+    entry.listing = entities_.add(entry.binding.get());
   };
   return find_or_spawn(directory_.leases, key, spawn).handle;
 }
@@ -131,9 +121,11 @@ kv_actor actor_registry::kv(const domain::uuid& tenant) {
   auto spawn = [&](loaded_kv& entry) {
     entry.handle = self_->spawn<lane_actor<kv_actor>, caf::monitored>(
       context_->lanes.of_kv(context_->group).number,
-      [context = context_, parent = tenant_group_handle{self_}, tenant, key](
-        auto self) { return actors::kv(self, context, parent, tenant, key); });
-    entry.listing = kvs_.add(entry.handle);
+      [context = context_, parent = tenant_group_handle{self_}, tenant,
+       binding = entry.binding](auto self) {
+        return actors::kv(self, context, parent, tenant, binding);
+      });
+    entry.listing = kvs_.add(entry.binding.get());
   };
   return find_or_spawn(directory_.kvs, key, spawn).handle;
 }
@@ -219,13 +211,34 @@ bool actor_registry::has_label_groups(const domain::uuid& tenant,
 
 // -- unload -------------------------------------------------------------------
 
+template <class Visitor>
+void actor_registry::with_participant(const std::string& key, Visitor visit) {
+  const auto search = [&](auto& table) {
+    if (const auto position = table.find(key); position != table.end())
+      visit(table, position);
+  };
+  const auto kind = static_cast<directory::table>(key.at(0));
+  if (kind == directory::table::partitions)
+    search(directory_.partitions);
+  else if (kind == directory::table::leases)
+    search(directory_.leases);
+  else
+    search(directory_.kvs);
+}
+
 // Consumer groups are few, and keep timers of their own.
 actor_registry::sweep_progress actor_registry::sweep() {
   if (!sweeping_) {
     entities_.begin_period();
     kvs_.begin_period();
+    partition_pool_.shrink(sweep_slice_size);
+    lease_pool_.shrink(sweep_slice_size);
   }
-  auto wake_actor = [this](auto& actor) { self_->send(actor, wake{}); };
+  auto wake_actor = [this](const actor_binding* idle) {
+    with_participant(idle->key, [this](auto&, auto position) {
+      self_->send(position->second.handle, wake{});
+    });
+  };
   sweeping_ = !entities_.wake_idle(wake_actor) || !kvs_.wake_idle(wake_actor);
   if (sweeping_)
     return {false, sweep_slice_pause};
@@ -233,16 +246,34 @@ actor_registry::sweep_progress actor_registry::sweep() {
                                           idle_periods)};
 }
 
-/// Returns the removed entry, or nothing if the actor must stay.
 template <class Table>
-std::optional<typename Table::mapped_type>
-actor_registry::unload(Table& table, const std::string& key,
-                       uint64_t received) {
-  auto position = table.find(key);
-  if (position == table.end() || position->second.sent != received)
-    return std::nullopt;
-  self_->send(position->second.handle, passivate{});
-  return std::move(table.extract(position).mapped());
+void actor_registry::unload(Table& table, typename Table::iterator position,
+                            bool reuse) {
+  using entry_type = typename Table::mapped_type;
+  const auto& [key, entry] = *position;
+  ENSURE(entry.is_idle());
+  entry.binding->ended = true;
+  bool pooled = false;
+  if constexpr (std::is_same_v<entry_type, loaded_partition>) {
+    directory_.partition_keys.erase(entry.id);
+    pooled = reuse && partition_pool_.put(entry.id, entry.handle);
+  } else if constexpr (std::is_same_v<entry_type, loaded_lease>) {
+    pooled = reuse && lease_pool_.put(directory::parse_numbered(key).number,
+                                      entry.handle);
+  }
+  if (!pooled)
+    self_->send(entry.handle, passivate{});
+  table.erase(position);
+}
+
+// The least recently used actor is nearly always idle, and needs no message.
+void actor_registry::evict_participant(const actor_binding& victim) {
+  with_participant(victim.key, [&]<class Table>(Table& table, auto position) {
+    if (position->second.is_idle() && !victim.resists_eviction)
+      unload(table, position, true);
+    else if constexpr (!std::is_same_v<typename Table::mapped_type, loaded_kv>)
+      self_->send(position->second.handle, evict{});
+  });
 }
 
 template <class Handle>
@@ -252,7 +283,11 @@ void actor_registry::unload_group(groups_by_source<Handle>& table,
   auto groups = table.find(offer.key.substr(0, size));
   if (groups == table.end())
     return;
-  unload(groups->second, offer.key.substr(size), offer.received);
+  const auto group = groups->second.find(offer.key.substr(size));
+  if (group == groups->second.end() || group->second.sent != offer.received)
+    return;
+  self_->send(group->second.handle, passivate{});
+  groups->second.erase(group);
   if (groups->second.empty())
     table.erase(groups);
 }
@@ -260,14 +295,13 @@ void actor_registry::unload_group(groups_by_source<Handle>& table,
 void actor_registry::on_offer(const offer_passivation& offer) {
   switch (static_cast<directory::table>(offer.key.at(0))) {
   case directory::table::partitions:
-    if (auto entry = unload(directory_.partitions, offer.key, offer.received))
-      directory_.partition_keys.erase(entry->id);
-    break;
   case directory::table::leases:
-    unload(directory_.leases, offer.key, offer.received);
-    break;
   case directory::table::kvs:
-    unload(directory_.kvs, offer.key, offer.received);
+    // The offer may be from an earlier binding, so its count proves nothing.
+    with_participant(offer.key, [&](auto& table, auto position) {
+      if (position->second.is_idle())
+        unload(table, position, offer.evicted);
+    });
     break;
   case directory::table::groups:
     unload_group(directory_.groups, offer);
@@ -300,6 +334,8 @@ void actor_registry::stop() {
     stop_actor(listener);
   stop_all(directory_.partitions);
   stop_all(directory_.leases);
+  partition_pool_.shrink();
+  lease_pool_.shrink();
   for (auto& [source, groups] : directory_.groups)
     stop_all(groups);
   for (auto& [source, groups] : directory_.label_groups)

@@ -3,11 +3,12 @@
 // use only inside the tenant group's activation.
 //
 // Every lookup that returns a handle counts one message, which the caller must
-// send. An actor that offers to exit reports how many it has received, so it is
+// send. An idle actor reports how many it has received, so it is
 // unloaded only if none is in flight.
 
 #pragma once
 
+#include "actors/tenant_group/actor_pool.hpp"
 #include "actors/tenant_group/directory.hpp"
 #include "actors/tenant_group/queue_table.hpp"
 #include "actors/tenant_group/tenant_group_actor.hpp"
@@ -105,14 +106,18 @@ public:
 
 private:
   template <class Table, class Spawn>
-  static typename Table::mapped_type&
+  typename Table::mapped_type&
   find_or_spawn(Table& table, const std::string& key, Spawn spawn);
-  void spawn_partition(const queue_table::entry& queue, const std::string& name,
-                       const std::string& key, loaded_partition& entry);
-  recency_list<evictable_actor>::listing admit(evictable_actor actor);
+  void load_partition(const queue_table::entry& queue, const std::string& name,
+                      loaded_partition& entry);
+  /// Calls `visit` with the participant's table and position, if it is loaded.
+  template <class Visitor>
+  void with_participant(const std::string& key, Visitor visit);
+  void evict_participant(const actor_binding& victim);
+  /// Precondition: the participant is idle. Its actor exits unless it is
+  /// reused.
   template <class Table>
-  std::optional<typename Table::mapped_type>
-  unload(Table& table, const std::string& key, uint64_t received);
+  void unload(Table& table, typename Table::iterator position, bool reuse);
   template <class Handle>
   void unload_group(groups_by_source<Handle>& table,
                     const offer_passivation& offer);
@@ -146,9 +151,11 @@ private:
   context_ptr context_;
   queue_table& queues_;
   // Before the directory, whose entries are listed in them.
-  recency_list<evictable_actor> entities_; // partitions and leases
-  recency_list<sweepable_actor> kvs_;
+  recency_list<const actor_binding*> entities_; // partitions and leases
+  recency_list<const actor_binding*> kvs_;
   directory directory_;
+  actor_pool<partition_actor, actors::partition> partition_pool_;
+  actor_pool<lease_actor, actors::lease> lease_pool_;
   std::set<domain::partition_id> removed_; // but still in the store
   bool sweeping_ = false;
 };

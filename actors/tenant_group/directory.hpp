@@ -24,20 +24,23 @@ struct loaded {
   uint64_t sent = 0; // messages from the tenant group
 };
 
-using sweepable_actor = caf::typed_actor<caf::reacts_to<wake>>;
-using evictable_actor = sweepable_actor::extend<caf::reacts_to<evict>>;
+template <class Handle>
+struct loaded_participant : loaded<Handle> {
+  binding_ptr binding;
+  recency_list<const actor_binding*>::listing listing;
 
-struct loaded_partition : loaded<partition_actor> {
+  /// Whether it has finished all the work that it was sent.
+  bool is_idle() const {
+    return binding->settled_count.load(std::memory_order_acquire) == this->sent;
+  }
+};
+
+struct loaded_partition : loaded_participant<partition_actor> {
   domain::partition_id id = 0;
   bool was_stored = false; // when it was loaded
-  recency_list<evictable_actor>::listing listing;
 };
-struct loaded_lease : loaded<lease_actor> {
-  recency_list<evictable_actor>::listing listing;
-};
-struct loaded_kv : loaded<kv_actor> {
-  recency_list<sweepable_actor>::listing listing;
-};
+using loaded_lease = loaded_participant<lease_actor>;
+using loaded_kv = loaded_participant<kv_actor>;
 
 /// Consumer groups by the key of their source, then by name.
 template <class Handle>

@@ -102,6 +102,7 @@ live_actor loaded_actors::transaction(uint64_t number,
 live_actor loaded_actors::describe(const std::string& key,
                                    const loaded_partition& entry) const {
   auto out = describe(partition_kind, untyped(entry.handle));
+  out.binding = entry.binding;
   auto [queue, name] = directory::parse_numbered(key);
   out.id = actor_id_builder{out.kind, group_}.number(entry.id).take();
   out.name = name;
@@ -110,8 +111,9 @@ live_actor loaded_actors::describe(const std::string& key,
 }
 
 live_actor loaded_actors::describe(const std::string& key,
-                                   const loaded<lease_actor>& entry) const {
+                                   const loaded_lease& entry) const {
   auto out = describe(lease_kind, untyped(entry.handle));
+  out.binding = entry.binding;
   auto [partition, consumers] = directory::parse_numbered(key);
   out.id =
     actor_id_builder{out.kind, group_}.number(partition).name(consumers).take();

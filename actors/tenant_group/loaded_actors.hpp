@@ -67,7 +67,7 @@ private:
 
   live_actor describe(uint32_t kind, const caf::actor& actor) const;
   live_actor describe(const std::string& key, const loaded_partition&) const;
-  live_actor describe(const std::string& key, const loaded<lease_actor>&) const;
+  live_actor describe(const std::string& key, const loaded_lease&) const;
   live_actor describe(const std::string& key, const loaded<kv_actor>&) const;
   live_actor describe(const std::string& source, const std::string& name,
                       const loaded<consumer_group_actor>&) const;

@@ -76,8 +76,9 @@ public:
   template <class Evict>
   void enforce_budget(Evict evict) {
     for (size_t i = 0; i < evictions_max && over_budget(); ++i) {
-      evict(resident_.front().actor);
+      const auto victim = resident_.front().actor;
       move_to_back(resident_.begin(), true);
+      evict(victim); // may destroy its listing
     }
   }
 

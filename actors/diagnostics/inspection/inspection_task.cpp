@@ -34,15 +34,17 @@ void inspection_task::run_after(std::chrono::milliseconds delay,
 void inspection_task::send_inspect_request(const live_actor& actor,
                                            bool detailed, bool passivate,
                                            inspect_port::listener on_reply) {
-  caf::anon_send(actor.handle,
-                 inspect_request{std::make_shared<inspect_port>(
-                   detailed, passivate,
-                   bind_to_task<std::optional<actor_status>>(
-                     [task = shared_from_this(),
-                      on_reply = std::move(on_reply)](auto status) {
-                       if (!task->ended_)
-                         on_reply(std::move(status));
-                     }))});
+  caf::anon_send(
+    actor.handle,
+    inspect_request{std::make_shared<inspect_port>(
+                      detailed, passivate,
+                      bind_to_task<std::optional<actor_status>>(
+                        [task = shared_from_this(),
+                         on_reply = std::move(on_reply)](auto status) {
+                          if (!task->ended_)
+                            on_reply(std::move(status));
+                        })),
+                    actor.binding});
 }
 
 void inspection_task::request_passivation(const live_actor& actor,

@@ -1,6 +1,8 @@
 // What a node keeps in memory, and how much work it does, with many partitions
 // and consumer groups.
 
+#include "actors/runtime/inspection.hpp"
+#include "actors/tenant_group/registry_query.hpp"
 #include "tests/unit/actors/diagnostics/test_node.hpp"
 
 #include <set>
@@ -45,6 +47,26 @@ public:
                                 ack_status::completed, "", std::nullopt});
     REQUIRE(std::get<transaction_reply>(execute(request)).reason ==
             abort_reason::none);
+  }
+  live_actor partition_actor_of(partition_id id) {
+    std::optional<live_actor> found;
+    caf::anon_send(node().tenant_group_of(0),
+                   registry_query{find_loaded{
+                     {"partition", "0", std::to_string(id)},
+                     [&](auto actor) { found = std::move(actor); }}});
+    run();
+    return found.value();
+  }
+  bool responds(const live_actor& actor) {
+    std::optional<bool> has_status;
+    auto on_status = [&](const auto& status) {
+      has_status = status.has_value();
+    };
+    caf::anon_send(actor.handle, inspect_request{std::make_shared<inspect_port>(
+                                                   true, false, on_status),
+                                                 actor.binding});
+    run();
+    return has_status.value();
   }
   push_result push_id(const std::string& partition, const std::string& id) {
     auto request = pushes("q", {partition});
@@ -99,6 +121,29 @@ TEST_CASE("evicted leases leave after they have rejected an ack") {
   CHECK(std::get<transaction_reply>(node.execute(request)).reason ==
         abort_reason::rejected_ack);
   CHECK(node.running_actors() <= limit);
+}
+
+TEST_CASE("a rebound actor keeps no state, and ignores a late inspection") {
+  entity_node node{1};
+  node.push_id("first", "id");
+  const auto first = node.partition_actor_of(1);
+  node.push_id("second", "id"); // evicts the first
+  CHECK_FALSE(node.responds(first));
+  CHECK_FALSE(node.push_id("third", "id").duplicate);
+  const auto third = node.partition_actor_of(3);
+  REQUIRE(third.handle.id() == first.handle.id());
+  CHECK(node.responds(third));
+  CHECK_FALSE(node.responds(first));
+}
+
+TEST_CASE("spare actors exit when the node is idle") {
+  entity_node node{80};
+  const auto at_rest = node.running_actors() + 1; // the transaction actor
+  node.push("q", partition_names(200));
+  CHECK(node.running_actors() == at_rest + 80 + 10);
+  for (int step = 0; step < 20; ++step)
+    node.advance(std::chrono::seconds{60});
+  CHECK(node.running_actors() == at_rest);
 }
 
 TEST_CASE("an evicted partition still deduplicates") {
