@@ -94,6 +94,7 @@ version_t stored_version(const persistence::store& store, const uuid& tenant) {
 kv_footprint footprint_of(const transaction& call,
                           const std::vector<uint32_t>& items) {
   kv_footprint out;
+  out.keys.reserve(items.size());
   for (auto item : items) {
     auto& op = call.kv[item];
     // Who asks for a lock and who is guarded by it come one after the other.
@@ -132,8 +133,9 @@ kv_state::kv_state(const uuid& tenant, const persistence::store& store)
 std::optional<kv_row> kv_state::find(reading& at, const std::string& ns,
                                      const std::string& key) const {
   std::optional<kv_row> row;
-  auto own = at.own.find({ns, key});
-  auto planned = planned_.find({ns, key});
+  const place wanted{ns, key};
+  auto own = at.own.find(wanted);
+  auto planned = planned_.find(wanted);
   if (own != at.own.end()) {
     row = own->second.row;
   } else if (planned != planned_.end()) {
@@ -435,6 +437,7 @@ kv_state::decision kv_state::evaluate(const transaction& call,
   at.now = now;
   at.clock_lag_us = clock_lag_us;
   out.results.resize(items.size());
+  at.effects.reserve(items.size());
   // In a transaction reads are answered from the state after the whole call;
   // on their own route they see what stands before.
   bool reads_last = call.kind == request_kind::transaction;
@@ -479,6 +482,7 @@ kv_state::decision kv_state::evaluate(const transaction& call,
 // -- what became of it --------------------------------------------------------
 
 void kv_state::fold(overlay writes) {
+  planned_.merge(writes); // leaves the keys that are planned already
   for (auto& [where, row] : writes)
     planned_.insert_or_assign(where, std::move(row));
 }

@@ -204,6 +204,7 @@ partition_state::prepare_pushes(const transaction& request,
   }
   if (added.messages.empty())
     return out;
+  out.effects.reserve(subject_.stored ? 1 : 2);
   if (!subject_.stored)
     out.effects.push_back(
       ensure_partition{subject_.queue, subject_.partition, subject_.name});

@@ -7,6 +7,9 @@
 
 #include "config/ensure.hpp"
 
+#include <boost/container/small_vector.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
@@ -80,6 +83,10 @@ public:
       else if (first)
         next.push_back(waiters.front());
     }
+    if (positions_.empty()) {
+      ENSURE(queues_.empty());
+      queues_ = decltype(queues_){}; // an idle actor keeps no table
+    }
     std::sort(next.begin(), next.end());
     std::vector<Job> ready;
     for (auto id : next)
@@ -138,7 +145,9 @@ private:
 
   // Fast path: a sole transaction and its keys are kept out of the queues.
   std::optional<std::pair<uint64_t, std::vector<Key>>> sole_;
-  std::map<Key, std::vector<uint64_t>> queues_; // most have one element
+  // Never iterated, so the hash cannot affect any order.
+  boost::unordered_flat_map<Key, boost::container::small_vector<uint64_t, 1>>
+    queues_;
   std::map<uint64_t, position> positions_;
   std::map<uint64_t, Job> waiting_;
 };

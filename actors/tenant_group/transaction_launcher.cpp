@@ -65,7 +65,10 @@ transaction_draft transaction_launcher::new_draft(voted_command command,
   plan->command = std::move(command);
   plan->now = context_->now();
   plan->client = std::move(client);
-  constexpr size_t usual_participants = 2; // a lease and a partition
+  size_t usual_participants = 2; // a lease and a partition
+  if (const auto* body = std::get_if<transaction_ptr>(&plan->command))
+    usual_participants +=
+      ((*body)->kv.empty() ? 0 : 1) + ((*body)->timers.empty() ? 0 : 1);
   plan->participants.reserve(usual_participants);
   plan->actors.reserve(usual_participants);
   transaction_draft draft{std::move(plan)};

@@ -20,6 +20,9 @@ struct timer_ref {
   std::string queue, timer_key;
 
   auto operator<=>(const timer_ref&) const = default;
+  friend size_t hash_value(const timer_ref& timer) {
+    return domain::id_hash(timer.queue) * 31 + domain::id_hash(timer.timer_key);
+  }
 };
 
 /// The references that a call speaks about, as keys of reservations.

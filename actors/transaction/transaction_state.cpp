@@ -114,7 +114,7 @@ transaction_state::decision transaction_state::decide() {
   size_t effects = result.effects.size();
   for (auto& received : votes_)
     effects += received.effects.size();
-  result.effects.reserve(effects);
+  result.effects.reserve(effects + 1); // the stored outcome may follow
   for (auto& received : votes_)
     std::move(received.effects.begin(), received.effects.end(),
               std::back_inserter(result.effects));
