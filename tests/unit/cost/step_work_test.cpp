@@ -169,16 +169,16 @@ work measure(uint32_t per_request) {
 TEST_CASE("the work of a step is bounded, with 16 steps per request") {
   const auto counts = measure(16);
   CHECK(counts.per_step(counts.spawns) <= 0);
-  CHECK(counts.per_step(counts.messages) <= 4);
-  CHECK(counts.per_step(counts.reads) <= 6.2);
-  CHECK(counts.per_step(counts.writes) <= 12.6);
-  CHECK(counts.per_step(counts.allocations) <= 220);
+  CHECK(counts.per_step(counts.messages) <= 3);
+  CHECK(counts.per_step(counts.reads) <= 6.1);
+  CHECK(counts.per_step(counts.writes) <= 12);
+  CHECK(counts.per_step(counts.allocations) <= 190);
 }
 
 TEST_CASE("the work of a step is bounded, with one step per request") {
   const auto counts = measure(1);
-  CHECK(counts.per_step(counts.messages) <= 20);
-  CHECK(counts.per_step(counts.allocations) <= 300);
+  CHECK(counts.per_step(counts.messages) <= 14);
+  CHECK(counts.per_step(counts.allocations) <= 265);
 }
 
 } // namespace step_work_test
