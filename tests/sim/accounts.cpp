@@ -3,6 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
 #include "tests/sim/machine.hpp"
+#include "tests/sim/tallies.hpp"
 #include "tests/sim/world.hpp"
 
 namespace queen::sim {
@@ -182,12 +183,12 @@ complaints check_accounts(world& cluster) {
     if (!leader)
       continue;
     const auto& store = leader->node()->store(group);
-    const auto prefix = key::all_queues();
-    const auto rows = store.scan(prefix, key::prefix_end(prefix));
-    for (rows->seek(prefix); rows->valid(); rows->next())
-      add(
-        out,
-        queue_recount{store, stored_row<queue_record>(rows->value())}.check());
+    for (auto rows = scan_prefix(store, key::all_queues()); rows->valid();
+         rows->next()) {
+      const auto queue = stored_row<queue_record>(rows->value());
+      add(out, queue_recount{store, queue}.check());
+      add(out, check_tally(store, queue));
+    }
   }
   return out;
 }

@@ -165,6 +165,7 @@ void machine::boot() {
   settings.limits.idle_unload_us = chance_() % 4 == 0 ? 200'000 : 3'000'000;
   settings.limits.dedup_load_rows = 2;
   settings.limits.partitions_per_part = 2;
+  settings.limits.tally_partitions_min = options_.tally_partitions_min;
   if (options_.candidates_max != 0)
     settings.limits.candidates_max = options_.candidates_max;
   // Some evict an actor for nearly every one that they load, and some read

@@ -46,6 +46,7 @@ public:
     /// Its log keeps what its store has, to be compared with another one's.
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see group_limits; 0: the default
+    uint64_t tally_partitions_min = 1024;
     /// Its data may decay for good. It repairs itself, or stops and says why.
     bool repairs = false;
   };

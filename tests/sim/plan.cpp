@@ -60,7 +60,8 @@ plan draw_plan(uint64_t seed, const choice& options) {
   if (!options.workloads.empty())
     out.workloads = options.workloads;
   // These need a format level that an older or a rejected node would prevent.
-  const bool needs_level = out.has("jobs") || out.has("flow");
+  const bool needs_level =
+    out.has("jobs") || out.has("flow") || out.has("cancels");
   if (needs_level)
     out.released = 0;
   // Replacing a disk is one failure too many in clusters of up to two nodes, or

@@ -65,6 +65,8 @@ private:
     out.named = !what.faults.empty();
     out.large = what.large;
     out.released = what.released;
+    out.tally_partitions_min =
+      what.seed % 3; // above 0, a new leader starts them
     out.candidates_max = what.candidates_max;
     out.members_change = what.has("members");
     out.keeps_log = what.has("restarts");

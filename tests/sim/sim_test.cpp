@@ -122,7 +122,7 @@ TEST_CASE("a backup has all that was answered before it, and nothing by "
 }
 
 TEST_CASE("job queues and flow policies keep their guarantees under faults") {
-  for (auto name : {"jobs", "flow"}) {
+  for (auto name : {"jobs", "flow", "cancels"}) {
     auto from = everything();
     from.workloads = {name};
     for (uint64_t seed = 1; seed <= 50; ++seed)

@@ -54,6 +54,7 @@ world::world(options what)
     its.keeps_log = options_.keeps_log || options_.begins == beginning::foreign;
     its.released = options_.released >> id & 1;
     its.checkpoint_bytes = options_.checkpoint_bytes;
+    its.tally_partitions_min = options_.tally_partitions_min;
     its.candidates_max = options_.candidates_max;
     its.repairs = options_.beyond_fault_model;
     auto made = std::make_unique<machine>(around, its);

@@ -56,6 +56,7 @@ public:
     /// What followers need stays, however fast clients write: see machine.
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see machine
+    uint64_t tally_partitions_min = 1024;
     /// Histories may end and fork, so only clients judge: see disaster.hpp.
     bool beyond_fault_model = false;
   };

@@ -46,7 +46,8 @@ constexpr named all[] = {
   {"steps", step_batches},
 };
 
-constexpr named extra[] = {{"jobs", jobs}, {"flow", flow_policies}};
+constexpr named extra[] = {
+  {"jobs", jobs}, {"flow", flow_policies}, {"cancels", cancellations}};
 
 // Seeds do not draw these: each backup is read and restored whole.
 constexpr named rare[] = {{"backups", backups}};
