@@ -13,7 +13,7 @@ from queen_model.node import Setup
 from queen_model.options import MIB
 from queen_model.runner import FEATURES, Outcome, explore, replay, shrink
 
-PRODUCTION = {"tls": True, "tokens": True, "encryption": True, "cores": 4}
+PRODUCTION = {"tls": True, "tokens": True, "encryption": True, "cores": 4, "counters": True}
 
 
 @pytest.fixture
@@ -123,7 +123,7 @@ def test_a_timer_that_a_full_queue_refused_fires_once_erasure_has_made_room(quee
     ]
     requests = run_script(queend, steps, tmp_path)
     rows = [response for _, path, _, _, response in requests if path == "/timers/q/t0"]
-    assert rows[0]["attempts"] > 5 and not rows[-1]["found"]
+    assert rows[0]["attempts"] == 1 and not rows[-1]["found"]
 
 
 def test_removed_messages_are_erased_after_retention_is_switched_off(queend, tmp_path):

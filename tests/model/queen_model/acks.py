@@ -82,6 +82,8 @@ def resolve(state, fields):
     partition, message = pop.delivered[fields["index"] % len(pop.delivered)]
     lease, vague = lease_of(partition, pop.group), False
     if state.has(partition):
+        if message.offset < partition.cancelled_end and len(partition.messages) > 1:
+            raise Skip  # Only the last end of a name is recorded.
         if len(occurrences(partition, message)) > 1:
             vague = check_reused_id(partition, pop, message, fields.get("withoutLease"))
         if not (lease and message in lease.messages):
@@ -120,7 +122,7 @@ def judge(state, ack, required_leases=None):
     completes, alone = ack.request["status"] == "completed", required_leases is None
     repeats = completes and alone and cursor.released_by == (fences and fences[0], ack.message)
     if offset < cursor.offset or repeats:
-        if completes and (permitted or alone):
+        if repeats or (completes and (permitted or alone) and cursor.end != "cancelled"):
             ack.result = {"success": True, "noop": True, "dlq": False}
     elif permitted:
         ack.result, ack.effective = {"success": True, "noop": False, "dlq": False}, True
@@ -166,9 +168,10 @@ def settle(state, partition, group, acks):
         if status == "retry" or (status == "failed" and retries < options["retryLimit"]):
             cursor.offset = offset
             cursor.retries[offset] = retries + (status == "failed")
+            cursor.errors[offset] = ack.request["error"]
             hold(state, cursor, options, acks)
             break
-        cursor.offset = offset + 1
+        cursor.offset, cursor.end = offset + 1, "completed" if status == "completed" else "dead"
         if cursor.delay:
             backoff.settle(cursor.delay)
         keeps = options["deadLetterQueue"] or options["dlqAfterMaxRetries"]

@@ -30,12 +30,14 @@ def follow_timers(context, counted):
 
     def is_refused(key):
         timer, row = state.timers[key], context.call("GET", f"/timers/{key[0]}/{key[1]}")
-        if row["found"] and row["run"] == timer.run and row["attempts"] > timer.attempts:
+        if row["found"] and row["deliverAt"] == iso(timer.due):
             refusing.add(key[0])
             return True
-        require(key[0] not in full, "full", f"timer {key} fired")
+        fits = key[0] not in full or not timers.needs_room(state, timer)
+        require(fits, "full", f"timer {key} fired")
         return False
 
+    timers.wake_parked(state)
     timers.fire_until(state, state.now, is_refused)
     for name in counted:
         state.queues[name].is_counted = True
@@ -52,10 +54,16 @@ def follow_partitions(context):
     return details
 
 
+def follow_parked_timers(context):
+    """Call after anything but time that may have made the broker try them again."""
+    if timers.wake_parked(context.state):
+        move_clock(context, context.state.now)
+
+
 def move_clock(context, end):
     """Moves both clocks to `end`, or to the first timer whose outcome the model cannot predict."""
     state, began = context.state, context.state.now
-    if state.timers:
+    if state.timers and end > began:
         follow_partitions(context)  # Only its id shows that a timer has created a partition again.
     fire_predictable_timers(state, end)
     ms = -((began - state.now) // MILLISECOND)  # rounded up

@@ -61,4 +61,5 @@ def restart(context, step):
     for queue in context.state.queues.values():
         for flow in queue.flows.values():
             flow.empty_buckets(context.state.now)
+    background.follow_parked_timers(context)
     advance(context, {"ms": 1})

@@ -29,6 +29,10 @@ def readers_of(state, queue):
 
 
 def position(partition, group, subscription):
+    return max(own_position(partition, group, subscription), partition.cancelled_end)
+
+
+def own_position(partition, group, subscription):
     if group in partition.cursors:
         return max(partition.cursors[group].offset, partition.start)
     for message in partition.messages[partition.start :]:
@@ -48,6 +52,17 @@ def has_foreign_copy(partition, group, subscription):
     """Until the group passes a copy for another group, the broker counts it as waiting."""
     rest = partition.messages[position(partition, group, subscription) :]
     return any(each.only_for not in (None, group) for each in rest)
+
+
+def is_vague(queue, readers):
+    """When a group drops a copy that is outdated, or for another group, is the broker's choice."""
+    for partition in queue.partitions.values():
+        for copy in (each for each in partition.messages[partition.start :] if each.replay_of):
+            for group, subscription in readers.items() or [(QUEUE_MODE, FROM_OLDEST)]:
+                may_drop = subscription.conflation or copy.only_for not in (None, group)
+                if may_drop and copy.offset >= position(partition, group, subscription):
+                    return True
+    return False
 
 
 def ensure_cursor(partition, group):

@@ -54,7 +54,7 @@ def follow_give_ups(context, group, exhausted, visited):
             if partition.queue is queue and (message.id in filed or partition in visited):
                 cursor = partition.cursors[group]
                 cursor.offset = max(cursor.offset, message.offset + 1)
-                cursor.expired_lease_id = None
+                cursor.expired_lease_id, cursor.end = None, "dead"
                 retries = cursor.retries.get(message.offset, 0)
                 letter = DeadLetter(partition, group, message, "delivery limit", retries, state.now)
                 queue.dead_letters.append(letter)

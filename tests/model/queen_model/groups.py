@@ -1,18 +1,11 @@
-"""Changes to a consumer group (seek, pause, filter, deletion), and its lag."""
+"""Changes to a consumer group (seek, pause, filter, deletion)."""
 
 from copy import deepcopy
 from urllib.parse import quote
 
 from . import filters
-from .core import SECOND, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import (
-    any_group,
-    ensure_cursor,
-    has_foreign_copy,
-    pending,
-    readers_of,
-    subscription_of,
-)
+from .core import SECOND, Skip, expect, iso, sometimes, step_kind
+from .cursors import any_group, ensure_cursor, subscription_of
 from .queues import any_queue, any_stored_partition, existing
 from .state import QUEUE_MODE, Cursor
 
@@ -63,7 +56,12 @@ def seek(context, step):
             offset = min(offset, step["offset"])
         elif "secondsAgo" in step:
             offset = sum(each.created_at < time for each in partition.messages)
-        before, cursor = ensure_cursor(partition, group), Cursor(max(offset, partition.start))
+        before = ensure_cursor(partition, group)
+        cursor = Cursor(max(offset, partition.start, partition.cancelled_end))
+        if cursor.offset == before.offset:
+            cursor.end = before.end
+        elif partition.cancelled_end == len(partition.messages):
+            cursor.end = "cancelled"
         cursor.delivered_until, cursor.released_by = before.delivered_until, before.released_by
         if subscription.filters:
             cursor.filter_after_seek = state.next_sequence(), subscription.filters[-1][1]
@@ -143,46 +141,3 @@ def delete_group(context, step):
         state.interrupted[queue.name, group] = 0
     for partition in queue.partitions.values():
         partition.cursors.pop(group, None)
-
-
-@step_kind("lag", 2, generate_target)
-def counts(context, step):
-    """A queue's description counts what its slowest reader has not consumed."""
-    queue = existing(context.state, step["queue"])
-    readers, partitions = readers_of(context.state, queue), queue.partitions.values()
-    has_copies = any(message.replay_of for each in partitions for message in each.messages)
-    if has_copies or any(each.filters for each in readers.values()):
-        raise Skip  # When a group passes the messages that it rejects is the broker's choice.
-    unconsumed = sum(
-        max(
-            (len(pending(partition, *reader)) for reader in readers.items()),
-            default=len(partition.messages) - partition.start,
-        )
-        for partition in partitions
-    )
-    actual = context.call("GET", f"/resources/queues/{queue.name}")["messages"]
-    expect("queue counts", unconsumed, actual["pending"] + actual["processing"])
-
-
-@step_kind("lag", 4, generate_target)
-def lag(context, step):
-    """Lag is one number everywhere: all messages that wait, in read and unread partitions."""
-    state, group = context.state, step["group"]
-    queue, subscription = target(state, step)
-    waiting = {p.name: pending(p, group, subscription) for p in queue.partitions.values()}
-    messages = [message for each in waiting.values() for message in each]
-    if subscription.conflation and any(each.replay_of for each in messages):
-        raise Skip  # When a conflating group drops an outdated copy is the broker's choice.
-    if any(has_foreign_copy(each, group, subscription) for each in queue.partitions.values()):
-        raise Skip
-    depth = context.call("GET", f"/resources/queues/{queue.name}/depth?group={group}")
-    actual = {each["partition"]: each["pending"] for each in depth["partitions"]}
-    expect("depth", {name: len(each) for name, each in waiting.items()}, actual)
-    expect("depth", {"pending": len(messages)}, depth)
-    rows = context.call("GET", "/consumer-groups")
-    rows = [row for row in rows if (row["name"], row["queueName"]) == (group, queue.name)]
-    require(rows or group not in queue.subscriptions, "lag", "the group is not listed")
-    oldest = min((each.created_at for each in messages), default=state.now)
-    for row in rows:
-        expect("lag", {"totalLag": len(messages)}, row)
-        expect("time lag", {"maxTimeLag": (state.now - oldest) // SECOND}, row)

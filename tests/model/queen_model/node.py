@@ -20,6 +20,8 @@ class Setup:
     tokens: bool = False
     encryption: bool = False
     cores: int = 1
+    counters: bool = False  # also for small queues
+    is_release: bool = False  # 0.8.0, which has no job routes and caches its alerts
 
 
 def to_json(value):
@@ -70,6 +72,8 @@ class Node:
 
     def __init__(self, processes, setup):
         settings = {"QUEEN_CLOCK": "manual", "QUEEN_CORES": str(setup.cores), "LOG_LEVEL": "warn"}
+        if setup.counters:
+            settings["QUEEN_COUNTERS_MIN_PARTITIONS"] = "0"
         if setup.tls:
             settings["QUEEN_TLS_CERT"], settings["QUEEN_TLS_KEY"] = processes.certificate
         if setup.tokens:

@@ -159,7 +159,7 @@ def follow_batch(context, step, partition, offered, batch, budget):
     cursor.delivered_until = max(cursor.delivered_until, offsets[-1] + 1)
     cursor.delay = cursor.expired_lease_id = None
     if step.get("autoAck"):
-        cursor.offset = offsets[-1] + 1
+        cursor.offset, cursor.end = offsets[-1] + 1, "completed"
     else:
         seconds = step.get("leaseSeconds", queue.options["leaseTime"])
         cursor.offset = offsets[0]

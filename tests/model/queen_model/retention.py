@@ -32,7 +32,7 @@ def passed_by_all(state, partition):
         if subscription.conflation:
             waiting = [each for each in waiting if not each.replay_of]
         offsets.append(waiting[0].offset if waiting else len(partition.messages))
-    return min(offsets, default=0)
+    return min(offsets, default=partition.cancelled_end)
 
 
 def start_range(state, partition):

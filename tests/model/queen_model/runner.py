@@ -9,7 +9,7 @@ from typing import Optional
 from . import acks, dead_letters, groups, kv, locks, pops, queues, transactions  # noqa: F401
 from . import configuration, explain, flow_policies, long_names, scenarios  # noqa: F401
 from . import step_batches  # noqa: F401
-from . import clock
+from . import background, clock, views
 from .core import STEP_KINDS, Context, Difference, Skip
 from .node import running
 
@@ -34,9 +34,11 @@ class Outcome:
 def run_step(context, step):
     context.step_id = step["id"]
     STEP_KINDS[step["op"]].run(context, step)
+    background.follow_parked_timers(context)
     if step["op"] == "configure":
         # New options make retention run in the background; a clock step waits for it.
         clock.advance(context, {"ms": 1})
+    views.check(context, step)
 
 
 def execute(setup, season, steps_for, features=()):
@@ -76,6 +78,7 @@ def explore(setup, seed, length, features=None, without=()):
     season = random.choice(sorted(clock.START_TIMES))
     chosen = [each for each in FEATURES if random.random() < 0.5]
     features = {"core", *(chosen if features is None else features)} - set(without)
+    features |= {"unordered"} if "jobs" in features else set()
     names = sorted(name for name, kind in STEP_KINDS.items() if kind.feature in features)
     weights = [STEP_KINDS[name].weight * random.choice([0.5, 1, 2]) for name in names]
 

@@ -29,7 +29,7 @@ def fail_repeatedly(context, step):
         _, end = backoff.end_of(partition.cursors[group].delay, partition.queue.options)
         remaining_ms = -((state.now - end) // MILLISECOND)
         if state.timers and remaining_ms > clock.LONG_MS:
-            return  # A timer of a full queue is retried every ten seconds of the advance.
+            return  # The model considers a parked timer every ten seconds of the advance.
         for ms in (remaining_ms - 1, 1):
             clock.advance(context, {"ms": max(ms, 1)})
             pops.pop(context, pop | {"partition": partition.name})

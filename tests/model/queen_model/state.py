@@ -51,6 +51,8 @@ class Cursor:
     before_expiry: tuple = ()  # (expiries, isolated_until) before the last lease expired
     delay: object = None  # a backoff.Delay, until the next delivery
     filter_after_seek: Optional[tuple] = None  # (sequence of the seek, filter at that time)
+    end: str = "skipped"  # how the message before `offset` ended
+    errors: dict = field(default_factory=dict)  # by offset: of the last failure
 
 
 @dataclass(eq=False)
@@ -60,6 +62,7 @@ class Partition:
     id: Optional[str] = None
     messages: list = field(default_factory=list)  # indexed by offset
     start: int = 0  # retention has removed everything before this
+    cancelled_end: int = 0  # nothing before this is delivered
     cursors: dict = field(default_factory=dict)  # by group
 
 
@@ -89,6 +92,7 @@ class Queue:
     erased_bytes: int = 0  # as far as storedBytes has shown
     is_counted: bool = True  # a size limit is in effect
     was_read_in_queue_mode: bool = False  # in a partition that has been removed
+    had_private_copies: bool = False  # replays for one group, which the others skip
 
 
 @dataclass(eq=False)

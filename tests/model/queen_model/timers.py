@@ -18,8 +18,8 @@ class Timer:
     due: int
     message_id: str
     run: int = 1
-    attempts: int = 0  # fires that a full queue refused
-    not_before: int = 0
+    attempts: int = 0  # 1 while it waits for room in a full queue
+    not_before: int = 0  # when the model next considers it
 
     @property
     def fires_at(self):
@@ -62,8 +62,19 @@ def is_duplicate(state, timer):
 
 
 def refuse(state, timer):
-    timer.not_before = state.now + min(2**timer.attempts, 10) * SECOND
-    timer.attempts += 1
+    timer.not_before, timer.attempts = state.now + 10 * SECOND, 1
+
+
+def wake_parked(state):
+    """Their queues may have room now. Returns whether there are any."""
+    parked = [each for each in state.timers.values() if each.attempts]
+    for each in parked:
+        each.not_before = state.now
+    return bool(parked)
+
+
+def needs_room(state, timer):
+    return not is_skipped(timer, state.now) and not is_duplicate(state, timer)
 
 
 def fire(state, key):
@@ -88,8 +99,7 @@ def fire_until(state, end, is_refused):
     while due := [(t.fires_at, key) for key, t in state.timers.items() if t.fires_at <= end]:
         state.now, key = min(due)
         timer = state.timers[key]
-        needs_room = not is_skipped(timer, state.now) and not is_duplicate(state, timer)
-        refused = needs_room and is_refused(key)
+        refused = (timer.attempts or needs_room(state, timer)) and is_refused(key)
         if refused is None:
             return
         if refused:
@@ -137,7 +147,7 @@ def follow(state, operation, result):
         and timer
         and all(timer.request.get(name) == operation.get(name) for name in RULE)
     ):
-        expect("timer result", {"status": "kept", "deliverAt": iso(timer.fires_at)}, result)
+        expect("timer result", {"status": "kept", "deliverAt": iso(timer.due)}, result)
         timer.request = operation
     else:
         if "delayMs" in operation:
@@ -161,7 +171,7 @@ def read_timer(context, step):
     response = context.call("GET", f"/timers/{step['queue']}/{step['timerKey']}")
     expect("timer row", {"found": timer is not None}, response)
     if timer:
-        row = {"deliverAt": iso(timer.fires_at), "run": timer.run, "attempts": timer.attempts}
+        row = {"deliverAt": iso(timer.due), "run": timer.run, "attempts": timer.attempts}
         expect("timer row", row, response)
         require(bool(response["lastError"]) == bool(timer.attempts), "timer row", response)
 
