@@ -49,7 +49,7 @@ def test_a_random_half_of_the_features_agrees_with_the_model(queend, seed, tmp_p
 
 
 def test_all_features_agree_with_the_model_in_the_production_setup(queend, tmp_path):
-    setup = Setup(queend, **PRODUCTION)
+    setup = Setup(queend, **PRODUCTION, views_every=5)
     outcome = explore(setup, 100, 2000, FEATURES)
     require_agreement(setup, outcome, tmp_path)
     exercised = {STEP_KINDS[op].feature for op in outcome.counts()}

@@ -22,6 +22,7 @@ class Setup:
     cores: int = 1
     counters: bool = False  # also for small queues
     is_release: bool = False  # 0.8.0, which has no job routes and caches its alerts
+    views_every: int = 1  # steps
 
 
 def to_json(value):

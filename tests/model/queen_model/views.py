@@ -167,7 +167,7 @@ def check_queue(context, queue):
 
 def check(context, step):
     """Only the reads of a failed check stay among the run's requests."""
-    if context.state.queues:
+    if context.state.queues and step["id"] % context.node.setup.views_every == 0:
         before = len(context.requests)
         check_queue(context, touched_queue(context.state, step))
         del context.requests[before:]
