@@ -37,6 +37,8 @@ SPELLINGS = {
         "client.get_many": "kv.get_many",
         "client.get_prefix": "kv. get_prefix list_all",
         "client.incr": "kv.incr",
+        "client.job": "queue.job",
+        "client.jobs": "queue.jobs",
         "client.pop": "queue.pop",
         "client.push": "queue.push",
         "client.push_one": "queue.push",
@@ -44,6 +46,7 @@ SPELLINGS = {
         "client.release": "locks.release",
         "client.remove": "kv.delete",
         "client.replay": "admin.replay_dead_letter",
+        "client.retry_jobs": "queue.retry_jobs",
         "client.schedule": "client.timer timer.schedule",
         "client.set_flow": "admin.set_flow_policy",
         "client_option.attempt_timeout": "client_option.timeout_millis",
@@ -72,6 +75,7 @@ SPELLINGS = {
         "timer.data": "timer.payload",
         "timer.delay": "timer. delay delay_ms",
         "timer.time_zone": "timer.cron",
+        "timer.transaction_id": "timer.txn",
         **{f"transaction.{name}": "transaction.kv" for name in ("check", "incr", "put", "remove")},
         **{f"transaction.{name}": "transaction.timer" for name in ("cancel", "ensure", "schedule")},
         "transaction.push": "transaction.queue",
@@ -136,7 +140,7 @@ LACKING_IN = {
             client. close disable_graceful_shutdown enable_graceful_shutdown""",
         "`client::call` reaches this route, and returns its JSON text.": """
             admin.* client. admin delete_consumer_group update_consumer_group_timestamp
-            kv.check locks. batch get queue.fetch timer. list peek txn""",
+            kv.check locks. batch get queue.fetch timer. list peek""",
         "`queue_options::other` sets it by its name in the HTTP API.": """
             queue_option.*""",
         "Failover is always on, with fixed delays, and `headers` can set `Host`.": """

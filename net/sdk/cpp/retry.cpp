@@ -37,6 +37,7 @@ bool is_idempotent_post(std::string_view path) {
            exact_paths.end() ||
          has_prefix(path, "/api/v1/system/raft/membership") ||
          has_prefix(path, "/api/v1/consumer-groups/") ||
+         has_prefix(path, "/api/v1/jobs/") ||
          (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend")) ||
          (has_prefix(path, "/api/v1/dlq/") && has_suffix(path, "/replay")) ||
          (has_prefix(path, "/api/v1/messages/") && has_suffix(path, "/retry"));

@@ -90,7 +90,9 @@ def to_queue(definition):
 
 
 def to_item(item):
-    return sdk.Item(**snake_case(item))
+    fields = snake_case(item)
+    delay = duration(fields.pop("delay_ms", None))
+    return sdk.Item(**fields, **present(delay=delay))
 
 
 def describe(message):
@@ -117,6 +119,12 @@ class Command(dict):
 
     def builder(self):
         return self.object("client").queue(to_queue(self.queue))
+
+    def selection(self):
+        builder = self.builder()
+        if self.group:
+            builder.group(self.group)
+        return builder.partition(self.partition) if self.partition else builder
 
     def reader(self):
         return self.builder().group(self.group).subscription_mode("all").batch(self.batch)
@@ -184,7 +192,10 @@ def create_client(command):
 
 async def push(command):
     results = await done(command.builder().push([to_item(item) for item in command["items"]]))
-    return [{"duplicate": result.status == "duplicate"} for result in results]
+    return [
+        {"duplicate": result.status == "duplicate", "jobName": result.job_name}
+        for result in results
+    ]
 
 
 async def pop(command):
@@ -196,7 +207,7 @@ def create_transaction(command):
     if command.acks:
         transaction.ack([messages[message_id] for message_id in command.acks])
     for output in command.pushes or []:
-        transaction.queue(to_queue(output["queue"])).push(sdk.Item(output["data"]))
+        transaction.queue(to_queue(output.pop("queue"))).push(to_item(output))
     if command.incr:
         transaction.kv.incr(command.incr["ns"], command.incr["key"], 1, forever=True)
     if command.guard:
@@ -375,6 +386,11 @@ COMMANDS = {
     "push": push,
     "pop": pop,
     "ack": lambda c: truth(c.object("client").ack(messages[c.message], c.status)),
+    "job.status": lambda c: c.selection().job(c.job).status(),
+    "job.cancel": lambda c: c.selection().job(c.job).cancel(),
+    "job.retry": lambda c: c.selection().job(c.job).retry(),
+    "jobs": lambda c: c.selection().jobs(status=c.status, limit=c.limit, after=c.after),
+    "jobs.retry": lambda c: c.selection().retry_jobs(),
     "transaction": create_transaction,
     "commit": lambda c: truth(c.object("transaction").commit()),
     "buffer": create_buffer,
@@ -402,7 +418,11 @@ STEP_COMMANDS = {
     "step.state": lambda c, step: step.state,
     "step.setState": lambda c, step: setattr(step, "state", c.value),
     "step.push": lambda c, step: step.push(
-        to_queue(c.queue), c.data, partition=c.partition, headers=c.headers
+        to_queue(c.queue),
+        c.data,
+        partition=c.partition,
+        headers=c.headers,
+        delay=duration(c.delayMs),
     ),
     "step.schedule": lambda c, step: step.schedule(
         to_queue(c.queue), c.key, c.data, delay=duration(c.delayMs), every=duration(c.everyMs)

@@ -63,6 +63,15 @@ const builder = ({ client, queue }) => objects.get(client).queue(toQueue(queue))
 const reader = (command) =>
   builder(command).group(command.group).subscriptionMode('all').batch(command.batch)
 
+const toItem = ({ delayMs, ...item }) => present({ ...item, delay: duration(delayMs) })
+
+function selection(command) {
+  const queue = builder(command)
+  if (command.group) queue.group(command.group)
+  if (command.partition) queue.partition(command.partition)
+  return queue
+}
+
 function execute(command, step) {
   const run = () => commands[command.op](command, step)
   return command.outside ? step.outside(run) : run()
@@ -119,7 +128,7 @@ function createClient(command) {
 function createTransaction({ client, acks, pushes = [], incr, guard, strict }) {
   const transaction = objects.get(client).transaction()
   if (acks) transaction.ack(acks.map((id) => messages.get(id)))
-  for (const { queue, data } of pushes) transaction.queue(toQueue(queue)).push({ data })
+  for (const { queue, ...item } of pushes) transaction.queue(toQueue(queue)).push(toItem(item))
   if (incr) transaction.kv.incr(incr.ns, incr.key, 1, forever)
   if (guard) transaction.guard(objects.get(guard))
   if (strict) transaction.strict()
@@ -224,16 +233,22 @@ const commands = {
   close: ({ client }) => objects.get(client).close(),
   create: (command) => discard(builder(command).create()),
   push: async (command) =>
-    (await builder(command).push(command.items)).map(({ status }) => ({
+    (await builder(command).push(command.items.map(toItem))).map(({ status, jobName }) => ({
+      jobName,
       duplicate: status === 'duplicate',
     })),
   pop: async (command) => (await reader(command).wait(false).pop()).map(keep),
   ack: async ({ client, message, status }) =>
     (await objects.get(client).ack(messages.get(message), status)).success,
+  'job.status': (command) => selection(command).job(command.job).status(),
+  'job.cancel': (command) => selection(command).job(command.job).cancel(),
+  'job.retry': (command) => selection(command).job(command.job).retry(),
+  jobs: ({ status, limit, after, ...command }) => selection(command).jobs({ status, limit, after }),
+  'jobs.retry': (command) => selection(command).retryJobs(),
   transaction: creates(createTransaction),
   commit: async ({ transaction }) => (await objects.get(transaction).commit()).success,
   buffer: creates(createBuffer),
-  'buffer.push': ({ buffer, items }) => discard(objects.get(buffer).push(items)),
+  'buffer.push': ({ buffer, items }) => discard(objects.get(buffer).push(items.map(toItem))),
   'buffer.flush': ({ buffer }) => objects.get(buffer).flushBuffer(),
   consume,
   'consume.stop': ({ consumer }) => objects.get(consumer).abort(),
@@ -260,8 +275,8 @@ const commands = {
   block,
   'step.state': (_, step) => step.state,
   'step.setState': ({ value }, step) => void (step.state = value ?? undefined),
-  'step.push': ({ queue, data, partition, headers }, step) =>
-    step.push(toQueue(queue), data, present({ partition, headers })),
+  'step.push': ({ queue, data, partition, headers, delayMs }, step) =>
+    step.push(toQueue(queue), data, toItem({ partition, headers, delayMs })),
   'step.schedule': ({ queue, key, data, delayMs, everyMs }, step) => {
     const timing = present({ delay: duration(delayMs), every: duration(everyMs) })
     step.schedule(toQueue(queue), key, data, timing)

@@ -81,7 +81,7 @@ class Step:
         self.send("step.setState", value=value)
 
     def push(self, queue, data, **options):
-        self.send("step.push", queue=definition(queue), data=data, **options)
+        return self.send("step.push", queue=definition(queue), data=data, **options)
 
     def schedule(self, queue, key, data, **timing):
         self.send("step.schedule", queue=definition(queue), key=key, data=data, **timing)

@@ -1,6 +1,7 @@
 """Queue definitions, pushes, transactions and failover of the plain client."""
 
 import types
+from unittest.mock import ANY
 
 import pytest
 from harness.brokers import GROUP
@@ -47,7 +48,7 @@ def test_a_resent_push_is_stored_once_and_is_no_duplicate(
 ):
     broker.configure(queue, dedupWindowSeconds=dedup_window_s)
     proxy.rule = on_first(is_push, lose_response)
-    assert sdk.push(queue, [1]) == [{"duplicate": False}]
+    assert sdk.push(queue, [1]) == [{"duplicate": False, "jobName": ANY}]
     assert (broker.payloads(queue), proxy.count("push")) == ([1], 2)
 
 
@@ -67,8 +68,8 @@ def test_concurrent_pushes_each_get_their_own_result(sdk, broker, queue):
     invalid = start("invalid", headers={"Bad Name": ""})
     twins = [start("twin", transactionId="twin") for _ in range(2)]
     last = [start(number) for number in range(20, 40)]
-    assert [reply.wait() for reply in first + last] == [[{"duplicate": False}]] * 40
-    assert repeated.wait() == [{"duplicate": True}]
+    assert [reply.wait() for reply in first + last] == [[{"duplicate": False, "jobName": ANY}]] * 40
+    assert repeated.wait() == [{"duplicate": True, "jobName": ANY}]
     assert sorted(reply.wait()[0]["duplicate"] for reply in twins) == [False, True]
     with pytest.raises(SdkError):
         invalid.wait()

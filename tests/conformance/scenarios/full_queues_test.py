@@ -1,5 +1,7 @@
 """Writes to a queue that has reached its size limit."""
 
+from unittest.mock import ANY
+
 import pytest
 from harness.driver import SdkError
 from harness.sdk import defined, items
@@ -41,7 +43,7 @@ def test_a_push_and_a_transaction_wait_for_room_or_throw(connect, broker, proxy,
         assert raised.value.code == "queue_full"
     eventually(lambda: proxy.count("push", 429) and proxy.count("transaction", 429))
     broker.make_room(full)
-    assert [reply.wait() for reply in waiting] == [[{"duplicate": False}], True]
+    assert [reply.wait() for reply in waiting] == [[{"duplicate": False, "jobName": ANY}], True]
     assert sorted(broker.payloads(full, "Default")) == ["committed", "pushed"]
     assert broker.value(queue, "n") == 1
 

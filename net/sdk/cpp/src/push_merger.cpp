@@ -1,6 +1,7 @@
 #include "net/sdk/cpp/src/push_merger.hpp"
 
 #include "net/sdk/cpp/src/client_core.hpp"
+#include "net/sdk/cpp/src/delayed_push.hpp"
 
 #include <fmt/format.h>
 
@@ -25,9 +26,10 @@ struct push_merger::push_call {
                         fmt::format("item {} was rejected, and other items may "
                                     "have been stored: {}",
                                     i, row["error"].string()));
+      auto id = row["transactionId"].string();
       results->push_back(
-        {row["message_id"].string(), row["transactionId"].string(),
-         row["offset"].integer().value_or(0), outcome == "duplicate"});
+        {row["message_id"].string(), id, row["offset"].integer().value_or(0),
+         outcome == "duplicate", job_name(items[i].partition, id)});
     }
   }
 };

@@ -1,5 +1,6 @@
 // The methods of `step`: each stages something in the call's `effects`.
 
+#include "net/sdk/cpp/src/delayed_push.hpp"
 #include "net/sdk/cpp/src/step_context.hpp"
 
 #include <fmt/format.h>
@@ -61,6 +62,15 @@ std::string output_partition(const step_context& context) {
   return name.substr(0, name.rfind('/'));
 }
 
+void address_output(const step_context& context, new_message& output) {
+  if (!output.transaction_id.empty())
+    throw std::invalid_argument(
+      "a step's push takes no transaction id, because a duplicate would roll "
+      "back the whole step");
+  if (output.partition.empty())
+    output.partition = output_partition(context);
+}
+
 } // namespace
 
 std::optional<std::string> step::state() {
@@ -78,16 +88,25 @@ void step::set_state(const std::optional<std::string>& value) {
 }
 
 void step::push(const queue& target, new_message output) {
-  if (!output.transaction_id.empty())
-    throw std::invalid_argument(
-      "a step's push takes no transaction id, because a duplicate would roll "
-      "back the whole step");
-  if (output.partition.empty())
-    output.partition = output_partition(context_);
+  if (auto delay = output.delay) {
+    push(target, std::move(output), *delay);
+    return;
+  }
+  address_output(context_, output);
   if (output.trace_id.empty())
     output.trace_id = context_.input.trace_id;
   propagate_trace(context_.input, output.headers);
   context_.staged.verbatim.push(target, output);
+}
+
+std::string step::push(const queue& target, new_message output,
+                       milliseconds delay) {
+  address_output(context_, output);
+  output.delay = delay;
+  auto entry = delayed_timer(std::move(output));
+  auto name = entry.key;
+  schedule(target, std::move(entry));
+  return name;
 }
 
 void step::schedule(const queue& target, timer entry) {

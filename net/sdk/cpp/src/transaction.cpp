@@ -1,3 +1,4 @@
+#include "net/sdk/cpp/src/delayed_push.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
@@ -24,6 +25,8 @@ transaction& transaction::ack(const message& input,
 }
 
 transaction& transaction::push(const queue& target, const new_message& output) {
+  if (output.delay)
+    return ensure(target, delayed_timer(output));
   return add(pushes_, push_item(target, output)).define(target);
 }
 

@@ -1,8 +1,11 @@
 // The methods of `client`: each builds one request and reads its response.
 
 #include "net/sdk/cpp/src/client_core.hpp"
+#include "net/sdk/cpp/src/delayed_push.hpp"
 
 #include <fmt/format.h>
+
+#include <algorithm>
 
 namespace queen::sdk {
 
@@ -123,6 +126,9 @@ std::vector<waiting_partition> client::explain(const std::string& queue_name,
 
 std::vector<push_result>
 client::push(const queue& target, const std::vector<new_message>& items) const {
+  if (std::any_of(items.begin(), items.end(),
+                  [](auto& item) { return item.delay.has_value(); }))
+    return push_with_delays(*core_, target, items);
   return core_->pushes().push(target, items);
 }
 

@@ -111,6 +111,7 @@ std::string timer_operation(std::string_view op, const queue& target,
     .text("queue", target.name)
     .text("timerKey", entry.key)
     .optional_text("partition", entry.partition)
+    .optional_text("txn", entry.transaction_id)
     .count("delayMs", entry.delay)
     .count("every", entry.every)
     .optional_text("cron", entry.cron)

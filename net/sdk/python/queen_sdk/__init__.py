@@ -4,6 +4,7 @@ from .abort import AbortSignal
 from .client.acks import AckResult, Renewal
 from .client.buffer import BufferStats
 from .client.client import AsyncQueen, Queen
+from .client.jobs import Job, JobStatus
 from .client.kv import KvRead, KvWrite
 from .client.locks import Lock, LockRun
 from .client.pop import PoppedMessage, PopResult
@@ -49,6 +50,8 @@ __all__ = [
     "HttpError",
     "IncompatibleRun",
     "Item",
+    "Job",
+    "JobStatus",
     "KeyPolicy",
     "KvRead",
     "KvWrite",

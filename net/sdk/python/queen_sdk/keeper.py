@@ -3,7 +3,7 @@
 import dataclasses
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from . import codec, forks, wire
 from .abort import AbortSignal, any_of
@@ -25,6 +25,8 @@ class Lease:
     # The keeper asks this before each renewal, on its own thread.
     should_renew: Callable[[], bool] = lambda: True
     lost: AbortSignal = dataclasses.field(default_factory=AbortSignal)
+    # By partition id, and complete before `hold`. A cancelled job loses only its own partition.
+    partitions_lost: dict[str, AbortSignal] = dataclasses.field(default_factory=dict)
 
     def __post_init__(self) -> None:
         now = time.monotonic()
@@ -36,6 +38,11 @@ class Lease:
         else:
             # The response may have lain unread while the process or its event loop was blocked.
             self.expires_at, self.renew_at = now + self.seconds, now
+
+    def keep_only(self, partition_ids: Iterable[str]) -> None:
+        """Reports the loss of every other partition."""
+        for partition_id in self.partitions_lost.keys() - partition_ids:
+            self.partitions_lost[partition_id].abort("lease_lost")
 
     async def await_confirmation(self, runtime: Runtime, stop: AbortSignal) -> None:
         """Waits until a lease of unknown age has been renewed or lost."""
@@ -78,6 +85,7 @@ class Keeper:
         while lease := self._next_due():
             if not self._renew(lease):
                 self.drop(lease)
+                lease.keep_only([])
                 lease.lost.abort("lease_lost")
         run_to_end(self._transport.runtime.close())
 
@@ -109,11 +117,14 @@ class Keeper:
         )
         try:
             response = run_to_end(self._transport.send(request, SINGLE_ATTEMPT))
-            if not codec.decode(response.body)["success"]:
+            result = codec.decode(response.body)
+            if not result["success"]:
                 return False
         except Exception as error:
             self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
             return True
+        if "partitionIds" in result:
+            lease.keep_only(result["partitionIds"])
         lease.expires_at = started + lease.seconds
         lease.renew_at = started + lease.interval_seconds
         lease.confirmed.abort()

@@ -31,6 +31,11 @@ def path(*segments: str | int) -> str:
     return "/api/v1/" + "/".join(quote(to_name(each, "a name"), safe="") for each in segments)
 
 
+def job_name(partition: str | None, transaction_id: str) -> str:
+    """The name of a message in an unordered queue, and the key of a delayed push's timer."""
+    return f"{'Default' if partition is None else partition}/{transaction_id}"
+
+
 def check_namespace(ns: str) -> str:
     """Returns a KV namespace if the broker accepts its spelling."""
     if not _NAMESPACE.fullmatch(ns):

@@ -49,6 +49,8 @@ function visit(symbol) {
     else if (ts.isTypeAliasDeclaration(declaration)) {
       const { type } = declaration
       for (const part of ts.isUnionTypeNode(type) ? type.types : [type]) list(`${name} = `, part)
+      // An intersection adds members to its parts, as an interface may gain members.
+      if (ts.isIntersectionTypeNode(type)) for (const part of type.types) list(`${name} = `, part)
     } else if (ts.isClassDeclaration(declaration) || ts.isInterfaceDeclaration(declaration)) {
       for (const clause of declaration.heritageClauses ?? []) list(`${name}`, clause)
       for (const member of declaration.members.filter(isPublic)) list(`${name}: `, member)

@@ -24,6 +24,14 @@ export type {
 export type { Admin, FlowPolicy, ReplayTarget } from './client/admin.js'
 export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
 export type { ConsumeOperation } from './client/consume.js'
+export type {
+  Job,
+  JobCancellation,
+  JobInfo,
+  JobListOptions,
+  JobPage,
+  JobStatus,
+} from './client/jobs.js'
 export type { Condition, Expiry, IncrOptions, OnceOptions } from './client/kv-operations.js'
 export type { Kv, KvGetResult, KvRow, KvWriteResult, PrefixOptions } from './client/kv.js'
 export type { AcquireOptions, Lock, LockOptions } from './client/lock.js'

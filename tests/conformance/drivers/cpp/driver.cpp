@@ -142,7 +142,8 @@ queue queue_of(json_view definition) {
 new_message item_of(json_view item) {
   new_message result{.data = json_of(item["data"]),
                      .partition = item["partition"].string(),
-                     .transaction_id = item["transactionId"].string()};
+                     .transaction_id = item["transactionId"].string(),
+                     .delay = duration_of(item["delayMs"])};
   for (auto& [name, value] : item["headers"].members())
     result.headers[name] = value.string();
   return result;
@@ -339,6 +340,9 @@ std::string execute_on_step(const std::string& op, json_view command,
     return boolean(current.once(key, forever));
   if (op == "step.aborted")
     return await_abort(current);
+  if (auto delay = duration_of(command["delayMs"]); delay && op == "step.push")
+    return json_string(
+      current.push(queue_of(command["queue"]), item_of(command), *delay));
   if (op == "step.setState")
     current.set_state(value.is_null() ? std::nullopt
                                       : std::optional{json_of(value)});
@@ -430,8 +434,10 @@ std::string push(const client& broker, json_view command, step* current) {
   std::vector<std::string> results;
   auto send = [&] {
     for (auto& result : broker.push(queue_of(command["queue"]), items))
-      results.push_back(
-        object_builder{}.json("duplicate", boolean(result.duplicate)).finish());
+      results.push_back(object_builder{}
+                          .json("duplicate", boolean(result.duplicate))
+                          .text("jobName", result.job_name)
+                          .finish());
   };
   current&& command["outside"].is_true() ? current->outside(send) : send();
   return json_array(results);
@@ -462,6 +468,69 @@ std::string ack(const client& broker, json_view command) {
                    .success);
 }
 
+std::string job_json(const job_info& job) {
+  std::vector<std::string> groups;
+  for (auto& [name, progress] : job.groups)
+    groups.push_back(object_builder{}
+                       .text("consumerGroup", name)
+                       .text("status", progress.status)
+                       .finish());
+  return object_builder{}
+    .text("name", job.name)
+    .text("status", job.status)
+    .json("data", job.data.value_or("null"))
+    .headers(job.headers)
+    .number("attempts", job.attempts)
+    .number("retryCount", job.retry_count)
+    .text("error", job.error)
+    .json("groups", json_array(groups))
+    .finish();
+}
+
+std::string list_jobs(const client& broker, json_view command) {
+  auto page =
+    broker.jobs(command["queue"]["name"].string(),
+                {command["status"].string(), command["group"].string(),
+                 command["partition"].string(),
+                 static_cast<int>(command["limit"].integer().value_or(100)),
+                 command["after"].string()});
+  std::vector<std::string> jobs;
+  for (auto& job : page.jobs)
+    jobs.push_back(job_json(job));
+  object_builder counts;
+  for (auto& [status, count] : page.counts)
+    counts.number(status, count);
+  return object_builder{}
+    .json("jobs", json_array(jobs))
+    .json("counts", counts.finish())
+    .text("nextAfter", page.next_after)
+    .finish();
+}
+
+std::string execute_on_jobs(const std::string& op, const client& broker,
+                            json_view command) {
+  auto queue_name = command["queue"]["name"].string();
+  auto group = command["group"].string();
+  if (op == "jobs")
+    return list_jobs(broker, command);
+  if (op == "jobs.retry")
+    return std::to_string(broker.retry_jobs(queue_name, group));
+  auto job = broker.job(queue_name, command["job"].string());
+  if (op == "job.retry")
+    return boolean(job.retry(group));
+  if (op == "job.status") {
+    auto found = job.status();
+    return found ? job_json(*found) : "null";
+  }
+  auto result = job.cancel();
+  if (!result)
+    return "null";
+  return object_builder{}
+    .json("changed", boolean(result->changed))
+    .text("status", result->status)
+    .finish();
+}
+
 std::string execute_on_client(const std::string& op, json_view command,
                               step* current) {
   auto owner = clients[command["client"]];
@@ -469,6 +538,8 @@ std::string execute_on_client(const std::string& op, json_view command,
   auto name = command["name"].string();
   if (op == "push")
     return push(broker, command, current);
+  if (op.starts_with("job"))
+    return execute_on_jobs(op, broker, command);
   if (op == "pop")
     return pop(broker, command);
   if (op == "ack")

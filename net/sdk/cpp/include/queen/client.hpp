@@ -10,6 +10,7 @@
 #pragma once
 
 #include "flow.hpp"
+#include "jobs.hpp"
 #include "transaction.hpp"
 
 #include <memory>
@@ -41,8 +42,10 @@ struct client_options {
 struct push_result {
   std::string message_id;
   std::string transaction_id;
-  int64_t offset = 0;
+  int64_t offset = 0; // 0 for a delayed message
   bool duplicate = false;
+  /// The argument of `client::job`, if the queue is unordered.
+  std::string job_name = {};
 };
 
 struct pop_options {
@@ -140,7 +143,16 @@ public:
   void clear_flow(const std::string& queue_name,
                   const std::string& group) const;
 
-  /// Concurrent pushes to one queue share requests.
+  /// Names a job of an unordered queue, and sends nothing.
+  job_handle job(const std::string& queue_name, const std::string& name) const;
+  job_page jobs(const std::string& queue_name,
+                const job_list_options& options = {}) const;
+  /// Ends every backoff in `group`, or in all groups, and returns their number.
+  int64_t retry_jobs(const std::string& queue_name,
+                     const std::string& group = {}) const;
+
+  /// Concurrent pushes to one queue share requests. A list with delayed items
+  /// can take several requests, so some items may be stored if it throws.
   std::vector<push_result> push(const queue& target,
                                 const std::vector<new_message>& items) const;
   push_result push_one(const queue& target, const new_message& item) const;

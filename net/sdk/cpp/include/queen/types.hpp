@@ -86,6 +86,9 @@ struct new_message {
   /// The deduplication key. A step must leave it empty.
   std::string transaction_id = {};
   std::string trace_id = {};
+  /// Stores it as a timer whose key is the job's name. It then takes no trace
+  /// id, and no "/" in its transaction id.
+  std::optional<std::chrono::milliseconds> delay = {};
 };
 
 struct message {
@@ -162,6 +165,8 @@ struct timer {
   /// Empty: "Default", or in a step the partition of the input.
   std::string partition = {};
   header_map headers = {};
+  /// The deduplication key of its message.
+  std::string transaction_id = {};
 };
 
 /// A lock or a slot of a semaphore. Each renewal gives a new token.

@@ -44,6 +44,9 @@ public:
   /// Outputs and timers go to the input's partition by default. On an unordered
   /// queue, that is the partition that its producer named.
   void push(const queue& target, new_message output);
+  /// Like a push with `new_message::delay`, and returns the job's name.
+  std::string push(const queue& target, new_message output,
+                   std::chrono::milliseconds delay);
   /// A recurring timer whose rule is unchanged keeps its next run.
   void schedule(const queue& target, timer entry);
   void cancel(const queue& target, const std::string& key);

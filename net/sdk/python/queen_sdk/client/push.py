@@ -2,10 +2,11 @@
 
 import functools
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
 from .. import codec, wire
+from ..durations import Duration, to_millis
 from ..errors import HttpError, PushError
 from ..ids import uuid7
 from ..queues import Queue
@@ -16,6 +17,7 @@ from ..transport.transport import Request
 
 T = TypeVar("T")
 
+_ITEM_OPTIONS = {"partition", "transaction_id", "trace_id", "headers", "delay"}
 _MAX_MERGED_ITEMS = 1000
 _MAX_MERGED_BYTES = 1 << 20
 _PACING = Pacing(in_flight=2, patience_seconds=0.1)
@@ -23,27 +25,34 @@ _PACING = Pacing(in_flight=2, patience_seconds=0.1)
 
 @dataclass(frozen=True)
 class Item(Generic[T]):
-    """A payload with the options of its push. `transaction_id` is the deduplication key."""
+    """A payload with the options of its push. `transaction_id` is the deduplication key.
+
+    With `delay` it is a timer until then, and takes no `trace_id` and no "/" in its id.
+    """
 
     data: T
     partition: wire.Partition | None = None
     transaction_id: str | None = None
     trace_id: str | None = None
     headers: wire.Headers | None = None
+    delay: Duration | None = None
 
 
 Items: TypeAlias = T | Item[T] | list[T] | list[Item[T]]
+PushStatus: TypeAlias = Literal["queued", "duplicate", "error", "buffered"]
 
 
 @dataclass(frozen=True)
 class PushResult:
     """The outcome for one item. A buffered item has no message id or offset yet."""
 
-    status: Literal["queued", "duplicate", "error", "buffered"]
+    status: PushStatus
     transaction_id: str
     message_id: str | None = None
     offset: int | None = None
     error: str | None = None
+    # The argument of `job()`, if the queue is unordered.
+    job_name: str = field(default="", compare=False)
 
 
 @dataclass(frozen=True)
@@ -52,6 +61,19 @@ class EncodedItem:
 
     transaction_id: str
     body: bytes
+    job_name: str = ""
+    # The body is a timer operation.
+    delayed: bool = False
+
+    def result(
+        self,
+        status: PushStatus,
+        message_id: str | None = None,
+        offset: int | None = None,
+        error: str | None = None,
+    ) -> PushResult:
+        """An outcome for this item."""
+        return PushResult(status, self.transaction_id, message_id, offset, error, self.job_name)
 
 
 def _as_item(value: Any) -> Item[Any]:
@@ -60,13 +82,25 @@ def _as_item(value: Any) -> Item[Any]:
     if isinstance(value, Mapping) and ("data" in value or "payload" in value):
         options = dict(value)
         data = options.pop("data" if "data" in options else "payload")
-        if unknown := options.keys() - {"partition", "transaction_id", "trace_id", "headers"}:
+        if unknown := options.keys() - _ITEM_OPTIONS:
             raise TypeError(
                 f"unknown push option {unknown.pop()!r}; wrap a payload that has a 'data' or "
                 "'payload' key in Item(...)"
             )
         return Item(data, **options)
     return Item(value)
+
+
+def _as_timer(fields: codec.JsonObject, name: str, delay: Duration) -> codec.JsonObject:
+    """Uses `ensure`, so that a repeat does not postpone the job."""
+    if fields["traceId"]:
+        raise ValueError("a delayed push takes no trace_id; put it in a header")
+    # Otherwise "a" with "b/c" would replace the timer of "a/b" with "c".
+    if "/" in str(fields["transactionId"]):
+        raise ValueError('the transaction_id of a delayed push must not contain "/"')
+    timer = {**fields, "op": "ensure", "timerKey": name, "delayMs": to_millis(delay, "delay")}
+    timer["txn"] = timer.pop("transactionId")
+    return codec.present(timer)
 
 
 def encode_items(
@@ -76,7 +110,7 @@ def encode_items(
     encoded = []
     for item in map(_as_item, items if isinstance(items, list) else [items]):
         transaction_id = item.transaction_id or uuid7()
-        fields = {
+        fields: codec.JsonObject = {
             "queue": queue.name,
             "partition": partition
             if item.partition is None
@@ -86,8 +120,12 @@ def encode_items(
             "headers": session.tracing.inject(item.headers),
         }
         payload = queue.encode(item.data, session.decimals)
-        body = codec.encode_with(codec.present(fields), "payload", payload)
-        encoded.append(EncodedItem(transaction_id, body))
+        name = wire.job_name(fields["partition"], transaction_id)
+        if item.delay is None:
+            body = codec.encode_with(codec.present(fields), "payload", payload)
+        else:
+            body = wire.timer(_as_timer(fields, name, item.delay), payload)
+        encoded.append(EncodedItem(transaction_id, body, name, item.delay is not None))
     return encoded
 
 
@@ -103,13 +141,7 @@ async def send_push(
     """Sends a `push_request`, and returns one result per item."""
     rows = await session.send_keyed(request, policy)
     return [
-        PushResult(
-            row["status"],
-            item.transaction_id,
-            row.get("message_id"),
-            row.get("offset"),
-            row.get("error"),
-        )
+        item.result(row["status"], row.get("message_id"), row.get("offset"), row.get("error"))
         for item, row in zip(items, rows, strict=True)
     ]
 
@@ -160,6 +192,11 @@ async def send_items(session: Session, queue: str, items: list[EncodedItem]) -> 
     if results is None:
         request = push_request(queue, items)
         results = await send_push(session, request, items, session.transport.policy)
+    return raise_if_rejected(results)
+
+
+def raise_if_rejected(results: list[PushResult]) -> list[PushResult]:
+    """Returns the results, or raises `PushError` if one is an error."""
     if errors := [result.error for result in results if result.status == "error"]:
         raise PushError(f"{len(errors)} of {len(results)} items rejected: {errors[0]}", results)
     return results

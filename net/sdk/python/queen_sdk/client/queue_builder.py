@@ -12,6 +12,8 @@ from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler
 from .buffer import Buffer, BufferErrorHandler, BufferOptions
 from .consume import ConsumeOptions, Consumer
+from .delayed_push import send_with_delays
+from .jobs import Job, JobStatus, end_backoffs
 from .pop import PoppedMessage, PopResult, PopSource, pop_request
 from .push import Items, PushResult, encode_items, send_items
 
@@ -163,7 +165,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         reject_inside_handler()
         name = self._queue.name
         encoded = encode_items(self._session, self._queue, self._partition, items)
+        has_delays = any(item.delayed for item in encoded)
         if self._buffer is not None:
+            if has_delays:
+                raise ValueError("a buffered push takes no delay; push a list without buffer()")
             if on_success or on_duplicate or on_error:
                 raise ValueError("a buffered push takes no callbacks; use on_buffer_error")
             if name not in self._buffers:
@@ -174,14 +179,15 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
                 buffer.queue = self._queue
             self._session.track(self._session.buffers, buffer)
             await buffer.add(encoded)
-            return [PushResult("buffered", item.transaction_id) for item in encoded]
+            return [item.result("buffered") for item in encoded]
         try:
             await self._session.ensure_queue(self._queue)
-            results = await send_items(self._session, name, encoded)
+            send = send_with_delays if has_delays else send_items
+            results = await send(self._session, name, encoded)
         except QueenError as error:
             if on_error is None:
                 raise
-            results = [PushResult("error", x.transaction_id, error=str(error)) for x in encoded]
+            results = [item.result("error", error=str(error)) for item in encoded]
             if isinstance(error, PushError):
                 results = error.results
         callbacks = {"queued": on_success, "duplicate": on_duplicate, "error": on_error}
@@ -196,6 +202,35 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         if (buffer := self._buffers.get(self._queue.name)) is not None:
             await buffer.flush()
             buffer.raise_unreported()
+
+    def job(self, name: str) -> Job[M]:
+        """A job of an unordered queue, by the `job_name` of its push: `<partition>/<id>`."""
+        return Job(self._session, self._queue.name, name, self._parameters.get("consumerGroup"))
+
+    @operation
+    async def jobs(
+        self, *, status: JobStatus | None = None, limit: int | None = None, after: str | None = None
+    ) -> Any:
+        """Returns `jobs` and `counts` by status, within the builder's group and partition if set.
+
+        Pass `nextAfter` as `after` until it is None; a page may be short or empty before that.
+        """
+        parameters = {
+            "status": status,
+            "consumerGroup": self._parameters.get("consumerGroup"),
+            "partition": self._partition,
+            "limit": limit,
+            "after": after,
+        }
+        return await self._session.get(wire.path("jobs", self._queue.name), parameters)
+
+    @operation
+    async def retry_jobs(self) -> int:
+        """Ends every backoff in the builder's group, or in all groups, and returns their number."""
+        if self._partition is not None:
+            raise ValueError("retry_jobs() cannot select a partition; use job(name).retry()")
+        group = self._parameters.get("consumerGroup")
+        return await end_backoffs(self._session, self._queue.name, group, all=True)
 
     def _source(self) -> PopSource[M, T]:
         sizes = {} if self._parameters["autopilot"] else {"batch": 1, "partitions": 1}

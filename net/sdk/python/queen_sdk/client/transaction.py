@@ -184,9 +184,10 @@ class TransactionQueue(Generic[M, T]):
         """Adds one item or a list."""
         transaction = self._transaction
         if encoded := encode_items(transaction._session, self._queue, self._partition, items):
-            bodies = codec.array(item.body for item in encoded)
-            transaction._operations.append(b'{"type":"push","items":%b}' % bodies)
-            transaction._results_before_kv += len(encoded)
+            if bodies := [item.body for item in encoded if not item.delayed]:
+                transaction._operations.append(b'{"type":"push","items":%b}' % codec.array(bodies))
+                transaction._results_before_kv += len(bodies)
+            transaction._timers += [item.body for item in encoded if item.delayed]
             transaction._queues.append(self._queue)
         return transaction
 

@@ -80,6 +80,7 @@ class Delivery:
     def _admit(self, index: int, name: str, slots: Slots) -> _Admission:
         context, handover, slot = self._context, self._batch.handover, slots.take(name)
         run = PartitionRun(context, self._services, self._lease, slot)
+        self._lease.partitions_lost[self._batch.partitions[name][0].partition_id] = run.lost
         admission = _Admission(run, slot.hold())
         if handover and (beyond := index - len(handover.committed)) >= 0:
             if beyond < len(handover.rolled_back):

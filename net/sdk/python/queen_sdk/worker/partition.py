@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Any
 
+from ..abort import AbortSignal
 from ..errors import HttpError, QueenError
 from ..keeper import Lease
 from ..message import Message
@@ -60,6 +61,7 @@ class PartitionRun:
         self._context = context
         self._services = services
         self._lease = lease
+        self.lost = AbortSignal()
         self._slot = slot
         self._contention = Contention(context, services.claims)
         self._wake = context.runtime.event()
@@ -106,7 +108,7 @@ class PartitionRun:
 
         `decode_again` gives fresh messages for a rerun, since handlers may modify theirs.
         """
-        lease_lost = self._lease.lost.listening(lambda: self._interrupt("lease_lost"))
+        lease_lost = self.lost.listening(lambda: self._interrupt("lease_lost"))
         grace_over = self._context.grace_over.listening(lambda: self._interrupt("shutdown"))
         try:
             with lease_lost, grace_over:
@@ -134,7 +136,7 @@ class PartitionRun:
             try:
                 if self._contention.wanted:
                     self.leave_gate()
-                await self._contention.enter(self._lease.lost)
+                await self._contention.enter(self.lost)
                 start = self._committed
                 end = start + 1 if self._contention.wanted else len(messages)
                 result = await self._run_pass(Pass(messages, start, end, rows, self._singly_until))
@@ -163,7 +165,7 @@ class PartitionRun:
         return steps
 
     def _check_lease(self) -> None:
-        if self._lease.lost.aborted or time.monotonic() >= self._lease.expires_at:
+        if self.lost.aborted or time.monotonic() >= self._lease.expires_at:
             raise _LeaseLost("the lease expired or could not be renewed")
 
     async def _wait(self, runner: Runner, *times: float) -> None:

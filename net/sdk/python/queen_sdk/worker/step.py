@@ -5,7 +5,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import Any, Generic, Protocol, TypeAlias, TypeVar
+from typing import Any, Generic, Protocol, TypeAlias, TypeVar, overload
 from urllib.parse import quote
 
 from .. import codec, wire
@@ -14,6 +14,7 @@ from ..client.kv import Number
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
+from ..ids import uuid7
 from ..inbox_scope import check_may_stage
 from ..message import Message
 from ..queues import Queue, as_queue
@@ -216,6 +217,7 @@ class BaseStep(_StepBound[M]):
             fields["headers"] = traced
         return fields
 
+    @overload
     def push(
         self,
         queue: Queue[T] | str,
@@ -223,15 +225,49 @@ class BaseStep(_StepBound[M]):
         *,
         partition: wire.Partition | None = None,
         headers: wire.Headers | None = None,
+        delay: None = None,
     ) -> None:
-        """Stages a message with the input's trace id, by default for the input's partition."""
+        ...
+
+    @overload
+    def push(
+        self,
+        queue: Queue[T] | str,
+        data: T,
+        *,
+        partition: wire.Partition | None = None,
+        headers: wire.Headers | None = None,
+        delay: Duration,
+    ) -> str:
+        ...
+
+    def push(
+        self,
+        queue: Queue[T] | str,
+        data: T,
+        *,
+        partition: wire.Partition | None = None,
+        headers: wire.Headers | None = None,
+        delay: Duration | None = None,
+    ) -> str | None:
+        """Stages a message with the input's trace id, by default for the input's partition.
+
+        With `delay` it stages a timer, which has no trace id, and returns the job's name.
+        """
         self._staging.check_running()
         target = as_queue(queue)
         fields = self._destination(target, partition, headers)
+        payload = target.encode(data, self._session.decimals)
+        if delay is not None:
+            fields.update(txn=uuid7(), delayMs=to_millis(delay, "delay"))
+            name = fields["timerKey"] = wire.job_name(fields["partition"], fields["txn"])
+            codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
+            self._staging.set_timer((target.name, name), TimerOp("schedule", fields, payload))
+            return name
         if self._message.trace_id:
             fields["traceId"] = self._message.trace_id
-        payload = target.encode(data, self._session.decimals)
         self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
+        return None
 
     def schedule(
         self,

@@ -8,7 +8,7 @@ import { Mutex, sleep } from '../support/async.js'
 import { decode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
-import { type OutgoingItem, type PushResult, sendItems } from './push.js'
+import { type OutgoingItem, type PushRow, sendItems } from './push.js'
 import type { QueueCreator } from './queue-creator.js'
 import { type Activities, processIsExiting } from './signals.js'
 
@@ -244,7 +244,7 @@ export class Buffers {
   }
 
   /** Waits out an outage or a full queue, unless the client is closing. */
-  async #send(buffer: QueueBuffer, batch: string[]): Promise<PushResult[]> {
+  async #send(buffer: QueueBuffer, batch: string[]): Promise<PushRow[]> {
     const { name } = buffer.queue
     const key = uuidV7()
     for (let attempts = 0; ;) {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers'
 import { isRejection } from '../errors.js'
 import type { Transport } from '../http/transport.js'
-import { type PushResult, sendItems } from './push.js'
+import { type PushRow, sendItems } from './push.js'
 
 /** One call of `push`. */
 export interface PushCall {
@@ -11,7 +11,7 @@ export interface PushCall {
 }
 
 interface WaitingCall extends PushCall {
-  resolve(results: PushResult[]): void
+  resolve(results: PushRow[]): void
   reject(error: unknown): void
 }
 
@@ -51,7 +51,7 @@ export class PushMerger {
 
   constructor(private readonly transport: Transport) {}
 
-  push(queue: string, { items, transactionIds }: PushCall): Promise<PushResult[]> {
+  push(queue: string, { items, transactionIds }: PushCall): Promise<PushRow[]> {
     if (this.transport.tokenVariesByCaller) return sendItems(this.transport, queue, items, {})
     if (this.#waiting.size === 0) setImmediate(() => this.#dispatch())
     if (!this.#waiting.has(queue)) this.#waiting.set(queue, [])

@@ -3,11 +3,13 @@ import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { Lazy } from '../support/async.js'
+import { type Duration, toMillis } from '../support/duration.js'
 import { encodeWith } from '../support/json.js'
 import { toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
+import { encodeTimer } from './timer-operation.js'
 
 interface Envelope {
   partition?: Name
@@ -15,13 +17,25 @@ interface Envelope {
   transactionId?: string
   traceId?: string
   headers?: Headers
+  /** Stores it as a timer until then. It then takes no `traceId`, and no `/` in its `transactionId`. */
+  delay?: Duration
 }
 
 /** A payload in an envelope, or a bare payload that has no `data` or `payload` property. */
 export type PushItem<T = unknown> = (Envelope & ({ data: T } | { payload: T })) | T
 
 /** The outcome for one pushed item. */
-export type PushResult = Schemas['Pushed']
+export type PushResult = Schemas['Pushed'] & {
+  /** The argument of `job()`, if the queue is unordered. */
+  jobName: string
+}
+
+export type PushRow = Schemas['Pushed']
+
+export const jobName = (partition: string, transactionId: string): string =>
+  `${partition}/${transactionId}`
+
+export const isDelayed = (item: OutgoingItem): boolean => item.delay !== undefined
 
 /** An item as it is sent. */
 export interface OutgoingItem extends Envelope {
@@ -31,7 +45,15 @@ export interface OutgoingItem extends Envelope {
   payload: unknown
 }
 
-const envelopeNames = ['data', 'payload', 'partition', 'transactionId', 'traceId', 'headers']
+const envelopeNames = [
+  'data',
+  'payload',
+  'partition',
+  'transactionId',
+  'traceId',
+  'headers',
+  'delay',
+]
 
 export function toOutgoing(
   item: unknown,
@@ -57,11 +79,25 @@ export function toOutgoing(
     traceId: envelope.traceId,
     headers: withTraceHeaders(envelope.headers),
     payload: 'data' in envelope ? envelope.data : envelope.payload,
+    ...(envelope.delay !== undefined && { delay: envelope.delay }),
   }
 }
 
-/** `json` is the encoded payload. */
+/** Uses `ensure`, so that a repeat does not postpone the job. */
+function encodeDelayed(item: OutgoingItem, delay: Duration, json: string): string {
+  const { queue, partition, transactionId: txn, traceId, headers } = item
+  if (traceId) throw new TypeError('a delayed push takes no traceId; put it in a header')
+  // Otherwise "a" with "b/c" would replace the timer of "a/b" with "c".
+  if (!/^[^/]+$/.test(txn))
+    throw new TypeError('the transactionId of a delayed push must not contain "/" or be empty')
+  const timerKey = jobName(partition, txn)
+  const delayMs = toMillis(delay, 'delay')
+  return encodeTimer({ op: 'ensure', queue, timerKey, partition, txn, headers, delayMs, json })
+}
+
+/** `json` is the encoded payload. A delayed item becomes a timer operation. */
 export const encodeItem = (item: OutgoingItem, json: string): string => {
+  if (item.delay !== undefined) return encodeDelayed(item, item.delay, json)
   const { queue, partition, transactionId, traceId, headers } = item
   return encodeWith({ queue, partition, transactionId, traceId, headers }, 'payload', json)
 }
@@ -72,7 +108,7 @@ export const sendItems = (
   items: string[],
   options: Pick<Request, 'rejectWhenFull' | 'onRetry'>,
   idempotencyKey?: string,
-): Promise<PushResult[]> =>
+): Promise<PushRow[]> =>
   transport.sendOnce(
     {
       method: 'POST',
@@ -149,11 +185,12 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
 }
 
 export const failedResults = (items: OutgoingItem[], error: Error): PushResult[] =>
-  items.map(({ transactionId, queue }, index) => ({
+  items.map(({ transactionId, queue, partition }, index) => ({
     index,
     transactionId,
     transaction_id: transactionId,
     queueName: queue,
+    jobName: jobName(partition, transactionId),
     status: 'error',
     error: error.message,
   }))

@@ -17,6 +17,8 @@ import {
 } from './buffer.js'
 import { ConsumeOperation, type ConsumeSettings } from './consume.js'
 import type { ClientContext } from './context.js'
+import { pushWithDelays } from './delayed-push.js'
+import { endBackoffs, Job, type JobListOptions, type JobPage } from './jobs.js'
 import type { Name } from './message.js'
 import {
   explain,
@@ -30,6 +32,8 @@ import {
 import {
   encodeItem,
   failedResults,
+  isDelayed,
+  jobName,
   type PushItem,
   PushOperation,
   type PushResult,
@@ -222,7 +226,10 @@ export class QueueBuilder<
     const outgoing = toList<unknown>(items).map((item) =>
       toOutgoing(item, queue.name, this.#pop.partition),
     )
-    const { queues, pushes, buffers } = this.context
+    const hasDelays = outgoing.some(isDelayed)
+    if (buffer && hasDelays)
+      throw new TypeError('a buffered push takes no delay; push a list without buffer()')
+    const { transport, queues, pushes, buffers } = this.context
     const prepare = async () => {
       const payloads = outgoing.map((item) => encode(item.payload))
       if (queue.schema) for (const json of payloads) await validateEncoded(queue, json)
@@ -237,11 +244,42 @@ export class QueueBuilder<
       const creation = queues.ensure(queue)
       if (creation) await creation
       const transactionIds = outgoing.map((item) => item.transactionId)
-      return await pushes.push(queue.name, { items, transactionIds })
+      const rows = await (hasDelays
+        ? pushWithDelays(transport, outgoing, items)
+        : pushes.push(queue.name, { items, transactionIds }))
+      return rows.map((row, index) =>
+        Object.assign(row, { jobName: jobName(outgoing[index]!.partition, row.transactionId) }),
+      )
     }
     const failed = (error: Error) =>
       buffer ? { buffered: false, count: 0 } : failedResults(outgoing, error)
     return new PushOperation(outgoing, send, failed) as PushOperation<Pushed>
+  }
+
+  /** A job of an unordered queue. Its name is `<partition>/<transactionId>`, a push's `jobName`. */
+  job(name: string): Job {
+    const { transport } = this.context
+    return new Job(transport, this.#queue().name, toName(name, 'name'), this.#pop.consumerGroup)
+  }
+
+  /** A page of jobs with counts by status, within the builder's `group` and `partition` if set. */
+  jobs(options: JobListOptions = {}): Promise<JobPage> {
+    rejectUnknown(options, ['status', 'limit', 'after'], 'jobs()')
+    const { consumerGroup, partition } = this.#pop
+    return this.context.transport.send({
+      method: 'GET',
+      path: route`/jobs/${this.#queue().name}`,
+      expects: 'jobs',
+      query: { ...options, consumerGroup, partition },
+    })
+  }
+
+  /** Ends every backoff in the builder's `group`, or in all groups. Resolves with their number. */
+  retryJobs(): Promise<number> {
+    const { consumerGroup, partition } = this.#pop
+    if (partition !== undefined)
+      throw new TypeError('retryJobs() cannot select a partition; use job(name).retry()')
+    return endBackoffs(this.context.transport, this.#queue().name, { all: true, consumerGroup })
   }
 
   /** Leases messages. A failure throws; it never looks like an empty queue. */

@@ -17,7 +17,7 @@ import { KvWrites, type OnceOptions } from './kv-operations.js'
 import type { Lock } from './lock.js'
 import type { Name } from './message.js'
 import type { Permit } from './permit.js'
-import { encodeItem, type PushItem, toOutgoing } from './push.js'
+import { encodeItem, isDelayed, type PushItem, toOutgoing } from './push.js'
 import { encodeTimer, type TimerOperation } from './timer-operation.js'
 import { TimerFields } from './timer.js'
 
@@ -116,7 +116,9 @@ export class Transaction {
           const json = encode(outgoing.payload)
           this.#checks.validate(definition, json)
           this.#targets.add(definition)
-          this.#operations.push(`{"type":"push","items":[${encodeItem(outgoing, json)}]}`)
+          const encoded = encodeItem(outgoing, json)
+          if (isDelayed(outgoing)) this.#timers.push(encoded)
+          else this.#operations.push(`{"type":"push","items":[${encoded}]}`)
         }
         return this
       },

@@ -7,6 +7,7 @@ import {
 } from '../client/kv-operations.js'
 import type { Lock } from '../client/lock.js'
 import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
+import { jobName } from '../client/push.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { NonRetryable, QueenError } from '../errors.js'
 import { allowWrites, assertMayStage } from '../handler-scope.js'
@@ -15,6 +16,7 @@ import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { decode, encode, encodeWith } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
+import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
   absorbEffects,
@@ -52,6 +54,8 @@ export type AbortReason = CancelReason | 'cancelled'
 export interface StepPushOptions {
   partition?: Name
   headers?: Headers
+  /** The time from the commit until delivery. */
+  delay?: Duration
 }
 
 /** Options of a staged timer. It needs `delay`, `every` or `cron`. */
@@ -88,6 +92,12 @@ export interface Step<S = undefined> {
   readonly key: string
   /** Aborts with a `CancelReason`, or in a workflow also with `'cancelled'`. */
   readonly signal: AbortSignal
+  /** Stages a delayed message as a timer, and returns its job's name. */
+  push<I>(
+    queue: QueueRef<unknown, I>,
+    data: NoInfer<I>,
+    options: StepPushOptions & { delay: Duration },
+  ): string
   /** Stages a message, which inherits the input's `traceId`. */
   push<I>(queue: QueueRef<unknown, I>, data: NoInfer<I>, options?: StepPushOptions): void
   /** Stages a timer. A recurring one keeps its next run if its rule is unchanged. */
@@ -194,13 +204,24 @@ export class StagedStep implements Step<unknown> {
     })
   }
 
-  push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): void {
-    rejectUnknown(options, ['partition', 'headers'], 'step.push()')
+  push<I>(
+    queue: QueueRef<unknown, I>,
+    data: I,
+    options: StepPushOptions & { delay: Duration },
+  ): string
+  push<I>(queue: QueueRef<unknown, I>, data: I, options?: StepPushOptions): void
+  push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): string | void {
+    rejectUnknown(options, ['partition', 'headers', 'delay'], 'step.push()')
     const json = encode(data)
-    const item = {
-      ...this.#address(queue, json, options),
-      traceId: this.message.traceId ?? undefined,
+    const address = this.#address(queue, json, options)
+    if (options.delay !== undefined) {
+      const txn = uuidV7()
+      const timerKey = jobName(address.partition, txn)
+      const delayMs = toMillis(options.delay, 'delay')
+      this.#stageTimer({ op: 'schedule', ...address, timerKey, txn, delayMs, json })
+      return timerKey
     }
+    const item = { ...address, traceId: this.message.traceId ?? undefined }
     this.#effects.pushes.push(encodeWith(item, 'payload', json))
   }
 

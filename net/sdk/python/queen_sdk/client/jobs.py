@@ -1,0 +1,61 @@
+"""`queue.job(name)`: one job of an unordered queue."""
+
+from typing import Any, Literal, TypeAlias
+
+from .. import codec, wire
+from ..errors import HttpError
+from ..runtime.base import M, operation
+from ..session import Session, SessionBound, reject_inside_handler
+from ..transport.transport import Request
+
+JobStatus: TypeAlias = Literal[
+    "scheduled", "waiting", "running", "retrying", "completed", "dead", "cancelled", "skipped"
+]
+
+
+async def end_backoffs(session: Session, queue: str, group: str | None, **selection: Any) -> int:
+    """Retries the selected jobs now, and returns the number of backoffs that it ended."""
+    reject_inside_handler()
+    body = codec.encode(codec.present({**selection, "consumerGroup": group}))
+    request = Request("POST", wire.path("jobs", queue, "retry"), body, expects=b'"retried"')
+    return int((await session.request(request))["retried"])
+
+
+class Job(SessionBound[M]):
+    """One job by name. `status` and `cancel` return the broker's JSON, or None without the job."""
+
+    def __init__(self, session: Session, queue: str, name: str, group: str | None) -> None:
+        super().__init__(session)
+        self._queue = queue
+        self._name = wire.to_name(name, "a job's name")
+        self._group = group
+        if not self._name:
+            raise ValueError("a job's name must not be empty")
+
+    async def _request(self, method: str) -> codec.JsonObject | None:
+        request = Request(method, wire.path("jobs", self._queue, self._name), expects=b'"groups"')
+        try:
+            return dict(await self._session.request(request))
+        except HttpError as error:
+            if error.code != "not_found":
+                raise
+            return None
+
+    @operation
+    async def status(self) -> codec.JsonObject | None:
+        """Reads the job, with its `status`, `attempts` and `error` in each of its `groups`."""
+        return await self._request("GET")
+
+    @operation
+    async def cancel(self) -> codec.JsonObject | None:
+        """Cancels it for every group that has not finished it; a running step cannot commit.
+
+        The result's `status` is `cancelled`, or tells how the job had already ended.
+        """
+        reject_inside_handler()
+        return await self._request("DELETE")
+
+    @operation
+    async def retry(self) -> bool:
+        """Ends its backoff in the builder's group, or in all groups. Returns whether it had one."""
+        return await end_backoffs(self._session, self._queue, self._group, names=[self._name]) > 0
