@@ -7,16 +7,17 @@ namespace queen::ctl {
 const std::vector<command>& all_commands() {
   static const std::vector<command> table = [] {
     std::vector<command> out;
-    for (auto section : {&message_commands,     &work_commands,
-                         &queue_commands,       &consumer_group_commands,
-                         &dead_letter_commands, &browse_commands,
-                         &kv_commands,          &timer_commands,
-                         &lock_commands,        &workflow_commands,
-                         &entity_commands,      &outbox_commands,
-                         &diagnostic_commands,  &topology_commands,
-                         &analytics_commands,   &cluster_commands,
-                         &backup_commands,      &config_commands,
-                         &token_commands,       &utility_commands})
+    for (auto section : {&message_commands,        &work_commands,
+                         &queue_commands,          &job_commands,
+                         &consumer_group_commands, &dead_letter_commands,
+                         &browse_commands,         &kv_commands,
+                         &timer_commands,          &lock_commands,
+                         &workflow_commands,       &entity_commands,
+                         &outbox_commands,         &diagnostic_commands,
+                         &topology_commands,       &analytics_commands,
+                         &cluster_commands,        &backup_commands,
+                         &config_commands,         &token_commands,
+                         &utility_commands})
       for (auto& row : section())
         out.push_back(std::move(row));
     return out;

@@ -71,6 +71,7 @@ std::vector<command> message_commands();
 std::vector<command> work_commands();
 std::vector<command> browse_commands();
 std::vector<command> queue_commands();
+std::vector<command> job_commands();
 std::vector<command> consumer_group_commands();
 std::vector<command> dead_letter_commands();
 std::vector<command> kv_commands();

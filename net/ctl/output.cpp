@@ -192,10 +192,10 @@ std::string output::colorize(std::string_view word) const {
     "healthy Stable ready completed yes leader ok "
     "up";
   constexpr std::string_view bad =
-    "now unhealthy Dead dead_letter no failed down wrong";
+    "now unhealthy Dead dead dead_letter no failed down wrong";
   constexpr std::string_view intermediate =
     "today Lagging processing paused leased candidate learner warning rate "
-    "concurrency";
+    "concurrency retrying";
   auto trimmed =
     word.substr(std::min(word.find_first_not_of(' '), word.size()));
   trimmed = trimmed.substr(0, trimmed.find(' '));

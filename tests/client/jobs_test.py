@@ -299,3 +299,68 @@ def test_flow_rejects_wrong_arguments(ctl):
     assert "combined" in ctl("cg", "flow", "g", "q", "--clear", "-f", "-", code=1).stderr
     assert "__QUEUE_MODE__" in ctl("cg", "flow", "", "q", "--clear", code=1).stderr
     assert "not_found" in ctl("cg", "flow", "g", "absent", code=1).stderr
+
+
+def fail_waiting(broker, queue):
+    for message in broker.pop(queue, consumerGroup=GROUP, subscriptionMode="all", batch=64):
+        ids = "transactionId", "partitionId", "leaseId", "consumerGroup"
+        failure = {"status": "failed", "error": "connection refused", "delayMs": 3600_000}
+        broker.api("ack", {**{name: message[name] for name in ids}, **failure})
+
+
+def test_queenctl_finds_retries_and_cancels_jobs(ctl, broker, queue):
+    broker.configure(queue, unordered=True)
+    for number in range(4):
+        broker.push(queue, [number], "é/..", transactionId=str(number))
+    fail_waiting(broker, queue)
+    for command in ("status", queue, "é/../0"), ("list", queue, "--status", "retrying"):
+        for form in "table", "json", "raw":
+            shown = ctl("job", *command, "-o", form).stdout
+            assert all(text in shown for text in ("é/../0", "retrying", "connection refused"))
+    for selection in (), ("é/../0", "--all"), ("--all", "--cg", ""):
+        ctl("job", "retry", queue, *selection, code=1)
+    assert ctl("job", "retry", queue, "é/../0", "é/../1").stdout == "ended 2 backoffs\n"
+    ctl("job", "cancel", queue, "é/../2")
+    ctl("job", "retry", queue, "--all", "--cg", "other", code=4)
+    assert ctl("job", "retry", queue, "--all").stdout == "ended 1 backoff\n"
+    counts = json.loads(ctl("job", "count", queue, "--cg", GROUP).stdout)
+    assert (counts["waiting"], counts["cancelled"], counts["retrying"]) == (3, 1, 0)
+    broker.pop(queue, consumerGroup=GROUP, batch=64, autoAck="true")
+    assert "already completed" in ctl("job", "cancel", queue, "é/../0", code=4).stderr
+    for command in "get", "cancel":
+        assert "no job named" in ctl("job", command, queue, "0", code=4).stderr
+
+
+def test_queenctl_lists_jobs_beyond_an_empty_page(ctl, broker, queue):
+    broker.configure(queue, unordered=True)
+    broker.push(queue, range(1500), "acme")
+    broker.push(queue, [0], "acme", transactionId="z")
+    ctl("job", "cancel", queue, "acme/z")
+    assert broker.api(f"jobs/{queue}", partition="acme", status="cancelled")["jobs"] == []
+    listed = ctl("job", "list", queue, "--partition", "acme", "--status", "cancelled")
+    assert [job["name"] for job in json.loads(listed.stdout)] == ["acme/z"]
+
+
+def test_queenctl_delays_pushes(ctl, broker, queue):
+    broker.configure(queue, unordered=True)
+    push = "push", queue, "--delay", "1h"
+    one = *push, "--data", '"text"', "--header", "a=b", "--transaction-id"
+    assert '"Default/1"' in ctl(*one, "1").stderr
+    assert "1 skipped as duplicate" in ctl(*one, "1").stdout
+    assert "must not contain" in ctl(*one, "a/b", code=1).stderr
+    job = broker.api(f"jobs/{queue}/Default/1")
+    assert (job["status"], job["data"], job["headers"]) == ("scheduled", "text", {"a": "b"})
+    results = json.loads(ctl(*push, "--batch", "1000", "-o", "json", stdin="1\n" * 300).stdout)
+    ctl("job", "cancel", queue, results[299]["jobName"])
+    assert broker.api(f"jobs/{queue}")["counts"]["scheduled"] == 300
+
+
+def test_partition_describe_shows_attempts_and_the_error(ctl, broker, queue):
+    queue += ".v2"
+    broker.push(queue, [1], "order-1")
+    fail_waiting(broker, queue)
+    describe = "partition", "describe", queue, "order-1"
+    for form in "table", "wide", "yaml", "raw":
+        assert "connection refused" in ctl(*describe, "-o", form).stdout
+    [group] = json.loads(ctl(*describe).stdout)["groups"]
+    assert (group["attempts"], group["retryCount"]) == (1, 1)

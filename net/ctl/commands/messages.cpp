@@ -367,6 +367,8 @@ std::vector<command> message_commands() {
         {"header", flag_type::text,
          "Header to add to each message, as name=value (repeatable)", "", 0, "",
          "", true},
+        {"delay", flag_type::duration,
+         "Deliver after this delay; until then each message is a timer"},
         {"full-timeout", flag_type::duration,
          "How long each request waits for room in a full queue; without it, "
          "push waits until it is interrupted"},

@@ -1,6 +1,7 @@
 #include "net/ctl/commands/push.hpp"
 
 #include "net/ctl/encoding.hpp"
+#include "net/sdk/cpp/src/delayed_push.hpp"
 
 #include <fmt/format.h>
 
@@ -13,6 +14,26 @@ namespace queen::ctl {
 namespace {
 
 constexpr size_t request_bytes_max = 8U << 20U; // below the broker's limit
+
+sdk::timer timer_from_item(client::json_view item, milliseconds delay,
+                           const std::string& location) {
+  sdk::new_message message{.data = std::string{item["payload"].text()},
+                           .partition = item["partition"].string(),
+                           .transaction_id = item["transactionId"].string(),
+                           .trace_id = item["traceId"].string(),
+                           .delay = delay};
+  if (!item["headers"].is_null() && !item["headers"].is_object())
+    throw command_error{exit_code::usage_error,
+                        location + ": headers must be an object"};
+  for (auto& [name, value] : item["headers"].members())
+    message.headers[name] = value.string();
+  try {
+    return sdk::delayed_timer(std::move(message));
+  } catch (const std::invalid_argument& problem) {
+    throw command_error{exit_code::usage_error,
+                        location + ": " + problem.what()};
+  }
+}
 
 /// Batches messages into push requests and counts the results.
 class push_batcher {
@@ -45,11 +66,21 @@ public:
         "--transaction-id is valid only for a single message; further messages "
         "would be dropped as duplicates"};
     ++messages_read_;
+    std::optional<sdk::timer> timer;
+    if (ctx_.args.has("delay"))
+      timer = timer_from_item(client::json_view{item},
+                              ctx_.args.duration("delay"), location);
     if (dry_run_) {
       ctx_.out.json_line(item);
       return;
     }
-    body_ += (buffered_ == 0 ? "" : ",") + item;
+    if (timer) {
+      if (!delayed_.has_room_for(*timer))
+        send();
+      delayed_.add(ctx_.args.positional(0), *timer);
+    } else {
+      body_ += (buffered_ == 0 ? "" : ",") + item;
+    }
     if (++buffered_ >= batch_ || body_.size() > request_bytes_max)
       send();
   }
@@ -80,14 +111,8 @@ public:
   void send() {
     if (buffered_ == 0)
       return;
-    client::request request{"POST", "/api/v1/push",
-                            "{\"items\":[" + body_ + "]}"};
-    request.grace = shutdown_grace;
-    request.full_queue_patience = ctx_.args.has("full-timeout")
-                                    ? ctx_.args.duration("full-timeout")
-                                    : milliseconds::max();
-    auto response = ctx_.send(std::move(request));
-    for (auto& result : response.body.GetArray()) {
+    const auto results = delayed_.empty() ? send_items() : send_timers();
+    for (auto& result : results.GetArray()) {
       auto status = client::text_at(result, "status");
       if (status == "queued")
         ++queued;
@@ -102,6 +127,7 @@ public:
                           results_.GetAllocator());
     }
     body_.clear();
+    delayed_ = {};
     buffered_ = 0;
     ctx_.out.progress(fmt::format("{} messages pushed", queued + duplicate));
   }
@@ -130,6 +156,37 @@ public:
   size_t pushed() const { return queued + duplicate; }
 
 private:
+  json send_items() {
+    client::request request{"POST", "/api/v1/push",
+                            "{\"items\":[" + body_ + "]}"};
+    request.grace = shutdown_grace;
+    request.full_queue_patience = ctx_.args.has("full-timeout")
+                                    ? ctx_.args.duration("full-timeout")
+                                    : milliseconds::max();
+    return ctx_.send(std::move(request)).body;
+  }
+
+  /// Returns results in the form of a push.
+  json send_timers() {
+    auto request = delayed_.request();
+    request.grace = shutdown_grace;
+    const auto response = ctx_.server().call(std::move(request));
+    ctx_.check_response(response);
+    json rows{rapidjson::kArrayType};
+    auto& allocator = rows.GetAllocator();
+    for (auto& result : delayed_.results(response)) {
+      json_value row{rapidjson::kObjectType};
+      client::set(row, "status", result.duplicate ? "duplicate" : "queued",
+                  allocator);
+      client::set(row, "transactionId", result.transaction_id, allocator);
+      client::set(row, "jobName", result.job_name, allocator);
+      rows.PushBack(row, allocator);
+      if (ctx_.args.has("data"))
+        ctx_.out.note(fmt::format("scheduled as \"{}\"", result.job_name));
+    }
+    return rows;
+  }
+
   static std::string count_text(size_t count) {
     return fmt::format("{} message{}", count, count == 1 ? "" : "s");
   }
@@ -232,7 +289,8 @@ private:
   size_t batch_;
   bool dry_run_;
   std::string body_;
-  size_t buffered_ = 0; // in body_
+  sdk::delayed_batch delayed_;
+  size_t buffered_ = 0; // in body_ or delayed_
   size_t messages_read_ = 0;
   json headers_{rapidjson::kObjectType};
   json results_{rapidjson::kArrayType};

@@ -229,6 +229,27 @@ json_value find_partition(command_context& ctx, const std::string& queue,
     fmt::format("queue \"{}\" has no partition \"{}\"", queue, name)};
 }
 
+/// Adds the attempts and the last error of the group's next message to `row`.
+void add_attempts(command_context& ctx, const std::string& group,
+                  json_value& row, json::AllocatorType& allocator) {
+  const auto queue = ctx.args.positional(0), name = ctx.args.positional(1);
+  client::query target{client::path({"/api/v1/consumer-groups/", group})};
+  const auto detail = ctx.get(target.add("partition", name));
+  for (auto& member : detail.body.GetObject()) {
+    if (client::text_of(member.name) != queue)
+      continue;
+    for (auto& position :
+         client::list_at(member.value, "partitions").GetArray()) {
+      // A broker before 0.9.0 lists every partition.
+      if (client::text_at(position, "partition") != name)
+        continue;
+      for (auto field : {"attempts", "retryCount", "lastError", "worker"})
+        if (auto value = client::find(position, field))
+          client::set(row, field, client::copy(*value, allocator), allocator);
+    }
+  }
+}
+
 int describe_partition(command_context& ctx) {
   auto queue = ctx.args.positional(0);
   auto name = ctx.args.positional(1);
@@ -255,6 +276,8 @@ int describe_partition(command_context& ctx) {
       for (auto field : {"pending", "state", "until", "leaseId"})
         if (auto value = client::find(found[0], field))
           client::set(row, field, client::copy(*value, allocator), allocator);
+    if (!found.Empty())
+      add_attempts(ctx, group, row, allocator);
     groups.PushBack(row, allocator);
   }
   client::set(description, "groups", std::move(groups), allocator);
@@ -275,7 +298,11 @@ int describe_partition(command_context& ctx) {
                         {"STATE", "state", column::state},
                         {"PENDING", "pending", column::number},
                         {"UNTIL", "until", column::time},
-                        {"LEASE", "leaseId", column::text, true}});
+                        {"LEASE", "leaseId", column::text, true},
+                        {"WORKER", "worker", column::text, true},
+                        {"ATTEMPTS", "attempts", column::number},
+                        {"RETRIES", "retryCount", column::number},
+                        {"LAST ERROR", "lastError", column::prose}});
   }
   return 0;
 }

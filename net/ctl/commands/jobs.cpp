@@ -1,0 +1,191 @@
+// The `job` commands.
+
+#include "net/ctl/command_context.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::ctl {
+
+namespace {
+
+std::string jobs_path(command_context& ctx) {
+  return client::path({"/api/v1/jobs/", ctx.args.positional(0)});
+}
+
+/// A missing job ends the command with exit code 4.
+json_response request_job(command_context& ctx, const char* method) {
+  const auto name = ctx.args.positional(1);
+  if (name.empty())
+    throw command_error{exit_code::usage_error,
+                        "the job's name must not be empty"};
+  const auto response =
+    ctx.server().call({method, jobs_path(ctx) + client::path({"/", name})});
+  if (response.status == 404)
+    if (auto body = client::read_json(response.body);
+        body && client::text_at(*body, "code") == "not_found") {
+      ctx.nothing_to_do(client::text_at(*body, "error"));
+      throw command_error{exit_code::nothing_to_do};
+    }
+  return ctx.check_response(response);
+}
+
+columns job_progress_columns(column subject) {
+  return {subject,
+          {"STATUS", "status", column::state},
+          {"ATTEMPTS", "attempts", column::number},
+          {"RETRIES", "retryCount", column::number},
+          {"NEXT ATTEMPT", "nextAttemptAt", column::time},
+          {"FINISHED", "finishedAt", column::time, true},
+          {"WORKER", "worker", column::text, true},
+          {"ERROR", "error", column::prose}};
+}
+
+int show_job(command_context& ctx) {
+  const auto response = request_job(ctx, "GET");
+  ctx.out.object(response.body,
+                 {{"Name", "name"},
+                  {"Status", "status", column::state},
+                  {"Created", "createdAt", column::time},
+                  {"Next attempt", "nextAttemptAt", column::time},
+                  {"Error", "error"},
+                  {"Headers", "headers", column::data, true},
+                  {"Payload", "data", column::data}},
+                 response.text);
+  auto& groups = client::list_at(response.body, "groups");
+  if (ctx.out.is_table() && !groups.Empty()) {
+    ctx.out.line("");
+    ctx.out.list(groups, job_progress_columns({"CG", "consumerGroup"}));
+  }
+  return 0;
+}
+
+client::query job_selection(command_context& ctx) {
+  return client::query{jobs_path(ctx)}
+    .add("consumerGroup", ctx.args.text("cg"))
+    .add("partition", ctx.args.text("partition"));
+}
+
+int list_jobs(command_context& ctx) {
+  json rows{rapidjson::kArrayType};
+  auto& allocator = rows.GetAllocator();
+  const auto limit = ctx.args.number("limit");
+  auto after = ctx.args.text("after");
+  do { // A page may be short although more jobs follow.
+    const auto page = ctx.get(job_selection(ctx)
+                                .add("status", ctx.args.text("status"))
+                                .add("limit", limit - rows.Size())
+                                .add("after", after));
+    for (auto& job : client::list_at(page.body, "jobs").GetArray())
+      rows.PushBack(client::copy(job, allocator), allocator);
+    after = client::text_at(page.body, "nextAfter");
+  } while (!after.empty() && rows.Size() < limit);
+  ctx.out.list(rows, job_progress_columns({"NAME", "name"}));
+  if (!after.empty())
+    ctx.out.note(fmt::format("more results may follow: use --after={}", after));
+  return 0;
+}
+
+int count_jobs(command_context& ctx) {
+  const auto page = ctx.get(job_selection(ctx).add("limit", 1));
+  ctx.out.object(page.body["counts"],
+                 {{"Scheduled", "scheduled", column::number},
+                  {"Waiting", "waiting", column::number},
+                  {"Running", "running", column::number},
+                  {"Retrying", "retrying", column::number},
+                  {"Completed", "completed", column::number},
+                  {"Dead", "dead", column::number},
+                  {"Cancelled", "cancelled", column::number},
+                  {"Skipped", "skipped", column::number}},
+                 page.text);
+  if (client::flag_at(page.body, "approximate"))
+    ctx.out.warn("the counts are approximate");
+  return 0;
+}
+
+int cancel_job(command_context& ctx) {
+  ctx.print_server_once();
+  const auto response = request_job(ctx, "DELETE");
+  const auto name = ctx.args.positional(1);
+  // Not `changed`, which is false if the first response was lost.
+  if (auto status = client::text_at(response.body, "status");
+      status != "cancelled")
+    return ctx.nothing_to_do(
+      fmt::format("job \"{}\" is already {}", name, status));
+  ctx.out.outcome(fmt::format("job \"{}\" is cancelled", name), response.body);
+  return 0;
+}
+
+int retry_jobs(command_context& ctx) {
+  ctx.reject_empty({"cg"});
+  std::vector<std::string> names;
+  for (size_t i = 1; i < ctx.args.positionals().size(); ++i)
+    names.push_back(client::quoted(ctx.args.positional(i)));
+  if (names.empty() != ctx.args.enabled("all"))
+    throw command_error{exit_code::usage_error,
+                        "give either job names or --all"};
+  auto members = names.empty()
+                   ? std::string{R"("all":true)"}
+                   : fmt::format(R"("names":[{}])", fmt::join(names, ","));
+  if (ctx.args.has("cg"))
+    members += R"(,"consumerGroup":)" + client::quoted(ctx.args.text("cg"));
+  const auto response =
+    ctx.post(jobs_path(ctx) + "/retry", "{" + members + "}");
+  const auto count = client::text_at(response.body, "retried");
+  if (count == "0")
+    return ctx.nothing_to_do("no selected job is in a backoff; to run a dead "
+                             "job again, use \"queenctl dlq redrive\"");
+  ctx.out.outcome(
+    fmt::format("ended {} backoff{}", count, count == "1" ? "" : "s"),
+    response.body);
+  return 0;
+}
+
+} // namespace
+
+std::vector<command> job_commands() {
+  const flag group{"cg", flag_type::group,
+                   "Consumer group; without it, all groups"};
+  const flag partition{"partition", flag_type::text,
+                       "Filter by the partition that the producer named"};
+  return {
+    {.name = "job",
+     .help = "Manage the jobs of an unordered queue",
+     .aliases = "jobs"},
+    {.name = "job status",
+     .help = "Show a job with its attempts and error in each consumer group",
+     .arguments = "<queue> <name>",
+     .aliases = "get describe show",
+     .run = &show_job,
+     .details =
+       "A job's name is its partition, a slash and its transaction id."},
+    {.name = "job list",
+     .help = "List jobs",
+     .arguments = "<queue>",
+     .aliases = "ls",
+     .flags =
+       {{"status", flag_type::text, "Filter by status", "", 0, "",
+         "scheduled waiting running retrying completed dead cancelled skipped"},
+        group,
+        partition,
+        {"limit", flag_type::number, "Maximum number of results", "100"},
+        {"after", flag_type::text, "Pagination cursor from the previous page"}},
+     .run = &list_jobs},
+    {.name = "job count",
+     .help = "Count jobs by status",
+     .arguments = "<queue>",
+     .flags = {group, partition},
+     .run = &count_jobs},
+    {.name = "job cancel",
+     .help = "Cancel a job for every consumer group that has not finished it",
+     .arguments = "<queue> <name>",
+     .run = &cancel_job},
+    {.name = "job retry",
+     .help = "End the backoff of retrying jobs",
+     .arguments = "<queue> [name...]",
+     .flags = {{"all", flag_type::none, "Retry every job that is in a backoff"},
+               group},
+     .run = &retry_jobs},
+  };
+}
+
+} // namespace queen::ctl
