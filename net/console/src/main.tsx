@@ -29,6 +29,7 @@ import { DeadLettersPage } from "./pages/dead-letters";
 import { EntityPage } from "./pages/entity";
 import { GroupPage } from "./pages/group";
 import { GroupsPage } from "./pages/groups";
+import { JobPage } from "./pages/job";
 import { KeysPage } from "./pages/keys";
 import { MessagePage } from "./pages/message";
 import { MessagesPage } from "./pages/messages";
@@ -52,6 +53,7 @@ const pages = new Map<string, FunctionComponent>([
   ["queues", QueuesPage],
   ["queue", QueuePage],
   ["partition", PartitionPage],
+  ["job", JobPage],
   ["groups", GroupsPage],
   ["group", GroupPage],
   ["workers", WorkersPage],

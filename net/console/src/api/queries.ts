@@ -71,17 +71,22 @@ export async function groupsOfQueue(queue: string, signal?: AbortSignal) {
   return (await get<Group[]>(groupsPath, { signal })).filter(group => group.queueName === queue);
 }
 
+/** The group's lagging partitions, or only the named one. */
 export async function groupPartitions(
   queue: string,
   group: string,
   partition: string | undefined,
   signal?: AbortSignal,
 ): Promise<GroupPartition[]> {
-  const path = apiPath(["consumer-groups", group], { q: partition, limit: maxListedPartitions });
-  const byQueue = await get<ResponseOf<"getGroup">>(path, { signal });
-  return (byQueue[queue]?.partitions ?? []).filter(
-    row => partition === undefined || row.partition === partition,
-  );
+  // The broker's limit also counts partitions without lag.
+  for (let limit = maxListedPartitions; ; limit *= 4) {
+    const path = apiPath(["consumer-groups", group], { partition, limit });
+    const detail = (await get<ResponseOf<"getGroup">>(path, { signal }))[queue];
+    const rows = (detail?.partitions ?? []).filter(
+      row => row.offsetLag > 0 && (partition === undefined || row.partition === partition),
+    );
+    if (!detail?.truncated || rows.length >= maxListedPartitions) return rows.slice(0, maxListedPartitions);
+  }
 }
 
 export const flowPath = (queue: string, group: string) =>
@@ -108,16 +113,13 @@ export async function groupBacklog(
   } catch (error) {
     // A read-only token may not call the pop route. The group's own description has less detail.
     if (!(error instanceof ApiError) || error.status !== 403) throw error;
-    return (await groupPartitions(queue, group, partition, signal))
-      .filter(row => row.offsetLag > 0)
-      .slice(0, maxListedPartitions)
-      .map(row => ({
-        queue,
-        partition: row.partition,
-        partitionId: row.partition,
-        pending: row.offsetLag,
-        state: row.state ?? (row.leaseActive ? "leased" : "ready"),
-        until: row.until ?? null,
-      }));
+    return (await groupPartitions(queue, group, partition, signal)).map(row => ({
+      queue,
+      partition: row.partition,
+      partitionId: row.partition,
+      pending: row.offsetLag,
+      state: row.state ?? (row.leaseActive ? "leased" : "ready"),
+      until: row.until ?? null,
+    }));
   }
 }

@@ -1,6 +1,6 @@
 // Inline values: names, times, badges and small graphics.
 import type { ComponentChildren } from "preact";
-import type { Alert, Group } from "../api/types";
+import type { Alert, Group, JobStatus } from "../api/types";
 import {
   formatAge,
   formatCount,
@@ -88,6 +88,17 @@ const messageTones: Record<string, Tone> = { processing: "info", completed: "ok"
 
 export const MessageStatus = ({ status }: { status: string }) => (
   <Badge tone={messageTones[status]}>{status.replace("_", " ")}</Badge>
+);
+
+const jobTones: Partial<Record<JobStatus, Tone>> = {
+  running: "info",
+  retrying: "warning",
+  completed: "ok",
+  dead: "critical",
+};
+
+export const JobBadge = ({ status }: { status: JobStatus }) => (
+  <Badge tone={jobTones[status]}>{status}</Badge>
 );
 
 /** A count that is highlighted unless it is zero. */

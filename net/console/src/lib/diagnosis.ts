@@ -8,6 +8,7 @@ import {
   formatTime,
   isKnown,
   mean,
+  plural,
   sum,
 } from "./format";
 import { display } from "./text";
@@ -88,6 +89,13 @@ export function describePartition({ state, until }: PartitionBacklog, now: numbe
     older: "Pushed before the group subscribed; they will not be delivered.",
   };
   return sentences[state] ?? state + deadline;
+}
+
+/** Only `failed` acks spend retries, so attempts are not compared with the limit. */
+export function describeAttempts(attempts: number, retryCount: number, retryLimit: number | undefined) {
+  // The limit may have been lowered since.
+  const limit = retryLimit === undefined || retryCount > retryLimit ? "" : ` of ${formatCount(retryLimit)}`;
+  return `${plural(attempts, "attempt")}. Retries spent: ${formatCount(retryCount)}${limit}.`;
 }
 
 /** The state that holds most of a consumer group's backlog. */

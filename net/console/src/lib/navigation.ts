@@ -44,6 +44,7 @@ export const navigationEntries = sections.flatMap(section => [...section.entries
 
 export const queueLink = (name: string, tab?: string) => link("queue", { name, tab });
 export const partitionLink = (queue: string, name: string) => link("partition", { queue, name });
+export const jobLink = (queue: string, name: string) => link("job", { queue, name });
 export const groupLink = (name: string, queue: string) => link("group", { name, queue });
 export const entityLink = (name: string) => link("entity", { name });
 export const workflowLink = (name: string) => link("workflow", { name });
@@ -61,6 +62,8 @@ export function parentOf(route: Route): { entry: string; url: string } {
       return { entry: "queues", url: link("queues") };
     case "partition":
       return { entry: "queues", url: queueLink(queue, "partitions") };
+    case "job":
+      return { entry: "queues", url: queueLink(queue) };
     case "message":
       return {
         entry: "messages",

@@ -14,10 +14,10 @@ import { maxListedMessages } from "../components/message-browser";
 import { Table } from "../components/table";
 import { GroupName, Meter, Name } from "../components/values";
 import { now } from "../lib/clock";
-import { describePartition } from "../lib/diagnosis";
+import { describeAttempts, describePartition } from "../lib/diagnosis";
 import { formatAge, formatCount, plural } from "../lib/format";
 import { useTick } from "../lib/hooks";
-import { entityLink, groupLink, messageLink, queueLink } from "../lib/navigation";
+import { entityLink, groupLink, jobLink, messageLink, queueLink } from "../lib/navigation";
 import { link, useRoute } from "../lib/router";
 import { display, displayError, displayGroup } from "../lib/text";
 
@@ -25,8 +25,6 @@ type GroupPosition = { group: string; backlog?: PartitionBacklog; detail?: Group
 type Offsets = { start: number; end: number };
 
 const maxShownGroups = 12;
-/** The detail request walks all of a group's partitions, so larger groups are shown without it. */
-const maxPartitionsForDetail = 10_000;
 const columns = ["offset", "time", "id", "status", "payload"].map(key =>
   messageColumns.find(column => column.key === key)!,
 );
@@ -45,18 +43,13 @@ async function loadPositions(queue: string, partition: string, signal: AbortSign
     groupCache = { queue, loadedAt: Date.now(), groups };
   }
   const { groups } = groupCache;
-  const positions = groups
-    .slice(0, maxShownGroups)
-    .map(async ({ name, partitionCursors }): Promise<GroupPosition> => {
-      const backlog = (await groupBacklog(queue, name, partition, signal)).find(
-        row => row.partition === partition,
-      );
-      const details =
-        backlog && partitionCursors <= maxPartitionsForDetail
-          ? await groupPartitions(queue, name, partition, signal)
-          : [];
-      return { group: name, backlog, detail: details.at(0) };
-    });
+  const positions = groups.slice(0, maxShownGroups).map(async ({ name }): Promise<GroupPosition> => {
+    const backlog = (await groupBacklog(queue, name, partition, signal)).find(
+      row => row.partition === partition,
+    );
+    const details = backlog ? await groupPartitions(queue, name, partition, signal) : [];
+    return { group: name, backlog, detail: details.at(0) };
+  });
   return { groupCount: groups.length, positions: await Promise.all(positions) };
 }
 
@@ -104,8 +97,7 @@ function GroupRow(props: {
       </span>
       <span>
         {backlog && describePartition(backlog, now())}
-        {!!detail?.attempts &&
-          ` Attempt ${detail.attempts}${retryLimit === undefined ? "" : ` of ${retryLimit + 1}`}.`}
+        {!!detail?.attempts && ` ${describeAttempts(detail.attempts, detail.retryCount ?? 0, retryLimit)}`}
         {detail?.worker && ` Worker: ${display(detail.worker)}.`}
         {detail?.lastError && (
           <span class="text-critical"> Last error: “{display(detail.lastError, 300)}”</span>
@@ -177,6 +169,11 @@ export function PartitionPage() {
         }
       >
         <ActionMenuButton />
+        {options?.unordered && (
+          <a class="button" href={jobLink(queue, partition)}>
+            View job
+          </a>
+        )}
         <a class="button" href={entityLink(partition)}>
           View entity
         </a>

@@ -1,11 +1,12 @@
 // The application's pipeline, which the broker derives from the transactions that it commits.
+import { alertLink } from "../actions/alerts";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
-import { useTopology } from "../api/queries";
+import { isLagAlert, useAlerts, useTopology } from "../api/queries";
 import type { ResponseOf, Topology, TopologyGroup } from "../api/types";
 import { CodeSample } from "../components/code-sample";
 import { groupNameColumn, nameColumn } from "../components/columns";
-import { Callout, Card, EmptyState, FilterSelect, Loaded, PageHeader } from "../components/layout";
+import { Callout, Card, EmptyState, FilterSelect, Loaded, LoadError, PageHeader } from "../components/layout";
 import { PipelineGraph } from "../components/pipeline-graph";
 import { Table, type Column } from "../components/table";
 import { ErrorCount, GroupName, MissingNodes, Name } from "../components/values";
@@ -13,7 +14,7 @@ import { formatCount, formatRate, formatSeconds, plural } from "../lib/format";
 import { glossary } from "../lib/glossary";
 import { groupLink } from "../lib/navigation";
 import { groupId } from "../lib/pipeline-layout";
-import { useRoute } from "../lib/router";
+import { link, useRoute } from "../lib/router";
 import { display } from "../lib/text";
 
 // A larger graph is unreadable, and its layout would block the page.
@@ -61,10 +62,34 @@ const stageColumns: Column<TopologyGroup>[] = [
   },
 ];
 
+/** A group whose rates are fine can still be stuck in one partition, which only the alerts show. */
+function AlertNotice({ groups }: { groups: TopologyGroup[] }) {
+  const alerts = useAlerts(5000);
+  if (!alerts.data || alerts.error) return <LoadError result={alerts} label="Alerts" />;
+  const { needs, total, complete } = alerts.data;
+  const [first, ...others] = needs.filter(alert =>
+    groups.some(({ queue, group }) => alert.group === group && isLagAlert(alert, queue)),
+  );
+  if (first)
+    return (
+      <Callout tone="warning">
+        <b>
+          <a href={alertLink(first)}>{display(first.title)}</a>.
+        </b>{" "}
+        {display(first.why)}{" "}
+        {others.length > 0 && <a href={link("alerts")}>{plural(others.length, "more alert")}</a>}
+      </Callout>
+    );
+  return complete && total === needs.length ? (
+    <Callout tone="ok">No bottleneck: every consumer group keeps up with its queue.</Callout>
+  ) : (
+    <Callout tone="info">No bottleneck found, but the alerts do not cover every partition.</Callout>
+  );
+}
+
 function BottleneckNotice({ topology: { bottleneck, groups } }: { topology: Topology }) {
   if (!groups.length) return <Callout tone="info">No consumer group reads these queues yet.</Callout>;
-  if (!bottleneck)
-    return <Callout tone="ok">No bottleneck: every consumer group keeps up with its queue.</Callout>;
+  if (!bottleneck) return <AlertNotice groups={groups} />;
   return (
     <Callout tone="warning">
       <b>

@@ -25,6 +25,7 @@ import { partitionLink, queueLink } from "../lib/navigation";
 import { defaultOf, formatOption, queueOptions, type OptionValues } from "../lib/queue-options";
 import { link, useRoute } from "../lib/router";
 import { display } from "../lib/text";
+import { QueueJobs } from "./queue-jobs";
 import { QueueOverview } from "./queue-overview";
 
 const partitionColumns: Column<Partition>[] = [
@@ -170,8 +171,9 @@ function FullQueueNotice({ queue }: { queue: Queue }) {
 const isFull = ({ storedBytes, options }: Queue) =>
   options.maxStoredBytes > 0 && (storedBytes ?? 0) >= options.maxStoredBytes;
 
-const tabs = [
-  { param: "", title: "Overview", Content: QueueOverview },
+const allTabs = [
+  { param: "jobs", title: "Jobs", Content: QueueJobs },
+  { param: "overview", title: "Overview", Content: QueueOverview },
   { param: "partitions", title: "Partitions", Content: Partitions },
   {
     param: "messages",
@@ -181,16 +183,25 @@ const tabs = [
   { param: "options", title: "Options", Content: Options },
 ];
 
+/** The lists of partitions and messages read every job, so on a job queue only a link opens them. */
+function tabsOf(queue: Queue | undefined, requested: string) {
+  const hidden = queue?.options.unordered
+    ? ["partitions", "messages"].filter(param => param !== requested)
+    : ["jobs"];
+  return allTabs.filter(tab => !hidden.includes(tab.param));
+}
+
 export function QueuePage() {
   const route = useRoute();
   const name = route.get("name");
-  const currentTab = tabs.find(tab => tab.param === route.get("tab")) ?? tabs[0];
   // Not the cached counts, so that the effect of an action shows at once.
   const result = usePoll<QueueList>(apiPath(["resources", "queues"], { q: name }), {
     intervalMs: 5000,
     primary: true,
   });
   const queue = result.data?.queues.find(candidate => candidate.name === name);
+  const tabs = tabsOf(queue, route.get("tab"));
+  const currentTab = tabs.find(tab => tab.param === route.get("tab")) ?? tabs[0];
   const deadLetterActions = queue?.deadLetter
     ? [replayMatching({ queue: name }), deleteMatching({ queue: name })]
     : [];
@@ -239,7 +250,7 @@ export function QueuePage() {
               <nav class="tabs" aria-label="Queue">
                 {tabs.map(tab => (
                   <a
-                    href={queueLink(name, tab.param || undefined)}
+                    href={queueLink(name, tab === tabs[0] ? undefined : tab.param)}
                     aria-current={tab === currentTab ? "page" : undefined}
                   >
                     {tab.title}

@@ -1,0 +1,57 @@
+// Retrying and cancelling the jobs of an unordered queue.
+import { apiPath, postRequest } from "../api/client";
+import type { Job, ResponseOf } from "../api/types";
+import { plural } from "../lib/format";
+import { toQueenctl } from "../lib/shell-command";
+import { display, displayGroup } from "../lib/text";
+import { sendOne, type Action } from "./action";
+
+/** Without a name, it retries all jobs. Without a group, it does so in all groups. */
+export const retryJobs = (queue: string, group?: string, name?: string): Action => ({
+  label: name ? "Retry now" : "Retry all",
+  role: "read-write",
+  icon: "replay",
+  preview: () => ({
+    title: name ? `Retry ${display(name, 60)}` : `Retry all jobs of ${display(queue, 60)}`,
+    effects: [
+      `The backoff of ${name ? "this job" : "every retrying job"} ends now, in ${group ? displayGroup(group, 60) : "all consumer groups"}. Spent retries stay spent.`,
+    ],
+    queenctl: toQueenctl("job", "retry", queue, name ?? "--all", ...(group ? ["--cg", group] : [])),
+    ...sendOne<ResponseOf<"retryJobs">>(
+      postRequest(["jobs", queue, "retry"], {
+        ...(name ? { names: [name] } : { all: true }),
+        ...(group && { consumerGroup: group }),
+      }),
+      ({ retried }) => ({
+        text: retried ? `Ended ${plural(retried, "backoff")}.` : "No backoff was left to end.",
+      }),
+    ),
+  }),
+});
+
+const cancelJob = ({ queue, name, status }: Job): Action => ({
+  label: "Cancel job",
+  role: "read-write",
+  icon: "close",
+  destructive: true,
+  preview: () => ({
+    title: `Cancel ${display(name, 60)}`,
+    effects: [
+      status === "scheduled"
+        ? "Its timer is deleted, and no record of the job remains."
+        : "No consumer group receives it again. A running handler may go on, but its step cannot commit.",
+    ],
+    warnings: ["This cannot be undone."],
+    queenctl: toQueenctl("job", "cancel", queue, name),
+    ...sendOne<ResponseOf<"cancelJob">>({ method: "DELETE", path: apiPath(["jobs", queue, name]) }, result =>
+      result.status === "cancelled"
+        ? { text: "The job is cancelled." }
+        : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
+    ),
+  }),
+});
+
+export const jobActions = (job: Job, group?: string): Action[] => [
+  ...(job.groups.some(({ status }) => status === "retrying") ? [retryJobs(job.queue, group, job.name)] : []),
+  ...(["scheduled", "waiting", "running", "retrying"].includes(job.status) ? [cancelJob(job)] : []),
+];
