@@ -45,6 +45,20 @@ start_without_cursor(const std::optional<domain::group_record>& subscription,
   return subscription ? start_of(*subscription, row, blocks) : row.log_start;
 }
 
+// A pause or a new label can make a group a reader before it has asked for
+// jobs.
+bool has_chosen_start(const persistence::store& store,
+                      const domain::queue_record& queue,
+                      const std::string& group) {
+  if (domain::scan_prefix(store, domain::key::cursors_of(queue.id, group))
+        ->valid())
+    return true;
+  const auto subscription = subscription_of(store, queue, group);
+  return group != domain::queue_mode_group && subscription &&
+         (!has_default_start(*subscription) ||
+          stored_subscription(store, queue.tenant, queue.name, group));
+}
+
 } // namespace
 
 queue_readers readers_of(const persistence::store& store,
@@ -106,7 +120,11 @@ domain::group_record resolve_start(const persistence::store& store,
   const auto readers = readers_of(store, queue);
   const auto own = readers.find(requested.group);
   const bool is_listed = own != readers.end();
-  const bool is_first = readers.size() == (is_listed ? 1U : 0U);
+  const bool is_first =
+    std::none_of(readers.begin(), readers.end(), [&](const auto& reader) {
+      return reader.first != requested.group &&
+             has_chosen_start(store, queue, reader.first);
+    });
   // Every job has been reported as pending for a group that has only cursors.
   if (is_first || (is_listed && !own->second))
     requested.mode = domain::subscription_mode::all;

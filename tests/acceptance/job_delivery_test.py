@@ -257,3 +257,16 @@ def test_the_timers_of_a_full_queue_are_counted_and_cause_no_timer_lag(processes
     assert node.metric("queen_timers_fire_lag_seconds") == 0
     [alert] = [each for each in node.api("needs")["needs"] if each["rule"] == "queue-full"]
     assert "1,200 timers" in alert["why"]
+
+
+@pytest.mark.parametrize("cause", ["pause", "label"])
+def test_a_reader_that_has_never_popped_is_not_the_first_group(node, queue, cause):
+    node.configure(queue, unordered=True)
+    node.push(queue, [1])
+    if cause == "pause":
+        node.api(f"consumer-groups/__QUEUE_MODE__/queues/{queue}/pause", {"paused": True})
+    else:
+        node.configure(f"{queue}-other", namespace=f"{queue}-label")
+        node.api("pop", namespace=f"{queue}-label", consumerGroup="absent")
+        node.configure(queue, namespace=f"{queue}-label")
+    assert data(node.pop(queue, consumerGroup="mailer")) == [1]

@@ -67,7 +67,7 @@ def subscribe(state, step, query):
         query["subscriptionMode"] = "new"  # which must not move the start
     elif start == "default" and key not in state.interrupted:
         queue = state.queues[step["queue"]]
-        readers = readers_of(state, queue)
+        readers = readers_of(state, queue, with_paused=False)
         if not queue.options["unordered"] or (readers and group not in readers):
             subscription.after_sequence = state.sequence
     elif start in ("new", "default") and key in state.interrupted:
