@@ -132,7 +132,7 @@ TEST_CASE("job queues and flow policies keep their guarantees under faults") {
 
 // The same ones each time, so that a failure is the change's; as many fresh
 // ones as QUEEN_TEST_SEEDS says.
-TEST_CASE("many seeds, with everything that can go wrong") {
+TEST_CASE("many seeds, with everything that can go wrong", "[seeds]") {
   auto fresh = std::getenv("QUEEN_TEST_SEEDS");
   auto count = fresh ? std::strtoull(fresh, nullptr, 10) : 500;
   uint64_t first = fresh ? std::random_device{}() : 1;
