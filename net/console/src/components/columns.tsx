@@ -67,7 +67,7 @@ export const messageColumns: Column<Message>[] = [
     key: "time",
     title: "Pushed",
     priority: "essential",
-    minWidth: 92,
+    minWidth: 108,
     grow: 0,
     value: message => message.createdAt,
     cell: message => <Time value={message.createdAt} />,

@@ -72,7 +72,7 @@ const keyColumns = (policy: FlowPolicy): Column<KeyStatus>[] => [
   {
     key: "until",
     title: "Until",
-    minWidth: 92,
+    minWidth: 108,
     grow: 0,
     value: row => row.state?.until,
     cell: row => <Time value={row.state?.until} />,

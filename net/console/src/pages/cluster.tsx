@@ -149,7 +149,7 @@ const transactionColumns: Column<Transaction>[] = [
     key: "at",
     title: "Time",
     priority: "essential",
-    minWidth: 92,
+    minWidth: 108,
     grow: 0,
     value: row => row.at,
     cell: row => <Time value={row.at} />,

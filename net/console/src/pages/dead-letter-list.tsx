@@ -29,7 +29,7 @@ const columns: Column<DeadLetter>[] = [
     key: "failed",
     title: "Failed",
     priority: "essential",
-    minWidth: 92,
+    minWidth: 108,
     grow: 0,
     value: row => row.failedAt,
     cell: row => <Time value={row.failedAt} />,
