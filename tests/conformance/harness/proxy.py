@@ -87,12 +87,31 @@ class Request:
 
 
 class Proxy:
+    # Of all proxies: the listeners, and the clients' connections that no rule is holding.
+    _listeners, _relaying = set(), set()
+    _accepting = threading.Lock()
+
+    @classmethod
+    def has_relayed_disconnects(cls):
+        """Until then, the pop of a stopped worker can still reach the broker and take a lease."""
+        poller = select.poll()
+        with cls._accepting:
+            for sockets, event in (cls._listeners, select.POLLIN), (
+                cls._relaying,
+                select.POLLRDHUP,
+            ):
+                for each in sockets.copy():
+                    with contextlib.suppress(ValueError):  # It has just been closed.
+                        poller.register(each, event)
+            return not poller.poll(0)
+
     def __init__(self, port):
         self.rule = None
         self.requests = []
         self._upstream_port = port
         self._sockets = set()
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self._listeners.add(self._listener)
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -106,6 +125,7 @@ class Proxy:
         return [request for request in self.requests if is_pop(request) and not request.finished]
 
     def close(self):
+        self._listeners.discard(self._listener)
         for connection in [self._listener, *self._sockets]:
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
@@ -127,8 +147,12 @@ class Proxy:
 
     def _accept(self):
         with self._listener, contextlib.suppress(OSError):
-            while True:
-                client, _ = self._listener.accept()
+            poller = select.poll()
+            poller.register(self._listener, select.POLLIN)
+            while poller.poll():
+                with self._accepting:
+                    client, _ = self._listener.accept()
+                    self._relaying.add(client)
                 threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
     def _serve(self, client):
@@ -139,7 +163,10 @@ class Proxy:
                     request = Request(self, _receive(client))
                     self.requests.append(request)
                     rule = self.rule
+                    if rule:
+                        self._relaying.discard(client)
                     response = rule and rule(request)
+                    self._relaying.add(client)
                     if response is DROP:
                         return
                     if response is None:
@@ -152,6 +179,7 @@ class Proxy:
         except BaseException as error:
             waiting.background_failures.append(error)
         finally:
+            self._relaying.discard(client)
             if request:
                 request.finished = True
 

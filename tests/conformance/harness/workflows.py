@@ -1,5 +1,6 @@
 """A workflow in a driver, and builders for the programs that README.md defines."""
 
+from .proxy import Proxy
 from .sdk import Step
 from .waiting import DEADLINE_S, eventually
 
@@ -83,6 +84,7 @@ class Workflow:
     def stop(self):
         self.driver.start("worker.stop", worker=self._worker)
         self._running.wait()
+        eventually(Proxy.has_relayed_disconnects)
 
     def begin(self, method, *args, **options):
         """Returns the future reply of a client call."""
@@ -110,7 +112,11 @@ class Workflow:
         self.broker.push(self.queue, messages, run_id)
 
     def settle(self):
-        eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+        try:
+            eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+        except AssertionError as error:
+            error.add_note(f"still pending: {self.broker.waiting(self.queue, 'workflow')}")
+            raise
 
     def advance(self, millis):
         """Settles at each deadline. One jump could fire a timer and also end its turn's lease."""

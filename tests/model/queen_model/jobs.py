@@ -108,7 +108,9 @@ def cancel_job(context, step):
     partition = queue.partitions.get(step["name"])
     is_stored = partition and partition.start < len(partition.messages)
     readers = readers_of(state, queue) or {QUEUE_MODE: FROM_OLDEST}
-    stopped = [group for group in readers if is_stored and pending(partition, group, readers[group])]
+    stopped = [
+        group for group in readers if is_stored and pending(partition, group, readers[group])
+    ]
     timer = state.timers.pop((queue.name, step["name"]), None)
     path = f"/jobs/{queue.name}/{quote(step['name'])}"
     response = context.call("DELETE", path, status=200 if is_stored or timer else 404)

@@ -56,8 +56,14 @@ def check_depth(context, queue, group, depths):
 
 def check_totals(context, queue, depths):
     total = sum(len(each.messages) - each.start for each in queue.partitions.values())
-    unconsumed, processing = sum(each[0] for each in depths.values()), sum(map(min, depths.values()))
-    counts = {"total": total, "completed": total - unconsumed, "deadLetter": len(queue.dead_letters)}
+    unconsumed, processing = sum(each[0] for each in depths.values()), sum(
+        map(min, depths.values())
+    )
+    counts = {
+        "total": total,
+        "completed": total - unconsumed,
+        "deadLetter": len(queue.dead_letters),
+    }
     status = context.call("GET", f"/status/queues?queue={queue.name}")["queues"]
     expect("queue status", [{"partitions": len(queue.partitions), "messages": counts}], status)
     counts |= {"pending": unconsumed - processing, "processing": processing}
@@ -118,7 +124,9 @@ def lateness(state, queue, group, backlog):
 
 def check_alerts(context, queue, backlogs):
     alerts = context.call("GET", "/needs")["needs"]
-    stages = {(row["queue"], row["group"]): row for row in context.call("GET", "/topology")["groups"]}
+    stages = {
+        (row["queue"], row["group"]): row for row in context.call("GET", "/topology")["groups"]
+    }
     for group, backlog in backlogs.items():
         is_paused, processing = group in queue.paused, sum(backlog.leased.values())
         stage = {"lag": backlog.count, "processing": processing, "paused": is_paused}
