@@ -60,7 +60,7 @@ struct claim_outcome {
   bool busy = false;
   // The filter accepted nothing. The reply's effects move the cursor ahead.
   bool skipped = false;
-  // The batch could not be read.
+  // No batch was read, although messages may be deliverable: claim again.
   bool failed = false;
   // Not granted: the message may be poison, and waits for a pop of its own.
   bool suspect = false;

@@ -85,7 +85,7 @@ private:
                    domain::time_us now, vote& out) const;
   void record_end(const job_outcome& outcome,
                   std::vector<domain::effect>& effects) const;
-  void skip(const claim& request, offset_t to);
+  void skip(const claim& request, offset_t to, bool more_follows);
   uint64_t filter_floor_after(const domain::move_group& seek);
   group_rows_view group_rows() const {
     return {*context_->store, identity_.tenant, identity_.queue, state_};
@@ -124,6 +124,7 @@ private:
   std::vector<sequence_number> folded_;
   // Claims are large and short-lived, so an idle lease keeps no space for them.
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
+  std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
   claimant_actor prober_; // waits until no write is in flight
   bool is_job_ = false;   // its queue is unordered
@@ -323,6 +324,8 @@ void lease_impl::on_applied(const applied& notification) {
         });
     drop_finished_batch();
     release(item.sequence);
+    if (skipping_claim_ && item.sequence == last_own_sequence_)
+      decline(*std::exchange(skipping_claim_, nullptr), {.failed = true});
   }
   idle_.used();
 }
@@ -476,13 +479,22 @@ void lease_impl::select_batch(claim request, const batch_read& batch,
   if (auto selected = std::get_if<selected_batch>(&*choice))
     return grant(request, std::move(*selected), range.suspect);
   if (auto unwanted = std::get_if<skip_messages>(&*choice))
-    return skip(request, unwanted->offset);
+    return skip(request, unwanted->offset,
+                unwanted->offset < batch.deliverable_end);
   declined.retry_at = batch.retry_at;
   decline(request, declined);
 }
 
-// The consumer group logs the skips of many partitions in one entry.
-void lease_impl::skip(const claim& request, offset_t to) {
+// The consumer group logs the skips of many partitions in one entry. If more
+// messages follow, the pop waits instead, because they may have priority.
+void lease_impl::skip(const claim& request, offset_t to, bool more_follows) {
+  std::vector<domain::effect> effects{state_.skip_to(to)};
+  record_end({domain::job_status::skipped}, effects);
+  if (more_follows) {
+    propose_own_entry(std::move(effects));
+    skipping_claim_ = std::make_unique<claim>(request);
+    return;
+  }
   reserved_for_ = request.sequence;
   claim_reply out;
   out.ticket = request.ticket;
@@ -490,8 +502,7 @@ void lease_impl::skip(const claim& request, offset_t to) {
   out.sequence = request.sequence;
   out.lease = self_;
   out.outcome.skipped = true;
-  out.effects = {state_.skip_to(to)};
-  record_end({domain::job_status::skipped}, out.effects);
+  out.effects = std::move(effects);
   send_or_call(table_, self_, request.claimant, std::move(out));
 }
 

@@ -163,6 +163,27 @@ def test_a_key_keeps_its_priority_when_its_lease_has_expired(queend, tmp_path):
     assert run_script(queend, steps, tmp_path)[-1][4]["partition"] == "p0"
 
 
+def test_a_key_keeps_its_priority_behind_a_copy_for_another_group(queend, tmp_path):
+    def push(partition, name):
+        item = {"queue": "q", "partition": partition, "transactionId": name, "payload": 0}
+        return {"op": "push", "items": [item]}
+
+    pop = {"op": "pop", "queue": "q", "group": "g1", "batch": 1, "start": "all"}
+    steps = [push("p0", "m0"), pop | {"group": "g0"}, pop | {"autoAck": True}]
+    steps += [
+        {"op": "ack", "acks": [{"pop": 1, "index": 0, "status": "dlq"}]},
+        {
+            "op": "put_flow",
+            "queue": "q",
+            "group": "g1",
+            "policy": {"keys": {"p0": {"priority": 9}}},
+        },
+        {"op": "replay", "queue": "q", "index": 0, "deliverTo": "group"},
+        *(push("p0", "m1"), push("p1", "m2"), pop),
+    ]
+    assert run_script(queend, steps, tmp_path)[-1][4]["partition"] == "p0"
+
+
 def test_the_shrinker_keeps_only_the_steps_and_items_that_cause_the_difference():
     def run(steps):
         items = [item for step in steps for item in step["items"]]
