@@ -5,7 +5,7 @@ clock therefore stops at such a timer, and the model asks what happened.
 """
 
 from . import idle_partitions, retention, size_limit, timers
-from .core import MILLISECOND, expect, iso, require
+from .core import MILLISECOND, expect, iso, parse_time, require
 from .cursors import expire_leases
 
 
@@ -21,6 +21,20 @@ def fire_predictable_timers(state, end):
         return None if size_limit.may_have_room(state, queue) else True
 
     timers.fire_until(state, end, is_refused)
+
+
+def follow_release_times(context, began, parked):
+    """A parked timer fires when space is freed, which is at any time since the last stop."""
+    state = context.state
+    for partition in state.partitions() if parked else ():
+        new = [each for each in partition.messages[partition.start :] if each.created_at > began]
+        if partition.queue.name not in parked or not new:
+            continue
+        entry = {"queue": partition.queue.name, "partition": partition.name}
+        response = context.call("POST", "/fetch", {"entries": [entry | {"offset": new[0].offset}]})
+        for message, record in zip(new, response["entries"][0]["records"]):
+            message.created_at = parse_time(record["ts"])
+            require(began <= message.created_at <= state.now, "parked timer", record)
 
 
 def follow_timers(context, counted):
@@ -75,7 +89,9 @@ def move_clock(context, end):
     details = follow_partitions(context)
     retention.follow(context)
     counted = [queue.name for queue, each in details.items() if each["storedBytes"] is not None]
+    parked = {key[0] for key, timer in state.timers.items() if timer.attempts}
     follow_timers(context, counted)
+    follow_release_times(context, began, parked)
     for queue, detail in details.items():
         size_limit.follow(state, queue, detail["storedBytes"])
         names = sorted(row["name"] for row in detail["partitions"])
