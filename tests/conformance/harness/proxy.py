@@ -5,6 +5,7 @@ let the request pass, `DROP` to reset the connection, or the `Response` to send.
 `request.forward()` any number of times, or keep the request and call that later.
 """
 
+import collections
 import contextlib
 import dataclasses
 import json
@@ -90,6 +91,8 @@ class Proxy:
     # Of all proxies: the listeners, and the clients' connections that no rule is holding.
     _listeners, _relaying = set(), set()
     _accepting = threading.Lock()
+    # A client still retries while it closes, so no later server may get its proxy's port.
+    _reserved_ports = collections.deque()
 
     @classmethod
     def has_relayed_disconnects(cls):
@@ -105,12 +108,22 @@ class Proxy:
                         poller.register(each, event)
             return not poller.poll(0)
 
+    @classmethod
+    def _reserve_address(cls):
+        if len(cls._reserved_ports) == 200:
+            cls._reserved_ports.popleft().close()
+        holder = socket.socket()
+        holder.bind(("127.0.0.1", 0))
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        cls._reserved_ports.append(holder)
+        return holder.getsockname()
+
     def __init__(self, port):
         self.rule = None
         self.requests = []
         self._upstream_port = port
         self._sockets = set()
-        self._listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self._listener = socket.create_server(self._reserve_address(), backlog=256)
         self._listeners.add(self._listener)
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()

@@ -173,7 +173,7 @@ def test_a_worker_moves_to_another_node_and_stays_away_from_the_failed_one(
     worker = connect(*nodes).worker(queue, lambda message, step: step.push(out, message.data))
     broker.push(queue, [0])
     worker.wait_for("committed")
-    (failed,) = [node for node in nodes if node.commits()]
+    (failed,) = [node for node in nodes if any(each.status == 200 for each in node.commits())]
     failed.rule = lambda request: DROP
     for number in range(1, 10):
         broker.push(queue, [number])
