@@ -65,4 +65,4 @@ consumer_group(consumer_group_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::continue_scan)
+QUEEN_MESSAGE(queen::actors::continue_scan)

@@ -75,7 +75,7 @@ label_group_actor::behavior_type label_group(label_group_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::route_to_queue)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::queue_labelled)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::labelled_queues)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::list_labelled)
+QUEEN_MESSAGE(queen::actors::route_to_queue)
+QUEEN_MESSAGE(queen::actors::queue_labelled)
+QUEEN_MESSAGE(queen::actors::labelled_queues)
+QUEEN_MESSAGE(queen::actors::list_labelled)

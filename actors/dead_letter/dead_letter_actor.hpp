@@ -35,5 +35,5 @@ dead_letter_behavior(dead_letter_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::continue_search)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::dead_letter_write_done)
+QUEEN_MESSAGE(queen::actors::continue_search)
+QUEEN_MESSAGE(queen::actors::dead_letter_write_done)

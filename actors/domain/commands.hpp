@@ -16,6 +16,7 @@
 
 #pragma once
 
+#include "actors/domain/one_of.hpp"
 #include "actors/domain/resources/cluster.hpp"
 #include "actors/domain/resources/consumer_groups.hpp"
 #include "actors/domain/resources/dead_letters.hpp"
@@ -36,11 +37,6 @@
 #include <variant>
 
 namespace queen::domain {
-
-/// Builds a variant from the rows of operations.def, which expand with a
-/// leading comma.
-template <class Nothing, class... Operations>
-using one_of = std::variant<Operations...>;
 
 // clang-format off
 #define COMMAND(name, ...) , name

@@ -34,5 +34,5 @@ janitor_actor::behavior_type janitor(janitor_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::time_moved)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::propose_removal)
+QUEEN_MESSAGE(queen::actors::time_moved)
+QUEEN_MESSAGE(queen::actors::propose_removal)

@@ -42,6 +42,6 @@ kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::start_watch)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::watch_timeout)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::resume_watches)
+QUEEN_MESSAGE(queen::actors::start_watch)
+QUEEN_MESSAGE(queen::actors::watch_timeout)
+QUEEN_MESSAGE(queen::actors::resume_watches)

@@ -50,4 +50,4 @@ lease_actor::behavior_type lease(lease_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::bind_lease)
+QUEEN_MESSAGE(queen::actors::bind_lease)

@@ -32,7 +32,7 @@ struct watch {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::watch)
+QUEEN_MESSAGE(queen::actors::watch)
 
 namespace queen::actors {
 

@@ -70,4 +70,4 @@ block_loader_actor::behavior_type block_loader(block_loader_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::load_blocks)
+QUEEN_MESSAGE(queen::actors::load_blocks)

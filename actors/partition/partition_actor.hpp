@@ -52,5 +52,5 @@ partition_actor::behavior_type partition(partition_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::load_dedup_window)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::bind_partition)
+QUEEN_MESSAGE(queen::actors::load_dedup_window)
+QUEEN_MESSAGE(queen::actors::bind_partition)

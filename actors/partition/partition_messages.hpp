@@ -4,8 +4,8 @@
 
 #include "actors/partition/batch.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/runtime/local_message.hpp"
 
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 
@@ -23,5 +23,5 @@ using reader_actor = caf::typed_actor<caf::reacts_to<read_batch>>;
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::batch_read)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::read_batch)
+QUEEN_MESSAGE(queen::actors::batch_read)
+QUEEN_MESSAGE(queen::actors::read_batch)

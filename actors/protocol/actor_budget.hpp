@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include <caf/allowed_unsafe_message_type.hpp>
+#include "actors/runtime/local_message.hpp"
 
 #include <atomic>
 #include <cstddef>
@@ -30,4 +30,4 @@ struct evict {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::evict)
+QUEEN_MESSAGE(queen::actors::evict)

@@ -195,6 +195,6 @@ void wake_at(Self* self, const group_context& context, domain::time_us at) {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::planned_append)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::submit)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::offer_passivation)
+QUEEN_MESSAGE(queen::actors::planned_append)
+QUEEN_MESSAGE(queen::actors::submit)
+QUEEN_MESSAGE(queen::actors::offer_passivation)

@@ -34,5 +34,5 @@ using leadership_listener =
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::leading)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::following)
+QUEEN_MESSAGE(queen::actors::leading)
+QUEEN_MESSAGE(queen::actors::following)

@@ -5,8 +5,8 @@
 
 #include "actors/domain/applied_entry.hpp"
 #include "actors/domain/vote.hpp"
+#include "actors/runtime/local_message.hpp"
 
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 
@@ -129,12 +129,12 @@ private:
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::vote)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::prepare)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::decided)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::applied)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::propose)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::read_barrier)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::restart_epoch)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::release_sync)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::membership_request)
+QUEEN_MESSAGE(queen::actors::vote)
+QUEEN_MESSAGE(queen::actors::prepare)
+QUEEN_MESSAGE(queen::actors::decided)
+QUEEN_MESSAGE(queen::actors::applied)
+QUEEN_MESSAGE(queen::actors::propose)
+QUEEN_MESSAGE(queen::actors::read_barrier)
+QUEEN_MESSAGE(queen::actors::restart_epoch)
+QUEEN_MESSAGE(queen::actors::release_sync)
+QUEEN_MESSAGE(queen::actors::membership_request)

@@ -30,5 +30,5 @@ query_actor::behavior_type query(query_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::continue_read)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::cancel_query)
+QUEEN_MESSAGE(queen::actors::continue_read)
+QUEEN_MESSAGE(queen::actors::cancel_query)

@@ -5,9 +5,9 @@
 #pragma once
 
 #include "actors/runtime/inspection_fields.hpp"
+#include "actors/runtime/local_message.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/error.hpp>
 #include <caf/message_view.hpp>
 #include <caf/scheduled_actor.hpp>
@@ -123,4 +123,4 @@ inline constexpr stateless_inspector stateless;
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::inspect_request)
+QUEEN_MESSAGE(queen::actors::inspect_request)

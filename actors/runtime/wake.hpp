@@ -2,7 +2,7 @@
 
 #pragma once
 
-#include <caf/allowed_unsafe_message_type.hpp>
+#include "actors/runtime/local_message.hpp"
 
 #include <cstdint>
 
@@ -17,5 +17,5 @@ struct passivate {};
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::wake)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::passivate)
+QUEEN_MESSAGE(queen::actors::wake)
+QUEEN_MESSAGE(queen::actors::passivate)

@@ -49,4 +49,4 @@ struct registry_query {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::registry_query)
+QUEEN_MESSAGE(queen::actors::registry_query)

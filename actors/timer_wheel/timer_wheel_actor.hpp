@@ -37,5 +37,5 @@ timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::fire_ended)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::queue_space_changed)
+QUEEN_MESSAGE(queen::actors::fire_ended)
+QUEEN_MESSAGE(queen::actors::queue_space_changed)

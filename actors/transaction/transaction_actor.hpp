@@ -91,7 +91,7 @@ transaction_behavior(transaction_actor::pointer self, context_ptr context,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::begin_transaction)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::end_series)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::pause_series)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::series_decided)
+QUEEN_MESSAGE(queen::actors::begin_transaction)
+QUEEN_MESSAGE(queen::actors::end_series)
+QUEEN_MESSAGE(queen::actors::pause_series)
+QUEEN_MESSAGE(queen::actors::series_decided)

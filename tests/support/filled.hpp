@@ -237,6 +237,10 @@ private:
     pick_ /= all;
     choose<0>(x, digit);
   }
+  template <class... Ts>
+  void fill(domain::one_of<void, Ts...>& x) {
+    fill(static_cast<std::variant<Ts...>&>(x));
+  }
   template <size_t I, class Variant>
   void choose(Variant& x, size_t digit) {
     if constexpr (I < std::variant_size_v<Variant>) {
@@ -290,6 +294,12 @@ struct sameness {
   static bool of(const std::shared_ptr<const T>& a,
                  const std::shared_ptr<const T>& b) {
     return !a == !b && (!a || of(*a, *b));
+  }
+  template <class... Ts>
+  static bool of(const domain::one_of<void, Ts...>& a,
+                 const domain::one_of<void, Ts...>& b) {
+    using plain = std::variant<Ts...>;
+    return of(static_cast<const plain&>(a), static_cast<const plain&>(b));
   }
   template <class... Ts>
   static bool of(const std::variant<Ts...>& a, const std::variant<Ts...>& b) {

@@ -89,4 +89,4 @@ private:
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::inspection_task::step)
+QUEEN_MESSAGE(queen::actors::inspection_task::step)

@@ -77,5 +77,5 @@ backup_actor::behavior_type backup(backup_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::backup_step)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::group_replied)
+QUEEN_MESSAGE(queen::actors::backup_step)
+QUEEN_MESSAGE(queen::actors::group_replied)

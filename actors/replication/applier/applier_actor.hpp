@@ -115,12 +115,12 @@ store_flusher(store_flusher_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::committed)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::applied_upto)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::checkpointed)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::make_checkpoint)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::store_drained)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::drain_store)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::apply_now)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::checkpoint_due)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::reclaim_due)
+QUEEN_MESSAGE(queen::actors::committed)
+QUEEN_MESSAGE(queen::actors::applied_upto)
+QUEEN_MESSAGE(queen::actors::checkpointed)
+QUEEN_MESSAGE(queen::actors::make_checkpoint)
+QUEEN_MESSAGE(queen::actors::store_drained)
+QUEEN_MESSAGE(queen::actors::drain_store)
+QUEEN_MESSAGE(queen::actors::apply_now)
+QUEEN_MESSAGE(queen::actors::checkpoint_due)
+QUEEN_MESSAGE(queen::actors::reclaim_due)

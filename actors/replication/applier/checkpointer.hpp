@@ -29,4 +29,4 @@ checkpointer_actor::behavior_type checkpointer(checkpointer_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::add_applier)
+QUEEN_MESSAGE(queen::actors::add_applier)

@@ -3,10 +3,10 @@
 
 #pragma once
 
+#include "actors/runtime/local_message.hpp"
 #include "persistence/format_level.hpp"
 #include "raft/membership.hpp"
 
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 
@@ -49,7 +49,7 @@ struct install_snapshot {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_released)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_arrived)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::install_snapshot)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_installed)
+QUEEN_MESSAGE(queen::actors::snapshot_released)
+QUEEN_MESSAGE(queen::actors::snapshot_arrived)
+QUEEN_MESSAGE(queen::actors::install_snapshot)
+QUEEN_MESSAGE(queen::actors::snapshot_installed)

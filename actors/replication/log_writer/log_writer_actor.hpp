@@ -4,10 +4,10 @@
 #pragma once
 
 #include "actors/replication/log_writer/sync_monitor.hpp"
+#include "actors/runtime/local_message.hpp"
 #include "persistence/directory_format.hpp"
 #include "persistence/log/log.hpp"
 
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 #include <caf/typed_event_based_actor.hpp>
@@ -102,9 +102,9 @@ log_writer(log_writer_actor::pointer self, persistence::log* log,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::written)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::write_records)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::release_log)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::check_space)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::write_now)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::fill_spare)
+QUEEN_MESSAGE(queen::actors::written)
+QUEEN_MESSAGE(queen::actors::write_records)
+QUEEN_MESSAGE(queen::actors::release_log)
+QUEEN_MESSAGE(queen::actors::check_space)
+QUEEN_MESSAGE(queen::actors::write_now)
+QUEEN_MESSAGE(queen::actors::fill_spare)

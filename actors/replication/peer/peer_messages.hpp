@@ -6,9 +6,9 @@
 #pragma once
 
 #include "actors/domain/operations.hpp"
+#include "actors/runtime/local_message.hpp"
 #include "raft/messages.hpp"
 
-#include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 
@@ -97,7 +97,7 @@ struct peer_message {
 #define PEER_MESSAGE(name, ...) , name
   domain::one_of<void
 #include "actors/domain/operations.def"
-  > body;
+  >::plain body;
   // clang-format on
 };
 
@@ -111,4 +111,4 @@ using peer_link_actor = caf::typed_actor<caf::reacts_to<post>>;
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::post)
+QUEEN_MESSAGE(queen::actors::post)

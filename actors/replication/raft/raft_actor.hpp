@@ -111,8 +111,8 @@ raft_actor::behavior_type raft_group(raft_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::start_raft)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::run_core)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::raft_tick)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::raft_received)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::leadership_transfer)
+QUEEN_MESSAGE(queen::actors::start_raft)
+QUEEN_MESSAGE(queen::actors::run_core)
+QUEEN_MESSAGE(queen::actors::raft_tick)
+QUEEN_MESSAGE(queen::actors::raft_received)
+QUEEN_MESSAGE(queen::actors::leadership_transfer)

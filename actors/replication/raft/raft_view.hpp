@@ -2,10 +2,9 @@
 
 #pragma once
 
+#include "actors/runtime/local_message.hpp"
 #include "raft/membership.hpp"
 #include "raft/types.hpp"
-
-#include <caf/allowed_unsafe_message_type.hpp>
 
 #include <atomic>
 #include <functional>
@@ -51,4 +50,4 @@ struct raft_counters {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::view_raft)
+QUEEN_MESSAGE(queen::actors::view_raft)

@@ -59,7 +59,7 @@ struct snapshot_link_renewed {
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_sent)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::send_snapshot)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_message)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::snapshot_link_renewed)
+QUEEN_MESSAGE(queen::actors::snapshot_sent)
+QUEEN_MESSAGE(queen::actors::send_snapshot)
+QUEEN_MESSAGE(queen::actors::snapshot_message)
+QUEEN_MESSAGE(queen::actors::snapshot_link_renewed)

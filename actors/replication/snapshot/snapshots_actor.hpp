@@ -70,6 +70,6 @@ snapshots_actor::behavior_type snapshots(snapshots_actor::pointer self,
 
 } // namespace queen::actors
 
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::start_snapshots)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::expire_transfers)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(queen::actors::report_failure)
+QUEEN_MESSAGE(queen::actors::start_snapshots)
+QUEEN_MESSAGE(queen::actors::expire_transfers)
+QUEEN_MESSAGE(queen::actors::report_failure)
