@@ -108,6 +108,11 @@ def check_partition(context, queue, group, backlog):
         expect("message status", [(False, bool(backlog.leased.get(partition)))], states)
 
 
+def has_backoff(delay, end):
+    """A job that returns at once is as late as it was before."""
+    return delay.failures > 0 and end > delay.since
+
+
 def lateness(state, queue, group, backlog):
     """Whether a partition must be late, and whether one may be. A job's retries do not count."""
     options, must, may = queue.options, False, False
@@ -118,7 +123,7 @@ def lateness(state, queue, group, backlog):
         cursor = partition.cursors.get(group) if options["unordered"] else None
         earliest, latest = backoff.end_of(cursor and cursor.delay, options)
         must |= latest + LATE_US <= state.now and not (cursor and cursor.lease)
-        may |= earliest + LATE_US <= state.now or bool(cursor and not cursor.delay.failures)
+        may |= earliest + LATE_US <= state.now or not has_backoff(cursor.delay, earliest)
     return must and not delay_us, may
 
 
