@@ -9,7 +9,7 @@
 namespace queen::actors::queries {
 
 /// The jobs that one page or one count reads without an index.
-inline constexpr size_t examined_jobs_max = 1280;
+inline constexpr size_t examined_jobs_max = 1024;
 
 /// The jobs that a request is about. The references must outlive it.
 struct job_selection {
