@@ -30,6 +30,12 @@ result<queue_record> job_queue_named(const persistence::store& store,
                                      const uuid& tenant,
                                      const std::string& name) {
   auto queue = queue_named(store, tenant, name);
+  // A 404 would tell a caller who cancels that nothing is going to run.
+  if (!queue && scan_prefix(store, key::timer(tenant, name, ""))->valid())
+    return error{errc::bad_request,
+                 "queue '" + name +
+                   "' does not exist, but timers are scheduled for it; "
+                   "create it as unordered, or cancel them as timers"};
   if (!queue)
     return error{errc::not_found, "no queue is named " + name};
   if (!queue->options.unordered)

@@ -132,8 +132,9 @@ int retry_jobs(command_context& ctx) {
     ctx.post(jobs_path(ctx) + "/retry", "{" + members + "}");
   const auto count = client::text_at(response.body, "retried");
   if (count == "0")
-    return ctx.nothing_to_do("no selected job is in a backoff; to run a dead "
-                             "job again, use \"queenctl dlq redrive\"");
+    return ctx.nothing_to_do(
+      "no selected job is in a backoff; \"queenctl job list\" shows each "
+      "status. To run a dead job again, use \"queenctl dlq redrive\"");
   ctx.out.outcome(
     fmt::format("ended {} backoff{}", count, count == "1" ? "" : "s"),
     response.body);
