@@ -239,6 +239,8 @@ def consume(command):
     signal = objects[command.name] = sdk.AbortSignal()
     reader = command.reader().commit_on_delivery(bool(command.commitOnDelivery))
     options = present(on_error=command.onError and for_sdk(on_error), limit=command.limit)
+    if command.renewMs:
+        options.update(renew_lease=True, renew_every_millis=command.renewMs)
     return reader.consume(for_sdk(handle), each=True, signal=signal, **options)
 
 

@@ -154,6 +154,7 @@ function consume(command) {
   objects.set(command.name, controller)
   const source = reader(command).each()
   if (command.limit) source.limit(command.limit)
+  if (command.renewMs) source.renewLease(true, command.renewMs)
   if (command.commitOnDelivery) source.commitOnDelivery()
   const handle = (message) => callBack(command.handler, { message: keep(message) })
   const operation = source.consume(handle, { signal: controller.signal })

@@ -1,11 +1,13 @@
 """Jobs by name, and delayed pushes."""
 
+import threading
+
 import pytest
 from harness.brokers import GROUP
 from harness.driver import SdkError, Throw
 from harness.proxy import is_commit, lose_response, on_first
 from harness.sdk import defined, items
-from harness.waiting import eventually
+from harness.waiting import DEADLINE_S, eventually
 
 DELAY_MS = 60_000
 
@@ -82,6 +84,35 @@ def test_only_a_missing_job_reads_as_absent(sdk, broker, queue, job):
     assert [job(call, "p/1") for call in ("status", "cancel", "retry")] == [None, None, False]
     with pytest.raises(SdkError, match="empty"):
         job("status", "")
+
+
+def test_a_delayed_push_to_a_missing_queue_does_not_read_as_absent(sdk, broker, queue, job):
+    [name] = names_of(sdk.push(queue, [1], delayMs=DELAY_MS))
+    for call in "status", "cancel":
+        with pytest.raises(SdkError, match="timers are scheduled"):
+            job(call, name)
+    broker.configure(queue, unordered=True)
+    assert job("cancel", name)["changed"]
+
+
+@pytest.mark.feature("queue.consume")
+def test_a_renewing_consumer_does_not_start_a_cancelled_job(sdk, broker, proxy, queue, jobs, job):
+    seen, released = [], threading.Event()
+
+    def handler(message, call):
+        seen.append(message.data)
+        released.wait(DEADLINE_S)
+
+    names = names_of(sdk.push(jobs, range(3)))
+    sdk.consume(queue, handler, renewMs=50)
+    eventually(lambda: seen)
+    assert job("status", names[1])["status"] == "running"
+    job("cancel", names[1])
+    renewals = proxy.count("lease")
+    eventually(lambda: proxy.count("lease") >= renewals + 3)
+    released.set()
+    eventually(lambda: 2 in seen)
+    assert seen == [0, 2]
 
 
 def test_pages_list_each_selected_job_once(sdk, queue, jobs, job):

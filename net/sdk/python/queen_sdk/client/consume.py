@@ -3,7 +3,7 @@
 import itertools
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -136,16 +136,17 @@ class Consumer:
         self, messages: Sequence[Message[Any]], allowance: float, requested_at: float
     ) -> int:
         first = messages[0]
+        lost = {message.partition_id: AbortSignal() for message in messages}
         if not self._options.renew_lease or first.lease_id is None:
-            return await self._process(messages, allowance)
+            return await self._process(messages, allowance, lost)
         seconds = await self._lease_length(first)
         every_ms = self._options.renew_every_millis
         interval = every_ms / 1000 if every_ms else seconds / 3
-        lease = Lease(first.lease_id, seconds, interval, requested_at)
+        lease = Lease(first.lease_id, seconds, interval, requested_at, partitions_lost=lost)
         self._session.keeper.hold(lease)
         try:
             await lease.await_confirmation(self._runtime, self._stop)
-            return 0 if lease.lost.aborted else await self._process(messages, allowance)
+            return 0 if lease.lost.aborted else await self._process(messages, allowance, lost)
         finally:
             self._session.keeper.drop(lease)
 
@@ -160,7 +161,9 @@ class Consumer:
             self._lease_seconds[message.queue] = detail["queueConfig"]["leaseTime"]
         return self._lease_seconds[message.queue]
 
-    async def _process(self, messages: Sequence[Message[Any]], allowance: float) -> int:
+    async def _process(
+        self, messages: Sequence[Message[Any]], allowance: float, lost: Mapping[str, AbortSignal]
+    ) -> int:
         """Handles as many messages as allowed, hands back the rest, and returns the count."""
         leased = messages[0].lease_id is not None  # Without a lease nothing can be handed back.
         started: list[Message[Any]] = []
@@ -169,7 +172,7 @@ class Consumer:
         for message in messages:
             if leased and (self._stop.aborted or len(started) >= allowance):
                 unstarted.add(message.partition_id)
-            elif message.partition_id in skipped:
+            elif message.partition_id in skipped or lost[message.partition_id].aborted:
                 continue
             elif self._options.each and message._acked_as is not None:
                 if message._acked_as != "completed":

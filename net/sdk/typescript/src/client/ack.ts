@@ -119,13 +119,20 @@ export async function sendAcks(
   return { success: accepted.length === acks.length, error, processed: accepted.length, results }
 }
 
-export async function renewLease(context: ClientContext, leaseId: string): Promise<RenewResult> {
+/** `onKept` receives the partitions that are still leased, if the broker names them. */
+export async function renewLease(
+  context: ClientContext,
+  leaseId: string,
+  onKept?: (partitionIds: string[]) => void,
+): Promise<RenewResult> {
   try {
-    const { success, newExpiresAt, error } = await context.transport.send<Schemas['Extended']>({
+    const response = await context.transport.send<Schemas['Extended']>({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,
       body: {},
     })
+    const { success, newExpiresAt, error, partitionIds } = response
+    if (partitionIds) onKept?.(partitionIds)
     return { leaseId, success, newExpiresAt, error }
   } catch (error) {
     return { leaseId, success: false, newExpiresAt: null, error: toError(error).message }

@@ -115,13 +115,15 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const failed = new Map<string, TracedMessage>()
     const call = { running: true, owners: [this.context] }
     if (leaseId) this.context.deliveries.set(leaseId, delivery)
-    if (leaseId && this.subscription.consume.renew) void this.#keepLease(leaseId, finished.signal)
+    if (leaseId && this.subscription.consume.renew)
+      void this.#keepLease(leaseId, delivery, finished.signal)
     try {
       for (const unit of this.subscription.consume.each
         ? messages.map((message) => [message])
         : [messages.slice(0, limit)]) {
         if (leaseId && (this.#stop.signal.aborted || started.size >= limit)) break
         if (!delivery.isOpen(unit[0]!) || failed.has(unit[0]!.partitionId)) continue
+        if (delivery.isLost(unit[0]!)) continue
         for (const message of unit) started.add(message)
         const onThrow = () => unit.forEach((message) => failed.set(message.partitionId, message))
         await handlerScope.run({ call, allowsWrites: true }, () =>
@@ -132,6 +134,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       call.running = false
       const handBack = byPartition(messages.filter((message) => !started.has(message))).flatMap(
         ([first]) => {
+          if (delivery.isLost(first!)) return []
           // A failure that `onError` left without an ack comes back when its lease expires.
           const failure = failed.get(first!.partitionId)
           if (failure && delivery.isOpen(failure)) return []
@@ -198,12 +201,18 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   }
 
   /** Without an interval, the first renewal comes early and reveals the lease's length. */
-  async #keepLease(leaseId: string, finished: AbortSignal): Promise<void> {
+  async #keepLease(
+    leaseId: string,
+    delivery: Delivery<TracedMessage>,
+    finished: AbortSignal,
+  ): Promise<void> {
     const { renewMillis } = this.subscription.consume
     for (let delay = minRenewMillis; ;) {
       await sleep(renewMillis ?? delay, finished)
       if (finished.aborted) return
-      const { newExpiresAt } = await renewLease(this.context, leaseId)
+      const { newExpiresAt } = await renewLease(this.context, leaseId, (kept) =>
+        delivery.keepOnly(kept),
+      )
       if (newExpiresAt)
         delay = Math.min(
           maxRenewMillis,

@@ -4,6 +4,7 @@ import { byPartition, type Message } from './message.js'
 /** Which messages of a pop have been acked. An ack also settles the messages before it. */
 export class Delivery<M extends Message> {
   readonly #open: Map<string, M[]>
+  #kept?: Set<string>
 
   constructor(messages: readonly M[]) {
     this.#open = new Map(byPartition(messages).map((list) => [list[0]!.partitionId, list]))
@@ -22,6 +23,15 @@ export class Delivery<M extends Message> {
     const index = open.findIndex((message) => message.transactionId === transactionId)
     // Every status but `completed` ends the partition's lease.
     if (index >= 0) open.splice(0, status === 'completed' ? index + 1 : open.length)
+  }
+
+  /** The other partitions have lost their lease, as a cancelled job does. */
+  keepOnly(partitionIds: readonly string[]): void {
+    this.#kept = new Set(partitionIds)
+  }
+
+  isLost(message: M): boolean {
+    return this.#kept?.has(message.partitionId) === false
   }
 
   abandon(partitionId: string): void {
