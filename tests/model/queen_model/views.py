@@ -110,7 +110,7 @@ def check_partition(context, queue, group, backlog):
 
 def has_backoff(delay, end):
     """A job that returns at once is as late as it was before."""
-    return delay.failures > 0 and end > delay.since
+    return delay and delay.failures > 0 and end > delay.since
 
 
 def lateness(state, queue, group, backlog):
@@ -121,9 +121,10 @@ def lateness(state, queue, group, backlog):
         if messages[0].created_at + delay_us + LATE_US > state.now:
             continue
         cursor = partition.cursors.get(group) if options["unordered"] else None
-        earliest, latest = backoff.end_of(cursor and cursor.delay, options)
+        delay = cursor and cursor.delay
+        earliest, latest = backoff.end_of(delay, options)
         must |= latest + LATE_US <= state.now and not (cursor and cursor.lease)
-        may |= earliest + LATE_US <= state.now or not has_backoff(cursor.delay, earliest)
+        may |= earliest + LATE_US <= state.now or not has_backoff(delay, earliest)
     return must and not delay_us, may
 
 
