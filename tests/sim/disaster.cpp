@@ -443,6 +443,10 @@ void disaster::recover_alone(node_id survivor) {
   world_.wires().drop_in_flight();
   ledger_.keep_only(host.contents().payloads(false));
   ledger_.use_nodes({survivor});
+  // A group whose first entry never arrived looks like a lost store.
+  const auto origins = host.contents().origins(world_.groups());
+  const bool lacks_a_group =
+    std::count(origins.begin(), origins.end(), raft::log_origin::unknown) != 0;
   host.set_members(members_of({survivor}));
   host.set_recover(true);
   world_.switch_on(survivor);
@@ -453,7 +457,12 @@ void disaster::recover_alone(node_id survivor) {
   heal();
   world_.run_until(world_.now_us() + 10 * second);
   served = served && serves();
-  if (!served && fine())
+  bool refused = false;
+  for (const auto& warning : host.take_warnings()) {
+    tell(survivor, "logs: " + warning);
+    refused |= warning.find("the store is empty") != std::string::npos;
+  }
+  if (!served && !(lacks_a_group && refused) && fine())
     world_.complain("the recovered node does not serve");
 }
 
