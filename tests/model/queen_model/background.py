@@ -94,5 +94,8 @@ def move_clock(context, end):
     follow_release_times(context, began, parked)
     for queue, detail in details.items():
         size_limit.follow(state, queue, detail["storedBytes"])
+        if queue.name in parked and len(detail["partitions"]) < len(queue.partitions):
+            # The janitor runs in real time too, and may have made room since the first read.
+            detail = context.call("GET", f"/resources/queues/{queue.name}")
         names = sorted(row["name"] for row in detail["partitions"])
         expect("partitions", sorted(queue.partitions), names)
