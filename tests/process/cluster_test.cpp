@@ -338,8 +338,9 @@ TEST_CASE("every node tells how all of them are, also when one is down") {
       count += m["reachable"].GetBool();
     return count;
   };
+  // An election needs only two, so the leader may not have heard the third yet.
+  REQUIRE(eventually([&] { return reachable("liveness") == 3; }));
   CHECK(reachable("members") == 3);
-  CHECK(reachable("liveness") == 3);
   auto own = api.get(base + "status").json();
   CHECK(own["nodeId"].GetInt() == follower);
   CHECK(own["leaderId"].GetInt() == leader);
