@@ -147,11 +147,6 @@ void cluster::until_finished() {
 void cluster::in_calm() {
   world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.begin_calm();
-  // Growth can need a second election: see raft::core::is_stuck_in_term.
-  bool is_growing = false;
-  for (raft::node_id id = 1; id <= world_.nodes(); ++id)
-    is_growing |=
-      plan_.begins == beginning::grown && !world_.at_node(id).whole();
   for (auto& w : workloads_)
     w->start_again(calls_in_calm);
   look();
@@ -159,7 +154,7 @@ void cluster::in_calm() {
   // Whoever goes by the book hands over, and a stranger may go on trying.
   bool hands_over = world_.members_change() || plan_.has("restarts") ||
                     plan_.begins == beginning::foreign;
-  if (!hands_over && !is_growing)
+  if (!hands_over)
     complain(world_.elections_in_calm());
 }
 
