@@ -113,7 +113,10 @@ void core::step(const message& m, const std::optional<data_status>& sender) {
     // A node without a log may take a learner for a voter, and wait for it.
     if (ask->pre_vote && ask->last_term == 0 && log_.last() != 0)
       on_log_report(m.from);
-    if ((recovering_ && m.from != source_) || m.from == foreign_leader_.id)
+    // A source that is elected by nodes that may not acknowledge its entries
+    // cannot commit.
+    const bool supports_sender = m.from == source_ && source_last_ != 0;
+    if ((recovering_ && !supports_sender) || m.from == foreign_leader_.id)
       return;
   }
   // Section 4.2.3: whoever hears a leader does not help to replace it, unless

@@ -157,6 +157,22 @@ TEST_CASE("the peers of a growing node form no majority of their own before it "
   }
 }
 
+TEST_CASE("a growing node is elected only by peers with which it can commit") {
+  cluster c(3);
+  c.remember(1, {3, 1}, log_of({1, 1, 2, 3}));
+  c.at(1).origin = log_origin::alone;
+  c.wipe(2);
+  c.wipe(3);
+  c.cut(3, 2); // node 2 is needed, but cannot choose its source yet
+  c.start_all();
+  c.run(40);
+  CHECK(c.leader() == 0);
+  c.heal();
+  c.run(15);
+  CHECK(c.raft(1).has_quorum());
+  CHECK(c.at(1).origin == log_origin::shared);
+}
+
 TEST_CASE("a member under repair stores its term before it copies entries") {
   restored disk;
   disk.members = full_group(3);
