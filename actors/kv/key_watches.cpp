@@ -104,7 +104,10 @@ std::vector<std::string> key_watches::needing_index(time_us now) const {
 void key_watches::begin(watch& pending, const namespace_row& index,
                         version_t upto) {
   pending.started = true;
-  pending.newest_change = std::max(pending.newest_change, upto);
+  // Changes beyond `upto` may have applied already, and are not announced
+  // again.
+  pending.newest_change =
+    std::max({pending.newest_change, upto, stored_version(store_, tenant_)});
   pending.forgotten = index.forgotten;
   auto after = pending.request->after;
   auto resumable =
@@ -135,8 +138,8 @@ bool key_watches::add_row(watch& pending, std::string key, version_t version,
   changed_key out;
   out.version = version;
   if (erased_at.empty()) {
-    // A newer write is reported under its own version.
-    if (row->version != version || !alive(*row, now))
+    // A newer write or deletion is reported under its own version.
+    if (!exists || row->version != version || !alive(*row, now))
       return false;
     out.value = std::move(row->value);
     out.expires_at = row->expires_at;

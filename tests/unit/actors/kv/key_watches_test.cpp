@@ -112,6 +112,38 @@ TEST_CASE("watches: writes and deletions after a version are reported") {
   CHECK(keys(fixture.watch(from)) == "c a");
 }
 
+TEST_CASE("watches: a change that applied before the watch began is reported "
+          "once the versions below it are decided") {
+  watched_namespace fixture;
+  fixture.build_index();
+  watch_keys request;
+  request.tenant = tenant;
+  request.ns = "n";
+  request.after = fixture.put("a", "1");
+  if (GENERATE(true, false))
+    request.key = "a";
+  const auto undecided = fixture.last += 2;
+  const bool deletes = GENERATE(true, false);
+  const auto change = deletes ? fixture.erase("a") : fixture.put("a", "2");
+  fixture.watches.add(std::make_shared<const watch_keys>(request), {});
+  CHECK(fixture.watches.poll(undecided - 1, fixture.now, 100).empty());
+  const auto completed = fixture.watches.poll(change, fixture.now, 100);
+  REQUIRE(completed.size() == 1);
+  CHECK(keys(completed[0].reply) == (deletes ? "-a" : "a"));
+}
+
+TEST_CASE("watches: a key that is deleted after its index entry was read is "
+          "skipped") {
+  watched_namespace fixture;
+  fixture.build_index();
+  fixture.put("a", "1");
+  fixture.put("b", "1");
+  const auto batch = fixture.log.store().new_batch();
+  batch->erase(key::kv(tenant, "n", "a"));
+  REQUIRE(fixture.log.store().write(*batch));
+  CHECK(keys(fixture.watch(0)) == "b");
+}
+
 TEST_CASE("watches: a namespace is indexed in steps") {
   watched_namespace fixture;
   for (int i = 0; i < 10; ++i)
