@@ -85,6 +85,8 @@ export function copyDecoded(value: unknown): unknown {
 export const encodeWith = (fields: object, name: string, json: string): string =>
   `${JSON.stringify(fields).slice(0, -1)},"${name}":${json}}`
 
+/** V8 skips ahead for this form, and not for a quantifier, so it rules out most texts cheaply. */
+const manyDigits = new RegExp('\\d'.repeat(16))
 const longInteger = /(?:^|[:,[])\s*-?\d{16}/
 
 function parseNumber(text: string): number | bigint {
@@ -94,7 +96,7 @@ function parseNumber(text: string): number | bigint {
 
 /** With `bigints`, integers outside the safe range are returned as `bigint`. */
 export function decode(text: string, bigints: boolean): unknown {
-  if (!bigints || !longInteger.test(text)) return JSON.parse(text)
+  if (!bigints || !manyDigits.test(text) || !longInteger.test(text)) return JSON.parse(text)
   try {
     return lossless.parse(text, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch (error) {

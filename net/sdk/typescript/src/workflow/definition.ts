@@ -151,7 +151,8 @@ export class Workflow<
   /** @internal A copy of the input or of a signal's value as the code receives it, or a promise of it. */
   parse(value: unknown, signal?: string): unknown {
     const schema = signal === undefined ? this.#input : this.#signals?.get(signal)
-    return validate({ ...this.resources.queue, schema }, copyDecoded(value))
+    const copy = copyDecoded(value)
+    return schema ? validate({ ...this.resources.queue, schema }, copy) : copy
   }
 
   #validateMessage(message: RunMessage) {
