@@ -70,6 +70,8 @@ private:
   kv_state state_;
   reservations<std::string, prepare> keys_;
   std::map<sequence_number, open_call> calls_;
+  /// The calls that have yet to read by prefix, with their namespaces.
+  std::map<sequence_number, std::set<std::string>> prefix_readers_;
   watch_service watches_;
   idle_passivation idle_;
 };
@@ -91,6 +93,15 @@ void running_kv::asked(prepare b) {
   auto footprint = footprint_of(b.transaction(), b.items);
   // A read by prefix waits for those who write there and came before it.
   auto after = writers_to(footprint.read_spaces);
+  // Later writers wait for it. Otherwise it could find one of their keys in the
+  // store, and another hidden by an older planned write.
+  for (auto& [reader, spaces] : prefix_readers_)
+    if (std::any_of(spaces.begin(), spaces.end(), [&](auto& space) {
+          return footprint.written_spaces.contains(space);
+        }))
+      after.push_back(reader);
+  if (!footprint.read_spaces.empty())
+    prefix_readers_[id] = std::move(footprint.read_spaces);
   calls_[id].written_spaces = std::move(footprint.written_spaces);
   if (auto now =
         keys_.enter(id, std::move(footprint.keys), std::move(b), after))
@@ -99,6 +110,7 @@ void running_kv::asked(prepare b) {
 }
 
 std::optional<sequence_number> running_kv::judge(const prepare& b) {
+  prefix_readers_.erase(b.sequence);
   auto verdict =
     state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
   auto out = vote_on(b, verdict);
@@ -120,6 +132,7 @@ std::optional<sequence_number> running_kv::judge(const prepare& b) {
 
 void running_kv::leave(sequence_number id) {
   calls_.erase(id);
+  prefix_readers_.erase(id);
   keys_.leave(id, [this](const prepare& next) { return judge(next); });
 }
 

@@ -356,10 +356,12 @@ std::vector<permit> kv_state::permits(reading& at,
 
 // The version is the token, so it stays: guards that the owner holds still
 // pass.
-time_us kv_state::extend_permit(reading& at, const std::string& key,
-                                time_us expires_at) const {
+std::optional<time_us> kv_state::extend_permit(reading& at,
+                                               const std::string& key,
+                                               time_us expires_at) const {
   auto row = find(at, lock_space, key);
-  ENSURE(row);
+  if (!row)
+    return std::nullopt;
   if (row->expires_at == 0 || row->expires_at >= expires_at)
     return row->expires_at;
   row->expires_at = expires_at;
@@ -389,8 +391,11 @@ kv_result kv_state::decide_lock(reading& at, const kv_op& op) {
     permit.token = written.version;
     permit.expires_at = written.expires_at;
   } else if (verdict.action == lock_decision::extend) {
-    permit.expires_at =
+    const auto until =
       extend_permit(at, row.key, expiry(row, at.now, at.clock_lag_us));
+    if (!until)
+      return decide_lock(at, op);
+    permit.expires_at = *until;
   } else if (verdict.action == lock_decision::remove) {
     erase(at, row);
   }

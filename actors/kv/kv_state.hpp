@@ -92,9 +92,11 @@ private:
   domain::kv_result erase(reading& at, const domain::kv_op& op);
   domain::kv_result increment(reading& at, const domain::kv_op& op);
   std::vector<permit> permits(reading& at, const std::string& lock) const;
-  /// Never shortens it. Returns when it expires.
-  domain::time_us extend_permit(reading& at, const std::string& key,
-                                domain::time_us expires_at) const;
+  /// Never shortens it. Returns when it expires, or nothing if the applier has
+  /// just removed it as expired.
+  std::optional<domain::time_us>
+  extend_permit(reading& at, const std::string& key,
+                domain::time_us expires_at) const;
   domain::kv_result decide_lock(reading& at, const domain::kv_op& op);
   void plan_put(reading& at, const domain::kv_op& op,
                 const std::optional<domain::kv_row>& before,

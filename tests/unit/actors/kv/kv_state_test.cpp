@@ -2,6 +2,7 @@
 
 #include "actors/kv/kv_state.hpp"
 #include "tests/unit/actors/committed.hpp"
+#include "tests/unit/actors/racing_store.hpp"
 
 namespace kv_state_test {
 
@@ -381,6 +382,23 @@ TEST_CASE("lock: an extension counts while only the grant has been applied") {
   t.state.applied(t.log.apply(extension.effects, start + 9 * second));
   CHECK(t.state.settled());
   CHECK_FALSE(acquire("b").results.at(0).lock.value().done);
+}
+
+TEST_CASE("race: an owner acquires its lock again while the permit is swept") {
+  tenant t;
+  transaction call;
+  call.tenant = t.id;
+  auto& acquire = call.kv.emplace_back(op(kv_op_kind::put, "lock"));
+  acquire.ns = actors::lock_space;
+  acquire.lock = lock_request{lock_kind::acquire, "owner", 1, 1, 0, {}};
+  REQUIRE(t.one(acquire).lock->done);
+  const test::racing_store store{
+    t.log.store(), GENERATE(range(0, 5)),
+    [&] { t.log.apply({end_rows{100}}, start + 2 * second); }};
+  const auto lock =
+    kv_state{t.id, store}.evaluate(call, {0}, start + 1).results.at(0).lock;
+  CHECK(lock->done);
+  CHECK(lock->permit.expires_at == start + 1 + second);
 }
 
 } // namespace kv_state_test
