@@ -128,21 +128,30 @@ bool read_records(const store& from, const located& at, const fetch_entry& what,
   bool all = true;
   uint64_t taken = 0;
   stored_blocks blocks{from, at.queue, at.partition};
-  for_each_message(blocks, what.offset, UINT64_MAX, [&](block_message message) {
-    auto view = message.view();
-    auto weight =
-      view.payload.size() + view.headers.size() + view.transaction_id.size();
-    // The first record is always returned, so that a reader makes progress.
-    if ((!into.records.empty() && taken + weight > what.max_bytes) ||
-        (bytes + taken > 0 && weight > bytes_left))
-      return all = false;
-    taken += weight;
-    bytes_left -= std::min<uint64_t>(bytes_left, weight);
-    into.records.push_back(std::move(view));
-    return true;
-  });
+  for_each_message(
+    blocks, what.offset, at.row.next, [&](block_message message) {
+      auto view = message.view();
+      auto weight =
+        view.payload.size() + view.headers.size() + view.transaction_id.size();
+      // The first record is always returned, so that a reader makes progress.
+      if ((!into.records.empty() && taken + weight > what.max_bytes) ||
+          (bytes + taken > 0 && weight > bytes_left))
+        return all = false;
+      taken += weight;
+      bytes_left -= std::min<uint64_t>(bytes_left, weight);
+      into.records.push_back(std::move(view));
+      return true;
+    });
   bytes += taken;
   return all;
+}
+
+void set_bounds(const located& at, offset_t offset, fetched_entry& into) {
+  into.error = at.error;
+  into.high_watermark = at.row.next;
+  into.log_start = at.row.log_start;
+  if (at.error.empty() && (offset < at.row.log_start || offset > at.row.next))
+    into.error = out_of_range;
 }
 
 } // namespace
@@ -154,15 +163,16 @@ fetched run(const store& from, const fetch& what, uint64_t bytes_max) {
     got.queue = entry.queue;
     got.partition = entry.partition;
     auto at = locate(from, what.tenant, entry.queue, entry.partition);
-    got.error = at.error;
-    got.high_watermark = at.row.next;
-    got.log_start = at.row.log_start;
-    if (at.error.empty() &&
-        (entry.offset < at.row.log_start || entry.offset > at.row.next))
-      got.error = out_of_range;
+    set_bounds(at, entry.offset, got);
     if (got.error.empty() &&
         !read_records(from, at, entry, bytes_max, got, out.bytes))
       out.full = true;
+    // Retention may have removed records since the bounds were read.
+    if (got.error.empty() && entry.offset + got.records.size() < at.row.next)
+      set_bounds(locate(from, what.tenant, entry.queue, entry.partition),
+                 entry.offset, got);
+    if (!got.error.empty())
+      got.records.clear();
     out.reply.entries.push_back(std::move(got));
   }
   return out;

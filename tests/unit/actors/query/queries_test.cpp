@@ -3,6 +3,7 @@
 #include "actors/query/long_read.hpp"
 #include "actors/query/queries.hpp"
 #include "tests/unit/actors/committed.hpp"
+#include "tests/unit/actors/racing_store.hpp"
 
 namespace queries_test {
 
@@ -186,6 +187,25 @@ TEST_CASE("a fetch respects the total byte limit and always makes progress") {
   auto narrow = run(state.store(), request, no_bound);
   CHECK(narrow.full);
   CHECK(narrow.reply.entries[0].records.size() == 1);
+}
+
+TEST_CASE("race: a fetch stays within its bounds and skips no offset") {
+  committed state;
+  const auto one = messages(1, 1, 1, 1);
+  state.apply({put_queue{queue_of(1, "q")}, ensure_partition{1, 1, "p"}}, now);
+  for (int i = 0; i < 3; ++i)
+    state.apply({one}, now);
+  const auto change = GENERATE(true, false)
+                        ? effect{one}
+                        : effect{trim_partition{1, 1, 2, 2, 3, now}};
+  const test::racing_store store{state.store(), GENERATE(range(0, 8)),
+                                 [&] { state.apply({change}, now); }};
+  fetch request;
+  request.entries.push_back({"q", "p", 0});
+  const auto entry = run(store, request, no_bound).reply.entries.at(0);
+  CHECK(entry.log_start == (entry.error.empty() ? 0 : 2));
+  CHECK(entry.records.size() ==
+        (entry.error.empty() ? entry.high_watermark : 0));
 }
 
 } // namespace queries_test
