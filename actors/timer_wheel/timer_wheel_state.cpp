@@ -276,6 +276,9 @@ void timer_wheel_state::shed() {
     auto last = std::prev(due_.end());
     read_until_ = std::min(read_until_, last->first);
     auto which = last->second;
+    // A retry is due later than its index row says.
+    if (const auto timer = stored(which))
+      read_until_ = std::min(read_until_, timer->deliver_at);
     resume_key_.clear();
     forget(which);
   }

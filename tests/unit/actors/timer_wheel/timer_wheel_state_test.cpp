@@ -299,4 +299,19 @@ TEST_CASE("timers: by hand, another one is done") {
   CHECK(w.one(nothing).status == timer_status::absent);
 }
 
+TEST_CASE("race: a timer whose retry is dropped from memory is found again") {
+  wheel w{2};
+  w.one(schedule("retried", second));
+  w.now += second;
+  REQUIRE(w.due() == names{"retried"});
+  w.state.again(ref("retried"), w.now + second);
+  w.one(schedule("a", 1));
+  w.one(schedule("b", 2));
+  w.now += 2 * second;
+  CHECK(w.due() == names{"a", "b"});
+  w.one(cancel("a"));
+  w.one(cancel("b"));
+  CHECK(w.due() == names{"retried"});
+}
+
 } // namespace timer_wheel_state_test
