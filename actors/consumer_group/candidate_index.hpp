@@ -18,6 +18,7 @@ public:
     status state = status::claiming; // only `set` changes this and `at`
     domain::time_us at = 0;          // ready: since; leased, delayed: until
     domain::offset_t next = 0;
+    uint64_t claimant = 0; // claiming: the ticket of the latest claim
     bool dirty = false;    // claiming: something was pushed meanwhile
     bool outdated = false; // the queue's delays changed since the last claim
   };

@@ -250,7 +250,8 @@ size_t consumer_group_state::candidates() const {
 void consumer_group_state::claimed(ticket_id id, partition_id partition,
                                    const claim_outcome& outcome, time_us now) {
   if (!outcome.granted && !outcome.skipped &&
-      hints_.has(partition, status::claiming)) {
+      hints_.has(partition, status::claiming) &&
+      hints_[partition].claimant == id) {
     auto& h = hints_[partition];
     bool dirty = std::exchange(h.dirty, false);
     bool outdated = std::exchange(h.outdated, false);
@@ -258,7 +259,7 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
       set(partition, h, status::ready, 1);
     else if (outdated || outcome.failed)
       set(partition, h, status::ready, now);
-    else if (outcome.retry_at > now)
+    else if (outcome.retry_at != 0) // it may have passed by now
       set(partition, h, status::delayed, outcome.retry_at);
     else if (outcome.busy)
       set(partition, h, status::delayed, now + busy_retry_us);
@@ -356,6 +357,7 @@ void consumer_group_state::begin_claim(ticket_id id, ticket& t,
     flow_->begin_claim(id, chosen.partition, messages, t.limits.leases);
   auto& h = hints_[chosen.partition];
   h.dirty = h.outdated = false;
+  h.claimant = id;
   set(chosen.partition, h, status::claiming, 0);
   scan_.count_claim();
   out.push_back(start_claim{id, chosen.partition, messages, t.limits.bytes});

@@ -125,6 +125,10 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare request) {
   bool aborted = out.reason != domain::abort_reason::none;
   out.awaited = !aborted && is_only_transaction(request.sequence) &&
                 !context_->consumers->waiting(queue_).empty();
+  // After the vote, the stored row may already include the append to be
+  // planned.
+  if (out.awaited)
+    state_.next();
   send_or_call(table_, self_, request.collector, std::move(out));
   return aborted ? std::optional{request.sequence} : std::nullopt;
 }

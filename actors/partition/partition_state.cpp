@@ -406,7 +406,14 @@ batch_read partition_state::read(const batch_request& request) {
                           std::min<uint64_t>(request.bytes, batch_bytes_max)};
   if (!tail_holds(from)) {
     read_stored(range, request, out.blocks);
-    return out;
+    if (!out.blocks.empty() && holds(*out.blocks.front(), from))
+      return out;
+    // A trim may have applied whose notification is still on its way.
+    const auto current = stored_.row();
+    if (!current || current->log_start <= from)
+      return out;
+    row().log_start = std::min(current->log_start, row().next);
+    return read(request);
   }
   range_collector collect{range, out.blocks};
   auto block =

@@ -448,4 +448,28 @@ TEST_CASE("pop: a delay that may have been shortened is asked for") {
   CHECK(g.state.next_wakeup() == g.now + second);
 }
 
+TEST_CASE("race: the reply to an earlier claim does not decide a later one") {
+  group g;
+  g.state.appended(5, 1, g.now);
+  g.open(1, true);
+  REQUIRE(g.next() == lines{"1 claims 5 for 10"});
+  g.state.appended(5, 2, g.now);
+  g.cursor(5, 1);
+  g.open(2, true);
+  REQUIRE(g.next() == lines{"2 claims 5 for 10"});
+  g.declined(1, 5);
+  g.declined(2, 5, g.now + second);
+  g.now += second;
+  CHECK(g.next() == lines{"1 claims 5 for 10"});
+}
+
+TEST_CASE("race: a delay ends while the claim's reply is on its way") {
+  group g;
+  g.state.appended(5, 1, g.now);
+  g.open(1, true);
+  REQUIRE(g.next() == lines{"1 claims 5 for 10"});
+  g.declined(1, 5, g.now - 1);
+  CHECK(g.next() == lines{"1 claims 5 for 10"});
+}
+
 } // namespace consumer_group_state_test

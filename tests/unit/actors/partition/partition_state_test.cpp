@@ -383,4 +383,16 @@ TEST_CASE("read: a partition that no entry has created yet plans nothing") {
   CHECK(!p.state->plan({p.now, {}, p.judge({"a"}).effects}));
 }
 
+TEST_CASE("race: a read finds what survives a trim that it has not heard of") {
+  partition p;
+  for (const auto* id : {"a", "b", "c"})
+    p.push({id});
+  p.load();
+  REQUIRE(p.state->next() == 3);
+  p.log.apply({trim_partition{1, 1, 2, 2, 3, p.now}}, p.now);
+  const auto got = p.read(0, GENERATE(1U, 10U));
+  CHECK(got.log_start == 2);
+  CHECK(ids_of(got) == names{"c"});
+}
+
 } // namespace partition_state_test
