@@ -1,6 +1,7 @@
 // A client or a worker process. main.mjs sends it commands and waits for each reply.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
+import { serveCommands } from '../support/children.mjs'
 
 const system = await import(`./systems/${process.argv[2]}.mjs`)
 const options = JSON.parse(process.argv[3])
@@ -31,9 +32,4 @@ const commands = {
   drain: (steps) => system.drain?.(steps),
 }
 
-process.on('message', async ({ command, argument }) => {
-  await commands[command](argument)
-  process.send('done')
-})
-process.on('disconnect', () => process.exit())
-process.send('done')
+serveCommands(commands)

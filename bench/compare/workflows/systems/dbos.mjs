@@ -1,55 +1,10 @@
 // A DBOS workflow on PostgreSQL. The client enqueues a run and polls for its result.
-import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
-import { chownSync } from 'node:fs'
-import { join } from 'node:path'
-import { requireInstalled } from '../packages.mjs'
-import { launch, retry } from '../processes.mjs'
+import { createClient, DBOS, launchDbos } from '../../support/servers/dbos.mjs'
 
-const { DBOS, DBOSClient } = requireInstalled('@dbos-inc/dbos-sdk')
-const { Client } = requireInstalled('pg')
-const urlOf = ({ ports }) => `postgresql://bench@127.0.0.1:${ports[0]}/postgres`
-
-/** PostgreSQL refuses to run as root. */
-function owner() {
-  if (process.getuid() !== 0) return {}
-  const id = (flag) => Number(execFileSync('id', [flag, 'nobody']))
-  return { uid: id('-u'), gid: id('-g') }
-}
-
-export async function start(dir, options) {
-  const user = owner()
-  if (user.uid) chownSync(dir, user.uid, user.gid)
-  const programs = process.env.PG_BIN ?? String(execFileSync('pg_config', ['--bindir'])).trim()
-  const run = (name, flags) => launch(join(programs, name), ['-D', dir, ...flags], { dir, ...user })
-  await once(
-    run('initdb', ['-U', 'bench', '-A', 'trust', '-E', 'UTF8', '--locale=C', '--no-sync']),
-    'exit',
-  )
-  const settings = {
-    listen_addresses: '127.0.0.1',
-    port: options.ports[0],
-    unix_socket_directories: '',
-    fsync: 'on',
-    synchronous_commit: 'on',
-    shared_buffers: '512MB',
-    max_wal_size: '4GB',
-    jit: 'off',
-  }
-  const server = run(
-    'postgres',
-    Object.entries(settings).map(([name, value]) => `--${name}=${value}`),
-  )
-  await retry('PostgreSQL', async () => {
-    const client = new Client(urlOf(options))
-    await client.connect()
-    await client.end()
-  })
-  return server
-}
+export { start } from '../../support/servers/postgres.mjs'
 
 export async function connect(options) {
-  const client = await DBOSClient.create({ systemDatabaseUrl: urlOf(options) })
+  const client = await createClient(options)
   const target = { queueName: 'runs', workflowName: 'count' }
   return {
     execute: async (id, input) =>
@@ -61,13 +16,6 @@ export async function work(options, code) {
   DBOS.registerWorkflow((input) => code((fn) => DBOS.runStep(fn, { name: 'add' }), input), {
     name: 'count',
   })
-  DBOS.setConfig({
-    name: 'bench',
-    systemDatabaseUrl: urlOf(options),
-    enableOTLP: false,
-    tracingEnabled: false,
-    logLevel: 'error',
-  })
-  await DBOS.launch()
+  await launchDbos(options)
   await DBOS.registerQueue('runs', { minPollingIntervalMs: 100 })
 }

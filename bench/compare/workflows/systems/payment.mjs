@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { defineQueue } from '../../../../net/sdk/typescript/dist/index.mjs'
-import { createClient } from './queen.mjs'
+import { createClient } from '../../support/servers/queen.mjs'
 
-export { start } from './queen.mjs'
+export { start } from '../../support/servers/queen.mjs'
 
 const payments = defineQueue('payments', { deliveryLimit: 5 })
 let committed = 0

@@ -1,23 +1,7 @@
-import { defineWorkflow, Queen } from '../../../../net/sdk/typescript/dist/index.mjs'
-import { launch, retry } from '../processes.mjs'
+import { defineWorkflow } from '../../../../net/sdk/typescript/dist/index.mjs'
+import { createClient } from '../../support/servers/queen.mjs'
 
-const urlOf = ({ ports }) => `http://127.0.0.1:${ports[0]}`
-export const createClient = (options) => new Queen({ url: urlOf(options), handleSignals: false })
-
-export async function start(dir, options) {
-  const env = {
-    PORT: options.ports[0],
-    QUEEN_BIND_ADDR: '127.0.0.1',
-    QUEEN_RAFT_DIR: dir,
-    QUEEN_RAFT_DISK_HIGH_PCT: 100,
-    QUEEN_MEMORY_MB: 512,
-  }
-  const server = launch(process.env.QUEEND, [], { dir, env })
-  await retry('Queen', async () => {
-    if (!(await fetch(`${urlOf(options)}/health`)).ok) throw new Error('not healthy')
-  })
-  return server
-}
+export { start } from '../../support/servers/queen.mjs'
 
 export function connect(options, code) {
   const workflow = defineWorkflow('count', {}, (ctx, input) =>

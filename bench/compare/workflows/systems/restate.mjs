@@ -1,60 +1,8 @@
 // A Restate workflow. One ingress request starts a run and returns its result.
-import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import http from 'node:http'
-import http2 from 'node:http2'
-import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
-import { requireInstalled } from '../packages.mjs'
-import { launch, retry } from '../processes.mjs'
+import { retry } from '../../support/processes.mjs'
+import { deploy, loadSdk, portsOf, post } from '../../support/servers/restate.mjs'
 
-const portsOf = ({ ports: [fabric, ingress, admin, service] }) => ({
-  fabric,
-  ingress,
-  admin,
-  service,
-})
-
-async function post(port, path, body) {
-  const headers = { 'content-type': 'application/json', accept: 'application/json' }
-  const request = http.request({ host: '127.0.0.1', port, method: 'POST', path, headers })
-  const [response] = await once(request.end(JSON.stringify(body)), 'response')
-  const result = await text(response)
-  if (response.statusCode >= 300) throw new Error(`${path}: ${response.statusCode} ${result}`)
-  return JSON.parse(result)
-}
-
-export async function start(dir, options) {
-  const ports = portsOf(options)
-  // The log is synced by default.
-  const config = `node-name = "bench"
-listen-mode = "tcp"
-bind-ip = "127.0.0.1"
-bind-port = ${ports.fabric}
-advertised-host = "127.0.0.1"
-disable-telemetry = true
-disable-prometheus = true
-log-filter = "warn"
-default-num-partitions = 1
-
-[admin]
-bind-address = "127.0.0.1:${ports.admin}"
-disable-web-ui = true
-
-[ingress]
-bind-address = "127.0.0.1:${ports.ingress}"
-`
-  writeFileSync(join(dir, 'config.toml'), config)
-  const program = requireInstalled.resolve(
-    `@restatedev/restate-server-linux-${process.arch}/bin/restate-server`,
-  )
-  const server = launch(program, ['--no-logo', '--config-file', 'config.toml'], {
-    dir,
-    env: { DO_NOT_TRACK: 1 },
-  })
-  await retry('Restate', () => post(ports.admin, '/query', { query: 'SELECT count(*) FROM state' }))
-  return server
-}
+export { start } from '../../support/servers/restate.mjs'
 
 export async function connect(options) {
   const execute = (id, input) => post(portsOf(options).ingress, `/count/${id}/run`, input)
@@ -63,22 +11,6 @@ export async function connect(options) {
 }
 
 export async function work(options, code) {
-  const ports = portsOf(options)
-  process.env.RESTATE_LOGGING = 'ERROR'
-  // The SDK needs this function, which Node 20 lacks.
-  Promise.withResolvers ??= () => {
-    const resolvers = {}
-    resolvers.promise = new Promise((resolve, reject) =>
-      Object.assign(resolvers, { resolve, reject }),
-    )
-    return resolvers
-  }
-  const restate = requireInstalled('@restatedev/restate-sdk')
   const run = (ctx, input) => code((fn) => ctx.run('add', fn), input)
-  const services = [restate.workflow({ name: 'count', handlers: { run } })]
-  const server = http2.createServer(restate.createEndpointHandler({ services }))
-  await once(server.listen(ports.service, '127.0.0.1'), 'listening')
-  await retry('the deployment', () =>
-    post(ports.admin, '/deployments', { uri: `http://127.0.0.1:${ports.service}` }),
-  )
+  await deploy(options, [loadSdk().workflow({ name: 'count', handlers: { run } })])
 }

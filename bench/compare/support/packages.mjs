@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 
 const here = import.meta.dirname
-const folder = join(here, '../../../build/workflows')
+const folder = join(here, '../../../build/compare')
 
 export const requireInstalled = createRequire(join(folder, 'package.json'))
 
