@@ -200,7 +200,8 @@ key_watches::poll(version_t upto, time_us now, size_t rows) {
   behind_ = false;
   for (auto i = waiting_.begin(); i != waiting_.end();) {
     auto& pending = i->second;
-    if (pending.started &&
+    if (pending.started && pending.response.rows.empty() &&
+        !pending.response.reset &&
         (pending.newest_change <= pending.upto || pending.upto >= upto)) {
       ++i;
       continue;

@@ -144,6 +144,21 @@ TEST_CASE("watches: a key that is deleted after its index entry was read is "
   CHECK(keys(fixture.watch(0)) == "b");
 }
 
+TEST_CASE("watches: rows that an interrupted scan has found are reported") {
+  watched_namespace fixture;
+  fixture.build_index();
+  watch_keys request;
+  request.tenant = tenant;
+  request.ns = "n";
+  request.prefix = "a";
+  fixture.watches.add(std::make_shared<const watch_keys>(request), {});
+  CHECK(fixture.watches.poll(fixture.last, fixture.now, 1).empty());
+  fixture.put("a", "1");
+  fixture.put("b", "1");
+  CHECK(fixture.watches.poll(fixture.last, fixture.now, 1).empty());
+  CHECK(fixture.watches.poll(fixture.last, fixture.now, 1).size() == 1);
+}
+
 TEST_CASE("watches: a namespace is indexed in steps") {
   watched_namespace fixture;
   for (int i = 0; i < 10; ++i)
