@@ -510,6 +510,8 @@ void consumer_group_impl::on_claim_reply(claim_reply reply) {
     close(i);
     return run_actions();
   }
+  if (reply.outcome.busy) // the lease may be waiting for that sync
+    pop.request.hold.reset();
   auto pause = std::move(reply.pause);
   if (reply.outcome.granted)
     pop.granted.emplace_back(std::move(reply));

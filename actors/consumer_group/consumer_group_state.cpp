@@ -282,7 +282,11 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
     t.limits.bytes -= std::min(t.limits.bytes, outcome.bytes);
     --t.limits.partitions;
   }
-  if (outcome.ends_pop)
+  // Granted claims keep their leases busy until the pop commits. If a round of
+  // retries took longer than `busy_retry_us`, it would never get there.
+  const bool busy_again =
+    outcome.busy && t.granted > 0 && !t.found_busy.insert(partition).second;
+  if (outcome.ends_pop || busy_again)
     t.limits.partitions = 0;
   pops_.set_phase(id, phase::seeking);
 }

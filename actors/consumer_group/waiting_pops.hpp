@@ -40,6 +40,7 @@ public:
     phase state = phase::claiming;
     /// The last claim that had begun when a limit first held this pop back.
     std::optional<uint64_t> held_after_claim = std::nullopt;
+    std::set<domain::partition_id> found_busy = {}; // since its first grant
   };
 
   void add(ticket_id id, pop_limits limits);

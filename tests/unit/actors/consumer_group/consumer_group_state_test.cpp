@@ -472,4 +472,19 @@ TEST_CASE("race: a delay ends while the claim's reply is on its way") {
   CHECK(g.next() == lines{"1 claims 5 for 10"});
 }
 
+TEST_CASE("race: a pop commits although busy leases keep becoming due again") {
+  group g;
+  for (partition_id p : {1, 2, 3})
+    g.state.appended(p, 1, g.now);
+  g.open(1, GENERATE(true, false), 10, 10);
+  REQUIRE(g.next() == lines{"1 claims 1 for 10"});
+  g.granted(1, 1, 1);
+  for (partition_id p : {2, 3, 2}) {
+    REQUIRE(g.next() == lines{"1 claims " + std::to_string(p) + " for 9"});
+    g.now += 2000;
+    g.declined(1, p, 0, true);
+  }
+  CHECK(g.next() == lines{"1 commits"});
+}
+
 } // namespace consumer_group_state_test
