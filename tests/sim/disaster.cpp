@@ -231,6 +231,13 @@ void disaster::damage(node_id id) {
 bool disaster::may_wipe(node_id id) {
   if (witnesses_.size() > witnesses_.count(id))
     return true;
+  // Without the last disk that has a write, the cluster looks like a new one.
+  std::set<node_id> holders;
+  for (const auto node : nodes_)
+    if (!world_.at_node(node).contents().payloads(true).empty())
+      holders.insert(node);
+  if (holders == std::set{id})
+    return false;
   const auto origins = world_.at_node(id).contents().origins(world_.groups());
   return witnesses_.empty() && !origins.empty() &&
          std::all_of(origins.begin(), origins.end(), [](auto origin) {
