@@ -408,7 +408,7 @@ batch_read partition_state::read(const batch_request& request) {
     read_stored(range, request, out.blocks);
     if (!out.blocks.empty() && holds(*out.blocks.front(), from))
       return out;
-    // A trim may have applied whose notification is still on its way.
+    // A trim may have applied whose notification is still in flight.
     const auto current = stored_.row();
     if (!current || current->log_start <= from)
       return out;

@@ -463,7 +463,7 @@ TEST_CASE("race: the reply to an earlier claim does not decide a later one") {
   CHECK(g.next() == lines{"1 claims 5 for 10"});
 }
 
-TEST_CASE("race: a delay ends while the claim's reply is on its way") {
+TEST_CASE("race: a delay ends while the claim's reply is in flight") {
   group g;
   g.state.appended(5, 1, g.now);
   g.open(1, true);
