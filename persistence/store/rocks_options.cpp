@@ -1,6 +1,7 @@
 #include "persistence/store/rocks_options.hpp"
 
 #include "persistence/store/rocks_files.hpp"
+#include "persistence/store/rocks_memtable.hpp"
 #include "persistence/store/rocks_read_check.hpp"
 #include "persistence/store/space_reclaimer.hpp"
 
@@ -110,8 +111,10 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.write_buffer_size = 64 * mib;
   options.max_write_buffer_number = 4;
   options.write_buffer_manager = shared.memtables;
-  // A step on a new entity looks up about ten keys that do not exist. A filter
-  // saves their skip list searches; 1% gives about 8 bits per small row.
+  options.memtable_factory = sorted_run_memtables();
+  options.allow_concurrent_memtable_write = false;
+  // Spares most reads a search of the memtable. 1% gives about 8 bits per small
+  // row.
   options.memtable_whole_key_filtering = true;
   options.memtable_prefix_bloom_size_ratio = 0.01;
   // Nothing but the memtables holds what was written since the last flush.
