@@ -22,6 +22,7 @@
 
 #pragma once
 
+#include "actors/domain/level_finder.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/rows.hpp"
 #include "config/ensure.hpp"
@@ -32,10 +33,6 @@
 #include <type_traits>
 
 namespace queen::domain {
-
-/// The lowest level that can say what the value says.
-template <class T>
-format_level level_needed(const T& value);
 
 /// In the place of a string: how long it would be.
 struct byte_count {
@@ -103,15 +100,17 @@ public:
     if (value)
       (*this)(*value);
   }
-  template <class T>
-  void operator()(const std::vector<T>& list) {
+  template <field_list List>
+  void operator()(const List& list) {
     number(list.size());
     for (const auto& value : list)
       (*this)(value);
   }
   template <class T>
-  requires std::is_class_v<T>
-  void operator()(const T& value) { describe(*this, const_cast<T&>(value)); }
+  requires(std::is_class_v<T> && !field_list<T>) void
+  operator()(const T& value) {
+    describe(*this, const_cast<T&>(value));
+  }
 
   void version(uint8_t current) { byte(current); }
   template <class Enum>
@@ -158,14 +157,15 @@ public:
     text(value);
   }
 
-  Bytes done() { return std::move(bytes_); }
+  const Bytes& bytes() const { return bytes_; }
+  std::string done() { return bytes_.take(); }
 
 private:
   Bytes bytes_;
   format_level level_;
 };
 
-using field_writer = basic_field_writer<std::string>;
+using field_writer = basic_field_writer<persistence::row_buffer>;
 using field_counter = basic_field_writer<byte_count>;
 
 /// Reads from the front and never past the end. The first thing that does not
@@ -291,8 +291,8 @@ public:
   }
   /// Grows as values arrive: a count alone makes no room. Each takes a byte at
   /// least.
-  template <class T>
-  void operator()(std::vector<T>& list) {
+  template <field_list List>
+  void operator()(List& list) {
     uint64_t count = number();
     if (count > left())
       return fail();
@@ -300,8 +300,9 @@ public:
       (*this)(list.emplace_back());
   }
   template <class T>
-  requires std::is_class_v<T>
-  void operator()(T& value) { describe(*this, value); }
+  requires(std::is_class_v<T> && !field_list<T>) void operator()(T& value) {
+    describe(*this, value);
+  }
 
   void version(uint8_t current) {
     uint8_t written = byte();
@@ -393,7 +394,7 @@ template <class T>
 std::string encode_whole(const T& value, size_t front = 0) {
   field_counter size;
   size(value);
-  field_writer out{front + size.done().total};
+  field_writer out{front + size.bytes().total};
   out.raw(std::string(front, '\0'));
   out(value);
   return out.done();
@@ -417,5 +418,3 @@ result<T> decode_whole(const std::shared_ptr<const std::string>& bytes,
 }
 
 } // namespace queen::domain
-
-#include "actors/domain/level_finder.hpp"

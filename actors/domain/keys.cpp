@@ -20,14 +20,11 @@ constexpr uint64_t sign_bit = uint64_t{1} << 63;
 
 class builder {
 public:
-  explicit builder(char table, size_t more) {
-    bytes_.reserve(1 + more);
-    bytes_.push_back(table);
-  }
+  explicit builder(char table) { bytes_.push_back(table); }
 
   builder& number(uint64_t value) {
     boost::endian::native_to_big_inplace(value);
-    bytes_.append(reinterpret_cast<const char*>(&value), sizeof value);
+    bytes_.append({reinterpret_cast<const char*>(&value), sizeof value});
     return *this;
   }
 
@@ -36,7 +33,7 @@ public:
   }
 
   builder& id(const uuid& value) {
-    bytes_.append(reinterpret_cast<const char*>(value.bytes.data()), 16);
+    bytes_.append({reinterpret_cast<const char*>(value.bytes.data()), 16});
     return *this;
   }
 
@@ -58,10 +55,10 @@ public:
     return *this;
   }
 
-  std::string done() { return std::move(bytes_); }
+  const row_key& done() const { return bytes_; }
 
 private:
-  std::string bytes_;
+  row_key bytes_;
 };
 
 /// Takes a key apart from the front; sticky on failure.
@@ -136,162 +133,144 @@ private:
 } // namespace
 
 std::string meta(std::string_view name) {
-  return builder('M', name.size()).last_text(name).done();
+  return builder('M').last_text(name).done();
 }
 
-std::string queue(const uuid& tenant, std::string_view name) {
-  return builder('Q', 16 + name.size()).id(tenant).last_text(name).done();
+row_key queue(const uuid& tenant, std::string_view name) {
+  return builder('Q').id(tenant).last_text(name).done();
 }
 
 std::string all_queues() {
-  return builder('Q', 0).done();
+  return builder('Q').done();
 }
 std::string queues_of(const uuid& tenant) {
-  return builder('Q', 16).id(tenant).done();
+  return builder('Q').id(tenant).done();
 }
 
 std::string queue_by_id(queue_id queue) {
-  return builder('q', 8).number(queue).done();
+  return builder('q').number(queue).done();
 }
 
-std::string partition(queue_id queue, partition_id partition) {
-  return builder('P', 16).number(queue).number(partition).done();
+row_key partition(queue_id queue, partition_id partition) {
+  return builder('P').number(queue).number(partition).done();
 }
 
 std::string partitions_of(queue_id queue) {
-  return builder('P', 8).number(queue).done();
+  return builder('P').number(queue).done();
 }
 
-std::string partition_by_name(queue_id queue, std::string_view name) {
-  return builder('n', 8 + name.size()).number(queue).last_text(name).done();
+row_key partition_by_name(queue_id queue, std::string_view name) {
+  return builder('n').number(queue).last_text(name).done();
 }
 
 std::string partition_names_of(queue_id queue) {
-  return builder('n', 8).number(queue).done();
+  return builder('n').number(queue).done();
 }
 
 std::string owner(partition_id partition) {
-  return builder('o', 8).number(partition).done();
+  return builder('o').number(partition).done();
 }
 
-std::string append(queue_id queue, partition_id partition, offset_t first) {
-  return builder('a', 24).number(queue).number(partition).number(first).done();
+row_key append(queue_id queue, partition_id partition, offset_t first) {
+  return builder('a').number(queue).number(partition).number(first).done();
 }
 
 std::string appends_of(queue_id queue, partition_id partition) {
-  return builder('a', 16).number(queue).number(partition).done();
+  return builder('a').number(queue).number(partition).done();
 }
 
 std::string appends_of_queue(queue_id queue) {
-  return builder('a', 8).number(queue).done();
+  return builder('a').number(queue).done();
 }
 
-std::string cursor(queue_id queue, std::string_view group,
-                   partition_id partition) {
-  return builder('c', 18 + group.size())
-    .number(queue)
-    .text(group)
-    .number(partition)
-    .done();
+row_key cursor(queue_id queue, std::string_view group, partition_id partition) {
+  return builder('c').number(queue).text(group).number(partition).done();
 }
 
 std::string cursors_of(queue_id queue, std::string_view group) {
-  return builder('c', 10 + group.size()).number(queue).text(group).done();
+  return builder('c').number(queue).text(group).done();
 }
 
 std::string cursors_of_queue(queue_id queue) {
-  return builder('c', 8).number(queue).done();
+  return builder('c').number(queue).done();
 }
 
-std::string lease(const uuid& lease_id, partition_id partition) {
-  return builder('l', 24).id(lease_id).number(partition).done();
+row_key lease(const uuid& lease_id, partition_id partition) {
+  return builder('l').id(lease_id).number(partition).done();
 }
 
 std::string leases_of(const uuid& lease_id) {
-  return builder('l', 16).id(lease_id).done();
+  return builder('l').id(lease_id).done();
 }
 
 std::string all_leases() {
-  return builder('l', 0).done();
+  return builder('l').done();
 }
 
 std::string group(const uuid& tenant, std::string_view queue,
                   std::string_view group) {
-  return builder('g', 18 + queue.size() + group.size())
-    .id(tenant)
-    .text(queue)
-    .last_text(group)
-    .done();
+  return builder('g').id(tenant).text(queue).last_text(group).done();
 }
 
 std::string groups_of(const uuid& tenant, std::string_view queue) {
-  return builder('g', 18 + queue.size()).id(tenant).text(queue).done();
+  return builder('g').id(tenant).text(queue).done();
 }
 
 std::string groups_from(const uuid& tenant, std::string_view queue) {
-  return builder('g', 16 + queue.size()).id(tenant).last_text(queue).done();
+  return builder('g').id(tenant).last_text(queue).done();
 }
 
 std::string dead_letter(queue_id queue, const uuid& id) {
-  return builder('d', 24).number(queue).id(id).done();
+  return builder('d').number(queue).id(id).done();
 }
 
 std::string dead_letters_of(queue_id queue) {
-  return builder('d', 8).number(queue).done();
+  return builder('d').number(queue).done();
 }
 
-std::string kv(const uuid& tenant, std::string_view ns, std::string_view key) {
-  return builder('k', 18 + ns.size() + key.size())
-    .id(tenant)
-    .text(ns)
-    .last_text(key)
-    .done();
+row_key kv(const uuid& tenant, std::string_view ns, std::string_view key) {
+  return builder('k').id(tenant).text(ns).last_text(key).done();
 }
 
 std::string kv_of(const uuid& tenant, std::string_view ns) {
-  return builder('k', 18 + ns.size()).id(tenant).text(ns).done();
+  return builder('k').id(tenant).text(ns).done();
 }
 
 std::string keys_of_tenant(const uuid& tenant) {
-  return builder('k', 16).id(tenant).done();
+  return builder('k').id(tenant).done();
 }
 std::string timers_of_tenant(const uuid& tenant) {
-  return builder('t', 16).id(tenant).done();
+  return builder('t').id(tenant).done();
 }
 
-std::string kv_version(const uuid& tenant) {
-  return builder('v', 16).id(tenant).done();
+row_key kv_version(const uuid& tenant) {
+  return builder('v').id(tenant).done();
 }
 
 std::string kv_forgotten(const uuid& tenant) {
-  return builder('f', 16).id(tenant).done();
+  return builder('f').id(tenant).done();
 }
 
 std::string watched_namespace(const uuid& tenant, std::string_view ns) {
-  return builder('W', 16 + ns.size()).id(tenant).last_text(ns).done();
+  return builder('W').id(tenant).last_text(ns).done();
 }
 
 std::string all_watched_namespaces() {
-  return builder('W', 0).done();
+  return builder('W').done();
 }
 
 std::string change(const uuid& tenant, std::string_view ns, version_t version,
                    std::string_view key) {
-  return builder('w', 26 + ns.size() + key.size())
-    .id(tenant)
-    .text(ns)
-    .number(version)
-    .last_text(key)
-    .done();
+  return builder('w').id(tenant).text(ns).number(version).last_text(key).done();
 }
 
 std::string changes_of(const uuid& tenant, std::string_view ns) {
-  return builder('w', 18 + ns.size()).id(tenant).text(ns).done();
+  return builder('w').id(tenant).text(ns).done();
 }
 
 std::string trace(const uuid& tenant, const trace_location& of,
                   const uuid& id) {
-  return builder('T', 48)
+  return builder('T')
     .id(tenant)
     .number(of.partition)
     .number(of.txn_hash)
@@ -300,7 +279,7 @@ std::string trace(const uuid& tenant, const trace_location& of,
 }
 
 std::string traces_of(const uuid& tenant, const trace_location& of) {
-  return builder('T', 32)
+  return builder('T')
     .id(tenant)
     .number(of.partition)
     .number(of.txn_hash)
@@ -309,42 +288,29 @@ std::string traces_of(const uuid& tenant, const trace_location& of) {
 
 std::string trace_name(const uuid& tenant, std::string_view name,
                        const uuid& trace_id) {
-  return builder('y', 34 + name.size())
-    .id(tenant)
-    .text(name)
-    .id(trace_id)
-    .done();
+  return builder('y').id(tenant).text(name).id(trace_id).done();
 }
 
 std::string traces_named(const uuid& tenant, std::string_view name) {
-  return builder('y', 18 + name.size()).id(tenant).text(name).done();
+  return builder('y').id(tenant).text(name).done();
 }
 
 std::string trace_names(const uuid& tenant) {
-  return builder('y', 16).id(tenant).done();
+  return builder('y').id(tenant).done();
 }
 
-std::string timer(const uuid& tenant, std::string_view queue,
-                  std::string_view key) {
-  return builder('t', 18 + queue.size() + key.size())
-    .id(tenant)
-    .text(queue)
-    .last_text(key)
-    .done();
+row_key timer(const uuid& tenant, std::string_view queue,
+              std::string_view key) {
+  return builder('t').id(tenant).text(queue).last_text(key).done();
 }
 
 std::string timers_of(const uuid& tenant, std::string_view queue) {
-  return builder('t', 18 + queue.size()).id(tenant).text(queue).done();
+  return builder('t').id(tenant).text(queue).done();
 }
 
-std::string timer_due(time_us at, const uuid& tenant, std::string_view queue,
-                      std::string_view key) {
-  return builder('u', 26 + queue.size() + key.size())
-    .time(at)
-    .id(tenant)
-    .text(queue)
-    .last_text(key)
-    .done();
+row_key timer_due(time_us at, const uuid& tenant, std::string_view queue,
+                  std::string_view key) {
+  return builder('u').time(at).id(tenant).text(queue).last_text(key).done();
 }
 
 std::string timers_due() {
@@ -352,78 +318,76 @@ std::string timers_due() {
 }
 
 std::string timers_due_from(time_us at) {
-  return builder('u', 8).time(at).done();
+  return builder('u').time(at).done();
 }
 
-std::string outcome(uint64_t range, const uuid& request_id) {
-  return builder('r', 24).number(range).id(request_id).done();
+row_key outcome(uint64_t range, const uuid& request_id) {
+  return builder('r').number(range).id(request_id).done();
 }
 
 std::string outcomes_of(uint64_t range) {
-  return builder('r', 8).number(range).done();
+  return builder('r').number(range).done();
 }
 
 std::string kept_outcome(const uuid& request_id) {
-  return builder('i', 16).id(request_id).done();
+  return builder('i').id(request_id).done();
 }
 
-std::string retention_index(queue_id queue, time_us since,
-                            partition_id partition) {
-  return builder('x', 24).number(queue).time(since).number(partition).done();
+row_key retention_index(queue_id queue, time_us since, partition_id partition) {
+  return builder('x').number(queue).time(since).number(partition).done();
 }
 
 std::string retention_index_of(queue_id queue) {
-  return builder('x', 8).number(queue).done();
+  return builder('x').number(queue).done();
 }
 
-std::string expiry_index(time_us at, std::string_view row_key) {
-  return builder('e', 8 + row_key.size()).time(at).last_text(row_key).done();
+row_key expiry_index(time_us at, std::string_view row_key) {
+  return builder('e').time(at).last_text(row_key).done();
 }
 
 std::string expiry_index_prefix() {
-  return builder('e', 0).done();
+  return builder('e').done();
 }
 
 std::string accounts(queue_id queue) {
-  return builder('A', 8).number(queue).done();
+  return builder('A').number(queue).done();
 }
 
 std::string all_accounts() {
-  return builder('A', 0).done();
+  return builder('A').done();
 }
 
-std::string idle_index(queue_id queue, time_us last_at,
-                       partition_id partition) {
-  return builder('z', 24).number(queue).time(last_at).number(partition).done();
+row_key idle_index(queue_id queue, time_us last_at, partition_id partition) {
+  return builder('z').number(queue).time(last_at).number(partition).done();
 }
 
 std::string idle_index_of(queue_id queue) {
-  return builder('z', 8).number(queue).done();
+  return builder('z').number(queue).done();
 }
 
 std::string flow(queue_id queue, std::string_view group) {
-  return builder('F', 8 + group.size()).number(queue).last_text(group).done();
+  return builder('F').number(queue).last_text(group).done();
 }
 
 std::string flows_of(queue_id queue) {
-  return builder('F', 8).number(queue).done();
+  return builder('F').number(queue).done();
 }
 
 std::string traces_of_partition(const uuid& tenant, partition_id partition) {
-  return builder('T', 24).id(tenant).number(partition).done();
+  return builder('T').id(tenant).number(partition).done();
 }
 
 std::string tally(queue_id queue) {
-  return builder('J', 8).number(queue).done();
+  return builder('J').number(queue).done();
 }
 
 std::string all_tallies() {
-  return builder('J', 0).done();
+  return builder('J').done();
 }
 
-std::string tally_index(queue_id queue, uint64_t section, time_us at,
-                        partition_id partition) {
-  return builder('j', 32)
+row_key tally_index(queue_id queue, uint64_t section, time_us at,
+                    partition_id partition) {
+  return builder('j')
     .number(queue)
     .number(section)
     .time(at)
@@ -432,11 +396,11 @@ std::string tally_index(queue_id queue, uint64_t section, time_us at,
 }
 
 std::string tally_section(queue_id queue, uint64_t section) {
-  return builder('j', 16).number(queue).number(section).done();
+  return builder('j').number(queue).number(section).done();
 }
 
 std::string tally_index_of(queue_id queue) {
-  return builder('j', 8).number(queue).done();
+  return builder('j').number(queue).done();
 }
 
 std::string prefix_end(std::string_view prefix) {

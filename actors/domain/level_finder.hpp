@@ -15,6 +15,12 @@
 
 namespace queen::domain {
 
+/// A vector, or a small one.
+template <class T>
+concept field_list = requires(T list) {
+  list.emplace_back();
+};
+
 /// Finds the lowest format level that can represent a value.
 class level_finder {
 public:
@@ -34,8 +40,9 @@ public:
     if (value)
       (*this)(*value);
   }
-  template <class T>
-  void operator()(const std::vector<T>& list) {
+  template <field_list List>
+  void operator()(const List& list) {
+    using T = typename List::value_type;
     if constexpr (std::is_class_v<T> && !is_text<T>)
       for (const auto& value : list)
         (*this)(value);

@@ -191,6 +191,22 @@ result<Row> decode_row(std::string_view bytes, const char* what) {
 
 } // namespace
 
+template <class Row>
+persistence::row_buffer encode_inline(const Row& row, format_level level) {
+  field_writer out{0, level};
+  out.byte(level);
+  write_fields(out, row);
+  return out.bytes();
+}
+template persistence::row_buffer encode_inline(const partition_row&,
+                                               format_level);
+template persistence::row_buffer encode_inline(const cursor_record&,
+                                               format_level);
+template persistence::row_buffer encode_inline(const lease_row&, format_level);
+template persistence::row_buffer encode_inline(const kv_row&, format_level);
+template persistence::row_buffer encode_inline(const timer_record&,
+                                               format_level);
+
 std::string encode(const queue_record& row, format_level level) {
   return encode_row(
     row, level, 96 + row.name.size() + row.name_space.size() + row.task.size());

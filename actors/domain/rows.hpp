@@ -40,6 +40,8 @@
 #include "actors/domain/replies.hpp"
 #include "persistence/store/shared_row.hpp"
 
+#include <boost/container/small_vector.hpp>
+
 #include <functional>
 
 namespace queen::domain {
@@ -74,7 +76,7 @@ struct partition_row {
   offset_t cancelled_end = 0; // see cancel_messages
   time_us cancelled_at = 0;
   /// By reader of the queue's tally. Use `tallied_mark`.
-  std::vector<reader_mark> marks = {};
+  boost::container::small_vector<reader_mark, 1> marks = {};
 
   /// No message below this offset is delivered.
   offset_t first_deliverable() const {
@@ -192,9 +194,9 @@ private:
     uint32_t generated; // index into generated_ids_, or own_id
   };
   static constexpr uint32_t own_id = UINT32_MAX;
-  std::vector<record> records_;
+  boost::container::small_vector<record, 1> records_;
   // Texts of minted ids are made when the block is parsed, not stored.
-  std::vector<uuid_text> generated_ids_;
+  boost::container::small_vector<uuid_text, 1> generated_ids_;
 };
 using block_ptr = std::shared_ptr<const append_block>;
 
@@ -231,28 +233,31 @@ result<flow_policy> decode_flow(std::string_view);
 
 // -- keys ---------------------------------------------------------------------
 
+/// The key of a row that steps read or write.
+using row_key = inline_bytes<120>;
+
 namespace key {
 /// The tables that a push reads for a partition that is not loaded: its id by
 /// name, and its end offset.
 inline constexpr const char* looked_up_tables = "nP";
 
 std::string meta(std::string_view name);
-std::string queue(const uuid& tenant, std::string_view name);
+row_key queue(const uuid& tenant, std::string_view name);
 std::string all_queues();                  // prefix
 std::string queues_of(const uuid& tenant); // prefix
 std::string queue_by_id(queue_id);
-std::string partition(queue_id, partition_id);
+row_key partition(queue_id, partition_id);
 std::string partitions_of(queue_id); // prefix
-std::string partition_by_name(queue_id, std::string_view name);
+row_key partition_by_name(queue_id, std::string_view name);
 std::string partition_names_of(queue_id); // prefix
 std::string owner(partition_id);
-std::string append(queue_id, partition_id, offset_t first);
+row_key append(queue_id, partition_id, offset_t first);
 std::string appends_of(queue_id, partition_id); // prefix
 std::string appends_of_queue(queue_id);         // prefix
-std::string cursor(queue_id, std::string_view group, partition_id);
+row_key cursor(queue_id, std::string_view group, partition_id);
 std::string cursors_of(queue_id, std::string_view group); // prefix
 std::string cursors_of_queue(queue_id);                   // prefix
-std::string lease(const uuid& lease_id, partition_id);
+row_key lease(const uuid& lease_id, partition_id);
 std::string leases_of(const uuid& lease_id); // prefix
 std::string all_leases();                    // prefix
 std::string group(const uuid& tenant, std::string_view queue,
@@ -262,9 +267,9 @@ std::string groups_of(const uuid& tenant, std::string_view queue); // prefix
 std::string groups_from(const uuid& tenant, std::string_view queue);
 std::string dead_letter(queue_id, const uuid& id);
 std::string dead_letters_of(queue_id); // prefix
-std::string kv(const uuid& tenant, std::string_view ns, std::string_view key);
+row_key kv(const uuid& tenant, std::string_view ns, std::string_view key);
 std::string kv_of(const uuid& tenant, std::string_view ns); // prefix
-std::string kv_version(const uuid& tenant);
+row_key kv_version(const uuid& tenant);
 std::string kv_forgotten(const uuid& tenant);
 std::string watched_namespace(const uuid& tenant, std::string_view ns);
 std::string all_watched_namespaces(); // prefix
@@ -279,30 +284,29 @@ std::string trace_name(const uuid& tenant, std::string_view name,
                        const uuid& trace_id);
 std::string traces_named(const uuid& tenant, std::string_view name); // prefix
 std::string trace_names(const uuid& tenant);                         // prefix
-std::string timer(const uuid& tenant, std::string_view queue,
-                  std::string_view key);
+row_key timer(const uuid& tenant, std::string_view queue, std::string_view key);
 std::string timers_of(const uuid& tenant, std::string_view queue); // prefix
-std::string timer_due(time_us at, const uuid& tenant, std::string_view queue,
-                      std::string_view key);
+row_key timer_due(time_us at, const uuid& tenant, std::string_view queue,
+                  std::string_view key);
 std::string timers_due(); // prefix
 /// Where the timers begin that are due at `at` or later.
 std::string timers_due_from(time_us at);
 /// Outcomes expire together: one range covers a few minutes.
-std::string outcome(uint64_t range, const uuid& request_id);
+row_key outcome(uint64_t range, const uuid& request_id);
 std::string outcomes_of(uint64_t range); // prefix
 /// Of one that is kept for longer.
 std::string kept_outcome(const uuid& request_id);
 /// Lists a partition that has rows by the time that retention must examine:
 /// usually that of its oldest message.
-std::string retention_index(queue_id, time_us since, partition_id);
+row_key retention_index(queue_id, time_us since, partition_id);
 std::string retention_index_of(queue_id); // prefix
 /// Lists an expiring row by its expiry time.
-std::string expiry_index(time_us at, std::string_view row_key);
+row_key expiry_index(time_us at, std::string_view row_key);
 std::string expiry_index_prefix(); // prefix
 std::string accounts(queue_id);
 std::string all_accounts(); // prefix
 /// Lists a partition without rows by the time of its last push.
-std::string idle_index(queue_id, time_us last_at, partition_id);
+row_key idle_index(queue_id, time_us last_at, partition_id);
 std::string idle_index_of(queue_id); // prefix
 std::string flow(queue_id, std::string_view group);
 std::string flows_of(queue_id);                                    // prefix
@@ -310,7 +314,7 @@ std::string traces_of_partition(const uuid& tenant, partition_id); // prefix
 std::string tally(queue_id);
 std::string all_tallies(); // prefix
 /// Lists a partition in one section of its queue's tally index.
-std::string tally_index(queue_id, uint64_t section, time_us at, partition_id);
+row_key tally_index(queue_id, uint64_t section, time_us at, partition_id);
 std::string tally_section(queue_id, uint64_t section); // prefix
 std::string tally_index_of(queue_id);                  // prefix
 
@@ -379,6 +383,10 @@ struct queue_address {
 };
 std::string encode(const queue_address&, format_level);
 result<queue_address> decode_queue_address(std::string_view);
+
+/// Like `encode`, without an allocation. For the rows that steps write.
+template <class Row>
+persistence::row_buffer encode_inline(const Row& row, format_level level);
 
 /// Values that are one number: `by name`, `owner`, `kv version`, counters.
 std::string encode_number(uint64_t);

@@ -22,10 +22,10 @@ Row stored_row(std::string_view bytes);
 template <class Row>
 std::optional<Row> read_row(const persistence::store& store,
                             std::string_view key) {
-  const auto bytes = store.get(key);
-  if (!bytes)
+  persistence::row_buffer bytes;
+  if (!store.get_into(key, bytes))
     return std::nullopt;
-  auto row = stored_row<Row>(*bytes);
+  auto row = stored_row<Row>(bytes);
   if constexpr (std::is_same_v<Row, timer_record>)
     row.payload = slice::own(std::string{row.payload.view});
   return row;

@@ -388,7 +388,8 @@ bool janitor_state::review_queue(queue_id id, queue& state,
   // `scan_queue` has the earlier entries, and may have trimmed them in `out`.
   const auto not_due =
     key::retention_index(id, std::max<time_us>(now - min_age + 1, 0), 0);
-  for (rows->seek(std::max(not_due, pass.from)); rows->valid(); rows->next()) {
+  for (rows->seek(std::max(not_due.str(), pass.from)); rows->valid();
+       rows->next()) {
     pass.from = rows->key();
     if (budget == 0)
       return false;

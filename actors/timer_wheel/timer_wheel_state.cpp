@@ -260,8 +260,9 @@ void timer_wheel_state::set(const timer_ref& which, time_us due) {
 void timer_wheel_state::applied(const applied_entry& entry) {
   for (auto& t : entry.timers) {
     if (t.due == read_until_)
-      resume_key_ = std::min(
-        resume_key_, key::timer_due(t.due, t.tenant, t.queue, t.timer_key));
+      resume_key_ =
+        std::min(resume_key_,
+                 key::timer_due(t.due, t.tenant, t.queue, t.timer_key).str());
     timer_ref which{t.tenant, t.queue, t.timer_key};
     if (t.due != 0 && t.due < read_until_)
       set(which, t.due);

@@ -37,7 +37,8 @@ namespace {
 
 // Rows of some tens of milliseconds on a busy node. Most leases end within that
 // time and never reach RocksDB.
-constexpr size_t write_behind_bytes = 2 << 20;
+constexpr size_t write_buffer_bytes_min = 2 << 20,
+                 write_buffer_bytes_max = 8 << 20;
 constexpr std::chrono::seconds maintenance_interval{1};
 
 /// Metrics history is not worth a failed boot: null if it cannot be opened.
@@ -226,8 +227,11 @@ daemon::open_store(const std::string& directory) {
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
   const auto row_cache_bytes =
     (settings_.memory_mb << 18) / settings_.raft_groups;
-  auto store = actors::make_buffered_store(std::move(rocks), write_behind_bytes,
-                                           row_cache_bytes);
+  auto store = actors::make_buffered_store(
+    std::move(rocks),
+    std::clamp<size_t>(row_cache_bytes / 8, write_buffer_bytes_min,
+                       write_buffer_bytes_max),
+    row_cache_bytes);
   store->payload_key = config_.payload_key;
   return store;
 }

@@ -16,26 +16,26 @@ public:
     : rows_(bytes_max - absent_share(bytes_max), std::move(tables)),
       absent_(absent_share(bytes_max), std::nullopt) {}
 
-  std::optional<std::string_view> find(std::string_view key) const {
+  std::optional<std::string_view> find(const hashed_key& key) const {
     return rows_.find(key);
   }
-  bool is_absent(std::string_view key) const {
+  bool is_absent(const hashed_key& key) const {
     return absent_.find(key).has_value();
   }
 
-  void put(std::string_view key, std::string_view value) {
+  void put(const hashed_key& key, std::string_view value) {
     absent_.erase(key);
     rows_.put(key, value);
   }
   /// For a key that `find` does not have.
-  void mark_absent(std::string_view key) { absent_.put(key, ""); }
+  void mark_absent(const hashed_key& key) { absent_.put(key, ""); }
   /// Most erased keys are never read again, so this marks none as absent.
-  void erase(std::string_view key) { rows_.erase(key); }
+  void erase(const hashed_key& key) { rows_.erase(key); }
   void erase_range(std::string_view begin, std::string_view end) {
     rows_.erase_range(begin, end);
   }
   /// Makes the key unknown.
-  void invalidate(std::string_view key) {
+  void invalidate(const hashed_key& key) {
     rows_.erase(key);
     absent_.erase(key);
   }

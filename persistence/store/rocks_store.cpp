@@ -188,6 +188,7 @@ public:
       std::shared_ptr<const rocks_database> of; // outlives the slice
       rocksdb::PinnableSlice value;
     };
+    rocksdb::SetPerfLevel(rocksdb::kDisable);
     auto row = std::make_shared<pinned>();
     row->of = now();
     const auto& db = *row->of;

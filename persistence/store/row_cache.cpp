@@ -22,10 +22,6 @@ row_cache::row_cache(size_t bytes_max, const std::optional<std::string>& tables)
     tables_.set(static_cast<uint8_t>(table));
 }
 
-size_t row_cache::by_key::operator()(std::string_view key) const {
-  return std::hash<std::string_view>{}(key);
-}
-
 row_cache::lengths row_cache::lengths_at(place at) const {
   lengths out;
   std::memcpy(&out, rows_.get() + at, sizeof out);
@@ -41,10 +37,10 @@ std::string_view row_cache::value_at(place at) const {
   return {rows_.get() + at + sizeof(lengths) + both.key, both.value};
 }
 
-std::optional<std::string_view> row_cache::find(std::string_view key) const {
-  if (takes(key))
+std::optional<std::string_view> row_cache::find(const hashed_key& key) const {
+  if (takes(key.bytes))
     if (auto here = places_.find(key); here != places_.end())
-      return value_at(*here);
+      return value_at(here->at);
   return std::nullopt;
 }
 
@@ -57,9 +53,7 @@ void row_cache::drop_oldest() {
   }
   auto at = static_cast<place>(oldest_);
   // Unless it was erased, or written again since.
-  if (auto here = places_.find(key_at(at));
-      here != places_.end() && *here == at)
-    places_.erase(here);
+  places_.erase(slot{static_cast<uint32_t>(hashed_key{key_at(at)}.hash), at});
   auto both = lengths_at(at);
   auto bytes = sizeof both + both.key + both.value;
   oldest_ += bytes;
@@ -80,14 +74,14 @@ size_t row_cache::make_room(size_t bytes) {
   return next_;
 }
 
-void row_cache::put(std::string_view key, std::string_view value) {
-  if (!takes(key))
+void row_cache::put(const hashed_key& key, std::string_view value) {
+  if (!takes(key.bytes))
     return;
-  auto bytes = sizeof(lengths) + key.size() + value.size();
+  auto bytes = sizeof(lengths) + key.bytes.size() + value.size();
   if (bytes > std::min(row_bytes_max, bytes_max_))
     return erase(key);
   if (auto here = places_.find(key); here != places_.end()) {
-    auto before = value_at(*here);
+    auto before = value_at(here->at);
     if (before.size() == value.size()) {
       std::memcpy(rows_.get() + (before.data() - rows_.get()), value.data(),
                   value.size());
@@ -98,19 +92,19 @@ void row_cache::put(std::string_view key, std::string_view value) {
   if (!rows_)
     rows_ = std::make_unique_for_overwrite<char[]>(bytes_max_);
   auto at = make_room(bytes);
-  lengths both{static_cast<uint16_t>(key.size()),
+  lengths both{static_cast<uint16_t>(key.bytes.size()),
                static_cast<uint16_t>(value.size())};
   auto to = rows_.get() + at;
   std::memcpy(to, &both, sizeof both);
-  std::memcpy(to + sizeof both, key.data(), key.size());
-  std::memcpy(to + sizeof both + key.size(), value.data(), value.size());
+  std::memcpy(to + sizeof both, key.bytes.data(), key.bytes.size());
+  std::memcpy(to + sizeof both + key.bytes.size(), value.data(), value.size());
   next_ = at + bytes;
   filled_ += bytes;
-  places_.insert(static_cast<place>(at));
+  places_.insert({static_cast<uint32_t>(key.hash), static_cast<place>(at)});
 }
 
-void row_cache::erase(std::string_view key) {
-  if (takes(key))
+void row_cache::erase(const hashed_key& key) {
+  if (takes(key.bytes))
     if (auto here = places_.find(key); here != places_.end())
       places_.erase(here);
 }

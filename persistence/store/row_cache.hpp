@@ -1,12 +1,14 @@
 // Small rows that are read by their keys all the time, in one flat piece of
-// memory: some ten bytes each beside the key and the value. Among hundreds of
-// thousands a lookup in RocksDB takes 15 µs and more, because the blocks that
-// it reads are nowhere near the processor.
+// memory: some twenty bytes each beside the key and the value. Among hundreds
+// of thousands a lookup in RocksDB takes 15 µs and more, because the blocks
+// that it reads are nowhere near the processor.
 //
 // The oldest rows make room for new ones; a row that is still in use comes back
 // with its next read or write.
 
 #pragma once
+
+#include "persistence/store/hashed_key.hpp"
 
 #include <boost/unordered/unordered_flat_set.hpp>
 
@@ -26,10 +28,10 @@ public:
   row_cache(size_t bytes_max, const std::optional<std::string>& tables);
   row_cache(const row_cache&) = delete;
 
-  std::optional<std::string_view> find(std::string_view key) const;
+  std::optional<std::string_view> find(const hashed_key& key) const;
   /// Whatever it does not take is at least not here afterwards.
-  void put(std::string_view key, std::string_view value);
-  void erase(std::string_view key);
+  void put(const hashed_key& key, std::string_view value);
+  void erase(const hashed_key& key);
   void erase_range(std::string_view begin, std::string_view end);
   void clear();
 
@@ -43,17 +45,21 @@ private:
   struct lengths {
     uint16_t key, value;
   };
+  struct slot {
+    uint32_t hash; // so that the index can grow without reading the rows
+    place at;
+  };
   struct by_key {
     using is_transparent = void;
     const row_cache* in;
-    size_t operator()(std::string_view key) const;
-    size_t operator()(place at) const { return (*this)(in->key_at(at)); }
-    bool operator()(place a, place b) const { return a == b; }
-    bool operator()(std::string_view key, place at) const {
-      return key == in->key_at(at);
+    size_t operator()(const hashed_key& key) const {
+      return static_cast<uint32_t>(key.hash);
     }
-    bool operator()(place at, std::string_view key) const {
-      return key == in->key_at(at);
+    size_t operator()(slot known) const { return known.hash; }
+    bool operator()(slot a, slot b) const { return a.at == b.at; }
+    bool operator()(const hashed_key& key, slot known) const {
+      return static_cast<uint32_t>(key.hash) == known.hash &&
+             key.bytes == in->key_at(known.at);
     }
   };
 
@@ -70,7 +76,7 @@ private:
   // gap at its end where the next one did not fit.
   std::unique_ptr<char[]> rows_;
   size_t oldest_ = 0, next_ = 0, filled_ = 0, gap_at_;
-  boost::unordered_flat_set<place, by_key, by_key> places_;
+  boost::unordered_flat_set<slot, by_key, by_key> places_;
 };
 
 } // namespace queen::persistence

@@ -5,7 +5,7 @@
 #include "persistence/store/shared_row.hpp"
 
 #include <cstdint>
-#include <memory_resource>
+#include <vector>
 
 namespace queen::persistence {
 
@@ -24,17 +24,42 @@ struct row_change {
 
 class byte_arena {
 public:
-  /// The copy is valid until `clear`.
+  /// Aligned to eight bytes, and valid until `clear`.
+  char* allocate(size_t bytes) {
+    if (bytes > block_bytes / 4)
+      return add_block(large_, bytes);
+    if (blocks_.empty() || used_ + bytes > block_bytes) {
+      add_block(blocks_, block_bytes);
+      used_ = 0;
+    }
+    auto* start = blocks_.back().get() + used_;
+    used_ += (bytes + 7) / 8 * 8;
+    return start;
+  }
   std::string_view copy(std::string_view bytes) {
     if (bytes.empty())
       return "";
-    auto* target = static_cast<char*>(memory_.allocate(bytes.size(), 1));
+    auto* target = allocate(bytes.size());
     return {target, bytes.copy(target, bytes.size())};
   }
-  void clear() { memory_.release(); }
+  /// Keeps one block.
+  void clear() {
+    blocks_.resize(blocks_.empty() ? 0 : 1);
+    large_.clear();
+    used_ = 0;
+  }
 
 private:
-  std::pmr::monotonic_buffer_resource memory_;
+  using block_list = std::vector<std::unique_ptr<char[]>>;
+  static constexpr size_t block_bytes = 32 << 10;
+
+  static char* add_block(block_list& list, size_t bytes) {
+    return list.emplace_back(std::make_unique_for_overwrite<char[]>(bytes))
+      .get();
+  }
+
+  block_list blocks_, large_;
+  size_t used_ = 0; // of the last block
 };
 
 } // namespace queen::persistence

@@ -5,28 +5,43 @@
 
 #pragma once
 
+#include "persistence/store/hashed_key.hpp"
 #include "persistence/store/row_change.hpp"
 
-#include <boost/container/flat_map.hpp>
-#include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 
+#include <array>
 #include <deque>
 #include <map>
+#include <optional>
 #include <vector>
 
 namespace queen::persistence {
 
+/// Followed by its key and its first value, so that they share cache lines.
+struct buffered_row {
+  hashed_key key;
+  std::string_view value = {};
+  const std::shared_ptr<const void>* owner = nullptr; // null: the table
+  bool erased = false;
+
+  /// Independent of the table. Empty if the row is erased.
+  std::optional<shared_row> share() const;
+};
+
 class row_table {
 public:
-  using row_list = std::vector<const row_change*>;
+  using row_list = std::vector<const buffered_row*>;
 
   explicit row_table(size_t expected_rows = 0) : by_key_(expected_rows) {}
 
   /// Copies the bytes that `change` does not own.
-  void write(row_change change);
+  void write(row_change&& change);
   /// Null if the key was not written.
-  const row_change* find(std::string_view key) const;
-  bool empty() const { return rows_.empty(); }
+  const buffered_row* find(const hashed_key& key) const;
+  bool empty() const { return by_key_.empty(); }
+  /// Keeps a little memory for the next rows.
+  void clear();
   /// Its memory, including that of overwritten values.
   size_t bytes() const { return bytes_; }
   row_list sorted() const;
@@ -37,16 +52,31 @@ public:
 
 private:
   struct table {
-    row_list rows;                                         // in insertion order
-    std::map<std::string_view, const row_change*> ordered; // a prefix of `rows`
+    row_list rows; // in insertion order
+    std::map<std::string_view, const buffered_row*>
+      ordered; // a prefix of `rows`
   };
 
+  struct key_traits {
+    using is_transparent = void;
+    using is_avalanching = void;
+    size_t operator()(const hashed_key& key) const { return key.hash; }
+    size_t operator()(const buffered_row* row) const { return row->key.hash; }
+    bool operator()(const buffered_row* a, const buffered_row* b) const {
+      return a == b;
+    }
+    bool operator()(const hashed_key& key, const buffered_row* row) const {
+      return key.bytes == row->key.bytes;
+    }
+  };
+
+  buffered_row& add(const hashed_key& key);
+
   byte_arena arena_;
-  std::deque<row_change> rows_; // stable addresses
-  boost::unordered_flat_map<std::string_view, row_change*,
-                            std::hash<std::string_view>>
-    by_key_;
-  boost::container::flat_map<uint8_t, table> tables_;
+  std::deque<std::shared_ptr<const void>> owners_; // stable addresses
+  boost::unordered_flat_set<buffered_row*, key_traits, key_traits> by_key_;
+  std::map<uint8_t, table> tables_;
+  std::array<table*, 256> by_first_byte_ = {};
   size_t bytes_ = 0;
 };
 

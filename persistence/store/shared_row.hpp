@@ -4,11 +4,16 @@
 
 #pragma once
 
+#include "config/inline_bytes.hpp"
+
 #include <memory>
 #include <string>
 #include <string_view>
 
 namespace queen::persistence {
+
+/// A row that is being encoded or decoded, and is not kept.
+using row_buffer = inline_bytes<1024>;
 
 struct shared_row {
   std::shared_ptr<const void> owner; // of what `bytes` looks at

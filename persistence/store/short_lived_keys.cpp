@@ -4,8 +4,6 @@ namespace queen::persistence {
 
 namespace {
 
-using kind = row_change::kind;
-
 // A refresh that finds too many keys costs as much as a few batches.
 constexpr unsigned batches_between_refreshes = 1024;
 
@@ -31,17 +29,17 @@ void short_lived_keys::add(std::string_view key) {
   batches_until_refresh_ = batches_between_refreshes;
 }
 
-bool short_lived_keys::admit(const row_change& operation) {
-  if (!tracks(operation))
+bool short_lived_keys::admit(const buffered_row& row) {
+  if (!tracks(row))
     return true;
-  if (operation.type == kind::put)
-    add(operation.key);
-  return operation.type != kind::erase || keys_.contains(operation.key);
+  if (!row.erased)
+    add(row.key.bytes);
+  return !row.erased || keys_.contains(row.key.bytes);
 }
 
-void short_lived_keys::written(const row_change& operation) {
-  if (operation.type == kind::erase && tracks(operation))
-    keys_.erase(operation.key);
+void short_lived_keys::written(const buffered_row& row) {
+  if (row.erased && tracks(row))
+    keys_.erase(row.key.bytes);
 }
 
 void short_lived_keys::invalidate() {

@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "persistence/store/row_change.hpp"
+#include "persistence/store/row_table.hpp"
 #include "persistence/store/store.hpp"
 
 #include <boost/unordered/unordered_flat_set.hpp>
@@ -23,10 +23,11 @@ public:
   /// Call before each batch. While the keys are unknown, it periodically tries
   /// to load them.
   void refresh(const store& source);
-  /// Call before a write. Returns false if the operation would have no effect.
-  bool admit(const row_change& operation);
+  /// Call before a write. Returns false if writing the row would have no
+  /// effect.
+  bool admit(const buffered_row& row);
   /// Call after a successful write.
-  void written(const row_change& operation);
+  void written(const buffered_row& row);
   /// Call when the store's contents were replaced.
   void invalidate();
 
@@ -35,8 +36,8 @@ private:
     using is_transparent = void;
   };
 
-  bool tracks(const row_change& operation) const {
-    return known_ && operation.key.starts_with(table_);
+  bool tracks(const buffered_row& row) const {
+    return known_ && row.key.bytes.starts_with(table_);
   }
   void add(std::string_view key);
 

@@ -91,6 +91,13 @@ public:
   virtual result<void> write(write_batch& batch) = 0;
 
   virtual std::optional<std::string> get(std::string_view key) const = 0;
+  /// The same into an empty buffer. Returns false if the row does not exist.
+  virtual bool get_into(std::string_view key, row_buffer& out) const {
+    auto row = get(key);
+    if (row)
+      out.adopt(std::move(*row));
+    return row.has_value();
+  }
   /// The same, without a copy where the store can do without. What it holds in
   /// memory for that, it holds for as long as the row is shared.
   virtual std::optional<shared_row> read(std::string_view key) const {

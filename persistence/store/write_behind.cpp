@@ -12,16 +12,39 @@ namespace {
 
 // Of the bytes that are enough, before a writer has to wait for the store
 // below.
-constexpr size_t most = 8;
+constexpr size_t most = 4;
+// A scan copies the buffered rows of its range, up to these limits.
+constexpr size_t overlay_rows_max = 64, overlay_bytes_max = 64 << 10;
+
+size_t filter_share(size_t cached_bytes, std::string_view tables) {
+  return tables.empty() ? 0 : cached_bytes / 4;
+}
+
+void add_row(write_batch& batch, const buffered_row& row) {
+  row.erased ? batch.erase(row.key.bytes) : batch.put(row.key.bytes, row.value);
+}
+
+// Rows in key order are scattered over the buffer.
+void prefetch_row(const row_table::row_list& rows, size_t current) {
+  constexpr size_t distance = 8, line_bytes = 64;
+  const auto* ahead = reinterpret_cast<const char*>(
+    rows[std::min(current + distance, rows.size() - 1)]);
+  for (size_t line = 0; line < 3; ++line)
+    __builtin_prefetch(ahead + line * line_bytes);
+}
 
 } // namespace
 
 write_behind::write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                            size_t cached_bytes, std::string cached_tables,
-                           std::string_view short_lived_tables)
+                           std::string_view short_lived_tables,
+                           std::string_view filtered_tables)
   : below_(std::move(below)), enough_bytes_(waiting_bytes),
     short_lived_(short_lived_tables.begin(), short_lived_tables.end()),
-    cache_(cached_bytes, std::move(cached_tables)) {}
+    filter_(filter_share(cached_bytes, filtered_tables),
+            std::string{filtered_tables}),
+    cache_(cached_bytes - filter_share(cached_bytes, filtered_tables),
+           std::move(cached_tables)) {}
 
 std::unique_ptr<write_batch> write_behind::new_batch() const {
   return std::make_unique<recorded_batch>();
@@ -50,19 +73,15 @@ result<void> write_behind::write(write_batch& batch) {
   return too_much ? send_down() : result<void>{};
 }
 
-void write_behind::add(write_batch& batch, const row_change& change) const {
+bool write_behind::admit(const buffered_row& row) const {
   for (auto& keys : short_lived_)
-    if (!keys.admit(change))
-      return;
-  switch (change.type) {
-  case row_change::kind::put:
-    floors_.on_put(change.key);
-    return batch.put(change.key, change.value);
-  case row_change::kind::erase:
-    return batch.erase(change.key);
-  case row_change::kind::erase_range:
-    return batch.erase_range(change.key, change.value);
-  }
+    if (!keys.admit(row))
+      return false;
+  if (row.erased)
+    return !cache_.is_absent(row.key);
+  floors_.on_put(row.key.bytes);
+  filter_.add(row.key);
+  return true;
 }
 
 template <class Invalidate, class Change>
@@ -83,23 +102,46 @@ result<void> write_behind::write_below(const std::vector<row_change>& all) {
   const std::lock_guard alone{sending_};
   TRY(send_down_alone());
   const auto direct = below_->new_batch();
-  for (const auto& each : all)
-    add(*direct, each);
   const auto invalidate = [&] {
-    for (const auto& change : all)
-      if (change.type == row_change::kind::erase_range)
+    for (const auto& change : all) {
+      if (change.type == row_change::kind::erase_range) {
         cache_.erase_range(change.key, change.value);
-      else
-        cache_.invalidate(change.key);
+        direct->erase_range(change.key, change.value);
+        continue;
+      }
+      const buffered_row row{change.key, change.value, nullptr,
+                             change.erases()};
+      cache_.invalidate(row.key);
+      if (admit(row))
+        add_row(*direct, row);
+    }
   };
   return change_below(invalidate, [&] { return below_->write(*direct); });
 }
 
-bool write_behind::is_redundant(const row_change& change) const {
-  if (!change.erases())
-    return false;
-  const std::lock_guard lock{guard_};
-  return cache_.is_absent(change.key);
+result<void> write_behind::drain() {
+  TRY(catch_read_failure([this] { return build_filter(); }));
+  return send_down();
+}
+
+// Writes may continue during the listing, because they add their own keys.
+result<void> write_behind::build_filter() {
+  std::unique_lock alone{sending_};
+  std::unique_lock lock{guard_};
+  filter_.begin_build_if_due();
+  alone.unlock();
+  // About a third of the work of the drain itself.
+  for (size_t limit = enough_bytes_ / 512 + 1; limit > 0;) {
+    const auto slice = filter_.next_slice();
+    if (!slice)
+      break;
+    lock.unlock();
+    const auto keys = below_->list_keys(slice->lower, slice->upper, limit);
+    lock.lock();
+    filter_.add_slice(*slice, keys, keys.size() < limit);
+    limit -= keys.size();
+  }
+  return {};
 }
 
 result<void> write_behind::send_down() const {
@@ -125,17 +167,33 @@ result<void> write_behind::write_leaving() const {
     keys.refresh(*below_);
   auto batch = batch_ ? std::move(batch_) : below_->new_batch();
   const auto changes = leaving_->sorted();
-  for (const auto* change : changes)
-    if (!is_redundant(*change))
-      add(*batch, *change);
+  row_table::row_list admitted, erased;
+  // A few at a time, so that readers do not wait for all of them.
+  constexpr size_t at_once = 64;
+  for (size_t first = 0; first < changes.size(); first += at_once) {
+    admitted.clear();
+    std::unique_lock lock{guard_};
+    for (auto i = first; i < std::min(first + at_once, changes.size()); ++i) {
+      const auto& row = *changes[i];
+      prefetch_row(changes, i);
+      if (admit(row))
+        admitted.push_back(&row);
+      row.erased ? cache_.erase(row.key) : cache_.put(row.key, row.value);
+    }
+    lock.unlock();
+    for (const auto* row : admitted) {
+      add_row(*batch, *row);
+      if (row->erased)
+        erased.push_back(row);
+    }
+  }
   const bool reusable = batch->bytes() <= 2 * enough_bytes_;
   TRY(below_->write(*batch));
   if (reusable)
     batch_ = std::move(batch);
   for (auto& keys : short_lived_)
-    for (const auto* change : changes)
-      keys.written(*change);
-  remember(changes);
+    for (const auto* row : erased)
+      keys.written(*row);
   // The written table is freed after the unlock.
   auto written = std::make_unique<row_table>(changes.size());
   const std::lock_guard lock{guard_};
@@ -143,21 +201,7 @@ result<void> write_behind::write_leaving() const {
   return {};
 }
 
-// A few at a time: readers, who find these rows in `leaving_` meanwhile, do not
-// wait for all of them.
-void write_behind::remember(const row_table::row_list& written) const {
-  constexpr int at_once = 64;
-  for (auto i = written.begin(); i != written.end();) {
-    const std::lock_guard lock{guard_};
-    for (int n = 0; n < at_once && i != written.end(); ++n, ++i)
-      if ((*i)->erases())
-        cache_.erase((*i)->key);
-      else
-        cache_.put((*i)->key, (*i)->value);
-  }
-}
-
-const row_change* write_behind::newest(std::string_view key) const {
+const buffered_row* write_behind::newest(const hashed_key& key) const {
   for (const auto* rows : {waiting_.get(), leaving_.get()})
     if (const auto* found = rows->find(key))
       return found;
@@ -165,80 +209,125 @@ const row_change* write_behind::newest(std::string_view key) const {
 }
 
 std::optional<std::string> write_behind::get(std::string_view key) const {
+  row_buffer row;
+  return get_into(key, row) ? std::optional{row.take()} : std::nullopt;
+}
+
+bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
   read_cancellation::check();
-  uint64_t sendings = 0;
-  {
-    const std::lock_guard lock{guard_};
-    if (const auto* row = newest(key))
-      return row->erases() ? std::nullopt
-                           : std::optional{std::string{row->value}};
-    if (const auto found = cache_.find(key))
-      return std::optional{std::string{*found}};
-    if (cache_.is_absent(key))
-      return std::nullopt;
-    sendings = sendings_;
+  const hashed_key key{bytes};
+  std::unique_lock lock{guard_};
+  if (const auto* row = newest(key)) {
+    out.append(row->value);
+    return !row->erased;
   }
-  auto row = below_->get(key);
-  const std::lock_guard lock{guard_};
-  if (sendings != sendings_ || bypassing_)
-    return row;
-  if (row)
-    cache_.put(key, *row);
-  else
-    cache_.mark_absent(key);
-  return row;
+  if (filter_.excludes(key))
+    return false;
+  if (const auto found = cache_.find(key)) {
+    out.append(*found);
+    return true;
+  }
+  if (cache_.is_absent(key))
+    return false;
+  const auto sendings = sendings_;
+  lock.unlock();
+  const bool found = below_->get_into(bytes, out);
+  lock.lock();
+  if (sendings == sendings_ && !bypassing_)
+    found ? cache_.put(key, out) : cache_.mark_absent(key);
+  return found;
 }
 
 // For large rows, which the cache does not take.
 std::optional<shared_row> write_behind::read(std::string_view key) const {
   {
     const std::lock_guard lock{guard_};
-    if (const auto* row = newest(key)) {
-      if (row->erases())
-        return std::optional<shared_row>{};
-      return std::optional{row->owner ? shared_row{row->owner, row->value}
-                                      : shared_row{std::string{row->value}}};
-    }
+    if (const auto* row = newest(key))
+      return row->share();
   }
   return below_->read(key);
 }
 
-void write_behind::expose(std::string_view lower,
-                          std::string_view upper) const {
-  bool hidden = false;
-  {
-    const std::lock_guard lock{guard_};
-    hidden = !waiting_->range(lower, upper, 1).empty() ||
-             !leaving_->range(lower, upper, 1).empty();
-  }
-  if (hidden)
-    if (auto sent = send_down(); !sent)
+std::optional<row_overlay>
+write_behind::buffered_rows(std::string_view lower,
+                            std::string_view upper) const {
+  row_overlay out;
+  size_t copied_bytes = 0;
+  for (auto* table : {waiting_.get(), leaving_.get()})
+    for (const auto* row : table->range(lower, upper, overlay_rows_max + 1)) {
+      copied_bytes += row->owner ? 0 : row->value.size();
+      if (out.size() == overlay_rows_max || copied_bytes > overlay_bytes_max)
+        return std::nullopt;
+      out.emplace(row->key.bytes, row->share());
+    }
+  return out;
+}
+
+std::unique_ptr<cursor> write_behind::try_scan(std::string_view lower,
+                                               std::string_view upper,
+                                               bool is_index,
+                                               bool alone) const {
+  std::unique_lock lock{guard_};
+  auto changes = buffered_rows(lower, upper);
+  if (!changes) {
+    if (!alone)
+      return nullptr;
+    lock.unlock();
+    if (auto sent = send_down_alone(); !sent)
       fail_read(sent.reason());
+    lock.lock();
+    changes.emplace();
+  }
+  const auto floor = is_index ? floors_.floor(lower) : std::string{};
+  const auto from = is_index ? std::min<std::string_view>(floor, upper) : lower;
+  const auto sendings = sendings_;
+  lock.unlock();
+  auto stored = below_->scan(from, upper);
+  // No row may reach the store below between the seek and the new floor.
+  std::optional<std::string_view> first;
+  if (is_index && alone) {
+    stored->seek(from);
+    first = stored->valid() ? stored->key() : upper;
+  }
+  lock.lock();
+  if (first)
+    floors_.raise(lower, *first);
+  // The stored rows must not be newer than the copies and the floor.
+  const bool outdated = sendings != sendings_ || bypassing_;
+  lock.unlock();
+  ENSURE(!(outdated && alone));
+  if (outdated && (is_index || !changes->empty()))
+    return nullptr;
+  return with_overlay(std::move(stored), std::move(*changes));
 }
 
 std::unique_ptr<cursor> write_behind::scan(std::string_view lower,
                                            std::string_view upper) const {
-  expose(lower, upper);
-  return below_->scan(lower, upper);
+  if (auto rows = try_scan(lower, upper, false, false))
+    return rows;
+  const std::lock_guard alone{sending_};
+  return try_scan(lower, upper, false, true);
 }
 
 std::unique_ptr<cursor> write_behind::scan_index(std::string_view prefix,
                                                  std::string_view upper) const {
-  expose(prefix, upper);
-  // No row may reach the store below between the seek and the new floor.
-  const std::lock_guard alone{sending_};
-  const auto floor = floors_.floor(prefix);
-  const auto lower = std::min(std::string_view{floor}, upper);
-  auto rows = below_->scan(lower, upper);
-  rows->seek(lower);
-  floors_.raise(prefix, rows->valid() ? rows->key() : upper);
-  return rows;
+  std::unique_lock alone{sending_, std::try_to_lock};
+  if (auto rows = try_scan(prefix, upper, true, alone.owns_lock()))
+    return rows;
+  alone.lock();
+  return try_scan(prefix, upper, true, true);
 }
 
 std::vector<stored_key> write_behind::list_keys(std::string_view lower,
                                                 std::string_view upper,
                                                 size_t limit) const {
-  expose(lower, upper);
+  std::unique_lock lock{guard_};
+  const bool buffered = !waiting_->range(lower, upper, 1).empty() ||
+                        !leaving_->range(lower, upper, 1).empty();
+  lock.unlock();
+  if (buffered)
+    if (auto sent = send_down(); !sent)
+      fail_read(sent.reason());
   return below_->list_keys(lower, upper, limit);
 }
 
@@ -273,8 +362,12 @@ result<void> write_behind::replace_by(const std::string& directory) {
   TRY(send_down_alone());
   for (auto& keys : short_lived_)
     keys.invalidate();
-  floors_.clear();
-  return change_below([this] { cache_.clear(); },
+  const auto invalidate = [this] {
+    floors_.clear();
+    filter_.invalidate();
+    cache_.clear();
+  };
+  return change_below(invalidate,
                       [&] { return below_->replace_by(directory); });
 }
 

@@ -13,6 +13,8 @@
 #pragma once
 
 #include "persistence/store/index_floors.hpp"
+#include "persistence/store/key_filter.hpp"
+#include "persistence/store/overlay_cursor.hpp"
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cache.hpp"
 #include "persistence/store/row_table.hpp"
@@ -32,16 +34,19 @@ public:
   /// Up to `cached_bytes` of the rows whose keys begin with a letter of
   /// `cached_tables` are found without asking `below`. Rows of the
   /// `short_lived_tables` that come and go while they wait leave no trace
-  /// there.
+  /// there. With `filtered_tables`, a quarter of `cached_bytes` goes to a
+  /// key_filter, which the first `drain` starts to build.
   write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                size_t cached_bytes = 0, std::string cached_tables = {},
-               std::string_view short_lived_tables = {});
+               std::string_view short_lived_tables = {},
+               std::string_view filtered_tables = {});
 
   std::unique_ptr<write_batch> new_batch() const override;
   result<void> write(write_batch& batch) override;
   std::optional<std::string> get(std::string_view key) const override;
+  bool get_into(std::string_view key, row_buffer& out) const override;
   std::optional<shared_row> read(std::string_view key) const override;
-  /// Sends down what waits, if any of it lies between the bounds.
+  /// Drains the buffer only if it has many rows between the bounds.
   std::unique_ptr<cursor> scan(std::string_view lower,
                                std::string_view upper) const override;
   std::unique_ptr<cursor> scan_index(std::string_view prefix,
@@ -55,7 +60,7 @@ public:
                     std::string_view upper) const override;
   result<void> scrub(const pacer& pace) const override;
   bool needs_drain() const override;
-  result<void> drain() override { return send_down(); }
+  result<void> drain() override;
   result<void> flush() override;
   result<std::optional<std::string>>
   confirm_recovery(bool log_covers) override {
@@ -71,25 +76,29 @@ public:
   }
 
 private:
-  /// Drains the buffer if it has a row in the range. Throws read_failure.
-  void expose(std::string_view lower, std::string_view upper) const;
+  /// Empty if there are too many to copy. Requires `guard_`.
+  std::optional<row_overlay> buffered_rows(std::string_view lower,
+                                           std::string_view upper) const;
+  /// Null if it needs `sending_`, and `alone` does not hold that.
+  std::unique_ptr<cursor> try_scan(std::string_view lower,
+                                   std::string_view upper, bool is_index,
+                                   bool alone) const;
+  result<void> build_filter();
   result<void> send_down() const;
   /// The same, for who has `sending_` already.
   result<void> send_down_alone() const;
   /// Empties `leaving_`, unless the write fails. Requires `sending_`.
   result<void> write_leaving() const;
-  /// Adds `change` to a batch for the store below. Requires `sending_`.
-  void add(write_batch& batch, const row_change& change) const;
+  /// Records that the row is about to be written below. Returns false if that
+  /// would change nothing. Requires `sending_` and `guard_`.
+  bool admit(const buffered_row& row) const;
   result<void> write_below(const std::vector<row_change>& all);
   /// Runs `change`, which bypasses the buffer. `invalidate` first removes what
   /// it affects from the cache, so that readers see it all at once.
   template <class Invalidate, class Change>
   result<void> change_below(Invalidate invalidate, Change change);
-  /// Whether this erases a key that the store below is known not to have.
-  bool is_redundant(const row_change& change) const;
-  void remember(const row_table::row_list& written) const;
   /// Null: not among the newest. With `guard_` held.
-  const row_change* newest(std::string_view key) const;
+  const buffered_row* newest(const hashed_key& key) const;
 
   const std::unique_ptr<store> below_;
   const size_t enough_bytes_;
@@ -101,7 +110,8 @@ private:
   // For whoever has `sending_`: its memory is used again.
   mutable std::unique_ptr<write_batch> batch_;
   mutable std::vector<short_lived_keys> short_lived_; // requires `sending_`
-  mutable index_floors floors_; // of the store below; requires `sending_`
+  mutable index_floors floors_;                       // of the store below
+  mutable key_filter filter_;                         // likewise
   // Still shown here until the store below shows them. Only who has `sending_`
   // changes it.
   mutable std::unique_ptr<row_table> leaving_ = std::make_unique<row_table>();

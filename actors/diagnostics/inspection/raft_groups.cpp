@@ -178,7 +178,7 @@ std::vector<domain::uuid> tenants_in(const persistence::store& store,
     rows->seek(domain::key::prefix_end(domain::key::queues_of(tenant)));
   }
   // Every tenant with KV data has one version row.
-  auto versions = domain::key::kv_version({}).substr(0, 1);
+  auto versions = domain::key::kv_version({}).str().substr(0, 1);
   auto keys = store.scan(versions, domain::key::prefix_end(versions));
   size_t scanned = 0;
   for (keys->seek(versions); keys->valid() && scanned < limit;

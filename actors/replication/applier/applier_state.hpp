@@ -17,8 +17,8 @@ result<domain::uuid> cluster_of(const persistence::store& store);
 
 class applier_state {
 public:
-  // About what a busy group touches within seconds; a few megabytes.
-  static constexpr size_t default_head_capacity = 65536;
+  // About what a busy group has in flight. The store caches the rows as well.
+  static constexpr size_t default_head_capacity = 4096;
 
   explicit applier_state(persistence::store& store,
                          size_t head_capacity = default_head_capacity)

@@ -27,7 +27,7 @@ result<void> apply_batch::write() {
     ENSURE(head.row.rows_from <= head.row.log_start);
     ENSURE(head.row.log_start <= head.row.next);
     rows.put_unread(key::partition(head.queue, head.partition),
-                    encode(head.row, level));
+                    encode_inline(head.row, level));
   });
   for (auto* ids : {&queue_ids, &partition_ids})
     if (std::exchange(ids->changed, false))
@@ -52,7 +52,7 @@ apply_batch::find_queue(queue_id queue) const {
   return rows.read(key::queue_by_id(queue), decode_queue_address);
 }
 
-void apply_batch::move_expiry(const std::string& row_key, time_us from,
+void apply_batch::move_expiry(std::string_view row_key, time_us from,
                               time_us to) {
   if (from == to)
     return;

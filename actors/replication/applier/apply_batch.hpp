@@ -52,7 +52,7 @@ struct apply_batch {
   result<std::optional<domain::queue_address>>
   find_queue(domain::queue_id queue) const;
   /// Moves a row within the expiry index. A time of 0 means no expiry.
-  void move_expiry(const std::string& row_key, domain::time_us from,
+  void move_expiry(std::string_view row_key, domain::time_us from,
                    domain::time_us to);
   /// Moves a partition within the retention index; 0 removes it.
   void move_retention(partition_head& head, domain::time_us to);

@@ -37,12 +37,13 @@ result<void> apply_effect(apply_context& context, const put_cursor& effect) {
     return {};
   batch.rows.put_unread(
     key::cursor(effect.queue, effect.group, effect.partition),
-    encode(effect.cursor, batch.level));
+    encode_inline(effect.cursor, batch.level));
   if (!effect.cursor.lease_id.nil()) {
     const auto tenant = TRY(tenant_of_head(batch, *head));
     batch.rows.put_unread(
       key::lease(effect.cursor.lease_id, effect.partition),
-      encode(lease_row{effect.queue, effect.group, tenant}, batch.level));
+      encode_inline(lease_row{effect.queue, effect.group, tenant},
+                    batch.level));
   }
   batch.tallies.on_cursor(effect, context.out);
   tally_update tally{batch, *head};

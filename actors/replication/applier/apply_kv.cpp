@@ -23,7 +23,7 @@ result<void> apply_effect(apply_context& context, const put_kv& effect) {
   row.updated_at = now;
   row.renewed = effect.renewed;
   batch.move_expiry(row_key, old ? old->expires_at : 0, effect.expires_at);
-  batch.rows.put(row_key, encode(row, batch.level));
+  batch.rows.put(row_key, encode_inline(row, batch.level));
   batch.changes.record({effect.tenant, effect.ns, effect.key,
                         old ? old->version : 0, effect.version, 0});
   context.out.kv.push_back(

@@ -77,6 +77,14 @@ result<void> apply_effect(apply_context& context,
   tally_update tally{batch, *head};
   row.log_start = std::clamp(effect.upto, row.log_start, row.next);
   tally.finish();
+  // Jobs expire in the order of their ids.
+  constexpr partition_id listed_ahead = 64;
+  const auto& trims = context.out.trims;
+  if (effect.rows_from == 1 && !trims.empty() &&
+      effect.partition - trims.back().partition < listed_ahead / 8)
+    batch.rows.list_ahead(
+      key::append(effect.queue, effect.partition, 0),
+      key::appends_of(effect.queue, effect.partition + listed_ahead));
   TRY(erase_appends(
     batch, *head, std::clamp(effect.rows_from, row.rows_from, row.log_start)));
   auto list_at = effect.list_at;

@@ -39,7 +39,7 @@ result<void> apply_effect(apply_context& context, const put_timer& effect) {
   const auto& timer = effect.timer;
   TRY(remove_timer(rows, effect.tenant, timer.queue, timer.timer_key));
   rows.put(key::timer(effect.tenant, timer.queue, timer.timer_key),
-           encode(timer, context.batch.level));
+           encode_inline(timer, context.batch.level));
   rows.put_unread(key::timer_due(timer.deliver_at, effect.tenant, timer.queue,
                                  timer.timer_key),
                   "");

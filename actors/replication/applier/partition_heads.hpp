@@ -6,9 +6,10 @@
 
 #include "actors/domain/rows.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <functional>
 #include <list>
-#include <unordered_map>
 #include <vector>
 
 namespace queen::actors {
@@ -55,8 +56,8 @@ private:
   void drop(order::iterator target);
 
   order order_;
-  std::unordered_map<domain::partition_id, order::iterator> index_;
-  std::unordered_map<domain::queue_id, size_t> count_by_queue_;
+  boost::unordered_flat_map<domain::partition_id, order::iterator> index_;
+  boost::unordered_flat_map<domain::queue_id, size_t> count_by_queue_;
   std::vector<domain::partition_id> changed_;
   size_t capacity_;
 };

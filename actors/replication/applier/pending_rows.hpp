@@ -17,8 +17,8 @@ public:
   explicit pending_rows(persistence::store& store);
 
   /// Visible to `get` immediately.
-  void put(const std::string& key, std::string value);
-  void erase(const std::string& key);
+  void put(std::string_view key, std::string_view value);
+  void erase(std::string_view key);
   /// Erases every key with this prefix, including those written by `put`. Pass
   /// `written` if the batch has no puts under the prefix, so that the store
   /// lists all of its keys.
@@ -37,16 +37,19 @@ public:
   };
   /// Like `erase_range_unread`, for a range that has no puts in the batch.
   size_sample erase_written(std::string_view begin, std::string_view end);
+  /// Announces many `erase_written` within this range, which then share one
+  /// search of the store.
+  void list_ahead(std::string_view begin, std::string_view end);
 
-  std::optional<std::string> get(const std::string& key) const;
+  std::optional<std::string> get(std::string_view key) const;
   /// Decodes a row, if it exists. `Row` must own its bytes.
   template <class Row>
   result<std::optional<Row>>
-  read(const std::string& key, result<Row> (*decode)(std::string_view)) const {
-    const auto bytes = get(key);
-    if (!bytes)
+  read(std::string_view key, result<Row> (*decode)(std::string_view)) const {
+    persistence::row_buffer bytes;
+    if (!get_into(key, bytes))
       return std::optional<Row>{};
-    auto row = TRY(decode(*bytes));
+    auto row = TRY(decode(bytes));
     return std::optional<Row>{std::move(row)};
   }
 
@@ -69,13 +72,22 @@ public:
 private:
   using change_kind = persistence::row_change::kind;
 
+  /// All keys that the store has in [begin, end).
+  struct listing {
+    std::string begin, end;
+    std::vector<persistence::stored_key> keys;
+  };
+
+  std::vector<persistence::stored_key>
+  list_keys(std::string_view begin, std::string_view end, size_t limit) const;
+  bool get_into(std::string_view key, persistence::row_buffer& out) const;
   bool erased(std::string_view key) const;
   static std::string end_of(std::string_view prefix);
 
   persistence::store& store_;
   std::unique_ptr<persistence::write_batch> batch_;
-  std::unique_ptr<persistence::row_table> overlay_ =
-    std::make_unique<persistence::row_table>();
+  mutable persistence::row_table overlay_; // sorts on demand
+  listing listed_;
   std::vector<std::string> erased_prefixes_;
   size_t bulk_erases_ = 0;
 };
@@ -83,14 +95,14 @@ private:
 template <class Visitor>
 void pending_rows::for_each(const std::string& prefix, Visitor visit) const {
   auto end = end_of(prefix);
-  for (const auto* row : overlay_->range(prefix, end))
-    if (!row->erases())
-      visit(row->key, row->value);
+  for (const auto* row : overlay_.range(prefix, end))
+    if (!row->erased)
+      visit(row->key.bytes, row->value);
   if (erased(prefix))
     return;
   auto rows = store_.scan(prefix, end);
   for (rows->seek(prefix); rows->valid(); rows->next())
-    if (!overlay_->find(rows->key()) && !erased(rows->key()))
+    if (!overlay_.find(rows->key()) && !erased(rows->key()))
       visit(rows->key(), rows->value());
 }
 

@@ -1,0 +1,96 @@
+#include "persistence/store/key_filter.hpp"
+
+#include <bit>
+
+namespace queen::persistence {
+
+namespace {
+
+// A build is repeated only after this many puts for each key that it listed.
+constexpr uint64_t puts_per_listed_key = 4;
+
+// A key's four bits share a word, so a lookup misses the CPU cache once.
+uint64_t filter_mask(uint64_t hash) {
+  uint64_t mask = 0;
+  for (int bit = 0; bit < 4; ++bit, hash >>= 6)
+    mask |= uint64_t{1} << (hash % 64);
+  return mask;
+}
+
+} // namespace
+
+key_filter::key_filter(size_t bytes, std::string tables)
+  : size_(tables.empty() ? 0 : std::min<size_t>(bytes / 8, UINT32_MAX)),
+    tables_(std::move(tables)) {
+  for (const char table : tables_)
+    covered_.set(static_cast<uint8_t>(table));
+}
+
+bool key_filter::excludes(const hashed_key& key) const {
+  return phase_ == phase::ready && covers(key.bytes) &&
+         (filter_mask(key.hash) & ~words_[word_of(key.hash)]) != 0;
+}
+
+void key_filter::add(const hashed_key& key) {
+  if (!covers(key.bytes))
+    return;
+  ++added_;
+  if (phase_ != phase::off)
+    set_bits(key.hash);
+}
+
+void key_filter::set_bits(uint64_t hash) {
+  auto& word = words_[word_of(hash)];
+  const auto missing = filter_mask(hash) & ~word;
+  bits_set_ += std::popcount(missing);
+  word |= missing;
+}
+
+// With three quarters of the bits set, a third of the absent keys pass.
+bool key_filter::is_full() const {
+  return bits_set_ > size_ * 48;
+}
+
+void key_filter::invalidate() {
+  phase_ = phase::off;
+  listed_ = 0;
+  ++serial_;
+}
+
+void key_filter::begin_build_if_due() {
+  const bool useless =
+    phase_ == phase::off || (phase_ == phase::ready && is_full());
+  if (size_ == 0 || !useless || added_ < puts_per_listed_key * listed_)
+    return;
+  phase_ = phase::building;
+  words_.assign(size_, 0);
+  bits_set_ = listed_ = added_ = 0;
+  from_ = tables_.front();
+  ++serial_;
+}
+
+std::optional<key_filter::slice> key_filter::next_slice() const {
+  if (phase_ != phase::building)
+    return std::nullopt;
+  return slice{serial_, from_, {static_cast<char>(from_.front() + 1)}};
+}
+
+void key_filter::add_slice(const slice& listed,
+                           const std::vector<stored_key>& keys, bool complete) {
+  if (listed.serial != serial_)
+    return;
+  ++serial_;
+  for (const auto& stored : keys)
+    set_bits(hashed_key{stored.key}.hash);
+  listed_ += keys.size();
+  if (is_full())
+    phase_ = phase::off; // the store has too many keys
+  else if (!complete)
+    from_ = keys.back().key + '\0';
+  else if (from_.front() == tables_.back())
+    phase_ = phase::ready;
+  else
+    from_ = tables_[tables_.find(from_.front()) + 1];
+}
+
+} // namespace queen::persistence
