@@ -15,9 +15,10 @@ class candidate_index {
 public:
   enum class status : uint8_t { ready, claiming, leased, delayed };
   struct hint {
-    status state = status::claiming; // only `set` changes this and `at`
-    domain::time_us at = 0;          // ready: since; leased, delayed: until
-    domain::offset_t next = 0;
+    status state = status::claiming;     // only `set` changes this and `at`
+    domain::time_us at = 0;              // ready: since; leased, delayed: until
+    domain::offset_t from = 0, next = 0; // of the pending messages
+    domain::time_us ready_since = 0;     // claiming: its former place in line
     uint64_t claimant = 0; // claiming: the ticket of the latest claim
     bool dirty = false;    // claiming: something was pushed meanwhile
     bool outdated = false; // the queue's delays changed since the last claim

@@ -1,5 +1,6 @@
 #include "actors/consumer_group/consumer_group_actor.hpp"
 
+#include "actors/consumer_group/claim_round.hpp"
 #include "actors/consumer_group/flow_binding.hpp"
 #include "actors/consumer_group/label_watchers.hpp"
 #include "actors/consumer_group/lease_release.hpp"
@@ -13,7 +14,9 @@
 
 #include <caf/send.hpp>
 
+#include <bit>
 #include <chrono>
+#include <span>
 
 namespace queen::actors {
 
@@ -29,6 +32,7 @@ struct open_pop {
   serve_pop request;
   bool cancelled = false; // the client has disconnected
   domain::reply_to done;
+  claim_round round;
   std::vector<granted_claim> granted;
   uint32_t partitions_max = 0; // see pop_reply
 };
@@ -56,7 +60,7 @@ public:
     count_message();
     serve(std::move(pop));
   }
-  void take(claim_reply& reply) override { on_claim_reply(std::move(reply)); }
+  void take(claim_reply& reply) override { on_claim_reply(reply); }
   void take(const applied& notification) override { on_applied(notification); }
 
   void start();
@@ -69,7 +73,7 @@ public:
   on_subscription_changed(const queen::actors::subscription_changed& event);
   void on_flow_changing(const flow_changing& event);
   void report(report_flow request);
-  void on_claim_reply(claim_reply reply);
+  void on_claim_reply(claim_reply& reply);
   void on_planned_append(const planned_append& next);
   void on_applied(const applied& notification);
   void wake(domain::time_us scheduled_at);
@@ -110,8 +114,10 @@ private:
   void propose_claims(sequence_number sequence,
                       std::vector<granted_claim>& claims);
   void propose_skips();
-  void claim_for(const start_claim& action, const sync_hold_ptr& pause);
-  route_claim route_to(domain::partition_id partition, ticket_id ticket) const;
+  size_t send_round(std::span<const group_action> actions,
+                    const sync_hold_ptr& pause);
+  void record_claim(open_pop& pop, claim_reply& reply);
+  route_claim route_for(ticket_id ticket) const;
   void probe(domain::partition_id partition);
   void release_hold_if_parked(ticket_id id);
   void commit(ticket_id id);
@@ -357,6 +363,7 @@ void consumer_group_impl::open(serve_pop pop) {
   limits.bytes = context_->limits.reply_bytes_max;
   if (pop.command->per_partition != 0)
     limits.per_partition = pop.command->per_partition;
+  limits.takes_jobs = identity_.options.unordered;
   limits.wait = pop.command->wait && !pop.label_group;
   limits.leases = !pop.command->auto_ack;
   limits.deadline = pop.deadline;
@@ -424,9 +431,10 @@ void consumer_group_impl::cancel(const cancel_pop& cancellation) {
 void consumer_group_impl::run_actions(sync_hold_ptr pause) {
   for (auto actions = state_.next(context_->now()); !actions.empty();
        actions = state_.next(context_->now()))
-    for (auto& action : actions) {
-      if (auto claim_action = std::get_if<start_claim>(&action))
-        claim_for(*claim_action, pause);
+    for (size_t i = 0; i < actions.size(); ++i) {
+      const auto& action = actions[i];
+      if (std::holds_alternative<start_claim>(action))
+        i += send_round(std::span{actions}.subspan(i), pause) - 1;
       else if (auto done = std::get_if<commit_claims>(&action))
         commit(done->ticket);
       else if (auto empty = std::get_if<reply_empty>(&action))
@@ -451,12 +459,10 @@ void consumer_group_impl::publish_waiting(bool waiting) {
     context_->consumers->set_waiting(identity_.queue_id, self_, waiting);
 }
 
-route_claim consumer_group_impl::route_to(partition_id partition,
-                                          ticket_id ticket) const {
+route_claim consumer_group_impl::route_for(ticket_id ticket) const {
   route_claim route;
   route.epoch = context_->epoch;
   route.queue = identity_.queue_id;
-  route.partition = partition;
   route.group = identity_.group;
   route.request.ticket = ticket;
   route.request.claimant = self_;
@@ -464,31 +470,57 @@ route_claim consumer_group_impl::route_to(partition_id partition,
 }
 
 void consumer_group_impl::probe(partition_id partition) {
-  auto route = route_to(partition, probe_ticket);
+  auto route = route_for(probe_ticket);
+  route.targets.push_back({partition});
   route.request.probe = true;
   self_->send(tenant_group_, std::move(route));
 }
 
-void consumer_group_impl::claim_for(const start_claim& claim_action,
-                                    const sync_hold_ptr& pause) {
-  auto& command = *pops_.at(claim_action.ticket).request.command;
-  auto route = route_to(claim_action.partition, claim_action.ticket);
-  ++open_claims_;
+/// Sends the leading claims that belong to one pop, and returns their number.
+size_t consumer_group_impl::send_round(std::span<const group_action> actions,
+                                       const sync_hold_ptr& pause) {
+  const auto& first = std::get<start_claim>(actions.front());
+  auto& pop = pops_.at(first.ticket);
+  const auto& command = *pop.request.command;
+  auto route = route_for(first.ticket);
+  ENSURE(pop.round.is_complete());
+  for (const auto& action : actions) {
+    const auto* next = std::get_if<start_claim>(&action);
+    if (!next || next->ticket != first.ticket)
+      break;
+    route.targets.push_back({next->partition, next->is_last_batch});
+    pop.round.expect(next->partition);
+  }
+  const auto count = route.targets.size();
+  open_claims_ += count;
+  pop.granted.reserve(std::bit_ceil(pop.granted.size() + count));
   // One pop has one lease id, whatever it claims.
   if (!command.auto_ack)
     route.request.lease_id = command.request_id;
   route.request.subscription = subscription_.current();
-  route.request.batch = claim_action.batch;
-  route.request.bytes = claim_action.bytes;
+  route.request.batch = first.batch;
+  route.request.bytes = first.bytes;
   route.request.lease_seconds = command.lease_seconds;
   route.request.auto_ack = command.auto_ack;
   route.request.worker = command.worker;
   route.request.pause = pause;
-  route.request.joins_others = !pops_.at(claim_action.ticket).granted.empty();
+  route.request.joins_others = !pop.granted.empty();
   self_->send(tenant_group_, std::move(route));
+  return count;
 }
 
-void consumer_group_impl::on_claim_reply(claim_reply reply) {
+void consumer_group_impl::record_claim(open_pop& pop, claim_reply& reply) {
+  --open_claims_;
+  if (!state_.claimed(reply.ticket, reply.partition, reply.outcome,
+                      context_->now()))
+    self_->send(reply.lease, decided{reply.sequence, false});
+  else if (reply.outcome.granted)
+    pop.granted.emplace_back(std::move(reply));
+  else if (reply.outcome.skipped)
+    skips_.add(std::move(reply));
+}
+
+void consumer_group_impl::on_claim_reply(claim_reply& reply) {
   const auto ticket = reply.ticket;
   if (ticket == probe_ticket) {
     if (auto flow = state_.flow())
@@ -497,26 +529,24 @@ void consumer_group_impl::on_claim_reply(claim_reply reply) {
   }
   auto i = pops_.find(ticket);
   ENSURE(i != pops_.end()); // a pop stays open until its claim is answered
-  --open_claims_;
   auto& pop = i->second;
-  state_.claimed(reply.ticket, reply.partition, reply.outcome, context_->now());
-  // If the pop already has messages they are delivered, and the next pop
-  // reports the failure.
-  if (reply.failure && pop.granted.empty() && !pop.cancelled) {
-    if (pop.request.label_group)
-      self_->send(pop.request.label_group,
-                  pop_finished{pop.request.command->request_id, true});
-    pop.request.client(std::move(*reply.failure));
-    close(i);
-    return run_actions();
-  }
   if (reply.outcome.busy) // the lease may be waiting for that sync
     pop.request.hold.reset();
   auto pause = std::move(reply.pause);
-  if (reply.outcome.granted)
-    pop.granted.emplace_back(std::move(reply));
-  else if (reply.outcome.skipped)
-    skips_.add(std::move(reply));
+  auto failure = std::move(reply.failure);
+  pop.round.add(reply, [&](claim_reply& next) { record_claim(pop, next); });
+  if (!pop.round.is_complete())
+    return;
+  // If the pop already has messages they are delivered, and the next pop
+  // reports the failure.
+  if (failure && pop.granted.empty() && !pop.cancelled) {
+    if (pop.request.label_group)
+      self_->send(pop.request.label_group,
+                  pop_finished{pop.request.command->request_id, true});
+    pop.request.client(std::move(*failure));
+    close(i);
+    return run_actions();
+  }
   // The queue may have been recreated during the claim.
   auto partition = pop.request.command->partition;
   if (pop.cancelled)
@@ -551,6 +581,8 @@ void consumer_group_impl::propose_claims(sequence_number sequence,
   auto waiting = std::make_shared<in_flight>();
   waiting->sequence = sequence;
   waiting->listener = self_;
+  entry->effects.reserve(claims.size());
+  waiting->participants.reserve(claims.size());
   for (auto& granted : claims)
     waiting->participants.push_back(granted.propose_in(*entry));
   if (auto adopted = subscription_.take_unstored())
@@ -620,6 +652,7 @@ void consumer_group_impl::deliver(ticket_id id) {
     if (!command.auto_ack)
       reply.lease_id = command.request_id;
     reply.partitions_max = pop.partitions_max;
+    reply.partitions.reserve(pop.granted.size());
     for (auto& granted : pop.granted)
       reply.partitions.push_back(std::move(granted.batch()));
     pop.request.client(std::move(reply));
@@ -648,7 +681,8 @@ void consumer_group_impl::on_entry(const applied_entry& entry) {
       on_partition_found(partition.name, partition.partition);
   for (auto& append : entry.appends)
     if (append.queue == identity_.queue_id)
-      state_.appended(append.partition, append.end, append.created_at);
+      state_.appended(append.partition, append.end, append.created_at,
+                      append.first);
   for (auto& cursor : entry.cursors)
     if (cursor.queue == identity_.queue_id && cursor.group == identity_.group)
       state_.cursor_moved(cursor.partition, cursor.cursor, now);

@@ -50,12 +50,17 @@ struct claim {
   bool probe = false;
 };
 
-/// Consumer group to tenant group: pass this claim to the lease of that
-/// partition. The tenant group fills call, partition actor, options and now.
+struct claim_target {
+  domain::partition_id partition = 0;
+  bool is_last_batch = false; // as far as the consumer group knows
+};
+
+/// Consumer group to tenant group: pass this claim to the lease of each target.
+/// The tenant group fills in sequence, partition actor, options and now.
 struct route_claim {
   uint64_t epoch = 0; // see submit
   domain::queue_id queue = 0;
-  domain::partition_id partition = 0;
+  boost::container::small_vector<claim_target, 1> targets;
   std::string group;
   claim request;
 };

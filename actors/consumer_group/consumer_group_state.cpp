@@ -17,6 +17,8 @@ namespace {
 constexpr time_us last_moments_us = 2000;
 // A reserved lease is retried after about one commit.
 constexpr time_us busy_retry_us = 1000;
+// Bounds the messages that are read beyond a pop's byte limit.
+constexpr size_t round_claims_max = 16;
 
 } // namespace
 
@@ -66,13 +68,14 @@ bool consumer_group_state::defers(partition_id id) {
 }
 
 void consumer_group_state::appended(partition_id id, domain::offset_t end,
-                                    time_us at) {
+                                    time_us at, domain::offset_t first) {
   const bool fresh = !hints_.contains(id);
   if (fresh && defers(id))
     return;
   auto& h = hints_[id];
   h.next = std::max(h.next, end);
   if (fresh) {
+    h.from = first;
     set(id, h, status::ready, at);
     shed();
   } else if (h.state == status::claiming) {
@@ -88,6 +91,7 @@ void consumer_group_state::cursor_moved(partition_id id,
   // was in flight, or if the failed message is settled. A claim finds out when.
   const bool may_end_early =
     c.held_since != 0 && (h.outdated || c.retries == 0);
+  h.from = c.cursor;
   h.dirty = false;
   if (!c.lease_id.nil())
     set(id, h, status::leased, c.expires_at);
@@ -137,6 +141,7 @@ void consumer_group_state::scanned(partition_id id, domain::offset_t log_start,
   if (may_defer && !leased && held_until <= now && defers(id))
     return;
   auto& h = hints_[id];
+  h.from = from;
   h.next = next;
   if (leased)
     set(id, h, status::leased, cursor->expires_at);
@@ -247,15 +252,19 @@ size_t consumer_group_state::candidates() const {
 
 // -- pops ---------------------------------------------------------------------
 
-void consumer_group_state::claimed(ticket_id id, partition_id partition,
+bool consumer_group_state::claimed(ticket_id id, partition_id partition,
                                    const claim_outcome& outcome, time_us now) {
-  if (!outcome.granted && !outcome.skipped &&
+  const auto* pop = pops_.find(id);
+  const bool surplus = outcome.granted && pop && pop->limits.is_full();
+  if ((surplus || (!outcome.granted && !outcome.skipped)) &&
       hints_.has(partition, status::claiming) &&
       hints_[partition].claimant == id) {
     auto& h = hints_[partition];
     bool dirty = std::exchange(h.dirty, false);
     bool outdated = std::exchange(h.outdated, false);
-    if (outcome.suspect) // first in line, or it might never be alone
+    if (surplus)
+      set(partition, h, status::ready, h.ready_since);
+    else if (outcome.suspect) // first in line, or it might never be alone
       set(partition, h, status::ready, 1);
     else if (outdated || outcome.failed)
       set(partition, h, status::ready, now);
@@ -270,13 +279,14 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
   }
   if (flow_)
     flow_->end_claim(id, outcome.granted ? outcome.messages : 0);
-  if (!pops_.find(id))
-    return;
+  if (!pop)
+    return true;
   auto& t = pops_.at(id);
   t.skips += outcome.skipped ? 1 : 0;
   if (!outcome.granted && t.granted == 0)
     flow_startup_.on_claims_ended(id);
-  if (outcome.granted) {
+  if (outcome.granted && !surplus) {
+    t.claim_bytes_max = std::max(t.claim_bytes_max, outcome.bytes);
     ++t.granted;
     t.limits.batch -= std::min(t.limits.batch, outcome.messages);
     t.limits.bytes -= std::min(t.limits.bytes, outcome.bytes);
@@ -288,7 +298,10 @@ void consumer_group_state::claimed(ticket_id id, partition_id partition,
     outcome.busy && t.granted > 0 && !t.found_busy.insert(partition).second;
   if (outcome.ends_pop || busy_again)
     t.limits.partitions = 0;
-  pops_.set_phase(id, phase::seeking);
+  ENSURE(t.open_claims > 0);
+  if (--t.open_claims == 0)
+    pops_.set_phase(id, phase::seeking);
+  return !surplus;
 }
 
 void consumer_group_state::skip_applied(ticket_id id) {
@@ -362,9 +375,25 @@ void consumer_group_state::begin_claim(ticket_id id, ticket& t,
   auto& h = hints_[chosen.partition];
   h.dirty = h.outdated = false;
   h.claimant = id;
+  h.ready_since = h.at;
+  ++t.open_claims;
   set(chosen.partition, h, status::claiming, 0);
   scan_.count_claim();
-  out.push_back(start_claim{id, chosen.partition, messages, t.limits.bytes});
+  out.push_back(start_claim{id, chosen.partition, messages, t.limits.bytes,
+                            h.next != 0 && h.next <= h.from + messages});
+}
+
+// Claims of one message each need not wait for each other. The first goes
+// alone, because it shows the size of the messages and may be a suspect. Other
+// pops keep their share of the candidates.
+size_t consumer_group_state::round_size(const ticket& t) const {
+  const auto& limits = t.limits;
+  if (flow_ || limits.name || limits.only || t.granted == 0 ||
+      (limits.per_partition != 1 && !limits.takes_jobs))
+    return 1;
+  return std::min<size_t>({round_claims_max, limits.batch, limits.partitions,
+                           limits.bytes / t.claim_bytes_max,
+                           hints_.ready().size() / pops_.size()});
 }
 
 // Whether it is certain that there is nothing for the pop now. Under a policy,
@@ -387,10 +416,16 @@ void consumer_group_state::evaluate(ticket_id id, time_us now,
                                     std::vector<group_action>& out) {
   auto& t = pops_.at(id);
   bool late = t.limits.wait && now + last_moments_us >= t.limits.deadline;
-  bool full =
-    t.limits.batch == 0 || t.limits.partitions == 0 || t.limits.bytes == 0;
-  if (auto chosen = late || full || paused_ ? std::nullopt : pick(t))
-    return begin_claim(id, t, *chosen, out);
+  bool full = t.limits.is_full();
+  if (auto chosen = late || full || paused_ ? std::nullopt : pick(t)) {
+    const auto claims = round_size(t);
+    if (claims <= 1)
+      return begin_claim(id, t, *chosen, out);
+    out.reserve(claims);
+    while (t.open_claims < claims)
+      begin_claim(id, t, {hints_.ready().begin()->second, 1}, out);
+    return;
+  }
   if (t.granted > 0) {
     pops_.set_phase(id, phase::ending);
     if (flow_)

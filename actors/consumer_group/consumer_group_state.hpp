@@ -24,11 +24,13 @@ namespace queen::actors {
 
 // -- actions for the actor ----------------------------------------------------
 
+/// Consecutive ones of a ticket form a round, and have the same limits.
 struct start_claim {
   ticket_id ticket;
   domain::partition_id partition;
   uint32_t batch;
   uint64_t bytes; // of their payloads; one message may be larger
+  bool is_last_batch = false;
 };
 /// Propose the ticket's granted claims; reply when the entry is applied.
 struct commit_claims {
@@ -74,7 +76,8 @@ public:
     : candidates_max_(candidates_max), scan_(candidates_max) {}
 
   // -- facts ------------------------------------------------------------------
-  void appended(domain::partition_id, domain::offset_t end, domain::time_us at);
+  void appended(domain::partition_id, domain::offset_t end, domain::time_us at,
+                domain::offset_t first = 0);
   void cursor_moved(domain::partition_id, const domain::cursor_record&,
                     domain::time_us now);
   /// A granted claim was never logged, so the partition is claimable again.
@@ -137,7 +140,9 @@ public:
   void found(const std::string& name, domain::partition_id id) {
     pops_.bind(name, id);
   }
-  void claimed(ticket_id, domain::partition_id, const claim_outcome&,
+  /// Call in the order of the claims. Returns false for a grant that the pop
+  /// has no room for, which the caller must roll back.
+  bool claimed(ticket_id, domain::partition_id, const claim_outcome&,
                domain::time_us now);
   /// One of its skips has applied. Until then, a pop does not end empty.
   void skip_applied(ticket_id);
@@ -199,6 +204,7 @@ private:
   std::optional<candidate> pick(const ticket&) const;
   void begin_claim(ticket_id, ticket&, const candidate&,
                    std::vector<group_action>&);
+  size_t round_size(const ticket&) const;
   bool is_exhausted(ticket_id, ticket&);
   void evaluate(ticket_id, domain::time_us now, std::vector<group_action>&);
   void serve_seekers(domain::time_us now, std::vector<group_action>&);

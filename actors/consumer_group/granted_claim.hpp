@@ -12,7 +12,7 @@ namespace queen::actors {
 
 class granted_claim {
 public:
-  explicit granted_claim(claim_reply reply) : reply_(std::move(reply)) {}
+  explicit granted_claim(claim_reply&& reply) : reply_(std::move(reply)) {}
   ~granted_claim() {
     if (reply_.lease)
       caf::anon_send(reply_.lease, decided{reply_.sequence, false});

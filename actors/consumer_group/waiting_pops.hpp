@@ -20,6 +20,7 @@ struct pop_limits {
   uint32_t partitions = 1;             // partitions that it may still claim
   uint64_t bytes = 1;                  // payload bytes left in its budget
   uint32_t per_partition = UINT32_MAX; // messages from one partition
+  bool takes_jobs = false;             // so each claim yields one message
   bool wait = false;
   bool leases = true;           // false: autoAck
   domain::time_us deadline = 0; // parked until then
@@ -27,6 +28,7 @@ struct pop_limits {
   std::optional<std::string> name;
   std::optional<domain::partition_id> only;
 
+  bool is_full() const { return batch == 0 || partitions == 0 || bytes == 0; }
   bool awaits_creation() const { return name && !only; }
 };
 
@@ -36,7 +38,9 @@ public:
   struct ticket {
     pop_limits limits;
     uint32_t granted = 0;
-    uint32_t skips = 0; // that have not applied yet
+    uint32_t open_claims = 0;
+    uint64_t claim_bytes_max = 1; // of those that were granted
+    uint32_t skips = 0;           // that have not applied yet
     phase state = phase::claiming;
     /// The last claim that had begun when a limit first held this pop back.
     std::optional<uint64_t> held_after_claim = std::nullopt;

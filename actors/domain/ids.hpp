@@ -17,6 +17,10 @@ uuid default_tenant();
 
 /// The 64-bit hash that indexes look ids up by. Stable for ever: it is stored.
 uint64_t id_hash(std::string_view text);
+/// Of a name within a namespace or a queue. Not stored.
+inline uint64_t id_hash(std::string_view scope, std::string_view name) {
+  return id_hash(scope) * 31 + id_hash(name);
+}
 
 /// The group of a call that names none.
 inline constexpr std::string_view queue_mode_group = "__QUEUE_MODE__";

@@ -2,6 +2,8 @@
 
 #pragma once
 
+#include <boost/container/small_vector.hpp>
+
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -11,6 +13,13 @@
 namespace queen::actors {
 
 enum class participant_kind : uint8_t { lease, partition, kv, timer_wheel };
+
+/// Positions among the operations of a transaction that are of one kind.
+using item_list = boost::container::small_vector<uint32_t, 4>;
+
+/// What a transaction reserves at a participant. A collision only makes it wait
+/// for an earlier one.
+using key_hashes = boost::container::small_vector<uint64_t, 2>;
 
 /// The names used in responses and metrics.
 inline constexpr std::array<std::string_view, 4> participant_names{

@@ -62,12 +62,13 @@ private:
     promise(std::shared_ptr<reply_port> to, uint64_t number)
       : port(std::move(to)), request(number) {}
     ~promise() {
-      complete(error{errc::retry, "the outcome is not known; send it again"});
+      if (!completed)
+        complete(error{errc::retry, "the outcome is not known; send it again"});
     }
     promise(const promise&) = delete;
     promise& operator=(const promise&) = delete;
 
-    void complete(reply response) {
+    void complete(reply&& response) {
       if (!completed.exchange(true))
         port->deliver(request, std::move(response));
     }

@@ -41,7 +41,7 @@ struct vote {
   /// The operation that caused the rejection, among those of its kind.
   std::optional<uint32_t> failed_item = std::nullopt;
   uint32_t failed_kv = 0;
-  domain::kv_result lost;
+  std::shared_ptr<const domain::kv_result> lost; // of that operation
   // Parallel to the prepare's items; only the participant's own kind is filled.
   std::vector<domain::ack_result> acks;
   std::vector<push_outcome> pushes;

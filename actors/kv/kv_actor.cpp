@@ -15,6 +15,10 @@ namespace queen::actors {
 
 namespace {
 
+bool intersect(const key_hashes& a, const key_hashes& b) {
+  return std::find_first_of(a.begin(), a.end(), b.begin(), b.end()) != a.end();
+}
+
 class running_kv : public direct_receiver {
 public:
   running_kv(kv_actor::pointer self, context_ptr context,
@@ -34,7 +38,7 @@ public:
   }
   void take(const applied& notification) override { on_applied(notification); }
 
-  void asked(prepare b);
+  void asked(prepare&& b);
   void decided(const queen::actors::decided& d);
   void on_applied(const applied& a);
   void watch(start_watch what);
@@ -54,12 +58,11 @@ private:
 
   /// A call between its prepare and its decision.
   struct open_call {
-    std::set<std::string> written_spaces;
+    key_hashes written_spaces;
     kv_state::overlay writes;
   };
 
-  std::vector<sequence_number>
-  writers_to(const std::set<std::string>& spaces) const;
+  std::vector<sequence_number> writers_to(const key_hashes& spaces) const;
   /// Returns the transaction if it needs its keys no longer; the caller
   /// releases them.
   std::optional<sequence_number> judge(const prepare& b);
@@ -68,25 +71,25 @@ private:
   kv_actor::pointer self_;
   context_ptr context_;
   kv_state state_;
-  reservations<std::string, prepare> keys_;
+  reservations<uint64_t, prepare> keys_;
   std::map<sequence_number, open_call> calls_;
   /// The calls that have yet to read by prefix, with their namespaces.
-  std::map<sequence_number, std::set<std::string>> prefix_readers_;
+  std::map<sequence_number, key_hashes> prefix_readers_;
   watch_service watches_;
   idle_passivation idle_;
 };
 
 std::vector<sequence_number>
-running_kv::writers_to(const std::set<std::string>& spaces) const {
+running_kv::writers_to(const key_hashes& spaces) const {
   std::vector<sequence_number> out;
-  for (auto& space : spaces)
+  if (!spaces.empty())
     for (auto& [id, open] : calls_)
-      if (open.written_spaces.count(space) != 0)
+      if (intersect(spaces, open.written_spaces))
         out.push_back(id);
   return out;
 }
 
-void running_kv::asked(prepare b) {
+void running_kv::asked(prepare&& b) {
   idle_.count();
   idle_.used();
   auto id = b.sequence;
@@ -96,9 +99,7 @@ void running_kv::asked(prepare b) {
   // Later writers wait for it. Otherwise it could find one of their keys in the
   // store, and another hidden by an older planned write.
   for (auto& [reader, spaces] : prefix_readers_)
-    if (std::any_of(spaces.begin(), spaces.end(), [&](auto& space) {
-          return footprint.written_spaces.contains(space);
-        }))
+    if (intersect(spaces, footprint.written_spaces))
       after.push_back(reader);
   if (!footprint.read_spaces.empty())
     prefix_readers_[id] = std::move(footprint.read_spaces);
@@ -115,7 +116,8 @@ std::optional<sequence_number> running_kv::judge(const prepare& b) {
     state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
   auto out = vote_on(b, verdict);
   out.failed_kv = verdict.failed;
-  out.lost = std::move(verdict.lost);
+  if (out.reason == domain::abort_reason::kv_precondition)
+    out.lost = std::make_shared<domain::kv_result>(std::move(verdict.lost));
   out.kv = std::move(verdict.results);
   out.on_planned = verdict.on_planned;
   bool alone = b.transaction().acks.empty() && b.transaction().pushes.empty() &&

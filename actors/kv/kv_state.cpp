@@ -38,10 +38,10 @@ bool reads_rows(kv_op_kind kind) {
   return !writes(kind) && kind != kv_op_kind::check;
 }
 
-std::string key_of(const std::string& ns, const std::string& key) {
-  std::string out = ns;
-  out += '\0'; // in no namespace
-  return out += key;
+void add_space(key_hashes& spaces, std::string_view ns) {
+  const auto hash = id_hash(ns);
+  if (std::find(spaces.begin(), spaces.end(), hash) == spaces.end())
+    spaces.push_back(hash);
 }
 
 time_us expiry(const kv_op& op, time_us from, time_us clock_lag_us) {
@@ -91,24 +91,23 @@ version_t stored_version(const persistence::store& store, const uuid& tenant) {
   return read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
 }
 
-kv_footprint footprint_of(const transaction& call,
-                          const std::vector<uint32_t>& items) {
+kv_footprint footprint_of(const transaction& call, const item_list& items) {
   kv_footprint out;
   out.keys.reserve(items.size());
   for (auto item : items) {
     auto& op = call.kv[item];
     // Who asks for a lock and who is guarded by it come one after the other.
     if (op.ns == lock_space)
-      out.keys.push_back(key_of(op.ns, lock_of(op.key)));
+      out.keys.push_back(id_hash(op.ns, lock_of(op.key)));
     if (writes(op.kind) || op.lock)
-      out.written_spaces.insert(op.ns);
+      add_space(out.written_spaces, op.ns);
     if (op.kind == kv_op_kind::get_prefix)
-      out.read_spaces.insert(op.ns);
+      add_space(out.read_spaces, op.ns);
     else if (op.kind == kv_op_kind::get_many)
       for (auto& key : op.keys)
-        out.keys.push_back(key_of(op.ns, key));
+        out.keys.push_back(id_hash(op.ns, key));
     else
-      out.keys.push_back(key_of(op.ns, op.key));
+      out.keys.push_back(id_hash(op.ns, op.key));
   }
   return out;
 }
@@ -133,7 +132,7 @@ kv_state::kv_state(const uuid& tenant, const persistence::store& store)
 std::optional<kv_row> kv_state::find(reading& at, const std::string& ns,
                                      const std::string& key) const {
   std::optional<kv_row> row;
-  const place wanted{ns, key};
+  const place_view wanted{ns, key};
   auto own = at.own.find(wanted);
   auto planned = planned_.find(wanted);
   if (own != at.own.end()) {
@@ -435,8 +434,8 @@ kv_result kv_state::write(reading& at, const kv_op& op) {
 }
 
 kv_state::decision kv_state::evaluate(const transaction& call,
-                                      const std::vector<uint32_t>& items,
-                                      time_us now, time_us clock_lag_us) {
+                                      const item_list& items, time_us now,
+                                      time_us clock_lag_us) {
   decision out;
   reading at;
   at.now = now;
@@ -506,7 +505,7 @@ void kv_state::applied(const applied_entry& entry) {
   for (auto& row : entry.kv) {
     if (row.tenant != tenant_)
       continue;
-    auto i = planned_.find({row.ns, row.key});
+    auto i = planned_.find(place_view{row.ns, row.key});
     if (i != planned_.end() && i->second.is_covered_by(row.version, row.row))
       planned_.erase(i);
   }

@@ -6,23 +6,23 @@
 
 #include "actors/domain/applied_entry.hpp"
 #include "actors/domain/effects.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/kv/kv_locks.hpp"
 #include "persistence/store/store.hpp"
 
 #include <map>
-#include <set>
 
 namespace queen::actors {
 
 /// What a call will read and write, so that nobody else does meanwhile.
 struct kv_footprint {
-  std::vector<std::string> keys;        // opaque, namespace first
-  std::set<std::string> written_spaces; // namespaces with a write
-  std::set<std::string> read_spaces;    // namespaces read by prefix
+  key_hashes keys;
+  key_hashes written_spaces; // namespaces with a write
+  key_hashes read_spaces;    // namespaces read by prefix
 };
 kv_footprint footprint_of(const domain::transaction& call,
-                          const std::vector<uint32_t>& items);
+                          const item_list& items);
 
 /// An expired key does not exist, swept or not.
 bool alive(const domain::kv_row& row, domain::time_us now);
@@ -45,7 +45,12 @@ public:
     bool is_covered_by(domain::version_t applied_version,
                        const std::optional<domain::kv_row>& applied) const;
   };
-  using overlay = std::map<place, planned_row>;
+  using place_view = std::pair<std::string_view, std::string_view>;
+  struct by_place {
+    using is_transparent = void;
+    bool operator()(place_view a, place_view b) const { return a < b; }
+  };
+  using overlay = std::map<place, planned_row, by_place>;
 
   struct decision {
     domain::abort_reason reason = domain::abort_reason::none;
@@ -59,9 +64,8 @@ public:
     bool on_planned = false;
   };
   /// Its versions are used up, whether the call commits or not.
-  decision evaluate(const domain::transaction& call,
-                    const std::vector<uint32_t>& items, domain::time_us now,
-                    domain::time_us clock_lag_us = 0);
+  decision evaluate(const domain::transaction& call, const item_list& items,
+                    domain::time_us now, domain::time_us clock_lag_us = 0);
 
   /// The call that planned these writes will be logged.
   void fold(overlay writes);

@@ -6,8 +6,7 @@ namespace queen::actors {
 
 using namespace domain;
 
-job_outcome outcome_of_acks(const transaction& request,
-                            const std::vector<uint32_t>& items,
+job_outcome outcome_of_acks(const transaction& request, const item_list& items,
                             const std::vector<ack_result>& results) {
   for (size_t i = 0; i < results.size(); ++i) {
     const auto& ack = request.acks[items[i]];

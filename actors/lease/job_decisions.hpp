@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/participants.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/lease/lease_state.hpp"
 
@@ -16,7 +17,7 @@ struct job_outcome {
 
 /// What these acks make of the job if they finish it.
 job_outcome outcome_of_acks(const domain::transaction& request,
-                            const std::vector<uint32_t>& items,
+                            const item_list& items,
                             const std::vector<domain::ack_result>& results);
 
 /// Records the outcome in the lease's new cursor, if that passes a message.

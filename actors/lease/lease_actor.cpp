@@ -49,7 +49,7 @@ batch_terms terms_of(const claim& request,
 class lease_impl {
 public:
   lease_impl(lease_actor::pointer self, context_ptr context,
-             const dispatch_table_ptr& table, lease_identity identity,
+             const dispatch_table_ptr& table, lease_identity&& identity,
              idle_passivation passivation)
     : self_(self), context_(std::move(context)), table_(table),
       identity_(std::move(identity)),
@@ -60,10 +60,10 @@ public:
       selector_(identity_.group, stored_, context_->store->payload_key),
       idle_(std::move(passivation)) {}
 
-  void on_prepare(prepare request);
+  void on_prepare(prepare&& request);
   void on_decided(const queen::actors::decided& decision);
   void on_applied(const applied& notification);
-  void on_claim(claim request);
+  void on_claim(claim&& request);
   void on_read(const batch_read& batch);
   void wake();
   void on_evict() { idle_.request_eviction(); }
@@ -76,7 +76,7 @@ private:
   struct pending_read {
     claim request;
     uint64_t token = 0;
-    offset_t start = 0; // see start_of
+    offset_t start = 0; // the lowest offset that the claim may take
   };
 
   void vote_on_prepare(const prepare& request);
@@ -104,10 +104,12 @@ private:
   bool propose_own_entry(std::vector<domain::effect> effects);
   void decline(const claim& request, claim_outcome outcome);
   void answer_probe();
-  batch_read read_stored_job(const read_batch& request);
+  batch_read read_unloaded(const read_batch& request,
+                           std::optional<domain::partition_row>&& row);
   void skip_read(const claim& request);
-  offset_t start_of(const claim& request) const;
-  void select_batch(claim request, const batch_read& batch, offset_t start);
+  void read_for(claim&& request);
+  void select_batch(const claim& request, const batch_read& batch,
+                    offset_t start);
   void grant(const claim& request, selected_batch batch, bool suspect);
   const std::string& partition_name();
 
@@ -120,8 +122,9 @@ private:
   lease_batch batch_;
   // The transaction that it voted yes on, until that is applied or aborted.
   std::optional<sequence_number> reserved_for_;
-  // The steps whose cursors are in `state_` but have not applied yet.
-  std::vector<sequence_number> folded_;
+  // The steps whose cursors are in `state_` but have not applied yet, in log
+  // order.
+  boost::container::small_vector<sequence_number, 1> folded_;
   // Claims are large and short-lived, so an idle lease keeps no space for them.
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
   std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
@@ -136,7 +139,7 @@ private:
 
 // -- acks and extensions ------------------------------------------------------
 
-void lease_impl::on_prepare(prepare request) {
+void lease_impl::on_prepare(prepare&& request) {
   idle_.count();
   idle_.used();
   is_job_ = request.options.unordered;
@@ -313,8 +316,10 @@ void lease_impl::drop_finished_batch() {
 void lease_impl::on_applied(const applied& notification) {
   for (auto& item : notification.items) {
     // The planned state is at least as new as a folded step.
-    if (std::erase(folded_, item.sequence) > 0)
+    if (!folded_.empty() && folded_.front() == item.sequence) {
+      folded_.erase(folded_.begin());
       continue;
+    }
     ENSURE(reserved_for_ == item.sequence); // so not for an earlier binding
     if (item.entry)
       item.entry->for_each_cursor(
@@ -383,16 +388,7 @@ bool lease_impl::dead_letter_if_exhausted(
   return propose_own_entry(std::move(effects));
 }
 
-// The lowest offset that a claim may take. Any job may have been cancelled.
-offset_t lease_impl::start_of(const claim& request) const {
-  const bool needs_row = is_job_ || (!state_.row() && request.subscription);
-  const auto row = needs_row ? stored_.row() : std::nullopt;
-  return row
-           ? consumed_offset(request.subscription, state_.row(), *row, stored_)
-           : 0;
-}
-
-void lease_impl::on_claim(claim request) {
+void lease_impl::on_claim(claim&& request) {
   idle_.count();
   idle_.used();
   is_job_ = request.options.unordered;
@@ -416,7 +412,19 @@ void lease_impl::on_claim(claim request) {
   // Two jobs can have the same name, and the ack of one would complete both.
   if (is_job_)
     request.batch = 1;
-  auto start = start_of(request);
+  read_for(std::move(request));
+}
+
+void lease_impl::read_for(claim&& request) {
+  // Any job may have been cancelled.
+  const bool needs_start = is_job_ || (!state_.row() && request.subscription);
+  auto row = needs_start || !request.partition ? stored_.row() : std::nullopt;
+  if (row && identity_.partition_name.empty())
+    identity_.partition_name = std::move(row->name);
+  const auto start =
+    row && needs_start
+      ? consumed_offset(request.subscription, state_.row(), *row, stored_)
+      : 0;
   auto range = state_.plan_claim(
     {start, start, request.batch, request.options.delivery_limit});
   read_batch read{plan_read(terms_of(request, range)), ++last_token_, self_};
@@ -427,39 +435,42 @@ void lease_impl::on_claim(claim request) {
                  request.subscription->mode == domain::subscription_mode::all;
   read.options = request.options;
   read.now = request.now;
-  auto partition = request.partition;
-  pending_read_ = std::make_unique<pending_read>(
-    pending_read{std::move(request), read.token, start});
+  const auto& partition = request.partition;
   if (!partition)
-    return on_read(read_stored_job(read));
-  auto receiver = table_ ? table_->find_idle(partition.id()) : nullptr;
-  if (!receiver)
-    return self_->send(partition, std::move(read));
+    return select_batch(request, read_unloaded(read, std::move(row)), start);
   batch_read batch;
-  receiver->call(self_->context(), [&] { receiver->read_now(read, batch); });
-  on_read(batch);
+  if (auto receiver = table_ ? table_->find_idle(partition.id()) : nullptr)
+    receiver->call(self_->context(), [&] { receiver->read_now(read, batch); });
+  else
+    self_->send(partition, std::move(read));
+  if (batch.token == last_token_)
+    return select_batch(request, batch, start);
+  pending_read_ = std::make_unique<pending_read>(
+    pending_read{std::move(request), last_token_, start});
 }
 
 // For a claim that has no partition actor.
-batch_read lease_impl::read_stored_job(const read_batch& request) {
+batch_read
+lease_impl::read_unloaded(const read_batch& request,
+                          std::optional<domain::partition_row>&& row) {
   partition_state partition{
     {identity_.queue_id, identity_.partition, {}, {}, true},
     stored_,
     context_->tails};
-  auto batch = partition.read(request);
-  batch.token = request.token;
-  return batch;
+  if (row)
+    partition.set_row(std::move(*row));
+  return partition.read(request);
 }
 
 void lease_impl::on_read(const batch_read& batch) {
   if (!pending_read_ || pending_read_->token != batch.token)
     return;
   auto pending = std::move(pending_read_);
-  select_batch(std::move(pending->request), batch, pending->start);
+  select_batch(pending->request, batch, pending->start);
   process_waiting();
 }
 
-void lease_impl::select_batch(claim request, const batch_read& batch,
+void lease_impl::select_batch(const claim& request, const batch_read& batch,
                               offset_t start) {
   // Clamps to the retained range, as the partition did.
   auto range =

@@ -276,8 +276,7 @@ ack_result lease_state::check_ack(const transaction& request,
 }
 
 lease_state::acks_result
-lease_state::prepare_acks(const transaction& request,
-                          const std::vector<uint32_t>& items,
+lease_state::prepare_acks(const transaction& request, const item_list& items,
                           const queue_options& options, time_us now,
                           message_lookup& messages, bool keeps_errors) const {
   acks_result out;

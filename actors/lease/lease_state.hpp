@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/effects.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/domain/replies.hpp"
 
 #include <map>
@@ -68,7 +69,7 @@ public:
   };
   /// `keeps_errors`: store the error of an ack that causes a redelivery.
   acks_result prepare_acks(const domain::transaction& request,
-                           const std::vector<uint32_t>& items,
+                           const item_list& items,
                            const domain::queue_options& options,
                            domain::time_us now, message_lookup& messages,
                            bool keeps_errors = false) const;

@@ -18,20 +18,20 @@ namespace {
 class partition_impl {
 public:
   partition_impl(partition_actor::pointer self, context_ptr context,
-                 const dispatch_table_ptr& table, partition_identity identity,
+                 const dispatch_table_ptr& table, partition_identity&& identity,
                  idle_passivation passivation)
     : self_(self), context_(std::move(context)), table_(table),
       queue_(identity.queue_id),
       stored_(*context_->store, identity.queue_id, identity.id),
-      state_({identity.queue_id, identity.id, identity.queue, identity.name,
-              identity.stored},
+      state_({identity.queue_id, identity.id, std::move(identity.queue),
+              std::move(identity.name), identity.stored},
              stored_, context_->tails),
       idle_(std::move(passivation)) {}
 
   /// Leaves `out` without a token if the batch follows in a message.
   void read_now(const read_batch& request, batch_read& out);
 
-  void on_prepare(prepare request);
+  void on_prepare(prepare&& request);
   void on_decided(const queen::actors::decided& decision);
   void on_applied(const applied& notification);
   void read(const read_batch& request);
@@ -44,9 +44,9 @@ public:
   void rest() { idle_.offer(self_); }
 
 private:
-  void vote_on_prepare(prepare request);
+  void vote_on_prepare(prepare&& request);
   /// Returns the transaction if it was rejected; the caller releases it.
-  std::optional<sequence_number> cast_vote(prepare request);
+  std::optional<sequence_number> cast_vote(prepare&& request);
   void release(sequence_number sequence);
   /// Whether no other transaction is in flight on this partition.
   bool is_only_transaction(sequence_number sequence) const {
@@ -65,7 +65,7 @@ private:
   idle_passivation idle_;
 };
 
-void partition_impl::on_prepare(prepare request) {
+void partition_impl::on_prepare(prepare&& request) {
   idle_.count();
   // A job gets no further pushes, and must not displace actors that do.
   if (request.options.unordered)
@@ -89,12 +89,12 @@ void partition_impl::continue_loading_window() {
     vote_on_prepare(std::move(request));
 }
 
-void partition_impl::vote_on_prepare(prepare request) {
+void partition_impl::vote_on_prepare(prepare&& request) {
   if (auto rejected = cast_vote(std::move(request)))
     release(*rejected);
 }
 
-std::optional<sequence_number> partition_impl::cast_vote(prepare request) {
+std::optional<sequence_number> partition_impl::cast_vote(prepare&& request) {
   if (!waiting_for_window_.empty() ||
       !state_.knows_ids_for(request.transaction(), request.items,
                             request.options)) {

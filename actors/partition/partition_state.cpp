@@ -62,10 +62,9 @@ void partition_state::show(inspection_fields& out) const {
 
 // -- pushes -------------------------------------------------------------------
 
-std::vector<uint64_t>
-partition_state::ids_to_reserve(const transaction& request,
-                                const std::vector<uint32_t>& items) {
-  std::vector<uint64_t> out;
+key_hashes partition_state::ids_to_reserve(const transaction& request,
+                                           const item_list& items) {
+  key_hashes out;
   if (!items.empty() && !request.pushes[items.front()].has_generated_id())
     out.reserve(items.size());
   for (auto i : items)
@@ -75,7 +74,7 @@ partition_state::ids_to_reserve(const transaction& request,
 }
 
 bool partition_state::knows_ids_for(const transaction& request,
-                                    const std::vector<uint32_t>& items,
+                                    const item_list& items,
                                     const queue_options& options) const {
   return options.dedup_window_seconds <= indexed_seconds_ ||
          std::all_of(items.begin(), items.end(), [&](auto i) {
@@ -143,7 +142,7 @@ partition_state::find(std::string_view transaction_id, time_us since) const {
 
 partition_state::push_decision
 partition_state::prepare_pushes(const transaction& request,
-                                const std::vector<uint32_t>& items,
+                                const item_list& items,
                                 const queue_options& options, time_us now) {
   push_decision out;
   bool deduplicates = options.dedup_window_seconds > 0;
@@ -215,6 +214,8 @@ partition_state::prepare_pushes(const transaction& request,
 void partition_state::grow_tail(const block_ptr& block) {
   if (!tail_.empty() && tail_.back()->end() != block->first())
     shrink_tail(0, 0);
+  if (tail_.full())
+    tail_.set_capacity(2 * tail_.size() + 2);
   tail_.push_back(block);
   tail_bytes_ += memory_of(*block);
   if ((tails_->bytes += memory_of(*block)) <= tails_->bytes_max)
@@ -247,6 +248,8 @@ void partition_state::shrink_tail(size_t blocks_min, size_t bytes_max,
     tail_bytes_ -= bytes;
     tails_->bytes -= bytes;
   }
+  if (tail_.capacity() > 4 * tail_.size() + 16)
+    tail_.set_capacity(2 * tail_.size());
 }
 
 partition_state::~partition_state() {
@@ -364,7 +367,7 @@ void partition_state::read_stored(const block_range& range,
       !(cached->is_excerpt && request.newest_only))
     offer(cached->block);
   if (incomplete && from < row().next)
-    stored_.forward(from, collect);
+    stored_.forward(from, std::ref(collect));
   if (out.empty() || out.back()->end() <= range.end)
     return;
   if (cached && cached->block == out.back())

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/applied_entry.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/domain/vote.hpp"
 #include "actors/partition/batch.hpp"
 #include "actors/partition/block_reader.hpp"
@@ -11,7 +12,7 @@
 #include "actors/partition/partly_read_blocks.hpp"
 #include "actors/runtime/inspection_fields.hpp"
 
-#include <boost/container/deque.hpp>
+#include <boost/circular_buffer.hpp>
 
 #include <vector>
 
@@ -33,18 +34,19 @@ public:
   ~partition_state();
   partition_state(const partition_state&) = delete;
 
+  /// Spares the read of a row that the caller has just read.
+  void set_row(domain::partition_row current) { row_ = std::move(current); }
+
   // -- pushes -----------------------------------------------------------------
 
   /// The hashes of the ids that the request must reserve until it is applied.
   /// Generated ids need none, because no other request can know them yet.
-  static std::vector<uint64_t>
-  ids_to_reserve(const domain::transaction& request,
-                 const std::vector<uint32_t>& items);
+  static key_hashes ids_to_reserve(const domain::transaction& request,
+                                   const item_list& items);
 
   /// Whether the dedup window is loaded, or not needed because the request has
   /// only generated ids.
-  bool knows_ids_for(const domain::transaction& request,
-                     const std::vector<uint32_t>& items,
+  bool knows_ids_for(const domain::transaction& request, const item_list& items,
                      const domain::queue_options& options) const;
   /// Loads the next slice of the window, at about the cost of `rows_max`
   /// single-message rows. Returns true when the window is complete.
@@ -60,7 +62,7 @@ public:
   };
   /// Requires `knows_ids_for`.
   push_decision prepare_pushes(const domain::transaction& request,
-                               const std::vector<uint32_t>& items,
+                               const item_list& items,
                                const domain::queue_options& options,
                                domain::time_us now);
 
@@ -90,8 +92,6 @@ public:
   void show(inspection_fields& out) const;
 
 private:
-  using small_segments =
-    boost::container::deque_options_t<boost::container::block_size<8>>;
   struct original {
     domain::offset_t offset;
     domain::uuid message_id;
@@ -120,8 +120,7 @@ private:
   // applied entry carries all fields.
   std::optional<domain::partition_row> row_;
   // The newest blocks without a gap, up to row_.next.
-  // Unlike std::deque, this container allocates nothing while it is empty.
-  boost::container::deque<domain::block_ptr, void, small_segments> tail_;
+  boost::circular_buffer<domain::block_ptr> tail_;
   size_t tail_bytes_ = 0;
   std::optional<domain::offset_t> read_from_; // of the last read
   bool rereads_ = false; // a read went backwards: several groups are reading

@@ -23,10 +23,12 @@ namespace queen::actors {
 template <class Key, class Job>
 class reservations {
 public:
+  using key_list = boost::container::small_vector<Key, 2>;
+
   /// Returns `job` if the transaction holds all its keys immediately. Keys may
   /// repeat. It also waits for the transactions in `after`, whatever their
   /// keys.
-  std::optional<Job> enter(uint64_t sequence, std::vector<Key> keys, Job job,
+  std::optional<Job> enter(uint64_t sequence, key_list keys, Job job,
                            const std::vector<uint64_t>& after = {}) {
     ENSURE(!contains(sequence));
     sort_unique(keys);
@@ -133,18 +135,18 @@ public:
 
 private:
   struct position {
-    std::vector<Key> keys;
+    key_list keys;
     size_t blockers; // queues and transactions that it waits for
     std::vector<uint64_t> followers; // wait for this transaction to leave
   };
 
-  static void sort_unique(std::vector<Key>& keys) {
+  static void sort_unique(key_list& keys) {
     std::sort(keys.begin(), keys.end());
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   }
 
   // Fast path: a sole transaction and its keys are kept out of the queues.
-  std::optional<std::pair<uint64_t, std::vector<Key>>> sole_;
+  std::optional<std::pair<uint64_t, key_list>> sole_;
   // Never iterated, so the hash cannot affect any order.
   boost::unordered_flat_map<Key, boost::container::small_vector<uint64_t, 1>>
     queues_;

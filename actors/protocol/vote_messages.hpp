@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/applied_entry.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/domain/vote.hpp"
 #include "actors/runtime/local_message.hpp"
 
@@ -20,7 +21,7 @@ struct prepare {
   sequence_number sequence = 0;
   uint32_t slot = 0;
   voted_command command;
-  std::vector<uint32_t> items;
+  item_list items;
   domain::queue_options options; // of the participant's queue
   domain::time_us now = 0;       // the leader's clock
   vote_collector collector;
@@ -54,7 +55,7 @@ struct applied_item {
 
 /// Applied entries that concern the receiver, in log order.
 struct applied {
-  std::vector<applied_item> items;
+  boost::container::small_vector<applied_item, 1> items;
 };
 
 using participant_actor =
@@ -70,7 +71,7 @@ struct in_flight {
     sequence_number sequence = 0;
     participant_actor actor;
   };
-  std::vector<participant> participants;
+  boost::container::small_vector<participant, 4> participants;
   sequence_number sequence = 0;
   applied_listener listener;
 };

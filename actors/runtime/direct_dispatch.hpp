@@ -144,13 +144,14 @@ private:
 
 /// Invokes the handler of `to` directly if possible, otherwise sends a message.
 template <class Self, class Handle, class Message>
-void send_or_call(const dispatch_table_ptr& table, Self* self, const Handle& to,
-                  Message message) {
+requires(!std::is_reference_v<Message>) void send_or_call(
+  const dispatch_table_ptr& table, Self* self, const Handle& to,
+  Message&& message) {
   auto receiver = table ? table->find_idle(to.id()) : nullptr;
   if (receiver)
     receiver->call(self->context(), [&] { receiver->take(message); });
   else
-    self->send(to, std::move(message));
+    self->send(to, std::forward<Message>(message));
 }
 
 } // namespace queen::actors

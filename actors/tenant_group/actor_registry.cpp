@@ -45,6 +45,8 @@ actor_registry::find_or_spawn(Table& table, const std::string& key,
     added.binding = std::make_shared<actor_binding>(key);
   spawn(added); // may throw if it reads the store
   auto& entry = table.emplace(key, std::move(added)).first->second;
+  if constexpr (std::is_same_v<entry_type, loaded_partition>)
+    directory_.partitions_by_id[entry.id] = &entry;
   entities_.enforce_budget(
     [this](auto* victim) { evict_participant(*victim); });
   return entry;
@@ -69,7 +71,6 @@ void actor_registry::load_partition(const queue_table::entry& queue,
   entry.handle =
     partition_pool_.bind(entry.id, std::move(identity), entry.binding);
   entry.listing = entities_.add(entry.binding.get());
-  directory_.partition_keys[entry.id] = entry.binding->key;
 }
 
 actor_registry::partition_ref
@@ -85,9 +86,9 @@ actor_registry::partition(const queue_table::entry& queue,
 std::optional<actor_registry::partition_ref>
 actor_registry::partition(const queue_table::entry& queue,
                           domain::partition_id id) {
-  if (auto key = directory_.partition_keys.find(id);
-      key != directory_.partition_keys.end()) {
-    auto& entry = directory_.partitions.at(key->second);
+  if (auto known = directory_.partitions_by_id.find(id);
+      known != directory_.partitions_by_id.end()) {
+    auto& entry = *known->second;
     ++entry.sent;
     entry.listing.touch();
     return partition_ref{id, entry.handle, entry.was_stored};
@@ -192,10 +193,9 @@ void actor_registry::forward_applied(const applied_item& item) {
       send_to_group(change.tenant, group.queue, group.group, std::move(event));
   }
   for (auto& trim : entry.trims)
-    if (auto key = directory_.partition_keys.find(trim.partition);
-        key != directory_.partition_keys.end())
-      self_->send(directory_.partitions.at(key->second).handle,
-                  applied{{item}});
+    if (auto known = directory_.partitions_by_id.find(trim.partition);
+        known != directory_.partitions_by_id.end())
+      self_->send(known->second->handle, applied{{item}});
 }
 
 bool actor_registry::has_groups(const domain::uuid& tenant,
@@ -255,7 +255,7 @@ void actor_registry::unload(Table& table, typename Table::iterator position,
   entry.binding->ended = true;
   bool pooled = false;
   if constexpr (std::is_same_v<entry_type, loaded_partition>) {
-    directory_.partition_keys.erase(entry.id);
+    directory_.partitions_by_id.erase(entry.id);
     pooled = reuse && partition_pool_.put(entry.id, entry.handle);
   } else if constexpr (std::is_same_v<entry_type, loaded_lease>) {
     pooled = reuse && lease_pool_.put(directory::parse_numbered(key).number,
@@ -313,10 +313,10 @@ void actor_registry::on_offer(const offer_passivation& offer) {
 }
 
 bool actor_registry::remove_partition(domain::partition_id id) {
-  const auto key = directory_.partition_keys.find(id);
-  if (key == directory_.partition_keys.end())
+  const auto known = directory_.partitions_by_id.find(id);
+  if (known == directory_.partitions_by_id.end())
     return removed_.insert(id).second;
-  self_->send(directory_.partitions.at(key->second).handle, evict{true});
+  self_->send(known->second->handle, evict{true});
   return false;
 }
 

@@ -8,12 +8,15 @@ namespace {
 
 constexpr size_t tenant_id_bytes = sizeof(domain::uuid::bytes);
 
+// The number is a varint, so that most keys fit in a string without an
+// allocation.
 std::string numbered_key(directory::table table, uint64_t number,
                          std::string_view name) {
   std::string key;
-  key.reserve(1 + sizeof number + name.size());
   key.push_back(static_cast<char>(table));
-  key.append(reinterpret_cast<const char*>(&number), sizeof number);
+  for (; number >= 0x80; number >>= 7)
+    key.push_back(static_cast<char>(number | 0x80));
+  key.push_back(static_cast<char>(number));
   key.append(name);
   return key;
 }
@@ -55,10 +58,13 @@ std::string directory::labels_key(const domain::uuid& tenant,
 }
 
 directory::numbered_name directory::parse_numbered(std::string_view key) {
-  numbered_name parsed;
-  std::memcpy(&parsed.number, key.data() + 1, sizeof parsed.number);
-  parsed.name = key.substr(1 + sizeof parsed.number);
-  return parsed;
+  uint64_t number = 0;
+  for (size_t i = 1;; ++i) {
+    const auto byte = static_cast<uint8_t>(key.at(i));
+    number |= uint64_t{byte & 0x7fU} << 7 * (i - 1);
+    if (byte < 0x80)
+      return {number, key.substr(i + 1)};
+  }
 }
 
 directory::source directory::parse_source(std::string_view key) {
@@ -76,8 +82,8 @@ domain::uuid directory::parse_kv(std::string_view key) {
 }
 
 size_t directory::source_key_size(std::string_view group_key) {
-  return 1 + sizeof(uint64_t) + parse_numbered(group_key).number +
-         tenant_id_bytes;
+  const auto [name_size, rest] = parse_numbered(group_key);
+  return group_key.size() - rest.size() + name_size + tenant_id_bytes;
 }
 
 } // namespace queen::actors

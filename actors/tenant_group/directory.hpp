@@ -12,6 +12,8 @@
 #include "actors/tenant_group/recency_list.hpp"
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <map>
 #include <string>
 #include <unordered_map>
@@ -49,7 +51,8 @@ using groups_by_source =
 
 struct directory {
   std::unordered_map<std::string, loaded_partition> partitions;
-  std::unordered_map<domain::partition_id, std::string> partition_keys;
+  boost::unordered_flat_map<domain::partition_id, loaded_partition*>
+    partitions_by_id;
   std::unordered_map<std::string, loaded_lease> leases;
   groups_by_source<consumer_group_actor> groups;    // by `queue_key`
   groups_by_source<label_group_actor> label_groups; // by `labels_key`
@@ -66,7 +69,7 @@ struct directory {
     kvs = 'k'
   };
 
-  // Names may contain any byte, so they follow a fixed-width number.
+  // Names may contain any byte, so they come last, or after their length.
   static std::string partition_key(domain::queue_id, std::string_view name);
   static std::string lease_key(domain::partition_id, std::string_view group);
   static std::string kv_key(const domain::uuid& tenant);

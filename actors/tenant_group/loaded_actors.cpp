@@ -117,16 +117,20 @@ live_actor loaded_actors::describe(const std::string& key,
   auto [partition, consumers] = directory::parse_numbered(key);
   out.id =
     actor_id_builder{out.kind, group_}.number(partition).name(consumers).take();
-  auto known = tables_.partition_keys.find(partition);
+  auto known = tables_.partitions_by_id.find(partition);
   std::optional<domain::queue_id> queue;
   std::string name = std::to_string(partition);
-  if (known != tables_.partition_keys.end()) {
-    auto [found, partition_name] = directory::parse_numbered(known->second);
+  if (known != tables_.partitions_by_id.end()) {
+    auto [found, partition_name] =
+      directory::parse_numbered(known->second->binding->key);
     queue = found;
     name = partition_name;
   } else if (auto row = domain::read_row<uint64_t>(
                store_, domain::key::owner(partition))) {
     queue = *row;
+    if (auto stored = domain::read_row<domain::partition_row>(
+          store_, domain::key::partition(*row, partition)))
+      name = std::move(stored->name);
   }
   out.name = name + "/" + std::string{consumers};
   if (queue)
@@ -337,11 +341,12 @@ loaded_actors::find(const std::vector<std::string>& parts) const {
                            directory::lease_key(*number, rest[1]))
              : std::nullopt;
   case partition_kind: {
-    auto key = number && rest.size() == 1 ? tables_.partition_keys.find(*number)
-                                          : tables_.partition_keys.end();
-    return key == tables_.partition_keys.end()
+    auto key = number && rest.size() == 1
+                 ? tables_.partitions_by_id.find(*number)
+                 : tables_.partitions_by_id.end();
+    return key == tables_.partitions_by_id.end()
              ? std::nullopt
-             : find_in_map(tables_.partitions, key->second);
+             : find_in_map(tables_.partitions, key->second->binding->key);
   }
   case kind_count:
     break;

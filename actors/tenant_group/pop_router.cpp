@@ -113,29 +113,35 @@ pop_router::block_claims(domain::partition_id partition) {
   return token;
 }
 
-void pop_router::route(route_claim claim) {
-  auto& message = claim.request;
+void pop_router::route(const route_claim& claims) {
+  for (const auto& target : claims.targets)
+    route(claims, target);
+}
+
+void pop_router::route(const route_claim& claims, const claim_target& target) {
+  auto message = claims.request;
   const auto decline = [&](bool busy) {
     claim_reply declined;
     declined.ticket = message.ticket;
-    declined.partition = claim.partition;
+    declined.partition = target.partition;
     declined.outcome.busy = busy;
     self_->send(message.claimant, std::move(declined));
   };
-  if (const auto block = blocked_.find(claim.partition);
+  if (const auto block = blocked_.find(target.partition);
       block != blocked_.end() && !block->second.expired() && !message.probe)
     return decline(true);
-  auto queue = queues_.by_id(claim.queue);
-  // Without an actor, no push is in flight, and a job is read from the store.
-  const bool stored_job =
-    queue && queue->record.options.unordered &&
-    !registry_.tables().partition_keys.contains(claim.partition) &&
-    !registry_.is_removed(claim.partition);
+  auto queue = queues_.by_id(claims.queue);
+  // Without an actor, no push is in flight, and the lease can read the store.
+  // An actor is worth loading only if more batches follow.
+  const bool reads_store =
+    queue && (queue->record.options.unordered || target.is_last_batch) &&
+    !registry_.tables().partitions_by_id.contains(target.partition) &&
+    !registry_.is_removed(target.partition);
   // The lease sends the message that this counts for the partition.
-  auto partition = queue && !stored_job
-                     ? registry_.partition(*queue, claim.partition)
+  auto partition = queue && !reads_store
+                     ? registry_.partition(*queue, target.partition)
                      : std::nullopt;
-  if (!partition && !stored_job)
+  if (!partition && !reads_store)
     return decline(false); // it has been deleted
   message.sequence = log_.next_sequence();
   if (partition)
@@ -143,7 +149,7 @@ void pop_router::route(route_claim claim) {
   message.options = queue->record.options;
   message.now = context_->now();
   send_or_call(dispatch_table(), self_,
-               registry_.lease(*queue, claim.partition, claim.group),
+               registry_.lease(*queue, target.partition, claims.group),
                std::move(message));
 }
 

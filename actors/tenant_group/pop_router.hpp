@@ -32,13 +32,14 @@ public:
   /// See cancel_pop. Returns false if the pop's consumer group is not loaded.
   bool cancel(const domain::pop& pop, const domain::reply_to& done);
 
-  void route(route_claim claim);
+  void route(const route_claim& claims);
   void route(route_to_queue routed);
   void list(const list_labelled& query);
   /// Claims of the partition are declined as busy while the result lives.
   std::shared_ptr<const void> block_claims(domain::partition_id partition);
 
 private:
+  void route(const route_claim& claims, const claim_target& target);
   domain::reply_to with_completion(const pop_ptr& pop, domain::reply_to client);
   const dispatch_table_ptr& dispatch_table() const;
 

@@ -10,7 +10,7 @@ namespace queen::actors {
 namespace {
 
 // The cache only saves reads, so it is cleared when it is full.
-constexpr size_t owner_cache_max = 65536;
+constexpr size_t owner_cache_max = 8192;
 
 bool enables_encryption(const domain::configure_queue& command) {
   return std::any_of(

@@ -52,7 +52,8 @@ private:
   queue_table& queues_;
   actor_registry& registry_;
   leader_log& log_;
-  std::unordered_map<domain::partition_id, domain::queue_id> owner_cache_;
+  boost::unordered_flat_map<domain::partition_id, domain::queue_id>
+    owner_cache_;
 };
 
 } // namespace queen::actors

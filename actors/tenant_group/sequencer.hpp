@@ -48,7 +48,7 @@ public:
   void handle(series_decided& series) { steps_.on_decided(series); }
   void handle(propose_removal& removal);
   void handle(const offer_passivation& offer) { registry_.on_offer(offer); }
-  void handle(route_claim& claim) { pops_.route(std::move(claim)); }
+  void handle(route_claim& claim) { pops_.route(claim); }
   void handle(route_to_queue& routed) { pops_.route(std::move(routed)); }
   void handle(const list_labelled& query) { pops_.list(query); }
   void handle(const pop_timed_out& timeout) { cancel(*timeout.pop, {}); }

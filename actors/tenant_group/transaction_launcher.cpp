@@ -28,7 +28,8 @@ bool has_long_votes(const voted_command& command) {
 uint32_t transaction_draft::add(participant_plan participant,
                                 participant_actor actor,
                                 const domain::queue_options& options) {
-  auto& message = prepares.emplace_back();
+  auto& [recipient, message] = prepares.emplace_back();
+  recipient = actor;
   message.slot = size();
   message.options = options;
   plan->participants.push_back(std::move(participant));
@@ -70,7 +71,6 @@ transaction_draft transaction_launcher::new_draft(voted_command command,
     usual_participants +=
       ((*body)->kv.empty() ? 0 : 1) + ((*body)->timers.empty() ? 0 : 1);
   plan->participants.reserve(usual_participants);
-  plan->actors.reserve(usual_participants);
   transaction_draft draft{std::move(plan)};
   draft.prepares.reserve(usual_participants);
   return draft;
@@ -139,7 +139,7 @@ void transaction_launcher::finish_without_votes(transaction_plan& plan) {
 void transaction_launcher::send_prepares(transaction_draft draft,
                                          const transaction_actor& coordinator) {
   const auto& plan = *draft.plan;
-  for (auto& message : draft.prepares) {
+  for (auto& [recipient, message] : draft.prepares) {
     message.sequence = plan.sequence;
     message.command = plan.command;
     message.items = plan.participants[message.slot].items;
@@ -148,14 +148,12 @@ void transaction_launcher::send_prepares(transaction_draft draft,
   }
   const bool long_votes = has_long_votes(plan.command);
   // The plan belongs to the coordinator from here on.
-  const auto recipients = plan.actors;
   const auto& table = own_lane().dispatch_table;
   send_or_call(table, self_, coordinator,
                begin_transaction{std::move(draft.plan)});
   for (auto& rejection : draft.rejections)
     send_or_call(table, self_, coordinator, std::move(rejection));
-  for (auto& message : draft.prepares) {
-    const auto& recipient = recipients[message.slot];
+  for (auto& [recipient, message] : draft.prepares) {
     if (long_votes)
       self_->send(recipient, std::move(message));
     else

@@ -21,8 +21,13 @@ struct transaction_draft {
     return static_cast<uint32_t>(plan->participants.size());
   }
 
+  struct addressed_prepare {
+    participant_actor recipient;
+    prepare message;
+  };
+
   std::shared_ptr<transaction_plan> plan;
-  std::vector<prepare> prepares = {};
+  std::vector<addressed_prepare> prepares = {};
   std::vector<vote> rejections = {};
   /// Selects the lane of the transaction actor; 0: the tenant group's lane.
   domain::partition_id first_partition = 0;

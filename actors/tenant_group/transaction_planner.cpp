@@ -18,17 +18,8 @@ constexpr uint32_t participants_per_slice = 128;
 // The slot of an unknown partition on a route that reports each item.
 constexpr uint32_t no_slot = UINT32_MAX;
 
-// Most transactions have one partition of each kind, which gets all the items.
-std::vector<uint32_t> items_starting_at(uint32_t first, size_t total) {
-  constexpr size_t reserved_max = 16;
-  std::vector<uint32_t> items;
-  items.reserve(std::min(total - first, reserved_max));
-  items.push_back(first);
-  return items;
-}
-
-std::vector<uint32_t> all_items(size_t count) {
-  std::vector<uint32_t> items(count);
+item_list all_items(size_t count) {
+  item_list items(count);
   std::iota(items.begin(), items.end(), 0);
   return items;
 }
@@ -123,7 +114,7 @@ void transaction_planner::add_ack(progress& state, uint32_t item) {
   auto& ack = command.acks[item];
   bool known = item > 0 && ack.partition == command.acks[item - 1].partition &&
                ack.group == command.acks[item - 1].group;
-  if (!known) {
+  if (!known && command.acks.size() + state.required_.size() > 1) {
     auto [found, inserted] =
       state.lease_slots_.try_emplace({ack.partition, ack.group}, draft.size());
     state.previous_slot_ = found->second;
@@ -140,8 +131,7 @@ void transaction_planner::add_ack(progress& state, uint32_t item) {
     state.lease_slots_[{ack.partition, ack.group}] = no_slot;
     return;
   }
-  participant_plan participant{participant_kind::lease,
-                               items_starting_at(item, command.acks.size())};
+  participant_plan participant{participant_kind::lease, {item}};
   if (!queue)
     return draft.add_rejection(std::move(participant),
                                domain::abort_reason::rejected_ack,
@@ -182,7 +172,7 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
   bool known = item > 0 &&
                push.partition == command.pushes[item - 1].partition &&
                push.queue == command.pushes[item - 1].queue;
-  if (!known) {
+  if (!known && command.pushes.size() > 1) {
     auto [found, inserted] = state.partition_slots_.try_emplace(
       {push.queue, push.partition}, draft.size());
     state.previous_slot_ = found->second;
@@ -190,8 +180,7 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
   }
   if (known)
     return draft.plan->participants[state.previous_slot_].items.push_back(item);
-  participant_plan participant{participant_kind::partition,
-                               items_starting_at(item, command.pushes.size())};
+  participant_plan participant{participant_kind::partition, {item}};
   if (push.queue.size() > domain::name_bytes_max ||
       push.partition.size() > domain::name_bytes_max)
     return draft.add_rejection(
@@ -217,8 +206,9 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     tokens.push_back(queue.push_token);
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
-  draft.add(std::move(participant), partition.handle, queue.record.options);
-  draft.prepares.back().queue_full = full;
+  draft.add(std::move(participant), std::move(partition.handle),
+            queue.record.options);
+  draft.prepares.back().message.queue_full = full;
 }
 
 bool transaction_planner::may_have_partition(domain::queue_id queue,

@@ -55,7 +55,7 @@ public:
   void take(const applied& notification) override { on_applied(notification); }
 
   void turn();
-  void asked(prepare b);
+  void asked(prepare&& b);
   void decided(const queen::actors::decided& d);
   void on_applied(const applied& a);
   void wake(domain::time_us requested);
@@ -100,7 +100,7 @@ private:
   tenant_group_handle door_;
   timer_wheel_state state_;
   parked_timers parked_{*context_->store};
-  reservations<timer_ref, job> timers_;
+  reservations<uint64_t, job> timers_;
   std::map<uint64_t, fire> fires_; // in flight
   std::shared_ptr<fire_port> port_;
   uint64_t last_fire_ = 0;
@@ -110,7 +110,7 @@ private:
 
 // -- schedules, cancels, fires ------------------------------------------------
 
-void running_wheel::asked(prepare b) {
+void running_wheel::asked(prepare&& b) {
   auto call = b.sequence;
   auto timers = timers_of(b.transaction(), b.items);
   if (auto now = timers_.enter(call, std::move(timers), std::move(b)))
@@ -266,7 +266,8 @@ void running_wheel::ended(const fire_ended& what) {
       state_.again(fire.which, record->deliver_at);
   } else if (reply->reason != domain::abort_reason::none) {
     auto call = ++last_call_;
-    auto which = fire.which;
+    const auto which =
+      reservation_of(fire.which.tenant, fire.which.queue, fire.which.timer_key);
     if (auto now = timers_.enter(
           call, {which},
           refused_fire{call, std::move(fire), reply->error,

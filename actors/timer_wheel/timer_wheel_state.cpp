@@ -75,13 +75,8 @@ after_fire(const timer_op& op, timer_record timer, time_us now) {
 
 std::optional<timer_record> read_timer(const persistence::store& from,
                                        const timer_ref& which) {
-  auto decoded = read_row<timer_record>(
+  return read_row<timer_record>(
     from, key::timer(which.tenant, which.queue, which.timer_key));
-  if (!decoded)
-    return std::nullopt;
-  auto out = std::move(*decoded);
-  out.payload = slice::own(std::string{out.payload.view});
-  return out;
 }
 
 // -- runs ---------------------------------------------------------------------
@@ -129,12 +124,18 @@ void add_fire(transaction& call, const timer_record& timer, timer_op op,
   call.timers.push_back(std::move(op));
 }
 
-std::vector<timer_ref> timers_of(const transaction& call,
-                                 const std::vector<uint32_t>& items) {
-  std::vector<timer_ref> out;
+uint64_t reservation_of(const uuid& tenant, std::string_view queue,
+                        std::string_view timer_key) {
+  return id_hash({reinterpret_cast<const char*>(tenant.bytes.data()),
+                  tenant.bytes.size()}) ^
+         id_hash(queue, timer_key);
+}
+
+key_hashes timers_of(const transaction& call, const item_list& items) {
+  key_hashes out;
   for (auto item : items)
-    out.push_back(
-      {call.tenant, call.timers[item].queue, call.timers[item].timer_key});
+    out.push_back(reservation_of(call.tenant, call.timers[item].queue,
+                                 call.timers[item].timer_key));
   return out;
 }
 
@@ -183,9 +184,8 @@ timer_wheel_state::fire(const timer_op& op,
 }
 
 timer_wheel_state::decision
-timer_wheel_state::evaluate(const transaction& call,
-                            const std::vector<uint32_t>& items, time_us now,
-                            time_us clock_lag_us) const {
+timer_wheel_state::evaluate(const transaction& call, const item_list& items,
+                            time_us now, time_us clock_lag_us) const {
   decision out;
   for (auto item : items) {
     auto refuse = [&out, item](abort_reason reason, std::string error) {
@@ -196,7 +196,8 @@ timer_wheel_state::evaluate(const transaction& call,
       return out;
     };
     auto& op = call.timers[item];
-    auto there = stored({call.tenant, op.queue, op.timer_key});
+    auto there = read_row<timer_record>(
+      store_, key::timer(call.tenant, op.queue, op.timer_key));
     timer_result result;
     if (op.fire) {
       auto fired = fire(op, there, call.tenant, now);
@@ -263,11 +264,10 @@ void timer_wheel_state::applied(const applied_entry& entry) {
       resume_key_ =
         std::min(resume_key_,
                  key::timer_due(t.due, t.tenant, t.queue, t.timer_key).str());
-    timer_ref which{t.tenant, t.queue, t.timer_key};
     if (t.due != 0 && t.due < read_until_)
-      set(which, t.due);
-    else
-      forget(which);
+      set({t.tenant, t.queue, t.timer_key}, t.due);
+    else if (!near_.empty())
+      forget({t.tenant, t.queue, t.timer_key});
   }
   shed();
 }

@@ -6,6 +6,7 @@
 
 #include "actors/domain/applied_entry.hpp"
 #include "actors/domain/effects.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/runtime/inspection_fields.hpp"
 #include "persistence/store/store.hpp"
@@ -20,14 +21,12 @@ struct timer_ref {
   std::string queue, timer_key;
 
   auto operator<=>(const timer_ref&) const = default;
-  friend size_t hash_value(const timer_ref& timer) {
-    return domain::id_hash(timer.queue) * 31 + domain::id_hash(timer.timer_key);
-  }
 };
 
-/// The references that a call speaks about, as keys of reservations.
-std::vector<timer_ref> timers_of(const domain::transaction& call,
-                                 const std::vector<uint32_t>& items);
+/// The key under which a timer is reserved.
+uint64_t reservation_of(const domain::uuid& tenant, std::string_view queue,
+                        std::string_view timer_key);
+key_hashes timers_of(const domain::transaction& call, const item_list& items);
 
 /// The timer's next run, with its promised message; none: there is no other.
 /// Errors: this node does not know its time zone.
@@ -60,8 +59,8 @@ public:
     std::vector<domain::timer_result> results; // parallel to `items`
     std::vector<domain::effect> effects;
   };
-  decision evaluate(const domain::transaction& call,
-                    const std::vector<uint32_t>& items, domain::time_us now,
+  decision evaluate(const domain::transaction& call, const item_list& items,
+                    domain::time_us now,
                     domain::time_us clock_lag_us = 0) const;
 
   void applied(const applied_entry& entry);

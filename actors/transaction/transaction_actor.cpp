@@ -96,7 +96,7 @@ private:
   domain::time_us result_expiry(const open_transaction& open) const;
   sync_hold_ptr series_hold();
   void schedule_stall_check();
-  void reply(open_transaction& open, domain::reply result);
+  void reply(open_transaction& open, domain::reply&& result);
   void record_if_notable(const open_transaction& open,
                          const domain::transaction_reply& result) const;
   std::shared_ptr<in_flight> listen_for(const open_transaction& open) const;
@@ -183,8 +183,9 @@ void transaction_impl::advance() {
     return schedule_stall_check();
   if (replied_ < open_.size())
     return;
-  if (open_.size() > 1)
-    open_ = std::vector<open_transaction>{}; // frees a series' memory
+  constexpr size_t kept_capacity_max = 16;
+  if (open_.capacity() > kept_capacity_max)
+    open_ = std::vector<open_transaction>{};
   open_.clear();
   next_to_decide_ = replied_ = 0;
   auto pool = pool_.lock();
@@ -327,7 +328,7 @@ void transaction_impl::on_stall_check(uint64_t decided_then) {
 
 // -- replies ------------------------------------------------------------------
 
-void transaction_impl::reply(open_transaction& open, domain::reply result) {
+void transaction_impl::reply(open_transaction& open, domain::reply&& result) {
   if (auto extended = std::get_if<domain::extend_reply>(&result)) {
     if (!can_reply_with_details(*context_))
       extended->partitions.clear();

@@ -25,14 +25,14 @@ struct transaction_plan {
   voted_command command;
   std::vector<participant_plan> participants;
   /// Parallel to `participants`; null where the planner has rejected the items.
-  std::vector<participant_actor> actors;
+  boost::container::small_vector<participant_actor, 4> actors;
   std::vector<domain::effect> preamble;
   domain::time_us now = 0;
   domain::reply_to client;
   /// More transactions may follow, until `end_series`.
   bool in_series = false;
   /// Held until the reply, for each queue in which it may create a partition.
-  std::vector<std::shared_ptr<const void>> push_tokens;
+  boost::container::small_vector<std::shared_ptr<const void>, 1> push_tokens;
 };
 
 struct begin_transaction {

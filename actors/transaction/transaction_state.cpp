@@ -19,6 +19,18 @@ void drop_echoed_value(domain::kv_result& result) {
     result.value.clear();
 }
 
+// KV and the timer wheel each vote on all operations of their kind. Their
+// results are moved, unless the votes are const.
+template <class Votes>
+void collect_state_results(Votes& votes, domain::transaction_reply& result) {
+  for (auto& received : votes) {
+    if (!received.kv.empty())
+      result.kv = std::move(received.kv);
+    if (!received.timers.empty())
+      result.timers = std::move(received.timers);
+  }
+}
+
 } // namespace
 
 transaction_state::transaction_state(voted_command command,
@@ -116,14 +128,14 @@ transaction_state::decision transaction_state::decide() {
     effects += received.effects.size();
   result.effects.reserve(effects + 1); // the stored outcome may follow
   for (auto& received : votes_)
-    std::move(received.effects.begin(), received.effects.end(),
-              std::back_inserter(result.effects));
+    for (auto& effect : std::exchange(received.effects, {}))
+      result.effects.push_back(std::move(effect));
   return result;
 }
 
 // -- replies ------------------------------------------------------------------
 
-domain::reply transaction_state::reply(const applied_entry* entry) const {
+domain::reply transaction_state::reply(const applied_entry* entry) {
   if (std::holds_alternative<extend_lease_ptr>(command_))
     return extended();
   if (std::holds_alternative<move_group_ptr>(command_))
@@ -132,13 +144,14 @@ domain::reply transaction_state::reply(const applied_entry* entry) const {
     return explained();
   if (rejected_slot_ || lost_lease_id_)
     return aborted();
-  if (transaction()->short_reply)
-    return committed_short();
   std::vector<domain::offset_t> first_offsets;
-  if (entry)
+  if (entry && !transaction()->short_reply)
     for (auto& appended : entry->appends)
       first_offsets.push_back(appended.first);
-  return committed(first_offsets, nullptr);
+  auto result = transaction()->short_reply ? committed_short()
+                                           : committed(first_offsets, nullptr);
+  collect_state_results(votes_, result);
+  return result;
 }
 
 domain::put_outcome
@@ -147,6 +160,7 @@ transaction_state::outcome(domain::time_us expires_at) const {
   domain::put_outcome stored;
   auto result =
     command.short_reply ? committed_short() : committed({}, &stored.appends);
+  collect_state_results(votes_, result);
   stored.fingerprint = command.fingerprint;
   if (command.fingerprint != 0) {
     result.first_request_id = command.request_id;
@@ -184,7 +198,8 @@ domain::transaction_reply transaction_state::aborted() const {
     result.reason = rejection.reason;
     result.error = rejection.error;
     result.failed_kv = rejection.failed_kv;
-    result.lost = rejection.lost;
+    if (rejection.lost)
+      result.lost = *rejection.lost;
     result.failed_index = failed_index(rejection);
   }
   return result;
@@ -205,19 +220,6 @@ domain::transaction_reply transaction_state::explained() const {
   return result;
 }
 
-void transaction_state::collect_state_results(
-  domain::transaction_reply& result) const {
-  result.kv.resize(transaction()->kv.size());
-  result.timers.resize(transaction()->timers.size());
-  for (auto& received : votes_) {
-    auto& items = participants_[received.slot].items;
-    for (size_t i = 0; i < received.kv.size(); ++i)
-      result.kv[items[i]] = received.kv[i];
-    for (size_t i = 0; i < received.timers.size(); ++i)
-      result.timers[items[i]] = received.timers[i];
-  }
-}
-
 // `first_offsets` are where the entry's appends begin. Before the entry has
 // applied they are unknown: offsets are then relative, and `append_numbers`
 // receives the 1-based number of each push's append.
@@ -226,7 +228,6 @@ transaction_state::committed(const std::vector<domain::offset_t>& first_offsets,
                              std::vector<uint32_t>* append_numbers) const {
   const auto& command = *transaction();
   domain::transaction_reply result;
-  collect_state_results(result);
   result.acks.resize(command.acks.size());
   result.pushes.resize(command.pushes.size());
   if (append_numbers)
@@ -262,7 +263,6 @@ transaction_state::committed(const std::vector<domain::offset_t>& first_offsets,
 
 domain::transaction_reply transaction_state::committed_short() const {
   domain::transaction_reply result;
-  collect_state_results(result);
   auto& counts = result.counts.emplace();
   for (auto& received : votes_) {
     for (auto& ack : received.acks) {

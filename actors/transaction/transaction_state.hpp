@@ -13,7 +13,7 @@ namespace queen::actors {
 
 struct participant_plan {
   participant_kind kind = participant_kind::lease;
-  std::vector<uint32_t> items; // positions among the operations of this kind
+  item_list items;
   /// Names a lease that has no items, because the transaction only requires it.
   std::string name = {};
 };
@@ -37,8 +37,9 @@ public:
   /// Call once, after the last vote.
   decision decide();
 
-  /// `entry` is null if nothing was logged.
-  domain::reply reply(const applied_entry* entry) const;
+  /// `entry` is null if nothing was logged. Call once, and not before
+  /// `outcome`.
+  domain::reply reply(const applied_entry* entry);
   /// The effect that stores the reply of a committed transaction. With an
   /// idempotency key it expires at `expires_at`; 0 selects the default.
   domain::put_outcome outcome(domain::time_us expires_at = 0) const;
@@ -64,7 +65,6 @@ private:
   committed(const std::vector<domain::offset_t>& first_offsets,
             std::vector<uint32_t>* append_numbers) const;
   domain::transaction_reply committed_short() const;
-  void collect_state_results(domain::transaction_reply& result) const;
   domain::extend_reply extended() const;
   domain::count_reply moved() const;
   domain::vote_view describe(const participant_plan& participant) const;

@@ -11,6 +11,8 @@ else()
     $<$<BOOL:${QUEEN_WERROR}>:-Werror>
     # GCC 12 reports its own std::string's operator+ (GCC bug 105329).
     -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow
+    # It also takes the heap buffer of a small_vector for the inline one.
+    -Wno-stringop-overread
     # In a unit, GCC takes sources for headers, which must not have local types.
     -Wno-subobject-linkage
     # Below -O2 and with sanitizers, an empty std::optional looks uninitialized.

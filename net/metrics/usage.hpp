@@ -6,6 +6,8 @@
 #include "actors/domain/replies.hpp"
 #include "persistence/store/store.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <array>
 #include <map>
 #include <set>
@@ -91,14 +93,15 @@ using usage_map = std::map<usage_key, usage>;
 class partition_queue_cache {
 public:
   /// The cache is cleared when it reaches this size.
-  static constexpr size_t capacity = 200'000;
+  static constexpr size_t capacity = 16'384;
   void insert(domain::partition_id id, const std::string& queue);
   /// Returns an empty name if the partition is unknown.
   const std::string& queue_of(domain::partition_id id,
                               const persistence::store& store);
 
 private:
-  std::unordered_map<domain::partition_id, std::shared_ptr<const std::string>>
+  boost::unordered_flat_map<domain::partition_id,
+                            std::shared_ptr<const std::string>>
     names_;
   std::shared_ptr<const std::string> last_;
 };

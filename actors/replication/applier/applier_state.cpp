@@ -16,6 +16,13 @@ namespace {
 constexpr const char* applied_row = "applied";
 constexpr uint8_t applied_version = 1;
 
+template <class Effect>
+size_t count_of(const log_entry& entry) {
+  return std::count_if(
+    entry.effects.begin(), entry.effects.end(),
+    [](auto& change) { return std::holds_alternative<Effect>(change); });
+}
+
 } // namespace
 
 result<uuid> cluster_of(const persistence::store& store) {
@@ -62,6 +69,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
     batch_.level = entry.level;
     batch_.rows.put(key::meta(level_row), encode_number(entry.level));
   }
+  out.cursors.reserve(count_of<put_cursor>(entry));
+  out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out};
   const auto dispatch = [&](const auto& typed) {
     return apply_effect(context, typed);

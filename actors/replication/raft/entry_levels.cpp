@@ -49,7 +49,9 @@ result<std::shared_ptr<const std::string>>
 entry_levels::encode(domain::log_entry& entry, environment& env) const {
   auto current = status_->level.load(std::memory_order_relaxed);
   // An entry without effects may exist only to raise the level.
-  entry.level = std::max({current, entry.level, domain::level_needed(entry)});
+  entry.level = std::max(current, entry.level);
+  if (entry.level < newest_level)
+    entry.level = std::max(entry.level, domain::level_needed(entry));
   if (entry.level > current)
     if (auto raised = raise(entry, env); !raised)
       return raised.reason();

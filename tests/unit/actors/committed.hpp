@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/operations.hpp"
+#include "actors/domain/participants.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "tests/support/memory_store.hpp"
 
@@ -41,8 +42,8 @@ private:
   uint64_t index_ = 0;
 };
 
-inline std::vector<uint32_t> all_of(size_t count) {
-  std::vector<uint32_t> out(count);
+inline actors::item_list all_of(size_t count) {
+  actors::item_list out(count);
   for (uint32_t i = 0; i < count; ++i)
     out[i] = i;
   return out;

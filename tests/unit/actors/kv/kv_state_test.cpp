@@ -353,8 +353,8 @@ TEST_CASE("kv: a call's footprint has what it writes and what it scans") {
   call.kv = {put("a", "1"), get("b"), many, prefix};
   auto got = actors::footprint_of(call, queen::test::all_of(call.kv.size()));
   CHECK(got.keys.size() == 4);
-  CHECK(got.written_spaces == std::set<std::string>{"n"});
-  CHECK(got.read_spaces == std::set<std::string>{"scanned"});
+  CHECK(got.written_spaces == actors::key_hashes{id_hash("n")});
+  CHECK(got.read_spaces == actors::key_hashes{id_hash("scanned")});
 }
 
 TEST_CASE("lock: an extension counts while only the grant has been applied") {

@@ -28,8 +28,7 @@ std::shared_ptr<transaction> transaction_with(size_t acks, size_t pushes,
   return command;
 }
 
-participant_plan participant(participant_kind kind,
-                             std::vector<uint32_t> items) {
+participant_plan participant(participant_kind kind, item_list items) {
   participant_plan out;
   out.kind = kind;
   out.items = std::move(items);
