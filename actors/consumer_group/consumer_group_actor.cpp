@@ -9,6 +9,7 @@
 #include "actors/consumer_group/subscription_tracker.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 
@@ -26,7 +27,7 @@ using domain::time_us;
 namespace {
 
 // The sequence number of the entry that stores the subscription.
-constexpr sequence_number subscription_sequence = foreign_sequence - 1;
+constexpr sequence_number subscription_sequence = own_sequence_base;
 
 struct open_pop {
   serve_pop request;
@@ -180,23 +181,16 @@ void consumer_group_impl::load_subscription() {
 }
 
 void consumer_group_impl::subscribe(const domain::pop& first) {
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = subscription_sequence;
-  waiting->listener = self_;
   store_subscription(subscription_.create(first, context_->now()),
-                     std::move(waiting));
+                     notifying(self_, subscription_sequence));
 }
 
 void consumer_group_impl::store_subscription(
   subscription_tracker::write effect,
   std::shared_ptr<const in_flight> waiting) {
-  if (!effect)
-    return;
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  entry->effects.emplace_back(std::move(*effect));
-  self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), std::move(waiting)});
+  if (effect)
+    self_->send(context_->raft,
+                own_entry(*context_, {std::move(*effect)}, std::move(waiting)));
 }
 
 const domain::pop* consumer_group_impl::oldest_long_poll() const {
@@ -576,19 +570,16 @@ void consumer_group_impl::on_planned_append(const planned_append& next) {
 
 void consumer_group_impl::propose_claims(sequence_number sequence,
                                          std::vector<granted_claim>& claims) {
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = sequence;
-  waiting->listener = self_;
+  auto waiting = notifying(self_, sequence);
+  auto proposal = own_entry(*context_, {}, waiting);
+  const auto& entry = proposal.entry;
   entry->effects.reserve(claims.size());
   waiting->participants.reserve(claims.size());
   for (auto& granted : claims)
     waiting->participants.push_back(granted.propose_in(*entry));
   if (auto adopted = subscription_.take_unstored())
     entry->effects.emplace_back(std::move(*adopted));
-  self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), waiting});
+  self_->send(context_->raft, std::move(proposal));
 }
 
 void consumer_group_impl::propose_skips() {

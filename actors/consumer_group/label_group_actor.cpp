@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/label_group_state.hpp"
 #include "actors/consumer_group/lease_release.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/runtime/inspection.hpp"
 
 #include <caf/send.hpp>
@@ -133,20 +134,15 @@ void label_group_impl::serve(serve_pop pop) {
 
 // One subscription covers all queues that match now or later.
 void label_group_impl::subscribe(const domain::pop& first) {
-  auto waiting = std::make_shared<in_flight>();
-  waiting->listener = self_;
   store(first_subscription(first, name_of(identity_.selector), context_->now()),
-        std::move(waiting));
+        notifying(self_, own_sequence_base));
 }
 
 void label_group_impl::store(domain::group_record subscription,
                              std::shared_ptr<const in_flight> waiting) {
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  entry->effects.push_back(
-    domain::put_group{identity_.tenant, std::move(subscription)});
+  domain::put_group effect{identity_.tenant, std::move(subscription)};
   self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), std::move(waiting)});
+              own_entry(*context_, {std::move(effect)}, std::move(waiting)));
 }
 
 void label_group_impl::on_applied() {

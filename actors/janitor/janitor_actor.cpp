@@ -3,6 +3,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/janitor/tally_planner.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
 
@@ -14,9 +15,6 @@
 namespace queen::actors {
 
 namespace {
-
-constexpr sequence_number own_request =
-  1; // distinguishes its entries from forwarded ones
 
 class janitor_impl {
 public:
@@ -91,28 +89,23 @@ void janitor_impl::step() {
     return schedule();
   }
   domain::log_entry entry;
-  entry.stamp = now;
   entry.effects = std::move(effects);
   submit(std::move(entry));
 }
 
 void janitor_impl::submit(domain::log_entry planned) {
   in_flight_ = true;
-  auto entry = std::make_shared<domain::log_entry>(std::move(planned));
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = own_request;
-  waiting->listener = self_;
+  auto proposal = own_entry(*context_, std::move(planned.effects),
+                            notifying(self_, own_sequence_base), planned.level);
+  const auto& entry = proposal.entry;
   const bool removes =
     std::any_of(entry->effects.begin(), entry->effects.end(), [](auto& effect) {
       return std::holds_alternative<domain::erase_partitions>(effect);
     });
   if (removes)
-    self_->send(
-      tenant_group_,
-      propose_removal{context_->epoch, std::move(entry), std::move(waiting)});
+    self_->send(tenant_group_, propose_removal{std::move(proposal)});
   else
-    self_->send(context_->raft,
-                propose{context_->epoch, std::move(entry), std::move(waiting)});
+    self_->send(context_->raft, std::move(proposal));
 }
 
 void janitor_impl::on_applied(const applied& batch) {
@@ -121,7 +114,7 @@ void janitor_impl::on_applied(const applied& batch) {
       state_.applied(*item.entry, context_->now());
       tallies_.applied(*item.entry);
     }
-    if (item.sequence != own_request)
+    if (item.sequence != own_sequence_base)
       continue;
     in_flight_ = false;
     catching_up_ ? step() : schedule();

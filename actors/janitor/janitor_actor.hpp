@@ -15,11 +15,7 @@ struct time_moved {};
 
 /// To the tenant group: propose this entry, without those of its idle
 /// partitions that are in use.
-struct propose_removal {
-  uint64_t epoch = 0;
-  std::shared_ptr<domain::log_entry> entry;
-  std::shared_ptr<const in_flight> waiting;
-};
+struct propose_removal : propose {};
 using removal_proposer = caf::typed_actor<caf::reacts_to<propose_removal>>;
 
 using janitor_actor = caf::typed_actor<

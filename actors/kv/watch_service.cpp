@@ -1,6 +1,7 @@
 #include "actors/kv/watch_service.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/replication/applier/meta_rows.hpp"
 
 #include <caf/send.hpp>
@@ -11,8 +12,6 @@ namespace queen::actors {
 
 namespace {
 
-// Request ids of its own entries; the tenant group's ids count up from 1.
-constexpr sequence_number first_own_request = sequence_number{1} << 62;
 constexpr uint32_t keys_per_entry = 1024; // indexed in a few milliseconds
 constexpr size_t rows_per_poll = 1024;    // about a millisecond
 
@@ -22,7 +21,7 @@ watch_service::watch_service(kv_actor::pointer self, context_ptr context,
                              const domain::uuid& tenant, domain::version_t last)
   : self_(self), context_(std::move(context)), tenant_(tenant),
     deletions_(last), watches_(tenant, *context_->store),
-    last_request_(first_own_request) {}
+    last_request_(own_sequence_base) {}
 
 void watch_service::start(start_watch message) {
   if (!std::exchange(subscribed_, true))
@@ -82,11 +81,9 @@ void watch_service::build_index(const std::string& ns,
   effect.until = now + index_ttl_us;
   effect.limit = keys_per_entry;
   effect.deleted = deletions_.in_namespace(ns);
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = now;
-  entry->effects.push_back(std::move(effect));
   indexing_.insert(ns);
-  propose_own(std::move(entry), ns);
+  self_->send(context_->raft,
+              own_entry(*context_, {std::move(effect)}, await(ns)));
 }
 
 // -- replies ------------------------------------------------------------------
@@ -101,23 +98,15 @@ void watch_service::poll(domain::version_t upto, domain::time_us now) {
 // Wait for a read barrier: a newer leader may have changed what was read.
 void watch_service::reply(key_watches::completion completed) {
   if (context_->clustered())
-    propose_own(nullptr, std::move(completed));
+    self_->send(context_->raft,
+                read_barrier{context_->epoch, await(std::move(completed))});
   else
     completed.client(std::move(completed.reply));
 }
 
-void watch_service::propose_own(std::shared_ptr<domain::log_entry> entry,
-                                purpose goal) {
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = ++last_request_;
-  waiting->listener = self_;
-  proposals_.emplace(waiting->sequence, std::move(goal));
-  if (entry)
-    self_->send(context_->raft,
-                propose{context_->epoch, std::move(entry), std::move(waiting)});
-  else
-    self_->send(context_->raft,
-                read_barrier{context_->epoch, std::move(waiting)});
+std::shared_ptr<in_flight> watch_service::await(purpose goal) {
+  proposals_.emplace(++last_request_, std::move(goal));
+  return notifying(self_, last_request_);
 }
 
 } // namespace queen::actors

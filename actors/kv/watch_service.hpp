@@ -42,7 +42,7 @@ private:
                    domain::time_us now);
   void poll(domain::version_t upto, domain::time_us now);
   void reply(key_watches::completion completed);
-  void propose_own(std::shared_ptr<domain::log_entry> entry, purpose goal);
+  std::shared_ptr<in_flight> await(purpose goal);
   domain::version_t forgotten(domain::time_us now,
                               domain::version_t last) const;
 

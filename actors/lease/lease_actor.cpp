@@ -7,6 +7,7 @@
 #include "actors/lease/batch_selector.hpp"
 #include "actors/lease/job_decisions.hpp"
 #include "actors/partition/partition_state.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/pooled_participant.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/protocol/vote_on.hpp"
@@ -22,9 +23,6 @@ using domain::offset_t;
 
 namespace {
 
-// Ids of the entries that a lease proposes itself; the sequencer's count up
-// from 1.
-constexpr sequence_number own_sequence_base = sequence_number{1} << 61;
 // The format level that can store retry delays.
 constexpr format_level retry_delay_level = 3;
 // The level that can store the worker's name and the last error.
@@ -266,15 +264,9 @@ lease_impl::writable_options(domain::queue_options options) const {
 bool lease_impl::propose_own_entry(std::vector<domain::effect> effects) {
   if (effects.empty())
     return false;
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  entry->effects = std::move(effects);
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = ++last_own_sequence_;
-  waiting->listener = self_;
-  reserved_for_ = waiting->sequence;
-  self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), std::move(waiting)});
+  reserved_for_ = ++last_own_sequence_;
+  self_->send(context_->raft, own_entry(*context_, std::move(effects),
+                                        notifying(self_, last_own_sequence_)));
   return true;
 }
 

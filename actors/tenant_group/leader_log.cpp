@@ -1,12 +1,12 @@
 #include "actors/tenant_group/leader_log.hpp"
 
+#include "actors/protocol/own_entries.hpp"
+
 namespace queen::actors {
 
 std::shared_ptr<in_flight> leader_log::await(domain::reply_to client,
                                              domain::reply reply) {
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = next_sequence();
-  waiting->listener = self_;
+  auto waiting = notifying(self_, next_sequence());
   pending_.emplace(waiting->sequence,
                    pending_reply{std::move(client), std::move(reply)});
   return waiting;
@@ -15,13 +15,9 @@ std::shared_ptr<in_flight> leader_log::await(domain::reply_to client,
 void leader_log::append(std::vector<domain::effect> effects,
                         domain::reply_to client, domain::reply reply,
                         format_level level) {
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  entry->effects = std::move(effects);
-  entry->level = level;
   self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry),
-                      await(std::move(client), std::move(reply))});
+              own_entry(*context_, std::move(effects),
+                        await(std::move(client), std::move(reply)), level));
 }
 
 void leader_log::reply_after_barrier(domain::reply_to client,

@@ -158,9 +158,7 @@ void sequencer::handle(const queue_creator_finished& message) {
 void sequencer::handle(propose_removal& removal) {
   if (confirm_removals(*removal.entry, *context_->store, queues_, registry_,
                        queue_admin_))
-    self_->send(context_->raft,
-                propose{context_->epoch, std::move(removal.entry),
-                        std::move(removal.waiting)});
+    self_->send(context_->raft, propose{std::move(removal)});
   else
     self_->send(context_->raft,
                 read_barrier{context_->epoch, std::move(removal.waiting)});

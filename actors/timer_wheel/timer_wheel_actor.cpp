@@ -1,6 +1,7 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/protocol/reservations.hpp"
 #include "actors/protocol/stored_queue.hpp"
@@ -21,8 +22,6 @@ constexpr size_t near_max = 65536;
 constexpr domain::time_us for_ever = 100ll * 365 * 86400 * domain::second_us;
 constexpr domain::time_us backoff_max = 60 * domain::second_us;
 constexpr uint32_t attempts_max = 5;
-// Ids of the wheel's own entries; the tenant group's count up from 1.
-constexpr sequence_number own_calls = sequence_number{1} << 62;
 
 class fire_port : public domain::reply_port {
 public:
@@ -104,7 +103,7 @@ private:
   std::map<uint64_t, fire> fires_; // in flight
   std::shared_ptr<fire_port> port_;
   uint64_t last_fire_ = 0;
-  sequence_number last_call_ = own_calls;
+  sequence_number last_call_ = own_sequence_base;
   domain::time_us armed_at_ = 0;
 };
 
@@ -294,8 +293,7 @@ running_wheel::record_refusal(const refused_fire& what) {
   record->last_error = what.why;
   auto& which = what.what.which;
   auto queue = find_queue_id(*context_->store, which.tenant, which.queue);
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = now;
+  std::vector<domain::effect> effects;
   if (record->attempts >= attempts_max && queue != 0 && !what.queue_full) {
     domain::file_timer_dead_letter letter;
     letter.tenant = which.tenant;
@@ -307,23 +305,18 @@ running_wheel::record_refusal(const refused_fire& what) {
         domain::run_transaction_id(letter.timer.txn, runs->due);
       runs.reset();
     }
-    entry->effects.push_back(std::move(letter));
+    effects.push_back(std::move(letter));
     if (next && *next)
-      entry->effects.push_back(
-        domain::put_timer{which.tenant, std::move(**next)});
+      effects.push_back(domain::put_timer{which.tenant, std::move(**next)});
   } else {
     auto shift = std::min<uint32_t>(record->attempts - 1, 6);
     if (!what.queue_full)
       record->deliver_at =
         now + std::min(backoff_max, domain::second_us << shift);
-    entry->effects.push_back(
-      domain::put_timer{which.tenant, std::move(*record)});
+    effects.push_back(domain::put_timer{which.tenant, std::move(*record)});
   }
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = what.call;
-  waiting->listener = self_;
-  self_->send(context_->raft,
-              propose{context_->epoch, std::move(entry), std::move(waiting)});
+  self_->send(context_->raft, own_entry(*context_, std::move(effects),
+                                        notifying(self_, what.call)));
   return std::nullopt;
 }
 

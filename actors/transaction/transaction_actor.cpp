@@ -1,6 +1,7 @@
 #include "actors/transaction/transaction_actor.hpp"
 
 #include "actors/domain/outcomes.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "actors/transaction/step_reply_budget.hpp"
@@ -99,7 +100,6 @@ private:
   void reply(open_transaction& open, domain::reply&& result);
   void record_if_notable(const open_transaction& open,
                          const domain::transaction_reply& result) const;
-  std::shared_ptr<in_flight> listen_for(const open_transaction& open) const;
 
   transaction_actor::pointer self_;
   context_ptr context_;
@@ -212,8 +212,10 @@ void transaction_impl::decide(open_transaction& open) {
   } else if (decision.on_planned || context_->clustered()) {
     // The votes may rest on writes that are not durable yet, or on the state of
     // a deposed leader.
-    self_->send(context_->raft, read_barrier{context_->epoch, listen_for(open),
-                                             series_hold() != nullptr});
+    self_->send(context_->raft,
+                read_barrier{context_->epoch,
+                             notifying(self_, open.plan->sequence),
+                             series_hold() != nullptr});
   } else {
     reply(open, open.state.reply(nullptr));
   }
@@ -247,7 +249,7 @@ void transaction_impl::commit(open_transaction& open,
         series_->released.push_back(
           {put->partition, put->group, put->cursor.cursor, put->closed_lease});
   auto hold = series_hold();
-  auto waiting = listen_for(open);
+  auto waiting = notifying(self_, open.plan->sequence);
   waiting->participants.reserve(plan.actors.size());
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
     waiting->participants.push_back({plan.sequence, plan.actors[slot]});
@@ -284,14 +286,6 @@ transaction_impl::result_expiry(const open_transaction& open) const {
              context_->can_write(domain::result_expiry_level)
            ? open.plan->now + window_us
            : 0;
-}
-
-std::shared_ptr<in_flight>
-transaction_impl::listen_for(const open_transaction& open) const {
-  auto waiting = std::make_shared<in_flight>();
-  waiting->sequence = open.plan->sequence;
-  waiting->listener = self_;
-  return waiting;
 }
 
 // -- holding back the sync ----------------------------------------------------
