@@ -54,6 +54,8 @@ transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
     manual_fires_.with_messages(*command, *parts_.context->store, plan.now);
   if (fired)
     command = fired;
+  for (const auto& event : command->events)
+    plan.preamble.push_back(parts_.log.record(command->tenant, event));
   if (fired || (!command->kv.empty() && events::is_event(command->kv.back())))
     command = extract_events(*command, fired != nullptr, plan.preamble);
   if (auto named = with_job_partitions(*command, parts_.queues.table()))
@@ -66,7 +68,7 @@ transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
   return state;
 }
 
-// Internal transactions carry audit events as their last KV operations. No
+// Other nodes, of any release, send audit events as the last KV operations. No
 // participant votes on those.
 transaction_ptr transaction_planner::extract_events(
   const domain::transaction& command, bool fires_timers,

@@ -12,10 +12,10 @@ namespace queen::net {
 /// The size limit of the Queen-Worker header.
 inline constexpr size_t worker_bytes_max = 128;
 
-/// Returns the command with the token's subject added. The subject is left out
-/// if a member of the Raft group could not decode it, so that it never raises
-/// the format level.
-command_ptr with_caller(command_ptr command, const std::string& subject,
-                        const actors::node& node, uint32_t group);
+/// Adds the token's subject to a command that records one. The subject is left
+/// out if a member of the Raft group could not decode it, so that it never
+/// raises the format level.
+void add_caller(domain::command& command, const std::string& subject,
+                const actors::node& node, uint32_t group);
 
 } // namespace queen::net

@@ -46,19 +46,18 @@ uint64_t fingerprint_of(const request_context& request,
 
 } // namespace
 
-result<command_ptr> with_idempotency_key(const request_context& request,
-                                         command_ptr command) {
+result<void> add_idempotency_key(const request_context& request,
+                                 domain::command& command) {
   auto key = request.header("idempotency-key");
-  auto transaction = std::get_if<domain::transaction>(command.get());
+  auto transaction = std::get_if<domain::transaction>(&command);
   if (!key || key->empty() || !transaction || transaction->explain)
-    return command;
+    return {};
   if (key->size() > key_bytes_max || !is_printable_key(*key))
     return error{errc::bad_request,
                  "Idempotency-Key must have 1 to 255 printable characters"};
-  auto keyed = *transaction;
-  keyed.key_id = key_id_of(request.tenant, *key);
-  keyed.fingerprint = fingerprint_of(request, *transaction);
-  return std::make_shared<const domain::command>(std::move(keyed));
+  transaction->key_id = key_id_of(request.tenant, *key);
+  transaction->fingerprint = fingerprint_of(request, *transaction);
+  return {};
 }
 
 bool set_step_key(domain::transaction& step, const std::string& key,

@@ -7,10 +7,10 @@
 
 namespace queen::net {
 
-/// Returns the command with the client's key attached, if the request has one
+/// Attaches the client's key, if the request has one
 /// and the command supports it. Errors: bad_request.
-result<command_ptr> with_idempotency_key(const request_context& request,
-                                         command_ptr command);
+result<void> add_idempotency_key(const request_context& request,
+                                 domain::command& command);
 
 /// Attaches a step's key. `body` is the step's JSON text. Returns false if the
 /// key is invalid.

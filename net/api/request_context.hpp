@@ -26,6 +26,8 @@ using header_lookup =
   std::function<std::optional<std::string>(std::string_view name)>;
 
 using command_ptr = std::shared_ptr<const domain::command>;
+/// A client's command until its admission, while the gateway still adds to it.
+using parsed_command = std::shared_ptr<domain::command>;
 
 /// Turns an actor's reply into an HTTP response.
 using reply_renderer = http_response (*)(const domain::command& command,

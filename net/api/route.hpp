@@ -17,8 +17,8 @@ namespace queen::net {
 
 /// What the gateway does with a request: submit a command, send a response,
 /// read the local store, advance the manual clock or run a node task.
-using parsed_request =
-  std::variant<command_ptr, http_response, local_query, clock_step, node_task>;
+using parsed_request = std::variant<parsed_command, http_response, local_query,
+                                    clock_step, node_task>;
 
 /// How a route treats a token that is limited to some queues, consumer groups
 /// or KV namespaces.
@@ -93,7 +93,7 @@ http_response reject(const error& failure, [[maybe_unused]] id_source& ids) {
 template <auto RenderError, class Value>
 parsed_request to_request(Value value, id_source&) {
   if constexpr (std::is_constructible_v<domain::command, Value>)
-    return std::make_shared<const domain::command>(std::move(value));
+    return std::make_shared<domain::command>(std::move(value));
   else
     return parsed_request{std::move(value)};
 }

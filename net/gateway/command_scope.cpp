@@ -33,7 +33,7 @@ public:
 
   bool has_unknown_ids() const { return has_unknown_ids_; }
   /// Null if the command may run as it is.
-  command_ptr take_narrowed() { return std::move(narrowed_); }
+  parsed_command take_narrowed() { return std::move(narrowed_); }
 
   template <class Command>
   result<void> operator()(const Command&) {
@@ -197,7 +197,7 @@ private:
   template <class Command, class Change>
   void narrow(Command copy, Change change) {
     change(copy);
-    narrowed_ = std::make_shared<const domain::command>(std::move(copy));
+    narrowed_ = std::make_shared<domain::command>(std::move(copy));
   }
 
   /// Without a name, the command applies to every queue.
@@ -294,13 +294,13 @@ private:
   const persistence::store& store_;
   std::map<domain::partition_id, bool> partition_exists_;
   bool has_unknown_ids_ = false;
-  command_ptr narrowed_;
+  parsed_command narrowed_;
 };
 
 } // namespace
 
 result<scoped_command> check_command_scope(const domain::token_scope& scope,
-                                           const command_ptr& command,
+                                           const parsed_command& command,
                                            const persistence::store& store) {
   scope_checker checker{scope, store};
   TRY(std::visit(checker, *command));

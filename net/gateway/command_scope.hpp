@@ -10,7 +10,7 @@ namespace queen::net {
 struct scoped_command {
   /// Narrowed where necessary, so that it cannot reach a partition or a dead
   /// letter that comes into existence after the check.
-  command_ptr command;
+  parsed_command command;
   /// An id was not found. If the store may lag behind the leader's, check again
   /// once it has caught up.
   bool has_unknown_ids = false;
@@ -19,7 +19,7 @@ struct scoped_command {
 /// A kind of command that is not known to be restrictable is denied.
 /// Errors: scope_denied. Throws persistence::read_failure.
 result<scoped_command> check_command_scope(const domain::token_scope& scope,
-                                           const command_ptr& command,
+                                           const parsed_command& command,
                                            const persistence::store& store);
 
 /// Whether the check needs only a few point reads, so that it may run on an I/O

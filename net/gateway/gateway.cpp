@@ -57,17 +57,6 @@ size_t pushed_items(const domain::command& command) {
   return items;
 }
 
-/// The leader rejects the steps that add data one by one, because some of them
-/// may have committed earlier.
-command_ptr with_storage_full(command_ptr command) {
-  auto steps = std::get_if<domain::commit_steps>(command.get());
-  if (!steps)
-    return command;
-  auto marked = *steps;
-  marked.storage_full = true;
-  return std::make_shared<const domain::command>(std::move(marked));
-}
-
 void add_ignored(http_response& response, std::string names) {
   if (!names.empty())
     response.headers.emplace_back("Queen-Ignored", std::move(names));
@@ -147,7 +136,7 @@ uint64_t gateway::decode_and_dispatch(const route& target,
   auto& decoded = std::get<request_decoder::decoded>(outcome);
   std::visit(
     [&]<class Request>(Request& request) {
-      if constexpr (std::is_same_v<Request, command_ptr>)
+      if constexpr (std::is_same_v<Request, parsed_command>)
         admit_in_scope(target, context, std::move(request), decoded.bytes,
                        std::move(memory), client);
       else if constexpr (std::is_same_v<Request, http_response>)
@@ -197,7 +186,7 @@ void gateway::wait_to_decode(const route& target, request_context context,
 
 void gateway::admit_in_scope(const route& target,
                              const request_context& context,
-                             command_ptr command, uint64_t bytes,
+                             parsed_command command, uint64_t bytes,
                              memory_budget::allocation memory,
                              const responder& client) {
   if (!has_scope(context))
@@ -231,23 +220,24 @@ void gateway::admit_in_scope(const route& target,
 }
 
 void gateway::admit(const route& target, const request_context& context,
-                    command_ptr command, uint64_t bytes,
+                    parsed_command command, uint64_t bytes,
                     memory_budget::allocation memory, const responder& client) {
   auto request = std::make_unique<client_request>();
-  auto keyed = with_idempotency_key(context, std::move(command));
-  if (!keyed)
+  if (auto keyed = add_idempotency_key(context, *command); !keyed)
     return client.send(reject(target, keyed.reason()));
-  request->group = shared_.placement().group_of(tenant_of(**keyed));
-  request->command =
-    with_caller(std::move(*keyed),
-                context.principal ? context.principal->subject : std::string{},
-                node_, request->group);
-  if (disk_full_ && domain::grows(*request->command))
+  request->group = shared_.placement().group_of(tenant_of(*command));
+  add_caller(*command,
+             context.principal ? context.principal->subject : std::string{},
+             node_, request->group);
+  if (disk_full_ && domain::grows(*command))
     return client.send(
       reject(target, {errc::storage_full,
                       "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"}));
-  if (disk_full_)
-    request->command = with_storage_full(std::move(request->command));
+  // The leader rejects the steps that add data one by one, because some of them
+  // may have committed earlier.
+  if (auto steps = std::get_if<domain::commit_steps>(command.get()))
+    steps->storage_full = disk_full_;
+  request->command = std::move(command);
   services_.metrics.record_command(pushed_items(*request->command));
   request->bytes = bytes;
   request->reservation = std::move(memory);

@@ -104,11 +104,11 @@ private:
                       memory_budget::allocation memory, uint64_t needed,
                       const responder& client);
   void admit_in_scope(const route& target, const request_context& context,
-                      command_ptr command, uint64_t bytes,
+                      parsed_command command, uint64_t bytes,
                       memory_budget::allocation memory,
                       const responder& client);
   void admit(const route& target, const request_context& context,
-             command_ptr command, uint64_t bytes,
+             parsed_command command, uint64_t bytes,
              memory_budget::allocation memory, const responder& client);
   void end_waiting_pop(uint64_t id);
   void run(local_query query, const request_context& context, responder client);

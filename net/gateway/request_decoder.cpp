@@ -94,7 +94,7 @@ request_decoder::outcome request_decoder::parse(const route& target,
       !problem.empty())
     return decoded{
       target.reject({errc::bad_request, std::move(problem)}, ids_)};
-  const auto* command = std::get_if<command_ptr>(&parsed);
+  const auto* command = std::get_if<parsed_command>(&parsed);
   if (!command)
     return decoded{std::move(parsed)};
   // Binary bodies and timers may carry payloads that the parser decompressed.

@@ -23,11 +23,11 @@ public:
 
   struct request {
     domain::token_scope scope;
-    command_ptr command;
+    parsed_command command;
     uint32_t group = 0; // the tenant's Raft group
   };
   /// The command to execute, or why it is rejected.
-  using decision = result<command_ptr>;
+  using decision = result<parsed_command>;
 
   /// `port` must be closed before this object is destroyed.
   scope_guard(const actors::node& node, read_executor& executor,

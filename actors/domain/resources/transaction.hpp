@@ -53,8 +53,9 @@ struct transaction {
   /// An ack without effect aborts the transaction, even a repeated one inside a
   /// live batch.
   bool strict = false;
-  /// Only in the leader's own transactions, so it is not encoded.
+  // Only in the leader's own transactions, so these are not encoded.
   std::optional<job_change> job = std::nullopt;
+  std::vector<kv_op> events = {}; // audit events, on which nobody votes
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {

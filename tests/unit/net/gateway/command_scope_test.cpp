@@ -16,7 +16,7 @@ result<net::scoped_command> check(domain::command command) {
   const persistence::memory_store store{
     std::make_shared<persistence::memory_volume>(), "store"};
   return net::check_command_scope(
-    scope, std::make_shared<const domain::command>(std::move(command)), store);
+    scope, std::make_shared<domain::command>(std::move(command)), store);
 }
 
 } // namespace

@@ -54,7 +54,7 @@ TEST_CASE_METHOD(fixture, "a compressed body waits for memory and holds none") {
 
   upload.release();
   const auto decoded = std::get<request_decoder::decoded>(decode_push());
-  CHECK(std::holds_alternative<command_ptr>(decoded.request));
+  CHECK(std::holds_alternative<parsed_command>(decoded.request));
   CHECK(decoded.bytes == plain.size());
 }
 
