@@ -126,11 +126,13 @@ uuid make_uuid_v7(int64_t unix_ms, uint64_t random_high, uint64_t random_low) {
   return id;
 }
 
-std::string to_iso(time_us at) {
+iso_text iso_text_of(time_us at) {
   const int64_t micros = (at % second_us + second_us) % second_us;
   const auto civil =
     absl::CivilSecond{1970} + (at / second_us - (at % second_us < 0));
-  std::string text = "0000-00-00T00:00:00.000000Z";
+  iso_text text;
+  std::string_view{"0000-00-00T00:00:00.000000Z"}.copy(text.data(),
+                                                       text.size());
   put_digits(&text[0], 4, civil.year());
   put_digits(&text[5], 2, civil.month());
   put_digits(&text[8], 2, civil.day());
@@ -139,6 +141,11 @@ std::string to_iso(time_us at) {
   put_digits(&text[17], 2, civil.second());
   put_digits(&text[20], 6, micros);
   return text;
+}
+
+std::string to_iso(time_us at) {
+  const auto text = iso_text_of(at);
+  return {text.data(), text.size()};
 }
 
 std::optional<time_us> parse_iso(std::string_view text) {

@@ -19,6 +19,9 @@ inline constexpr time_us second_us = 1'000'000;
 /// Microseconds to `2026-07-30T11:02:44.512873Z`, and back (fractions of 0 to
 /// 9 digits, `Z` or a numeric zone; nullopt for anything else).
 std::string to_iso(time_us at);
+/// The same without an allocation.
+using iso_text = std::array<char, 27>;
+iso_text iso_text_of(time_us at);
 std::optional<time_us> parse_iso(std::string_view text);
 
 /// 16 bytes, ordered as bytes. Version 7 ids sort by the time of minting.

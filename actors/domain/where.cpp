@@ -264,7 +264,7 @@ std::string read_condition(const json_value& element, condition& out) {
   bool list = out.op == compare::in;
   if (!value || list != value->is(json_kind::array))
     return list ? "value must be an array" : "value must be a plain value";
-  auto values = list ? value->children() : std::vector{*value};
+  auto values = list ? value->children() : json_values{*value};
   if (values.size() > list_values_max)
     return "a list has at most 64 values";
   for (auto& item : values) {

@@ -561,8 +561,8 @@ std::optional<bool> json_value::boolean() const {
   return raw() == "true";
 }
 
-std::vector<json_value> json_value::children() const {
-  std::vector<json_value> values;
+json_values json_value::children() const {
+  json_values values;
   size_t count = 0;
   each([&](json_value) { return ++count > 0; });
   values.reserve(count);

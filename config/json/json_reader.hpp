@@ -9,6 +9,8 @@
 
 #include "config/scalars.hpp"
 
+#include <boost/container/small_vector.hpp>
+
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,6 +30,7 @@ struct json_error {
 };
 
 class json_value;
+using json_values = boost::container::small_vector<json_value, 4>;
 
 class json_document {
 public:
@@ -139,7 +142,7 @@ public:
   std::optional<bool> boolean() const;
 
   /// Members of an object, elements of an array.
-  std::vector<json_value> children() const;
+  json_values children() const;
 
   /// Calls `visit(json_value)` for each child until it returns false.
   template <class Visit>

@@ -73,9 +73,13 @@ json_writer& json_writer::time(domain::time_us value) {
     return null();
   if (value != last_time_) {
     last_time_ = value;
-    last_time_text_ = '"' + domain::to_iso(value) + '"';
+    last_time_text_ = domain::iso_text_of(value);
   }
-  return raw(last_time_text_);
+  char* cursor = before_value(last_time_text_.size() + 2);
+  *cursor++ = '"';
+  cursor = std::copy(last_time_text_.begin(), last_time_text_.end(), cursor);
+  *cursor++ = '"';
+  return advance_to(cursor);
 }
 
 json_writer& json_writer::digits(uint64_t value) {

@@ -137,7 +137,7 @@ private:
   bool comma_ = false; // the next value needs a comma
   // Caches the last time written, since messages of a batch share theirs.
   domain::time_us last_time_ = 0;
-  std::string last_time_text_;
+  domain::iso_text last_time_text_{};
 };
 
 } // namespace queen

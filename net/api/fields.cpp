@@ -193,8 +193,7 @@ element_list read_objects(json_value root, std::string_view name) {
   return list;
 }
 
-result<std::vector<json_value>> required_objects(json_value root,
-                                                 std::string_view name) {
+result<json_values> required_objects(json_value root, std::string_view name) {
   auto list = read_objects(root, name);
   if (!list.present)
     return error{errc::bad_request, std::string{name} + " is required"};

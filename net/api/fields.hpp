@@ -7,6 +7,8 @@
 #include "config/json/json_reader.hpp"
 #include "net/api/request_context.hpp"
 
+#include <boost/container/flat_set.hpp>
+
 namespace queen::net {
 
 /// Why a body is rejected. The transaction route reports `name_too_long` as a
@@ -105,14 +107,17 @@ result<json_value> read_body(const request_context& request,
 
 /// The elements of an array of objects; null counts as absent.
 struct element_list {
-  std::vector<json_value> elements;
+  json_values elements;
   std::string problem;
   bool present = false;
 };
 element_list read_objects(json_value root, std::string_view name);
 /// The same for an array that must be present. Errors: bad_request.
-result<std::vector<json_value>> required_objects(json_value root,
-                                                 std::string_view name);
+result<json_values> required_objects(json_value root, std::string_view name);
+
+/// Finds repeats among the keys or timers of a request, which are few.
+using name_pairs = boost::container::small_flat_set<
+  std::pair<std::string_view, std::string_view>, 4>;
 
 std::string indexed(std::string_view name, size_t index);
 

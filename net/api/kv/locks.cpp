@@ -141,7 +141,7 @@ uint32_t permits_read_by(const domain::lock_request& lock) {
   return lock.kind == lock_kind::acquire ? lock.limit : 1;
 }
 
-std::optional<lock_error> read_lock_ops(const std::vector<json_value>& elements,
+std::optional<lock_error> read_lock_ops(const json_values& elements,
                                         std::vector<domain::kv_op>& out) {
   if (elements.size() > lock_ops_max)
     return lock_error{"locks_too_many_ops", std::to_string(elements.size()) +

@@ -5,7 +5,6 @@
 #include "net/api/abort_reasons.hpp"
 
 #include <algorithm>
-#include <set>
 
 namespace queen::net {
 
@@ -106,7 +105,7 @@ private:
     auto text = value ? value->text() : std::nullopt;
     if (!text)
       reject(reason, name, "must be a string");
-    return text.value_or(std::string{});
+    return std::move(text).value_or(std::string{});
   }
 
   bool read_kind(kv_op_kind& out) {
@@ -296,7 +295,7 @@ std::optional<kv_error> read_kv_put(json_value object, std::string path,
   return kv_op_reader{object, std::move(path), rules, bounds}.read_put(out);
 }
 
-std::optional<kv_error> read_kv_ops(const std::vector<json_value>& elements,
+std::optional<kv_error> read_kv_ops(const json_values& elements,
                                     std::string_view name,
                                     const kv_rules& rules, const limits& bounds,
                                     std::vector<domain::kv_op>& out) {
@@ -305,10 +304,10 @@ std::optional<kv_error> read_kv_ops(const std::vector<json_value>& elements,
                     std::to_string(elements.size()) + " operations, at most " +
                       std::to_string(rules.ops_max) + " a call"};
   size_t keys = 0;
-  std::set<std::pair<std::string, std::string>> written;
-  out.reserve(elements.size());
+  name_pairs written;
+  out.reserve(out.size() + elements.size()); // `written` refers into it
   for (size_t i = 0; i < elements.size(); ++i) {
-    domain::kv_op op;
+    auto& op = out.emplace_back();
     kv_op_reader reader{elements[i], indexed(name, i) + ".", rules, bounds};
     if (auto failure = reader.read(op))
       return failure;
@@ -321,7 +320,6 @@ std::optional<kv_error> read_kv_ops(const std::vector<json_value>& elements,
       return kv_error{"kv_duplicate_key_in_call",
                       indexed(name, i) +
                         " writes a key that this request already writes"};
-    out.push_back(std::move(op));
   }
   return std::nullopt;
 }

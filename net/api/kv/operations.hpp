@@ -28,7 +28,7 @@ struct kv_rules {
 };
 
 /// Reads the operations in the array `name`. All elements must be objects.
-std::optional<kv_error> read_kv_ops(const std::vector<json_value>& elements,
+std::optional<kv_error> read_kv_ops(const json_values& elements,
                                     std::string_view name,
                                     const kv_rules& rules, const limits& bounds,
                                     std::vector<domain::kv_op>& out);

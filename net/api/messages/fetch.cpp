@@ -16,7 +16,7 @@ constexpr int64_t fetch_wait_ms_max = 60000;
 // Per entry, which bounds the memory of one response.
 constexpr int64_t fetch_bytes_max = 64 << 20;
 
-result<std::vector<json_value>> read_entries(json_value body) {
+result<json_values> read_entries(json_value body) {
   auto entries = TRY(required_objects(body, "entries"));
   if (entries.size() > fetch_entries_max)
     return error{errc::bad_request, "at most 1024 entries a call"};

@@ -70,7 +70,7 @@ private:
   }
 
   /// Runs first: an unknown operation type is a 400, whatever else is wrong.
-  bool check_types(const std::vector<json_value>& operations) {
+  bool check_types(const json_values& operations) {
     for (const auto& operation : operations) {
       auto type = operation.find("type");
       const bool is_ack = type && is_string(*type, "ack");
@@ -112,7 +112,7 @@ private:
     });
   }
 
-  bool read_operations(const std::vector<json_value>& operations) {
+  bool read_operations(const json_values& operations) {
     field_problem problem;
     out_.acks.reserve(ack_count_);
     for (size_t i = 0; i < operations.size(); ++i) {
@@ -152,7 +152,7 @@ private:
            reject(problem, ack_count_ + out_.pushes.size() - 1);
   }
 
-  bool read_kv(const std::vector<json_value>& elements) {
+  bool read_kv(const json_values& elements) {
     kv_rules rules;
     rules.ops_max = kv_ops_max;
     rules.keys_max = kv_keys_max;
@@ -162,7 +162,7 @@ private:
                               failure->too_large ? 413 : 400);
   }
 
-  bool read_timers(const std::vector<json_value>& elements) {
+  bool read_timers(const json_values& elements) {
     auto failure = read_timer_ops(elements, "timers", bounds_, request_.now,
                                   ids_, out_.timers);
     if (!failure)

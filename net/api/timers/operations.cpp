@@ -7,7 +7,6 @@
 #include "net/http/zstd.hpp"
 
 #include <cmath>
-#include <set>
 
 namespace queen::net {
 
@@ -18,8 +17,9 @@ using domain::timer_op_kind;
 constexpr size_t timer_ops_max = 256;
 
 bool server_owned(std::string_view name) {
-  for (auto owned :
-       {"producerSub", "messageId", "deliverAt", "attempts", "tenant"})
+  static constexpr std::string_view names[] = {
+    "producerSub", "messageId", "deliverAt", "attempts", "tenant"};
+  for (auto owned : names)
     if (name == owned)
       return true;
   return !name.empty() && name[0] == '_';
@@ -118,7 +118,7 @@ private:
       reject(reason, name, "must be a non-empty string");
     else
       check_length(name, *value);
-    return value.value_or(std::string{});
+    return std::move(value).value_or(std::string{});
   }
 
   void check_length(std::string_view name, const std::string& value) {
@@ -274,26 +274,27 @@ std::string_view timer_status_name(domain::timer_status status) {
 
 } // namespace
 
-std::optional<timer_error>
-read_timer_ops(const std::vector<json_value>& elements, std::string_view name,
-               const limits& bounds, domain::time_us now, id_source& ids,
-               std::vector<domain::timer_op>& out) {
+std::optional<timer_error> read_timer_ops(const json_values& elements,
+                                          std::string_view name,
+                                          const limits& bounds,
+                                          domain::time_us now, id_source& ids,
+                                          std::vector<domain::timer_op>& out) {
   if (elements.size() > timer_ops_max)
     return timer_error{timer_error::kind::malformed, "timers_too_many_ops",
                        std::to_string(elements.size()) +
                          " operations, at most 256 a call"};
-  std::set<std::pair<std::string, std::string>> seen_keys;
-  out.reserve(elements.size());
+  name_pairs seen_keys;
+  out.reserve(out.size() + elements.size()); // `seen_keys` refers into it
   for (size_t i = 0; i < elements.size(); ++i) {
     domain::timer_op op;
     timer_reader reader{elements[i], indexed(name, i), bounds, now};
     if (auto failure = reader.read(op, ids))
       return failure;
-    if (!seen_keys.emplace(op.queue, op.timer_key).second)
+    const auto& added = out.emplace_back(std::move(op));
+    if (!seen_keys.emplace(added.queue, added.timer_key).second)
       return timer_error{
         timer_error::kind::malformed, "timers_duplicate_key_in_call",
         indexed(name, i) + " names a timer that this request already names"};
-    out.push_back(std::move(op));
   }
   return std::nullopt;
 }

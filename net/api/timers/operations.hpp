@@ -19,10 +19,11 @@ struct timer_error {
 /// Reads the operations in the array `name`. All elements must be objects. An
 /// excessive delay or payload only marks the operation: the route decides
 /// whether that is an error or a rollback.
-std::optional<timer_error>
-read_timer_ops(const std::vector<json_value>& elements, std::string_view name,
-               const limits& bounds, domain::time_us now, id_source& ids,
-               std::vector<domain::timer_op>& out);
+std::optional<timer_error> read_timer_ops(const json_values& elements,
+                                          std::string_view name,
+                                          const limits& bounds,
+                                          domain::time_us now, id_source& ids,
+                                          std::vector<domain::timer_op>& out);
 
 /// Writes the members of one result into an open object.
 void write_timer_result(json_writer& out, const domain::timer_op& operation,

@@ -18,6 +18,9 @@ public:
   explicit recurrence_reader(json_value timer) : timer_(timer) {}
 
   parsed_recurrence read() {
+    if (!has("every") && !has("cron") && !has("timeZone") && !has("until") &&
+        !has("count") && !has("catchUp"))
+      return {};
     domain::recurrence rule;
     rule.every_us =
       number("every", every_ms_min, every_ms_max, "milliseconds") * 1000;
