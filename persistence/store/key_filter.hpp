@@ -22,6 +22,10 @@ public:
 
   /// True only if the store does not have the key.
   bool excludes(const hashed_key& key) const;
+  void prefetch(const hashed_key& key) const {
+    if (phase_ != phase::off && covers(key.bytes))
+      __builtin_prefetch(&words_[word_of(key.hash)]);
+  }
   /// Call before the key is written.
   void add(const hashed_key& key);
   /// Call when the store's contents are replaced.

@@ -5,6 +5,7 @@
 #include "config/error.hpp"
 #include "persistence/store/background_errors.hpp"
 #include "persistence/store/blob_collection.hpp"
+#include "persistence/store/rocks_read_ahead.hpp"
 #include "persistence/store/shared_resources.hpp"
 #include "persistence/store/space_reclaimer.hpp"
 
@@ -30,6 +31,7 @@ public:
   void reclaim(const erased_range& erased) { reclaimer_.request(erased); }
   /// Only for a store whose successor is durable and has opened, or a trial.
   void discard_on_close() { discarded_ = true; }
+  rocks_read_ahead& read_ahead() { return read_ahead_; }
   background_errors& errors() const { return *errors_; }
 
   /// The error names the directory and, where RocksDB knows it, the file:
@@ -52,6 +54,7 @@ private:
   const std::shared_ptr<blob_collector> blobs_;
   const std::shared_ptr<background_errors> errors_;
   space_reclaimer reclaimer_{*db_};
+  rocks_read_ahead read_ahead_{*db_};
   std::atomic<bool> discarded_{false};
 };
 

@@ -188,9 +188,12 @@ public:
       std::shared_ptr<const rocks_database> of; // outlives the slice
       rocksdb::PinnableSlice value;
     };
+    const auto current = now();
+    if (auto known = current->read_ahead().take(key))
+      return known;
     rocksdb::SetPerfLevel(rocksdb::kDisable);
     auto row = std::make_shared<pinned>();
-    row->of = now();
+    row->of = current;
     const auto& db = *row->of;
     const auto status =
       db->Get(rocksdb::ReadOptions{}, db->DefaultColumnFamily(), slice(key),
@@ -200,6 +203,7 @@ public:
     if (!status.ok())
       fail_read(db.outcome(status).reason());
     const auto bytes = view(row->value);
+    current->read_ahead().on_lookup(key, bytes.size());
     return std::optional{shared_row{std::move(row), bytes}};
   }
 

@@ -33,6 +33,7 @@ public:
       used_ = 0;
     }
     auto* start = blocks_.back().get() + used_;
+    __builtin_prefetch(start + std::min<size_t>(512, block_bytes - used_), 1);
     used_ += (bytes + 7) / 8 * 8;
     return start;
   }

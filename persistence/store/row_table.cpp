@@ -58,7 +58,7 @@ void sort_by_key(std::span<sort_item> items, size_t offset) {
 std::optional<shared_row> buffered_row::share() const {
   if (erased)
     return std::nullopt;
-  return owner ? shared_row{*owner, value} : shared_row{std::string{value}};
+  return owner ? shared_row{*owner, value} : shared_row::copy_of(value);
 }
 
 buffered_row& row_table::add(const hashed_key& key) {

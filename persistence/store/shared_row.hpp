@@ -26,6 +26,14 @@ struct shared_row {
     : owner(text), bytes(*text) {}
   explicit shared_row(std::string text)
     : shared_row(std::make_shared<const std::string>(std::move(text))) {}
+
+  /// Needs only one allocation.
+  static shared_row copy_of(std::string_view text) {
+    auto memory = std::make_shared_for_overwrite<char[]>(text.size());
+    const std::string_view copy{memory.get(),
+                                text.copy(memory.get(), text.size())};
+    return {std::move(memory), copy};
+  }
 };
 
 } // namespace queen::persistence

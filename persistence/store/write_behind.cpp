@@ -176,6 +176,7 @@ result<void> write_behind::write_leaving() const {
     for (auto i = first; i < std::min(first + at_once, changes.size()); ++i) {
       const auto& row = *changes[i];
       prefetch_row(changes, i);
+      filter_.prefetch(changes[std::min(i + 4, changes.size() - 1)]->key);
       if (admit(row))
         admitted.push_back(&row);
       row.erased ? cache_.erase(row.key) : cache_.put(row.key, row.value);
@@ -217,6 +218,7 @@ bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
   read_cancellation::check();
   const hashed_key key{bytes};
   std::unique_lock lock{guard_};
+  filter_.prefetch(key);
   if (const auto* row = newest(key)) {
     out.append(row->value);
     return !row->erased;
