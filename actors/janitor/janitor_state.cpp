@@ -65,6 +65,16 @@ time_us job_finished_at(const partition_row& row,
   return at;
 }
 
+/// Whether the trim leaves nothing of a job that every group has finished.
+bool empties_job(const trim_partition& trim, const partition_row& row,
+                 const std::vector<group_progress>& groups) {
+  return trim.rows_from == row.next && row.dead_letters == 0 &&
+         !groups.empty() &&
+         std::all_of(groups.begin(), groups.end(), [&](auto& group) {
+           return group.cursor && group.cursor->cursor == row.next;
+         });
+}
+
 void spend_budget(size_t& budget, uint64_t cost) {
   budget -= std::min<uint64_t>(budget, cost);
 }
@@ -257,8 +267,13 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
   if (state.policy.shortest_age() == 0)
     return state.next_scan > now ||
            scan_hidden(id, state, accounts.counts_bytes, now, budget, out);
-  if (state.next_scan <= now &&
-      !scan_queue(id, state, accounts.counts_bytes, now, budget, out))
+  erase_partitions removal{state.record.tenant, id, {}};
+  const bool scanned =
+    state.next_scan > now ||
+    scan_queue(id, state, accounts.counts_bytes, now, budget, out, removal);
+  if (!removal.partitions.empty())
+    out.emplace_back(std::move(removal));
+  if (!scanned)
     return false;
   return !is_review_due(state, now) ||
          review_queue(id, state, accounts, now, budget, out);
@@ -316,9 +331,11 @@ std::vector<group_progress> janitor_state::groups_of(const queue& state) const {
 }
 
 /// Returns false if the budget ran out before all due partitions were examined.
+/// `removal` gets the jobs that can go in the entry of their trim.
 bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
                                time_us now, size_t& budget,
-                               std::vector<effect>& out) const {
+                               std::vector<effect>& out,
+                               erase_partitions& removal) const {
   auto groups = groups_of(state);
   auto prefix = key::retention_index_of(id);
   auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
@@ -356,6 +373,10 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
       spend_budget(budget, trim.erased_bytes / bytes_per_job);
     next = std::min(next, trim.list_at);
     out.push_back(trim);
+    if (state.unordered && state.idle_age != 0 &&
+        row->last_at + state.idle_age <= now && empties_job(trim, *row, groups))
+      removal.partitions.push_back(
+        {partition, std::move(row->name), row->next});
   }
   state.next_scan = std::max(next + min_age, now + interval_);
   return true;

@@ -92,7 +92,8 @@ private:
                    size_t& budget, std::vector<domain::effect>& out) const;
   bool scan_queue(domain::queue_id id, queue& state, bool counts_bytes,
                   domain::time_us now, size_t& budget,
-                  std::vector<domain::effect>& out) const;
+                  std::vector<domain::effect>& out,
+                  domain::erase_partitions& removal) const;
   bool is_short_of_space(const queue& state,
                          const domain::queue_accounts& accounts) const;
   bool is_review_due(const queue& state, domain::time_us now) const;

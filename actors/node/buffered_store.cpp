@@ -17,8 +17,9 @@ make_buffered_store(std::unique_ptr<persistence::store> below,
         key::kv_of({}, ""), key::kv_version({}).str()})
     cached_tables += sample.front();
   // Most of their rows are erased within milliseconds.
-  const std::string short_lived_tables =
-    key::all_leases() + key::tally_index_of(0).front();
+  const std::string short_lived_tables = key::all_leases() +
+                                         key::tally_index_of(0).front() +
+                                         key::idle_index_of(0).front();
   // Most reads of these find nothing.
   std::string filtered_tables;
   for (const auto& sample : {key::cursors_of_queue(0), key::kv_of({}, ""),

@@ -2,6 +2,8 @@
 
 #include "actors/partition/block_reader.hpp"
 
+#include <boost/unordered/unordered_flat_set.hpp>
+
 namespace queen::actors {
 
 // A partition's actor stays loaded until its pushes have applied, so without an
@@ -9,7 +11,11 @@ namespace queen::actors {
 bool confirm_removals(domain::log_entry& entry, const persistence::store& store,
                       queue_table& queues, actor_registry& registry,
                       queue_admin& admin) {
+  boost::unordered_flat_set<domain::partition_id> emptied; // by this entry
   for (auto& effect : entry.effects) {
+    if (const auto* trim = std::get_if<domain::trim_partition>(&effect);
+        trim && trim->rows_from == trim->next)
+      emptied.insert(trim->partition);
     auto* removal = std::get_if<domain::erase_partitions>(&effect);
     if (!removal)
       continue;
@@ -20,9 +26,11 @@ bool confirm_removals(domain::log_entry& entry, const persistence::store& store,
             : 0;
     std::erase_if(removal->partitions, [&](const auto& partition) {
       const auto row = stored_blocks{store, removal->queue, partition.id}.row();
-      const bool idle = idle_us != 0 && row && row->listed_idle &&
-                        row->next == partition.next &&
-                        row->last_at + idle_us <= entry.stamp;
+      const bool idle =
+        idle_us != 0 && row &&
+        (row->listed_idle ||
+         (emptied.contains(partition.id) && row->dead_letters == 0)) &&
+        row->next == partition.next && row->last_at + idle_us <= entry.stamp;
       return !idle || !registry.remove_partition(partition.id);
     });
     for (const auto& partition : removal->partitions)
