@@ -302,7 +302,9 @@ std::string encode(const log_entry& entry) {
   size_t bytes = 64;
   for (const auto& what : entry.effects)
     bytes += expected_bytes(what);
-  field_writer out{bytes, entry.level};
+  // The estimate is generous, so a smaller entry usually fits inline.
+  constexpr size_t inline_estimate_max = 2048;
+  field_writer out{bytes > inline_estimate_max ? bytes : 0, entry.level};
   out.byte(entry.level);
   out(entry.stamp);
   out.id(entry.request_id);

@@ -23,6 +23,8 @@ struct actor_binding {
   std::atomic<bool> resists_eviction{false};
   /// The tenant group has unloaded it. A spare actor must not report its state.
   std::atomic<bool> ended{false};
+  /// Only for prefetching.
+  std::atomic<const void*> state{nullptr};
 };
 using binding_ptr = std::shared_ptr<actor_binding>;
 

@@ -46,7 +46,7 @@ void consumer_directory::remove(domain::queue_id queue,
     by_queue_.erase(found);
 }
 
-std::vector<applied_listener>
+listener_list
 consumer_directory::affected_by(const applied_entry& entry) const {
   auto sort_unique = [](auto& values) {
     std::sort(values.begin(), values.end());
@@ -72,7 +72,7 @@ consumer_directory::affected_by(const applied_entry& entry) const {
     if (!std::binary_search(queues.begin(), queues.end(), flow.queue))
       groups.emplace_back(flow.queue, flow.group);
   sort_unique(groups);
-  std::vector<applied_listener> out;
+  listener_list out;
   std::lock_guard lock{mutex_};
   for (auto queue : queues)
     if (auto found = by_queue_.find(queue); found != by_queue_.end())

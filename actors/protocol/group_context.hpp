@@ -65,6 +65,8 @@ struct planned_append {
 };
 using planned_listener = caf::typed_actor<caf::reacts_to<planned_append>>;
 
+using listener_list = boost::container::small_vector<applied_listener, 4>;
+
 /// The loaded consumer groups of each queue, which the applier notifies of
 /// every append. A consumer group registers before it reads the store, so it
 /// misses no append. Thread-safe.
@@ -77,7 +79,7 @@ public:
   void remove(domain::queue_id queue, const applied_listener& listener,
               const std::string& group = {});
   /// The listeners that the entry concerns, each once.
-  std::vector<applied_listener> affected_by(const applied_entry& entry) const;
+  listener_list affected_by(const applied_entry& entry) const;
   /// Call when the leadership ends. Removes and returns all listeners.
   std::vector<applied_listener> close();
 

@@ -23,6 +23,7 @@ public:
   using direct_receiver::take;
   void take(bind_actor<Identity>& message) override {
     ENSURE(!entity_ || entity_->idle());
+    message.binding->state.store(this, std::memory_order_relaxed);
     binding_ = message.binding.get();
     entity_.emplace(
       self_, context_, dispatch_table(), std::move(message.identity),

@@ -2,22 +2,11 @@
 
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
+#include "config/prefetch.hpp"
 
 #include <caf/send.hpp>
 
 namespace queen::actors {
-
-namespace {
-
-// With many partitions, an actor's state has left the CPU cache by its next
-// message. Fetching it at once is faster than one miss after the other.
-void prefetch_state(const direct_receiver* receiver) {
-  constexpr size_t state_bytes = 1024, line_bytes = 64;
-  for (size_t offset = 0; offset < state_bytes; offset += line_bytes)
-    __builtin_prefetch(reinterpret_cast<const char*>(receiver) + offset);
-}
-
-} // namespace
 
 direct_receiver* direct_dispatch_table::find(caf::actor_id id) const {
   auto slot = home(id);
@@ -34,7 +23,9 @@ direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
         break;
   if (!receiver || direct_receiver::depth_ == direct_receiver::depth_max)
     return nullptr;
-  prefetch_state(receiver);
+  // With many partitions, an actor's state has left the CPU cache by its next
+  // message.
+  prefetch_bytes(receiver, 1024);
   // An actor's mailbox is blocked exactly while the actor waits for messages.
   return !receiver->running_ && receiver->self_->mailbox().blocked() ? receiver
                                                                      : nullptr;

@@ -3,6 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/lane_actor.hpp"
 #include "config/ensure.hpp"
+#include "config/prefetch.hpp"
 
 #include <caf/send.hpp>
 
@@ -13,6 +14,9 @@ actor_registry::actor_registry(tenant_group_actor::pointer self,
   : self_(self), context_(std::move(context)), queues_(queues),
     entities_(context_->loaded_actors), partition_pool_(self, context_),
     lease_pool_(self, context_) {
+  // Every node of a bucket is a miss of the CPU cache.
+  directory_.partitions.max_load_factor(0.5);
+  directory_.leases.max_load_factor(0.5);
   directory_.wheel =
     self_->spawn<lane_actor<timer_wheel_actor>, caf::monitored>(
       context_->lanes.of_timer_wheel(context_->group).number,
@@ -49,6 +53,7 @@ actor_registry::find_or_spawn(Table& table, const std::string& key,
     directory_.partitions_by_id[entry.id] = &entry;
   entities_.enforce_budget(
     [this](auto* victim) { evict_participant(*victim); });
+  __builtin_prefetch(entities_.next_victim());
   return entry;
 }
 
@@ -118,7 +123,8 @@ lease_actor actor_registry::lease(const queue_table::entry& queue,
 }
 
 kv_actor actor_registry::kv(const domain::uuid& tenant) {
-  auto key = directory::kv_key(tenant);
+  if (last_kv_key_.empty() || directory::parse_kv(last_kv_key_) != tenant)
+    last_kv_key_ = directory::kv_key(tenant);
   auto spawn = [&](loaded_kv& entry) {
     entry.handle = self_->spawn<lane_actor<kv_actor>, caf::monitored>(
       context_->lanes.of_kv(context_->group).number,
@@ -128,7 +134,7 @@ kv_actor actor_registry::kv(const domain::uuid& tenant) {
       });
     entry.listing = kvs_.add(entry.binding.get());
   };
-  return find_or_spawn(directory_.kvs, key, spawn).handle;
+  return find_or_spawn(directory_.kvs, last_kv_key_, spawn).handle;
 }
 
 consumer_group_actor actor_registry::consumer_group(const domain::uuid& tenant,
@@ -253,6 +259,9 @@ void actor_registry::unload(Table& table, typename Table::iterator position,
   const auto& [key, entry] = *position;
   ENSURE(entry.is_idle());
   entry.binding->ended = true;
+  // The next load rebinds this actor, whose memory has not been used for long.
+  prefetch_bytes(entry.binding->state.load(std::memory_order_relaxed), 1280);
+  prefetch_bytes(caf::actor_cast<caf::actor_control_block*>(entry.handle), 512);
   bool pooled = false;
   if constexpr (std::is_same_v<entry_type, loaded_partition>) {
     directory_.partitions_by_id.erase(entry.id);

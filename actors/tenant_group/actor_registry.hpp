@@ -157,6 +157,7 @@ private:
   actor_pool<partition_actor, actors::partition> partition_pool_;
   actor_pool<lease_actor, actors::lease> lease_pool_;
   std::set<domain::partition_id> removed_; // but still in the store
+  std::string last_kv_key_;                // spares most steps an allocation
   bool sweeping_ = false;
 };
 

@@ -13,6 +13,7 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_map.hpp>
 
 #include <map>
 #include <string>
@@ -49,14 +50,19 @@ template <class Handle>
 using groups_by_source =
   std::unordered_map<std::string, std::map<std::string, loaded<Handle>>>;
 
+/// A lookup touches fewer nodes than in std::unordered_map.
+template <class Entry>
+using participant_table =
+  boost::unordered_map<std::string, Entry, std::hash<std::string>>;
+
 struct directory {
-  std::unordered_map<std::string, loaded_partition> partitions;
+  participant_table<loaded_partition> partitions;
   boost::unordered_flat_map<domain::partition_id, loaded_partition*>
     partitions_by_id;
-  std::unordered_map<std::string, loaded_lease> leases;
+  participant_table<loaded_lease> leases;
   groups_by_source<consumer_group_actor> groups;    // by `queue_key`
   groups_by_source<label_group_actor> label_groups; // by `labels_key`
-  std::unordered_map<std::string, loaded_kv> kvs;
+  participant_table<loaded_kv> kvs;
   timer_wheel_actor wheel;
   janitor_actor janitor;
 

@@ -66,8 +66,15 @@ public:
 
   listing add(Handle actor) {
     ++budget_->actors;
-    return {this, resident_.insert(resident_.end(),
-                                   {std::move(actor), period_, false})};
+    if (spare_.empty())
+      spare_.emplace_back();
+    const auto added = spare_.begin();
+    *added = {std::move(actor), period_, false};
+    resident_.splice(resident_.end(), spare_, added);
+    return {this, added};
+  }
+  Handle next_victim() const {
+    return resident_.empty() ? Handle{} : resident_.front().actor;
   }
 
   /// Calls `evict` with the least recently used actors while over budget. They
@@ -124,11 +131,13 @@ private:
   void remove(position removed) {
     if (!removed->evicting)
       --budget_->actors;
-    list_of(removed->evicting).erase(removed);
+    spare_.clear();
+    spare_.splice(spare_.end(), list_of(removed->evicting), removed);
   }
 
   std::shared_ptr<actor_budget> budget_;
   std::list<entry> resident_, evicting_; // oldest first
+  std::list<entry> spare_; // the last removed node, for the next `add`
   int64_t period_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "persistence/store/write_behind.hpp"
 
 #include "config/ensure.hpp"
+#include "config/prefetch.hpp"
 #include "persistence/store/read_cancellation.hpp"
 #include "persistence/store/recorded_batch.hpp"
 
@@ -22,15 +23,6 @@ size_t filter_share(size_t cached_bytes, std::string_view tables) {
 
 void add_row(write_batch& batch, const buffered_row& row) {
   row.erased ? batch.erase(row.key.bytes) : batch.put(row.key.bytes, row.value);
-}
-
-// Rows in key order are scattered over the buffer.
-void prefetch_row(const row_table::row_list& rows, size_t current) {
-  constexpr size_t distance = 8, line_bytes = 64;
-  const auto* ahead = reinterpret_cast<const char*>(
-    rows[std::min(current + distance, rows.size() - 1)]);
-  for (size_t line = 0; line < 3; ++line)
-    __builtin_prefetch(ahead + line * line_bytes);
 }
 
 } // namespace
@@ -175,7 +167,8 @@ result<void> write_behind::write_leaving() const {
     std::unique_lock lock{guard_};
     for (auto i = first; i < std::min(first + at_once, changes.size()); ++i) {
       const auto& row = *changes[i];
-      prefetch_row(changes, i);
+      // Rows in key order are scattered over the buffer.
+      prefetch_bytes(changes[std::min(i + 8, changes.size() - 1)], 192);
       filter_.prefetch(changes[std::min(i + 4, changes.size() - 1)]->key);
       if (admit(row))
         admitted.push_back(&row);

@@ -4,6 +4,7 @@
 #include "actors/replication/applier/reclaim_planner.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
+#include "config/prefetch.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <caf/send.hpp>
@@ -44,6 +45,10 @@ using finished_entries = std::vector<finished_entry>;
 template <class Handle>
 class notification_batch {
 public:
+  explicit notification_batch(size_t expected = 0) : positions_(expected) {
+    messages_.reserve(expected);
+  }
+
   void add(const Handle& receiver, applied_item item) {
     auto [position, inserted] =
       positions_.try_emplace(receiver.id(), messages_.size());
@@ -161,6 +166,11 @@ result<finished_entries> applier_impl::apply_slice() {
   finished_entries entries;
   for (size_t effects = 0; effects < effects_per_activation && !queued_.empty();
        queued_.pop_front()) {
+    if (const auto* next =
+          queued_.size() > 1 ? queued_[1].entry.get() : nullptr)
+      prefetch_bytes(next->effects.data(),
+                     std::min<size_t>(next->effects.size(), 8) *
+                       sizeof(domain::effect));
     auto finished = TRY(apply_one(queued_.front()));
     if (finished.entry)
       effects += queued_.front().entry->effects.size();
@@ -204,7 +214,7 @@ result<finished_entry> applier_impl::apply_one(committed_entry& next) {
 // -- notifications ------------------------------------------------------------
 
 void applier_impl::notify_participants(const finished_entries& entries) {
-  notification_batch<participant_actor> participants;
+  notification_batch<participant_actor> participants{4 * entries.size()};
   for (const auto& finished : entries)
     if (finished.waiting)
       for (const auto& voter : finished.waiting->participants)

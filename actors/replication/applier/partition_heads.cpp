@@ -19,7 +19,10 @@ partition_heads::head& partition_heads::add(domain::queue_id queue,
   auto known = index_.find(partition);
   if (known != index_.end())
     drop(known->second);
-  order_.push_front({queue, partition, std::move(row), {}, false});
+  if (spares_.empty())
+    spares_.emplace_back();
+  order_.splice(order_.begin(), spares_, spares_.begin());
+  order_.front() = {queue, partition, std::move(row), {}, false};
   index_[partition] = order_.begin();
   ++count_by_queue_[queue];
   return order_.front();
@@ -42,7 +45,9 @@ void partition_heads::drop(order::iterator target) {
   if (--count->second == 0)
     count_by_queue_.erase(count);
   index_.erase(target->partition);
-  order_.erase(target);
+  spares_.splice(spares_.begin(), order_, target);
+  if (spares_.size() > capacity_ / 4)
+    spares_.pop_back();
 }
 
 void partition_heads::erase(domain::partition_id partition) {

@@ -56,6 +56,7 @@ private:
   void drop(order::iterator target);
 
   order order_;
+  order spares_; // dropped nodes, for reuse
   boost::unordered_flat_map<domain::partition_id, order::iterator> index_;
   boost::unordered_flat_map<domain::queue_id, size_t> count_by_queue_;
   std::vector<domain::partition_id> changed_;
