@@ -20,6 +20,8 @@ else()
     # The compiler collects no garbage below 1 GiB.
     --param=ggc-min-heapsize=1048576)
 endif()
+# A step makes a thousand calls of memcpy and the like.
+target_compile_options(queen_options INTERFACE -fno-plt)
 # With relative names in __FILE__, clones share the compiler cache.
 target_compile_options(queen_options INTERFACE -fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
 target_compile_definitions(queen_options INTERFACE

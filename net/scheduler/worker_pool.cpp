@@ -25,6 +25,8 @@ constexpr size_t waiting_max = 16;
 // and had a processor for this share of the time. During a burst, or when all
 // processors are busy, direct calls are faster than messages between threads.
 constexpr int64_t single_thread_ns = 10'000'000;
+// With two lanes, HTTP and the store need the other processor during a burst.
+constexpr int64_t single_thread_of_two_ns = 200'000'000;
 constexpr double cpu_share_min = 0.9;
 // After this many actors, a thread publishes those woken in other lanes and
 // fetches newly ready ones.
@@ -228,7 +230,9 @@ void worker_pool::account(executor& owner) {
     if (owner.owned_ == i || owner.owned_ == all_lanes)
       lanes_[i].busy_ns += used / parts;
   worked_ns_ += used;
-  if (shared_ || lane_count_ == 1 || worked_ns_ < single_thread_ns)
+  if (shared_ || lane_count_ == 1 ||
+      worked_ns_ <
+        (lane_count_ == 2 ? single_thread_of_two_ns : single_thread_ns))
     return;
   const auto elapsed = std::chrono::steady_clock::now() - since_;
   shared_ = static_cast<double>(worked_ns_) >
