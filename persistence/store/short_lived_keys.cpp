@@ -16,9 +16,13 @@ void short_lived_keys::refresh(const store& source) {
   const std::string first(1, table_);
   const auto rows =
     source.scan(first, std::string(1, static_cast<char>(table_ + 1)));
-  known_ = true;
-  for (rows->seek(first); known_ && rows->valid(); rows->next())
-    add(rows->key());
+  keys_.clear();
+  for (rows->seek(first); rows->valid(); rows->next()) {
+    if (keys_.size() == keys_max)
+      return decltype(keys_){}.swap(keys_);
+    keys_.emplace(rows->key());
+  }
+  known_ = true; // last, because a read may be cancelled or fail
 }
 
 void short_lived_keys::add(std::string_view key) {
