@@ -1,5 +1,7 @@
 #include "persistence/store/key_filter.hpp"
 
+#include "config/ensure.hpp"
+
 #include <bit>
 
 namespace queen::persistence {
@@ -57,13 +59,19 @@ void key_filter::invalidate() {
   ++serial_;
 }
 
-void key_filter::begin_build_if_due() {
+bool key_filter::build_is_due() const {
   const bool useless =
     phase_ == phase::off || (phase_ == phase::ready && is_full());
-  if (size_ == 0 || !useless || added_ < puts_per_listed_key * listed_)
+  return size_ != 0 && useless && added_ >= puts_per_listed_key * listed_;
+}
+
+void key_filter::begin_build_if_due() {
+  if (!build_is_due())
     return;
+  words_.reset();
+  words_.reset(static_cast<uint64_t*>(std::calloc(size_, sizeof(uint64_t))));
+  ENSURE(words_);
   phase_ = phase::building;
-  words_.assign(size_, 0);
   bits_set_ = listed_ = added_ = 0;
   from_ = tables_.front();
   ++serial_;
@@ -75,18 +83,17 @@ std::optional<key_filter::slice> key_filter::next_slice() const {
   return slice{serial_, from_, {static_cast<char>(from_.front() + 1)}};
 }
 
-void key_filter::add_slice(const slice& listed,
-                           const std::vector<stored_key>& keys, bool complete) {
-  if (listed.serial != serial_)
+void key_filter::add_slice(const slice& asked, const key_slice& listed) {
+  if (asked.serial != serial_)
     return;
   ++serial_;
-  for (const auto& stored : keys)
+  for (const auto& stored : listed.keys)
     set_bits(hashed_key{stored.key}.hash);
-  listed_ += keys.size();
+  listed_ += listed.keys.size();
   if (is_full())
     phase_ = phase::off; // the store has too many keys
-  else if (!complete)
-    from_ = keys.back().key + '\0';
+  else if (listed.end != asked.upper)
+    from_ = listed.end;
   else if (from_.front() == tables_.back())
     phase_ = phase::ready;
   else

@@ -8,9 +8,10 @@
 #pragma once
 
 #include "persistence/store/hashed_key.hpp"
-#include "persistence/store/store.hpp"
+#include "persistence/store/key_slices.hpp"
 
 #include <bitset>
+#include <cstdlib>
 
 namespace queen::persistence {
 
@@ -39,10 +40,9 @@ public:
   };
   /// The keys to list next, if a build is running.
   std::optional<slice> next_slice() const;
-  /// `keys` are the first of the slice, or all of them if `complete`. Ignores
-  /// an outdated slice.
-  void add_slice(const slice& listed, const std::vector<stored_key>& keys,
-                 bool complete);
+  /// Ignores an outdated slice.
+  void add_slice(const slice& asked, const key_slice& listed);
+  bool has_work() const { return phase_ == phase::building || build_is_due(); }
 
 private:
   enum class phase : uint8_t { off, building, ready };
@@ -53,12 +53,14 @@ private:
   size_t word_of(uint64_t hash) const { return (hash >> 32) * size_ >> 32; }
   void set_bits(uint64_t hash);
   bool is_full() const;
+  bool build_is_due() const;
 
   const size_t size_; // in words
   const std::string tables_;
   std::bitset<256> covered_;
   phase phase_ = phase::off;
-  std::vector<uint64_t> words_;
+  // From calloc, which leaves the zeroing of a large block to its first use.
+  std::unique_ptr<uint64_t[], void (*)(void*)> words_{nullptr, std::free};
   uint64_t bits_set_ = 0;
   uint64_t listed_ = 0, added_ = 0; // keys, since the last build began
   uint64_t serial_ = 0;

@@ -35,17 +35,22 @@ uint64_t stored_bytes(const rocksdb::KeyVersion& version) {
 
 } // namespace
 
-std::optional<std::vector<stored_key>> list_rocks_keys(rocksdb::DB& db,
-                                                       std::string_view lower,
-                                                       std::string_view upper,
-                                                       size_t limit) {
+std::optional<key_slice> list_rocks_keys(rocksdb::DB& db,
+                                         std::string_view lower,
+                                         std::string_view upper, size_t limit,
+                                         size_t examined_max) {
   std::vector<stored_key> keys;
   std::vector<rocksdb::KeyVersion> versions;
   std::string from{lower};
   // A bounded call that stops early may have failed. The next call is then
   // unbounded, and must show the first key behind the range.
-  for (bool bounded = true; keys.size() < limit;) {
-    const size_t count = bounded ? limit - keys.size() : 1;
+  size_t examined = 0;
+  for (bool bounded = true; keys.size() < limit && examined < examined_max;) {
+    // Pages grow over a run of tombstones, because each costs a seek.
+    constexpr size_t grown_page_max = 1024;
+    const size_t count = bounded ? std::max(limit - keys.size(),
+                                            std::min(examined, grown_page_max))
+                                 : 1;
     const auto last = bounded ? rocksdb::Slice{upper} : rocksdb::Slice{};
     const rocks_read_check reads;
     const auto status =
@@ -54,7 +59,9 @@ std::optional<std::vector<stored_key>> list_rocks_keys(rocksdb::DB& db,
       return std::nullopt;
     for (const auto& version : versions) {
       if (!upper.empty() && version.user_key >= upper)
-        return keys;
+        return key_slice{std::move(keys), std::string{upper}};
+      if (keys.size() == limit)
+        break;
       if (version.user_key < from)
         continue; // an older version of the previous key
       from.assign(version.user_key).push_back('\0');
@@ -62,9 +69,10 @@ std::optional<std::vector<stored_key>> list_rocks_keys(rocksdb::DB& db,
           version.type == blob_reference_type)
         keys.push_back({version.user_key, stored_bytes(version)});
     }
+    examined += versions.size();
     bounded = versions.size() == count;
   }
-  return keys;
+  return key_slice{std::move(keys), std::move(from)};
 }
 
 } // namespace queen::persistence

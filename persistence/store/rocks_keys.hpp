@@ -3,17 +3,18 @@
 
 #pragma once
 
-#include "persistence/store/store.hpp"
+#include "persistence/store/key_slices.hpp"
 
 #include <rocksdb/db.h>
 
 namespace queen::persistence {
 
-/// See store::list_keys. Empty if the listing cannot be proved complete:
-/// RocksDB reports a read error here just like the end of the store.
-std::optional<std::vector<stored_key>> list_rocks_keys(rocksdb::DB& db,
-                                                       std::string_view lower,
-                                                       std::string_view upper,
-                                                       size_t limit);
+/// Stops after `limit` keys, or about `examined_max` rows and tombstones. Empty
+/// if the listing cannot be proved complete: RocksDB reports a read error here
+/// just like the end of the store.
+std::optional<key_slice> list_rocks_keys(rocksdb::DB& db,
+                                         std::string_view lower,
+                                         std::string_view upper, size_t limit,
+                                         size_t examined_max);
 
 } // namespace queen::persistence

@@ -10,10 +10,12 @@ namespace {
 
 // A window doubles while most of it is used. Otherwise a small one is tried
 // again after many lookups, which costs random reads a few percent.
-constexpr size_t window_rows_min = 4, window_rows_max = 128;
+constexpr size_t window_rows_min = 4, window_rows_max = 64;
 constexpr size_t lookups_between_trials = 256;
 // The cost of a larger row is mostly its bytes.
 constexpr size_t window_row_bytes_max = 4 << 10;
+// A window stays within the table and the queue with which its keys begin.
+constexpr size_t window_prefix_bytes = 9;
 
 } // namespace
 
@@ -52,7 +54,10 @@ rocks_read_ahead::window rocks_read_ahead::read_after(std::string_view key,
                                                       size_t count) const {
   window out{db_.GetLatestSequenceNumber(), {}};
   out.rows.reserve(count);
+  const auto upper = std::string{key.substr(0, window_prefix_bytes)} + '\xff';
+  const rocksdb::Slice upper_slice{upper};
   rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &upper_slice;
   options.max_skippable_internal_keys = window_rows_max;
   const rocks_read_check reads;
   const std::unique_ptr<rocksdb::Iterator> rows{db_.NewIterator(options)};

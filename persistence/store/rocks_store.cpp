@@ -118,7 +118,10 @@ private:
   bool read_failed_ = false;
 };
 
-class rocks_store final : public store, public range_sizes, public scrubbable {
+class rocks_store final : public store,
+                          public range_sizes,
+                          public scrubbable,
+                          public key_slices {
 public:
   /// With a `tail`, the database is a trial.
   rocks_store(std::shared_ptr<rocks_database> now,
@@ -215,9 +218,16 @@ public:
   std::vector<stored_key> list_keys(std::string_view lower,
                                     std::string_view upper,
                                     size_t limit) const override {
-    if (auto keys = list_rocks_keys(*now()->get(), lower, upper, limit))
-      return std::move(*keys);
+    if (auto slice =
+          list_rocks_keys(*now()->get(), lower, upper, limit, SIZE_MAX))
+      return std::move(slice->keys);
     return store::list_keys(lower, upper, limit); // which reports read errors
+  }
+
+  std::optional<key_slice> try_list_slice(std::string_view lower,
+                                          std::string_view upper,
+                                          size_t limit) const override {
+    return list_rocks_keys(*now()->get(), lower, upper, limit, limit);
   }
 
   void reclaim(const erased_range& erased) override { now()->reclaim(erased); }

@@ -18,7 +18,7 @@ constexpr size_t most = 4;
 constexpr size_t overlay_rows_max = 64, overlay_bytes_max = 64 << 10;
 
 size_t filter_share(size_t cached_bytes, std::string_view tables) {
-  return tables.empty() ? 0 : cached_bytes / 4;
+  return tables.empty() ? 0 : cached_bytes / 5;
 }
 
 void add_row(write_batch& batch, const buffered_row& row) {
@@ -113,7 +113,10 @@ result<void> write_behind::write_below(const std::vector<row_change>& all) {
 
 result<void> write_behind::drain() {
   TRY(catch_read_failure([this] { return build_filter(); }));
-  return send_down();
+  TRY(send_down());
+  const std::lock_guard lock{guard_};
+  bytes_since_drain_ = 0;
+  return {};
 }
 
 // Writes may continue during the listing, because they add their own keys.
@@ -128,10 +131,10 @@ result<void> write_behind::build_filter() {
     if (!slice)
       break;
     lock.unlock();
-    const auto keys = below_->list_keys(slice->lower, slice->upper, limit);
+    const auto listed = list_slice(*below_, slice->lower, slice->upper, limit);
     lock.lock();
-    filter_.add_slice(*slice, keys, keys.size() < limit);
-    limit -= keys.size();
+    filter_.add_slice(*slice, listed);
+    limit = listed.end == slice->upper ? limit - listed.keys.size() : 0;
   }
   return {};
 }
@@ -146,6 +149,7 @@ result<void> write_behind::send_down_alone() const {
   {
     const std::lock_guard lock{guard_};
     ENSURE(leaving_->empty());
+    bytes_since_drain_ += waiting_->bytes();
     leaving_.swap(waiting_);
     ++sendings_;
   }
@@ -326,6 +330,18 @@ std::vector<stored_key> write_behind::list_keys(std::string_view lower,
   return below_->list_keys(lower, upper, limit);
 }
 
+std::optional<key_slice> write_behind::try_list_slice(std::string_view lower,
+                                                      std::string_view upper,
+                                                      size_t limit) const {
+  std::string end{upper};
+  std::unique_lock lock{guard_};
+  for (auto* table : {waiting_.get(), leaving_.get()})
+    for (const auto* row : table->range(lower, end, 1))
+      end = row->key.bytes;
+  lock.unlock();
+  return list_slice(*below_, lower, end, limit);
+}
+
 uint64_t write_behind::estimate(std::string_view lower,
                                 std::string_view upper) const {
   auto below = dynamic_cast<const range_sizes*>(below_.get());
@@ -339,7 +355,9 @@ result<void> write_behind::scrub(const pacer& pace) const {
 
 bool write_behind::needs_drain() const {
   const std::lock_guard lock{guard_};
-  return waiting_->bytes() > enough_bytes_;
+  // Only a drain builds the filter, however often others empty the buffer.
+  return waiting_->bytes() + (filter_.has_work() ? bytes_since_drain_ : 0) >
+         enough_bytes_;
 }
 
 result<void> write_behind::flush() {

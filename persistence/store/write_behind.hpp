@@ -26,7 +26,10 @@
 
 namespace queen::persistence {
 
-class write_behind final : public store, public range_sizes, public scrubbable {
+class write_behind final : public store,
+                           public range_sizes,
+                           public scrubbable,
+                           public key_slices {
 public:
   /// Past `waiting_bytes` it asks to be settled. Past some times as many a
   /// write does that by itself, so that memory is bounded.
@@ -34,7 +37,7 @@ public:
   /// Up to `cached_bytes` of the rows whose keys begin with a letter of
   /// `cached_tables` are found without asking `below`. Rows of the
   /// `short_lived_tables` that come and go while they wait leave no trace
-  /// there. With `filtered_tables`, a quarter of `cached_bytes` goes to a
+  /// there. With `filtered_tables`, a fifth of `cached_bytes` goes to a
   /// key_filter, which the first `drain` starts to build.
   write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                size_t cached_bytes = 0, std::string cached_tables = {},
@@ -54,6 +57,10 @@ public:
   std::vector<stored_key> list_keys(std::string_view lower,
                                     std::string_view upper,
                                     size_t limit) const override;
+  /// Ends at the first buffered row, and so may list nothing.
+  std::optional<key_slice> try_list_slice(std::string_view lower,
+                                          std::string_view upper,
+                                          size_t limit) const override;
   void reclaim(const erased_range& erased) override { below_->reclaim(erased); }
   /// Without what waits, which is little.
   uint64_t estimate(std::string_view lower,
@@ -117,6 +124,7 @@ private:
   mutable std::unique_ptr<row_table> leaving_ = std::make_unique<row_table>();
   // Matches the store below for every key that is not in `leaving_`.
   mutable read_cache cache_;
+  mutable size_t bytes_since_drain_ = 0; // that scans and flushes sent below
   bool bypassing_ = false; // `change_below` is running: reads are not cached
   // How often rows began to go below: what a reader found there before may be
   // old by the time it could be remembered.

@@ -21,18 +21,16 @@ void pending_rows::erase(std::string_view key) {
 
 void pending_rows::list_ahead(std::string_view begin, std::string_view end) {
   constexpr size_t keys_max = 64;
-  if (listed_.begin <= begin && begin < listed_.end)
+  if (listed_from_ <= begin && begin < listed_.end)
     return;
-  listed_ = {std::string{begin}, std::string{end},
-             store_.list_keys(begin, end, keys_max)};
-  if (listed_.keys.size() == keys_max)
-    listed_.end = listed_.keys.back().key;
+  listed_ = list_slice(store_, begin, end, keys_max);
+  listed_from_ = begin;
 }
 
 std::vector<persistence::stored_key>
 pending_rows::list_keys(std::string_view begin, std::string_view end,
                         size_t limit) const {
-  if (begin < listed_.begin || end > listed_.end)
+  if (begin < listed_from_ || end > listed_.end)
     return store_.list_keys(begin, end, limit);
   std::vector<persistence::stored_key> keys;
   for (auto next = std::partition_point(

@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include "persistence/store/key_slices.hpp"
 #include "persistence/store/row_table.hpp"
 #include "persistence/store/store.hpp"
 
@@ -72,12 +73,6 @@ public:
 private:
   using change_kind = persistence::row_change::kind;
 
-  /// All keys that the store has in [begin, end).
-  struct listing {
-    std::string begin, end;
-    std::vector<persistence::stored_key> keys;
-  };
-
   std::vector<persistence::stored_key>
   list_keys(std::string_view begin, std::string_view end, size_t limit) const;
   bool get_into(std::string_view key, persistence::row_buffer& out) const;
@@ -87,7 +82,8 @@ private:
   persistence::store& store_;
   std::unique_ptr<persistence::write_batch> batch_;
   mutable persistence::row_table overlay_; // sorts on demand
-  listing listed_;
+  std::string listed_from_;
+  persistence::key_slice listed_;
   std::vector<std::string> erased_prefixes_;
   size_t bulk_erases_ = 0;
 };
