@@ -161,7 +161,7 @@ daemon::daemon(const config::settings& settings, daemon_config parsed)
     repair_(node_settings_of(settings, config_.cluster, env_), node_parts()),
     peers_(link_options()),
     store_resources_(persistence::make_shared_resources(
-      settings.memory_mb << 18, settings.memory_mb << 19)),
+      settings.memory_mb << 18, 7 * (settings.memory_mb << 16))),
     system_config_(lanes_.count()), system_(system_config_),
     maintenance_(std::make_shared<maintenance_status>(
       [this] { return maintenance_time(); })) {
@@ -225,11 +225,12 @@ daemon::open_store(const std::string& directory) {
             : persistence::store_recovery::none));
   TRY(persistence::catch_read_failure(
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
+  // In sixteenths: five here, four for the block cache, seven for memtables.
   const auto row_cache_bytes =
-    (settings_.memory_mb << 18) / settings_.raft_groups;
+    5 * (settings_.memory_mb << 16) / settings_.raft_groups;
   auto store = actors::make_buffered_store(
     std::move(rocks),
-    std::clamp<size_t>(row_cache_bytes / 8, write_buffer_bytes_min,
+    std::clamp<size_t>(row_cache_bytes / 10, write_buffer_bytes_min,
                        write_buffer_bytes_max),
     row_cache_bytes);
   store->payload_key = config_.payload_key;

@@ -1,5 +1,7 @@
 #include "persistence/store/row_cache.hpp"
 
+#include "config/inline_bytes.hpp"
+
 #include <algorithm>
 #include <cstring>
 #include <limits>
@@ -38,26 +40,45 @@ std::string_view row_cache::value_at(place at) const {
 }
 
 std::optional<std::string_view> row_cache::find(const hashed_key& key) const {
-  if (takes(key.bytes))
-    if (auto here = places_.find(key); here != places_.end())
-      return value_at(here->at);
-  return std::nullopt;
+  const auto here = takes(key.bytes) ? places_.find(key) : places_.end();
+  if (here == places_.end())
+    return std::nullopt;
+  auto header = lengths_at(here->at);
+  header.was_read = 1;
+  std::memcpy(rows_.get() + here->at, &header, sizeof header);
+  return value_at(here->at);
 }
 
-void row_cache::drop_oldest() {
+bool row_cache::drop_oldest() {
   if (oldest_ == gap_at_) {
     filled_ -= bytes_max_ - gap_at_;
     gap_at_ = bytes_max_;
     oldest_ = 0;
-    return;
+    return false;
   }
   auto at = static_cast<place>(oldest_);
   // Unless it was erased, or written again since.
-  places_.erase(slot{static_cast<uint32_t>(hashed_key{key_at(at)}.hash), at});
+  const auto dropped =
+    places_.erase(slot{static_cast<uint32_t>(hashed_key{key_at(at)}.hash), at});
   auto both = lengths_at(at);
   auto bytes = sizeof both + both.key + both.value;
   oldest_ += bytes;
   filled_ -= bytes;
+  return dropped != 0;
+}
+
+// Frees a margin ahead of `make_room`, which would drop any row.
+void row_cache::keep_rows_in_use() {
+  const auto margin = std::min(3 * row_bytes_max, bytes_max_ / 4);
+  for (int moves_left = 32; bytes_max_ - filled_ < margin;) {
+    const auto at = static_cast<place>(oldest_);
+    if (!drop_oldest() || !lengths_at(at).was_read || moves_left-- <= 0)
+      continue;
+    inline_bytes<row_bytes_max> key, value;
+    key.append(key_at(at));
+    value.append(value_at(at));
+    append(key, value);
+  }
 }
 
 size_t row_cache::make_room(size_t bytes) {
@@ -89,10 +110,16 @@ void row_cache::put(const hashed_key& key, std::string_view value) {
     }
     places_.erase(here);
   }
+  keep_rows_in_use();
+  append(key, value);
+}
+
+void row_cache::append(const hashed_key& key, std::string_view value) {
+  const auto bytes = sizeof(lengths) + key.bytes.size() + value.size();
   if (!rows_)
     rows_ = std::make_unique_for_overwrite<char[]>(bytes_max_);
   auto at = make_room(bytes);
-  lengths both{static_cast<uint16_t>(key.bytes.size()),
+  lengths both{static_cast<uint16_t>(key.bytes.size()), 0,
                static_cast<uint16_t>(value.size())};
   auto to = rows_.get() + at;
   std::memcpy(to, &both, sizeof both);

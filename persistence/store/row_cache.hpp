@@ -3,8 +3,8 @@
 // of thousands a lookup in RocksDB takes 15 µs and more, because the blocks
 // that it reads are nowhere near the processor.
 //
-// The oldest rows make room for new ones; a row that is still in use comes back
-// with its next read or write.
+// The oldest rows make room for new ones, but those that were read meanwhile
+// get another round. Otherwise a stream of markers would displace the entities.
 
 #pragma once
 
@@ -43,7 +43,8 @@ public:
 private:
   using place = uint32_t; // of a row in `rows_`
   struct lengths {
-    uint16_t key, value;
+    uint16_t key : 15, was_read : 1;
+    uint16_t value;
   };
   struct slot {
     uint32_t hash; // so that the index can grow without reading the rows
@@ -68,7 +69,10 @@ private:
   std::string_view value_at(place at) const;
   /// Where as many bytes are free now.
   size_t make_room(size_t bytes);
-  void drop_oldest();
+  /// Returns whether that row was still current.
+  bool drop_oldest();
+  void keep_rows_in_use();
+  void append(const hashed_key& key, std::string_view value);
 
   const size_t bytes_max_;
   std::bitset<256> tables_;
