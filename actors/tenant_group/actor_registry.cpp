@@ -116,6 +116,9 @@ lease_actor actor_registry::lease(const queue_table::entry& queue,
     identity.queue = queue.record.name;
     identity.group = group;
     identity.tenant = queue.record.tenant;
+    entry.is_job = queue.record.options.unordered;
+    if (entry.is_job)
+      ++directory_.leases_by_job[id];
     entry.handle = lease_pool_.bind(id, std::move(identity), entry.binding);
     entry.listing = entities_.add(entry.binding.get());
   };
@@ -267,8 +270,10 @@ void actor_registry::unload(Table& table, typename Table::iterator position,
     directory_.partitions_by_id.erase(entry.id);
     pooled = reuse && partition_pool_.put(entry.id, entry.handle);
   } else if constexpr (std::is_same_v<entry_type, loaded_lease>) {
-    pooled = reuse && lease_pool_.put(directory::parse_numbered(key).number,
-                                      entry.handle);
+    const auto id = directory::parse_numbered(key).number;
+    if (entry.is_job && --directory_.leases_by_job.at(id) == 0)
+      directory_.leases_by_job.erase(id);
+    pooled = reuse && lease_pool_.put(id, entry.handle);
   }
   if (!pooled)
     self_->send(entry.handle, passivate{});

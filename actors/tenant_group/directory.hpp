@@ -42,7 +42,9 @@ struct loaded_partition : loaded_participant<partition_actor> {
   domain::partition_id id = 0;
   bool was_stored = false; // when it was loaded
 };
-using loaded_lease = loaded_participant<lease_actor>;
+struct loaded_lease : loaded_participant<lease_actor> {
+  bool is_job = false; // when it was loaded
+};
 using loaded_kv = loaded_participant<kv_actor>;
 
 /// Consumer groups by the key of their source, then by name.
@@ -60,6 +62,8 @@ struct directory {
   boost::unordered_flat_map<domain::partition_id, loaded_partition*>
     partitions_by_id;
   participant_table<loaded_lease> leases;
+  boost::unordered_flat_map<domain::partition_id, uint32_t>
+    leases_by_job;                                  // counts
   groups_by_source<consumer_group_actor> groups;    // by `queue_key`
   groups_by_source<label_group_actor> label_groups; // by `labels_key`
   participant_table<loaded_kv> kvs;
