@@ -117,7 +117,7 @@ private:
   void propose_skips();
   size_t send_round(std::span<const group_action> actions,
                     const sync_hold_ptr& pause);
-  void record_claim(open_pop& pop, claim_reply& reply);
+  bool record_claim(open_pop& pop, claim_reply& reply);
   route_claim route_for(ticket_id ticket) const;
   void probe(domain::partition_id partition);
   void release_hold_if_parked(ticket_id id);
@@ -357,7 +357,6 @@ void consumer_group_impl::open(serve_pop pop) {
   limits.bytes = context_->limits.reply_bytes_max;
   if (pop.command->per_partition != 0)
     limits.per_partition = pop.command->per_partition;
-  limits.takes_jobs = identity_.options.unordered;
   limits.wait = pop.command->wait && !pop.label_group;
   limits.leases = !pop.command->auto_ack;
   limits.deadline = pop.deadline;
@@ -423,6 +422,7 @@ void consumer_group_impl::cancel(const cancel_pop& cancellation) {
 // -- claims -------------------------------------------------------------------
 
 void consumer_group_impl::run_actions(sync_hold_ptr pause) {
+  state_.set_unordered(identity_.options.unordered);
   for (auto actions = state_.next(context_->now()); !actions.empty();
        actions = state_.next(context_->now()))
     for (size_t i = 0; i < actions.size(); ++i) {
@@ -503,15 +503,19 @@ size_t consumer_group_impl::send_round(std::span<const group_action> actions,
   return count;
 }
 
-void consumer_group_impl::record_claim(open_pop& pop, claim_reply& reply) {
+/// Returns false if the partition may be claimable again.
+bool consumer_group_impl::record_claim(open_pop& pop, claim_reply& reply) {
   --open_claims_;
-  if (!state_.claimed(reply.ticket, reply.partition, reply.outcome,
-                      context_->now()))
+  const auto outcome = reply.outcome;
+  const bool fits =
+    state_.claimed(reply.ticket, reply.partition, outcome, context_->now());
+  if (!fits)
     self_->send(reply.lease, decided{reply.sequence, false});
-  else if (reply.outcome.granted)
+  else if (outcome.granted)
     pop.granted.emplace_back(std::move(reply));
-  else if (reply.outcome.skipped)
+  else if (outcome.skipped)
     skips_.add(std::move(reply));
+  return fits && outcome.granted;
 }
 
 void consumer_group_impl::on_claim_reply(claim_reply& reply) {
@@ -528,9 +532,14 @@ void consumer_group_impl::on_claim_reply(claim_reply& reply) {
     pop.request.hold.reset();
   auto pause = std::move(reply.pause);
   auto failure = std::move(reply.failure);
-  pop.round.add(reply, [&](claim_reply& next) { record_claim(pop, next); });
-  if (!pop.round.is_complete())
+  bool all_kept = true;
+  pop.round.add(
+    reply, [&](claim_reply& next) { all_kept &= record_claim(pop, next); });
+  if (!pop.round.is_complete()) {
+    if (!all_kept)
+      run_actions();
     return;
+  }
   // If the pop already has messages they are delivered, and the next pop
   // reports the failure.
   if (failure && pop.granted.empty() && !pop.cancelled) {

@@ -75,7 +75,8 @@ void consumer_group_state::appended(partition_id id, domain::offset_t end,
   auto& h = hints_[id];
   h.next = std::max(h.next, end);
   if (fresh) {
-    h.from = first;
+    h.from =
+      scan_.done() && !flow_ ? first : 0; // else a backlog may precede it
     set(id, h, status::ready, at);
     shed();
   } else if (h.state == status::claiming) {
@@ -389,7 +390,7 @@ void consumer_group_state::begin_claim(ticket_id id, ticket& t,
 size_t consumer_group_state::round_size(const ticket& t) const {
   const auto& limits = t.limits;
   if (flow_ || limits.name || limits.only || t.granted == 0 ||
-      (limits.per_partition != 1 && !limits.takes_jobs))
+      (limits.per_partition != 1 && !unordered_))
     return 1;
   return std::min<size_t>({round_claims_max, limits.batch, limits.partitions,
                            limits.bytes / t.claim_bytes_max,

@@ -108,6 +108,9 @@ public:
   /// The queue's options have changed, so delayed partitions may be ready.
   void end_delays(domain::time_us now);
 
+  /// In an unordered queue, each claim yields one message.
+  void set_unordered(bool unordered) { unordered_ = unordered; }
+
   // -- flow policy ------------------------------------------------------------
   /// Nothing is claimed until `leases_counted`, and until the claims of the
   /// `busy` pops have ended, because their leases are not counted yet.
@@ -218,6 +221,7 @@ private:
   bool scanning_ = false;
   bool watched_ = false;
   bool paused_ = false;
+  bool unordered_ = false;
 
   std::unique_ptr<flow_control> flow_;
   flow_startup flow_startup_;

@@ -20,7 +20,6 @@ struct pop_limits {
   uint32_t partitions = 1;             // partitions that it may still claim
   uint64_t bytes = 1;                  // payload bytes left in its budget
   uint32_t per_partition = UINT32_MAX; // messages from one partition
-  bool takes_jobs = false;             // so each claim yields one message
   bool wait = false;
   bool leases = true;           // false: autoAck
   domain::time_us deadline = 0; // parked until then
