@@ -9,6 +9,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_checksum.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/sst_partitioner.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -128,7 +129,14 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   // small, and to merge them rewrites far larger ones: twice as rarely.
   options.level0_file_num_compaction_trigger = 8;
   options.level_compaction_dynamic_level_bytes = true;
-  // Those tables are cheap to keep, so a long compaction need not stall writes.
+  // A file holds one table, so that random keys do not make compactions rewrite
+  // the indexes that only grow at their end.
+  options.sst_partitioner_factory =
+    rocksdb::NewSstPartitionerFixedPrefixFactory(1);
+  // Fewer rewrites than with 10, for upper levels of a quarter of the last one.
+  options.max_bytes_for_level_multiplier = 5;
+  // Those of level 0 are cheap to keep, so a long compaction need not stall
+  // writes.
   options.level0_slowdown_writes_trigger = 48;
   options.level0_stop_writes_trigger = 64;
   // RocksDB starts the second compaction only when it falls behind. Level 0
@@ -136,12 +144,13 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.max_background_jobs = 3;
   options.env->SetBackgroundThreads(1, rocksdb::Env::HIGH);
   options.env->SetBackgroundThreads(2, rocksdb::Env::LOW);
-  options.compression_opts.level = 1; // zstd's fastest regular level
-  // What level 0 holds is rewritten soon: packing it would cost the flush.
+  // The sooner a level is rewritten, the less its compression may cost.
+  options.compression_per_level = {rocksdb::kNoCompression};
+  if (supports(rocksdb::kLZ4Compression))
+    options.compression_per_level.push_back(rocksdb::kLZ4Compression);
   if (supports(rocksdb::kZSTD))
-    options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kZSTD};
-  else
-    options.compression = rocksdb::kNoCompression;
+    options.bottommost_compression = rocksdb::kZSTD;
+  options.compression_opts.level = 1; // zstd's fastest regular level
   // Messages are written once: compaction moves their keys and leaves them.
   options.enable_blob_files = true;
   // A blob costs about 60 bytes more than a row in a table, which compactions
