@@ -202,13 +202,14 @@ void kv_state::read_prefix(reading& at, const kv_op& op, kv_result& out) const {
     return text.compare(0, op.prefix.size(), op.prefix) == 0;
   };
   overlay over; // of this prefix; what the call wrote hides what was planned
-  for (const overlay* source :
-       {static_cast<const overlay*>(&at.own), &planned_})
-    for (auto i = source->lower_bound({op.ns, begin});
-         i != source->end() && i->first.first == op.ns &&
-         has_prefix(i->first.second);
-         ++i)
-      over.insert(*i);
+  const auto add_rows = [&](const auto& source) {
+    for (const auto& [where, row] : source)
+      if (where.first == op.ns && has_prefix(where.second) &&
+          where.second >= begin)
+        over.try_emplace(where, row);
+  };
+  add_rows(at.own);
+  add_rows(planned_);
   auto above = over.begin();
   auto space = key::kv_of(tenant_, op.ns);
   auto rows = store_.scan(space, key::prefix_end(space));
@@ -486,9 +487,11 @@ kv_state::decision kv_state::evaluate(const transaction& call,
 // -- what became of it --------------------------------------------------------
 
 void kv_state::fold(overlay writes) {
-  planned_.merge(writes); // leaves the keys that are planned already
-  for (auto& [where, row] : writes)
-    planned_.insert_or_assign(where, std::move(row));
+  while (!writes.empty()) {
+    auto write = writes.extract(writes.begin());
+    planned_.insert_or_assign(std::move(write.key()),
+                              std::move(write.mapped()));
+  }
 }
 
 // Extensions of a permit share its version; their rising expiries order them.
@@ -509,6 +512,9 @@ void kv_state::applied(const applied_entry& entry) {
     if (i != planned_.end() && i->second.is_covered_by(row.version, row.row))
       planned_.erase(i);
   }
+  constexpr size_t kept_buckets_max = 4096; // more came with a burst
+  if (planned_.empty() && planned_.bucket_count() > kept_buckets_max)
+    planned_.rehash(0);
 }
 
 } // namespace queen::actors

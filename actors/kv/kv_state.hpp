@@ -11,6 +11,8 @@
 #include "actors/kv/kv_locks.hpp"
 #include "persistence/store/store.hpp"
 
+#include <boost/unordered/unordered_flat_map.hpp>
+
 #include <map>
 
 namespace queen::actors {
@@ -85,6 +87,13 @@ public:
   domain::version_t settled_upto(domain::version_t open);
 
 private:
+  struct place_traits {
+    using is_transparent = void;
+    size_t operator()(place_view where) const {
+      return domain::id_hash(where.first, where.second);
+    }
+    bool operator()(place_view a, place_view b) const { return a == b; }
+  };
   struct reading; // one call's view while it is judged
   std::optional<domain::kv_row> find(reading& at, const std::string& ns,
                                      const std::string& key) const;
@@ -111,7 +120,9 @@ private:
   const persistence::store& store_;
   domain::version_t last_version_; // handed out
   bool even_ = false;
-  overlay planned_;
+  // No result depends on its order.
+  boost::unordered_flat_map<place, planned_row, place_traits, place_traits>
+    planned_;
 };
 
 } // namespace queen::actors

@@ -22,7 +22,7 @@ uint64_t filter_mask(uint64_t hash) {
 } // namespace
 
 key_filter::key_filter(size_t bytes, std::string tables)
-  : size_(tables.empty() ? 0 : std::min<size_t>(bytes / 8, UINT32_MAX)),
+  : size_max_(tables.empty() ? 0 : std::min<size_t>(bytes / 8, UINT32_MAX)),
     tables_(std::move(tables)) {
   for (const char table : tables_)
     covered_.set(static_cast<uint8_t>(table));
@@ -48,9 +48,10 @@ void key_filter::set_bits(uint64_t hash) {
   word |= missing;
 }
 
-// With three quarters of the bits set, a third of the absent keys pass.
+// With three quarters of the bits set, a third of the absent keys pass. One
+// that can grow does so at about one in a hundred.
 bool key_filter::is_full() const {
-  return bits_set_ > size_ * 48;
+  return bits_set_ > size_ * (size_ < size_max_ ? 20 : 48);
 }
 
 void key_filter::invalidate() {
@@ -62,12 +63,14 @@ void key_filter::invalidate() {
 bool key_filter::build_is_due() const {
   const bool useless =
     phase_ == phase::off || (phase_ == phase::ready && is_full());
-  return size_ != 0 && useless && added_ >= puts_per_listed_key * listed_;
+  return size_max_ != 0 && useless &&
+         (size_ < size_max_ || added_ >= puts_per_listed_key * listed_);
 }
 
 void key_filter::begin_build_if_due() {
   if (!build_is_due())
     return;
+  size_ = size_ == 0 ? (size_max_ + 15) / 16 : size_max_;
   words_.reset();
   words_.reset(static_cast<uint64_t*>(std::calloc(size_, sizeof(uint64_t))));
   ENSURE(words_);

@@ -3,7 +3,8 @@
 //
 // The owner reports every put, and lists the existing keys slice by slice.
 // Until that is done the filter excludes nothing. Erased keys stay in it, so a
-// full filter is built again. Not thread safe.
+// full filter is built again. The first one is small enough for the CPU cache.
+// Not thread safe.
 
 #pragma once
 
@@ -55,7 +56,8 @@ private:
   bool is_full() const;
   bool build_is_due() const;
 
-  const size_t size_; // in words
+  const size_t size_max_; // in words
+  size_t size_ = 0;
   const std::string tables_;
   std::bitset<256> covered_;
   phase phase_ = phase::off;
