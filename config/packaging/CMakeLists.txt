@@ -11,9 +11,11 @@ install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md
 # Debian looks for the licence under this name.
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}
   RENAME copyright)
-# queend contains jemalloc.
+# queend contains jemalloc and RocksDB.
 install(FILES /usr/share/doc/libjemalloc-dev/copyright
   DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.jemalloc OPTIONAL)
+install(FILES /usr/share/doc/librocksdb-dev/copyright
+  DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.rocksdb OPTIONAL)
 
 # A service has one place on a machine, so only the package brings it.
 install(FILES queen.service queen-work@.service queen-outbox@.service
