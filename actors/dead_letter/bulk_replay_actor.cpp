@@ -163,7 +163,8 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       break;
     }
     if (reply_.moved == 0)
-      transaction->events.push_back(event("dead letters replayed"));
+      transaction->audit_event =
+        std::make_shared<domain::kv_op>(event("dead letters replayed"));
     return request{
       std::make_shared<const domain::command>(std::move(*transaction)),
       reply_to_actor(self_, partition)};

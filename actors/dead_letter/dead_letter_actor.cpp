@@ -123,7 +123,8 @@ void dead_letter_impl::replay(found_dead_letter letter) {
     *context_->store, std::move(letter), target, replay_->request_id);
   if (!transaction)
     return finish(transaction.reason());
-  transaction->events.push_back(events::to_kv_op(event, event_id_));
+  transaction->audit_event =
+    std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
   write(std::move(*transaction));
 }
 
@@ -140,7 +141,8 @@ void dead_letter_impl::remove(const std::vector<found_dead_letter>& letters) {
   auto event = event_for(letters.front());
   event.text =
     events::pluralize(removed_ + removing_, "dead letter") + " removed";
-  transaction.events.push_back(events::to_kv_op(event, event_id_));
+  transaction.audit_event =
+    std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
   write(std::move(transaction));
 }
 

@@ -9,6 +9,9 @@
 //
 // A command declares its traits as members, which operations.hpp detects:
 //
+//   changes_group        it waits for other changes to its consumer group
+//   repeatable_read      its reply may be dropped and read again if memory is
+//                        short
 //   read_only            a query actor serves it; otherwise the sequencer must
 //                        have a handler for it
 //   wait_ms, set_wait_ms it may long-poll

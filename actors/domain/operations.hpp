@@ -47,6 +47,10 @@ bool grows(const transaction& request);
 
 template <class Command>
 concept read_only_command = Command::read_only;
+template <class Command>
+concept group_change_command = Command::changes_group;
+template <class Command>
+concept repeatable_read_command = Command::repeatable_read;
 
 /// Whether commands of this type can long-poll.
 bool can_wait(const command& value);

@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "actors/domain/commands.hpp"
+#include "actors/domain/operations.hpp"
 
 #include <functional>
 #include <map>
@@ -17,22 +17,21 @@ namespace queen::actors {
 /// subscription and writes all of it back. A collision only causes waiting.
 inline std::optional<domain::uuid>
 group_change_key(const domain::command& command) {
-  auto key_of = [](auto& change) {
-    auto key = change.tenant;
-    auto hash = domain::id_hash(change.group);
-    for (size_t i = 0; i < sizeof hash; ++i)
-      key.bytes[i] ^= static_cast<uint8_t>(hash >> (8 * i));
-    return key;
-  };
-  if (auto move = std::get_if<domain::move_group>(&command))
-    return move->dry_run ? std::nullopt : std::optional{key_of(*move)};
-  if (auto subscribe = std::get_if<domain::subscribe_group>(&command))
-    return key_of(*subscribe);
-  if (auto pause = std::get_if<domain::pause_group>(&command))
-    return key_of(*pause);
-  if (auto flow = std::get_if<domain::set_flow>(&command))
-    return key_of(*flow);
-  return std::nullopt;
+  if (auto move = std::get_if<domain::move_group>(&command);
+      move && move->dry_run)
+    return std::nullopt;
+  const auto key_of =
+    []<class Command>([[maybe_unused]] const Command& change) {
+      std::optional<domain::uuid> key;
+      if constexpr (domain::group_change_command<Command>) {
+        auto& bytes = key.emplace(change.tenant).bytes;
+        const auto hash = domain::id_hash(change.group);
+        for (size_t i = 0; i < sizeof hash; ++i)
+          bytes[i] ^= static_cast<uint8_t>(hash >> (8 * i));
+      }
+      return key;
+    };
+  return std::visit(key_of, command);
 }
 
 class key_locks {

@@ -54,8 +54,9 @@ transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
     manual_fires_.with_messages(*command, *parts_.context->store, plan.now);
   if (fired)
     command = fired;
-  for (const auto& event : command->events)
-    plan.preamble.push_back(parts_.log.record(command->tenant, event));
+  if (command->audit_event)
+    plan.preamble.push_back(
+      parts_.log.record(command->tenant, *command->audit_event));
   if (fired || (!command->kv.empty() && events::is_event(command->kv.back())))
     command = extract_events(*command, fired != nullptr, plan.preamble);
   if (auto named = with_job_partitions(*command, parts_.queues.table()))

@@ -56,10 +56,11 @@ memory_policy memory_policy_of(const domain::command& command) {
                                          : memory_policy::send;
   if (auto pop = domain::pop_of(command))
     return pop->auto_ack ? memory_policy::send : memory_policy::hold;
-  const bool reads = std::holds_alternative<domain::fetch>(command) ||
-                     std::holds_alternative<domain::watch_keys>(command) ||
-                     std::holds_alternative<domain::list_timers>(command) ||
-                     std::holds_alternative<domain::peek_timer>(command);
+  const bool reads = std::visit(
+    []<class Command>(const Command&) {
+      return domain::repeatable_read_command<Command>;
+    },
+    command);
   return reads ? memory_policy::repeat : memory_policy::send;
 }
 

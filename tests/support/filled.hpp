@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/commands.hpp"
+#include "actors/domain/level_finder.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/domain/rows.hpp"
 
@@ -153,7 +154,7 @@ inline constexpr size_t members_of_7<domain::trim_partition> = 1;
 template <class T>
 inline constexpr size_t members_of_8 = 0;
 template <>
-inline constexpr size_t members_of_8<domain::transaction> = 2;
+inline constexpr size_t members_of_8<domain::transaction> = 3;
 template <>
 inline constexpr size_t members_of_8<domain::cursor_record> = 1;
 template <>
@@ -219,8 +220,8 @@ private:
   void fill(std::optional<T>& x) {
     fill(x.emplace());
   }
-  template <class T>
-  void fill(std::vector<T>& x) {
+  template <domain::field_list List>
+  void fill(List& x) {
     for (int i = 0; i < 2; ++i)
       fill(x.emplace_back());
   }
@@ -229,7 +230,8 @@ private:
     x = std::make_shared<const T>(make<T>());
   }
   void fill(std::shared_ptr<const void>&) {} // keeps views alive, is no value
-  void fill(std::optional<domain::job_change>&) {} // never leaves the leader
+  void fill(std::optional<domain::job_change>&) {}    // never leaves the leader
+  void fill(std::shared_ptr<const domain::kv_op>&) {} // likewise
   template <class... Ts>
   void fill(std::variant<Ts...>& x) {
     constexpr size_t all = std::variant_size_v<std::variant<Ts...>>;
@@ -279,8 +281,8 @@ struct sameness {
   static bool of(const std::optional<T>& a, const std::optional<T>& b) {
     return a.has_value() == b.has_value() && (!a || of(*a, *b));
   }
-  template <class T>
-  static bool of(const std::vector<T>& a, const std::vector<T>& b) {
+  template <domain::field_list List>
+  static bool of(const List& a, const List& b) {
     bool equal = a.size() == b.size();
     for (size_t i = 0; equal && i < a.size(); ++i)
       equal = of(a[i], b[i]);

@@ -16,6 +16,7 @@ enum class group_target : uint8_t {
 };
 /// Moves a group's cursors, in one partition or in all, and ends their leases.
 struct move_group {
+  static constexpr bool changes_group = true;
   uuid tenant;
   std::string group;
   std::optional<std::string> queue; // absent: all; only to nowhere
@@ -58,6 +59,7 @@ void describe(Codec& field, seek_preview_reply& x) {
 
 /// Sets where the group starts in partitions that it has not read yet.
 struct subscribe_group {
+  static constexpr bool changes_group = true;
   uuid tenant;
   std::string group;
   time_us from = 0;
@@ -78,6 +80,7 @@ void describe(Codec& field, subscribe_group& x) {
 
 /// Pauses or resumes delivery of the queue to the group.
 struct pause_group {
+  static constexpr bool changes_group = true;
   uuid tenant;
   std::string group, queue;
   bool paused = false;

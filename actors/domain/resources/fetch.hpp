@@ -23,6 +23,7 @@ void describe(Codec& field, fetch_entry& x) {
 }
 
 struct fetch {
+  static constexpr bool repeatable_read = true;
   static constexpr bool read_only = true;
   uuid tenant;
   std::vector<fetch_entry> entries;

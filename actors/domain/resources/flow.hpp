@@ -8,6 +8,7 @@
 namespace queen::domain {
 
 struct set_flow {
+  static constexpr bool changes_group = true;
   uuid tenant;
   std::string group, queue;
   std::optional<flow_policy> policy; // none: remove it

@@ -180,6 +180,7 @@ void describe(Codec& field, kv_result& x) {
 
 /// Waits until something in the namespace is newer than a version.
 struct watch_keys {
+  static constexpr bool repeatable_read = true;
   uuid tenant;
   std::string ns;
   std::optional<std::string> key; // watch only this key

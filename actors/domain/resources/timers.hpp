@@ -85,6 +85,7 @@ void describe(Codec& field, timer_view& x) {
 }
 
 struct peek_timer {
+  static constexpr bool repeatable_read = true;
   static constexpr bool read_only = true;
   uuid tenant;
   std::string queue, timer_key;
@@ -105,6 +106,7 @@ void describe(Codec& field, peek_timer_reply& x) {
 }
 
 struct list_timers {
+  static constexpr bool repeatable_read = true;
   static constexpr bool read_only = true;
   uuid tenant;
   std::string queue;

@@ -55,7 +55,7 @@ struct transaction {
   bool strict = false;
   // Only in the leader's own transactions, so these are not encoded.
   std::optional<job_change> job = std::nullopt;
-  std::vector<kv_op> events = {}; // audit events, on which nobody votes
+  std::shared_ptr<const kv_op> audit_event = nullptr; // nobody votes on it
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {
