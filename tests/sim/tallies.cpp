@@ -43,7 +43,7 @@ complaints check_tally(const persistence::store& store,
         return {subject + " understates the age of " + row.name};
       marks.push_back(mark);
     }
-    row.marks = std::move(marks);
+    row.marks.assign(marks.begin(), marks.end());
     counted.add(row, 1);
     for (const auto& entry : entries_of(counted, row))
       index.insert(key::tally_index(owner, entry.section, entry.at, id));

@@ -116,6 +116,7 @@ private:
     request.group = "billing";
     request.mode = subscription_mode::all;
     request.batch = request.partitions = per_request_;
+    request.per_partition = 1;
     request.state_namespace = "accounts";
     return request;
   }
@@ -169,16 +170,16 @@ work measure(uint32_t per_request) {
 TEST_CASE("the work of a step is bounded, with 16 steps per request") {
   const auto counts = measure(16);
   CHECK(counts.per_step(counts.spawns) <= 0);
-  CHECK(counts.per_step(counts.messages) <= 3);
-  CHECK(counts.per_step(counts.reads) <= 6.1);
+  CHECK(counts.per_step(counts.messages) <= 2);
+  CHECK(counts.per_step(counts.reads) <= 2.5);
   CHECK(counts.per_step(counts.writes) <= 12);
-  CHECK(counts.per_step(counts.allocations) <= 190);
+  CHECK(counts.per_step(counts.allocations) <= 75);
 }
 
 TEST_CASE("the work of a step is bounded, with one step per request") {
   const auto counts = measure(1);
   CHECK(counts.per_step(counts.messages) <= 14);
-  CHECK(counts.per_step(counts.allocations) <= 265);
+  CHECK(counts.per_step(counts.allocations) <= 130);
 }
 
 } // namespace step_work_test

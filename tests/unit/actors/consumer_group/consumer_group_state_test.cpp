@@ -1,5 +1,6 @@
 // Which pop gets which partition, and when.
 
+#include "actors/consumer_group/claim_round.hpp"
 #include "actors/consumer_group/consumer_group_state.hpp"
 #include "tests/unit/actors/committed.hpp"
 
@@ -485,6 +486,62 @@ TEST_CASE("race: a pop commits although busy leases keep becoming due again") {
     g.declined(1, p, 0, true);
   }
   CHECK(g.next() == lines{"1 commits"});
+}
+
+TEST_CASE("pop: after its first job, a pop claims the others together") {
+  group g;
+  g.state.set_unordered(true);
+  for (partition_id job = 1; job <= 5; ++job)
+    g.state.appended(job, 1, start - 10 + static_cast<time_us>(job));
+  pop_limits limits;
+  limits.batch = limits.partitions = 4;
+  limits.bytes = 1000;
+  g.state.open(1, limits);
+  const auto grant = [&](partition_id job, uint64_t bytes) {
+    return g.state.claimed(
+      1, job, {.granted = true, .messages = 1, .bytes = bytes}, g.now);
+  };
+  REQUIRE(g.next() == lines{"1 claims 1 for 4"});
+  SECTION("as far as its bytes are likely to last") {
+    grant(1, 300);
+    CHECK(g.next() == lines{"1 claims 2 for 1", "1 claims 3 for 1"});
+  }
+  SECTION("leaving other pops their share") {
+    grant(1, 10);
+    g.open(2);
+    CHECK(g.next() ==
+          lines{"1 claims 2 for 1", "1 claims 3 for 1", "2 claims 4 for 10"});
+  }
+  SECTION("and jobs that do not fit keep their place in line") {
+    grant(1, 10);
+    REQUIRE(g.next().size() == 3);
+    CHECK(grant(2, 2000));
+    CHECK_FALSE(grant(3, 10));
+    CHECK(g.next().empty());
+    CHECK_FALSE(grant(4, 10));
+    CHECK(g.next() == lines{"1 commits"});
+    g.open(2);
+    CHECK(g.next() == lines{"2 claims 3 for 10"});
+  }
+}
+
+TEST_CASE("pop: the replies of a round count in the order of its claims") {
+  const std::vector<partition_id> claimed{3, 1, 2};
+  std::vector<partition_id> arrivals{1, 2, 3};
+  claim_round round;
+  do {
+    for (const auto partition : claimed)
+      round.expect(partition);
+    std::vector<partition_id> taken;
+    for (const auto partition : arrivals) {
+      CHECK_FALSE(round.is_complete());
+      claim_reply reply;
+      reply.partition = partition;
+      round.add(reply, [&](auto& next) { taken.push_back(next.partition); });
+    }
+    CHECK(round.is_complete());
+    CHECK(taken == claimed);
+  } while (std::next_permutation(arrivals.begin(), arrivals.end()));
 }
 
 } // namespace consumer_group_state_test

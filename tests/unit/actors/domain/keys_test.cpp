@@ -182,14 +182,14 @@ TEST_CASE("a key of another table, or a cut one, does not parse") {
   partition_id p;
   std::string s, r;
   uuid t;
-  auto good = key::cursor(1, "g\0h"s, 2);
+  std::string good = key::cursor(1, "g\0h"s, 2);
   REQUIRE_FALSE(key::parse_cursor(key::partition(1, 2), q, s, p));
   REQUIRE_FALSE(key::parse_cursor("", q, s, p));
   for (size_t size = 0; size < good.size(); ++size)
     REQUIRE_FALSE(key::parse_cursor(good.substr(0, size), q, s, p));
   REQUIRE_FALSE(key::parse_cursor(good + "x", q, s, p));
   REQUIRE_FALSE(key::parse_kv(key::timer(t, "a", "b"), t, s, r));
-  auto kv = key::kv(t, "ns", "");
+  std::string kv = key::kv(t, "ns", "");
   for (size_t size = 0; size < kv.size(); ++size)
     REQUIRE_FALSE(key::parse_kv(kv.substr(0, size), t, s, r));
 }

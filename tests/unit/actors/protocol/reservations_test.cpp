@@ -73,7 +73,8 @@ TEST_CASE("no key is held twice, and every transaction is served in order") {
       auto& keys = keys_of[sequence];
       for (auto n = random() % 4; n > 0; --n)
         keys.push_back(static_cast<int>(random() % 12));
-      if (auto now = table.enter(sequence, keys, sequence))
+      if (auto now =
+            table.enter(sequence, {keys.begin(), keys.end()}, sequence))
         holds(*now);
       ++sequence;
     } else if (!holding.empty()) {

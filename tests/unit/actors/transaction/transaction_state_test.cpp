@@ -236,6 +236,7 @@ TEST_CASE("a short reply has counts and no echo, and is what gets stored") {
   for (auto& cast : {acks, pushes, keys})
     state.add(cast);
   REQUIRE(state.decide().commit);
+  const auto stored = state.outcome();
   auto result = reply_of(state.reply(nullptr));
   CHECK(result.counts == transaction_counts{2, 1, 3, 1, 1});
   CHECK(result.acks.empty());
@@ -243,7 +244,7 @@ TEST_CASE("a short reply has counts and no echo, and is what gets stored") {
   CHECK(result.kv[0].value.empty());
   CHECK(result.kv[1].value == "7"); // the value that prevented the write
   CHECK(result.kv[2].value == "7");
-  CHECK(state.outcome().encoded_reply.view == encode(reply{result}));
+  CHECK(stored.encoded_reply.view == encode(reply{result}));
 }
 
 } // namespace transaction_state_test

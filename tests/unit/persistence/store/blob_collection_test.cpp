@@ -41,7 +41,8 @@ struct backlog {
       for (const auto* prefix : {"gone-a", "gone-b", "gone-c", "kept"})
         put(*rows, prefix + std::to_string(i), value);
       REQUIRE(rows->flush());
-      REQUIRE(eventually([&] { return files(".sst") <= tables_merged; }));
+      // The last level has a file for each first byte.
+      REQUIRE(eventually([&] { return files(".sst") < tables_merged + 2; }));
     }
   }
 };

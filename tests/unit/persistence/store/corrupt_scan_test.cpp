@@ -29,7 +29,8 @@ std::vector<std::string> fill(const std::string& directory,
   auto options = rocks_options(make_shared_resources(1 << 20, 8 << 20));
   options.target_file_size_base = table_bytes;
   options.compression_per_level.clear();
-  options.compression = rocksdb::kNoCompression;
+  options.compression = options.bottommost_compression =
+    rocksdb::kNoCompression;
   rocksdb::DB* opened = nullptr;
   REQUIRE(rocksdb::DB::Open(options, directory, &opened).ok());
   const std::unique_ptr<rocksdb::DB> db{opened};

@@ -88,4 +88,18 @@ TEST_CASE("a row cache never gives an old row, whatever makes room", "[long]") {
   }
 }
 
+TEST_CASE("rows that are never read do not displace those that are") {
+  row_cache cache{20'000, "k"};
+  int misses = 0;
+  for (int step = 0; step < 20'000; ++step) {
+    const auto entity = "k" + std::to_string(step % 100);
+    if (!cache.find(entity)) {
+      cache.put(entity, std::string(50, 'e'));
+      ++misses;
+    }
+    cache.put("k-marker" + std::to_string(step), std::string(50, 'm'));
+  }
+  CHECK(misses < 300);
+}
+
 } // namespace row_cache_test

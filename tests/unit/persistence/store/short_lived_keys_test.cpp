@@ -1,5 +1,6 @@
 // Rows of a short-lived table, written through a write_behind store.
 
+#include "persistence/store/read_cancellation.hpp"
 #include "store_harness.hpp"
 
 #include <map>
@@ -129,6 +130,23 @@ TEST_CASE(
       expected += name + "=" + value + " ";
     REQUIRE(rows(stores.below) == expected);
   }
+}
+
+TEST_CASE("a query that is cancelled while it drains loses no later erasure") {
+  rocks_world world;
+  auto below = world.open("a");
+  put(*below, "l1", "v");
+  write_behind front{std::move(below), 1 << 30, 0, {}, "l"};
+  put(front, "u", "v");
+  {
+    const read_cancellation cancelled{[] { return true; }};
+    CHECK_THROWS_AS(front.list_keys("u", "v", 1), read_cancelled);
+  }
+  const auto batch = front.new_batch();
+  batch->erase("l1");
+  REQUIRE(front.write(*batch));
+  REQUIRE(front.drain());
+  CHECK(rows(front) == "u=v ");
 }
 
 } // namespace short_lived_keys_test

@@ -140,4 +140,15 @@ inline std::string rows(const store& from, std::string_view lower = "",
   return all;
 }
 
+/// The rows that a cursor passes. Each bit of `moves` selects a direction.
+inline std::string walk(cursor& at, std::string_view start, uint64_t moves) {
+  std::string seen;
+  moves % 2 == 0 ? at.seek(start) : at.seek_for_prev(start);
+  for (int step = 1; step < 24 && at.valid(); ++step) {
+    seen.append(at.key()).append("=").append(at.value()).append(" ");
+    (moves >> step) % 2 == 0 ? at.next() : at.prev();
+  }
+  return seen;
+}
+
 } // namespace store_test

@@ -42,10 +42,10 @@ struct observed_store : memory_store {
   mutable std::function<void()> after_read, before_write, after_write;
 };
 
-/// Tables c and l are cached, and l is short-lived.
+/// Tables c and l are cached, l is short-lived, and c and u are filtered.
 struct layers {
   explicit layers(size_t buffer_bytes = 1 << 20, size_t cache_bytes = 1 << 16)
-    : front(std::move(owned), buffer_bytes, cache_bytes, "cl", "l") {}
+    : front(std::move(owned), buffer_bytes, cache_bytes, "cl", "l", "cu") {}
 
   simulated_disk disk;
   std::unique_ptr<observed_store> owned = std::make_unique<observed_store>(
@@ -110,6 +110,10 @@ private:
   void compare_range() {
     const auto lower = any_key(), upper = any_key();
     REQUIRE(rows(tested_.front, lower, upper) == rows(*model_, lower, upper));
+    const auto start = any_key();
+    const auto moves = random_();
+    REQUIRE(walk(*tested_.front.scan(lower, upper), start, moves) ==
+            walk(*model_->scan(lower, upper), start, moves));
   }
 
   void drain(bool fails) {
@@ -231,6 +235,60 @@ TEST_CASE("concurrent readers see whole batches, in order") {
     }
   }
   CHECK(violations == 0);
+}
+
+TEST_CASE("a scan drains the buffer only for many rows") {
+  layers stores;
+  put(stores.front, "u", "new");
+  CHECK(rows(stores.front) == "u=new ");
+  CHECK(stores.below.writes == 0);
+  for (int i = 0; i < 100; ++i)
+    put(stores.front, "u" + std::to_string(i), "");
+  const auto scanned = rows(stores.front);
+  CHECK(scanned == rows(stores.below));
+}
+
+TEST_CASE("the filter spares the reads of new keys, and hides no stored one") {
+  layers stores{16 << 10};
+  const auto key = [](int number) { return "u" + std::to_string(number); };
+  for (int i = 0; i < 1000; ++i)
+    put(stores.below, key(i), "");
+  // It outgrows its first size, and writes land on both sides of its listing.
+  for (int round = 0; round < 100; ++round) {
+    put(stores.front, key(round * 37 % 100) + "+", "");
+    REQUIRE(stores.front.drain());
+    REQUIRE(stores.front.get(key(999 - round)));
+  }
+  for (int i = 0; i < 1000; ++i)
+    REQUIRE((stores.front.get(key(i)) && stores.front.get(key(i % 100) + "+")));
+  stores.below.reads = 0;
+  for (int i = 1000; i < 2000; ++i)
+    REQUIRE_FALSE(stores.front.get(key(i)));
+  CHECK(stores.below.reads < 10);
+}
+
+TEST_CASE("the filter hides no row of an installed snapshot") {
+  layers stores;
+  put(stores.below, "u", "copied");
+  REQUIRE(stores.below.checkpoint("copy"));
+  const auto batch = stores.below.new_batch();
+  batch->erase("u");
+  REQUIRE(stores.below.write(*batch));
+  REQUIRE(stores.front.drain());
+  REQUIRE(stores.front.replace_by("copy"));
+  CHECK(get(stores.front, "u") == "copied");
+}
+
+TEST_CASE("buffered rows are sorted, whatever their common prefixes") {
+  std::mt19937 random{1};
+  row_table table;
+  for (int i = 0; i < 5000; ++i) {
+    std::string key(random() % 3 * 60, 'k');
+    for (auto length = random() % 12; length > 0; --length)
+      key += "\0\0a\xff"[random() % 4];
+    table.write({row_change::kind::put, key});
+  }
+  CHECK(table.sorted() == table.range("", ""));
 }
 
 } // namespace write_behind_test
