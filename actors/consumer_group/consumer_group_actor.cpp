@@ -487,6 +487,8 @@ size_t consumer_group_impl::send_round(std::span<const group_action> actions,
   }
   const auto count = route.targets.size();
   open_claims_ += count;
+  if (count > 1)
+    route.request.round_bytes = std::make_shared<std::atomic<uint64_t>>(0);
   pop.granted.reserve(std::bit_ceil(pop.granted.size() + count));
   // One pop has one lease id, whatever it claims.
   if (!command.auto_ack)

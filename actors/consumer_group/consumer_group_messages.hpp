@@ -48,6 +48,9 @@ struct claim {
   /// Claims nothing. Once no extension is in flight, the reply has
   /// `probe_ticket`, and in `retry_at` the end of the lease, or 0.
   bool probe = false;
+  /// What the claims of its round have read so far; null if it is alone. None
+  /// starts to read once that reaches `bytes`.
+  std::shared_ptr<std::atomic<uint64_t>> round_bytes = nullptr;
 };
 
 struct claim_target {

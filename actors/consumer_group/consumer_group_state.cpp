@@ -17,7 +17,7 @@ namespace {
 constexpr time_us last_moments_us = 2000;
 // A reserved lease is retried after about one commit.
 constexpr time_us busy_retry_us = 1000;
-// Bounds the messages that are read beyond a pop's byte limit.
+// Bounds the time for which one pop occupies the tenant group.
 constexpr size_t round_claims_max = 16;
 
 } // namespace
@@ -263,7 +263,7 @@ bool consumer_group_state::claimed(ticket_id id, partition_id partition,
     auto& h = hints_[partition];
     bool dirty = std::exchange(h.dirty, false);
     bool outdated = std::exchange(h.outdated, false);
-    if (surplus)
+    if (surplus || outcome.unread)
       set(partition, h, status::ready, h.ready_since);
     else if (outcome.suspect) // first in line, or it might never be alone
       set(partition, h, status::ready, 1);

@@ -68,6 +68,8 @@ struct claim_outcome {
   bool suspect = false;
   // The pop claims no further partitions.
   bool ends_pop = false;
+  // Not read, because other claims of its round have filled the pop.
+  bool unread = false;
 };
 
 class consumer_group_state {

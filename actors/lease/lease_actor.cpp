@@ -401,6 +401,10 @@ void lease_impl::on_claim(claim&& request) {
     decline(request, declined);
     return;
   }
+  if (request.round_bytes && *request.round_bytes >= request.bytes) {
+    skip_read(request);
+    return decline(request, {.ends_pop = true, .unread = true});
+  }
   // Two jobs can have the same name, and the ack of one would complete both.
   if (is_job_)
     request.batch = 1;
@@ -544,6 +548,8 @@ void lease_impl::grant(const claim& request, selected_batch batch,
   out.outcome.messages = static_cast<uint32_t>(messages.size());
   for (auto& message : messages)
     out.outcome.bytes += message.payload.size() + message.headers.size();
+  if (request.round_bytes)
+    *request.round_bytes += out.outcome.bytes;
   out.effects = std::move(granted.effects);
   if (request.auto_ack)
     record_end({.delivers = true}, out.effects);

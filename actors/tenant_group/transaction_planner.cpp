@@ -209,8 +209,7 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     tokens.push_back(queue.push_token);
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
-  draft.add(std::move(participant), std::move(partition.handle),
-            queue.record.options);
+  draft.add(std::move(participant), partition.handle, queue.record.options);
   draft.prepares.back().message.queue_full = full;
 }
 

@@ -9,7 +9,7 @@ using namespace domain;
 namespace {
 
 void include_timer(std::string& from, const timer_ref& timer, time_us due) {
-  auto position =
+  std::string position =
     key::timer_due(due, timer.tenant, timer.queue, timer.timer_key);
   if (from.empty() || position < from)
     from = std::move(position);

@@ -22,6 +22,7 @@ thread_local uint64_t allocations = 0;
 struct work {
   uint64_t steps = 0, spawns = 0, messages = 0, allocations = 0;
   uint64_t reads = 0, writes = 0; // that would reach RocksDB
+  uint64_t message_reads = 0;
 
   double per_step(uint64_t count) const {
     return static_cast<double>(count) / static_cast<double>(steps);
@@ -36,6 +37,7 @@ public:
 
   std::optional<std::string> get(std::string_view key) const override {
     ++counts_.reads;
+    counts_.message_reads += key.starts_with('a') ? 1 : 0;
     return memory_store::get(key);
   }
   std::unique_ptr<persistence::cursor>
@@ -180,6 +182,34 @@ TEST_CASE("the work of a step is bounded, with one step per request") {
   const auto counts = measure(1);
   CHECK(counts.per_step(counts.messages) <= 14);
   CHECK(counts.per_step(counts.allocations) <= 130);
+}
+
+TEST_CASE("a pop reads no job beyond its byte limit") {
+  work counts;
+  test_node node{
+    1, [](node_settings& settings) { settings.limits.reply_bytes_max = 1000; },
+    [&counts](node_parts& parts) {
+      parts.open_store = [&counts](const std::string&) {
+        return std::unique_ptr<persistence::store>{
+          std::make_unique<counting_store>(counts)};
+      };
+    }};
+  configure_queue jobs;
+  jobs.tenant = default_tenant();
+  jobs.queue = "jobs";
+  jobs.options = {{"unordered", false, 1, {}}};
+  node.execute(jobs);
+  auto pushed = node.pushes("jobs", std::vector<std::string>(16, "p"));
+  for (size_t i = 1; i < pushed.pushes.size(); ++i)
+    pushed.pushes[i].payload = slice::own(std::string(600, '1'));
+  node.execute(pushed);
+  pop request;
+  request.request_id = node.pushes("", {}).request_id;
+  request.tenant = default_tenant();
+  request.queue = "jobs";
+  request.batch = request.partitions = 16;
+  CHECK(std::get<pop_reply>(node.execute(request)).partitions.size() == 3);
+  CHECK(counts.message_reads == 3);
 }
 
 } // namespace step_work_test
