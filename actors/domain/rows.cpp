@@ -192,7 +192,8 @@ result<Row> decode_row(std::string_view bytes, const char* what) {
 } // namespace
 
 template <class Row>
-[[gnu::flatten]] persistence::row_buffer encode_inline(const Row& row, format_level level) {
+[[gnu::flatten]] persistence::row_buffer encode_inline(const Row& row,
+                                                       format_level level) {
   field_writer out{0, level};
   out.byte(level);
   write_fields(out, row);
