@@ -86,8 +86,8 @@ std::optional<key_filter::slice> key_filter::next_slice() const {
   return slice{serial_, from_, {static_cast<char>(from_.front() + 1)}};
 }
 
-void key_filter::add_slice(const slice& asked, const key_slice& listed) {
-  if (asked.serial != serial_)
+void key_filter::add_slice(const slice& requested, const key_slice& listed) {
+  if (requested.serial != serial_)
     return;
   ++serial_;
   for (const auto& stored : listed.keys)
@@ -95,7 +95,7 @@ void key_filter::add_slice(const slice& asked, const key_slice& listed) {
   listed_ += listed.keys.size();
   if (is_full())
     phase_ = phase::off; // the store has too many keys
-  else if (listed.end != asked.upper)
+  else if (listed.end != requested.upper)
     from_ = listed.end;
   else if (from_.front() == tables_.back())
     phase_ = phase::ready;

@@ -42,7 +42,7 @@ public:
   /// The keys to list next, if a build is running.
   std::optional<slice> next_slice() const;
   /// Ignores an outdated slice.
-  void add_slice(const slice& asked, const key_slice& listed);
+  void add_slice(const slice& requested, const key_slice& listed);
   bool has_work() const { return phase_ == phase::building || build_is_due(); }
 
 private:
