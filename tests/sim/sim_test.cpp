@@ -104,6 +104,8 @@ TEST_CASE("what seeds have shown once") {
   try_it(draw_plan(990513, everything()));
   // A node with a torn log waited for one with another cluster's data.
   try_it(draw_plan(8004601, everything()));
+  // A follower applied several slices of background work without yielding.
+  try_it(draw_plan(63228001628, everything()));
   // A node kept half a copy of a dead leader's store, and refused the next
   // one's.
   auto many = everything();

@@ -1,6 +1,7 @@
 #include "actors/replication/applier/applier_actor.hpp"
 
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/replication/applier/apply_cost.hpp"
 #include "actors/replication/applier/reclaim_planner.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
@@ -21,9 +22,6 @@ namespace {
 // A larger batch is written before more is added: RocksDB copies the whole
 // batch, and its first entries should not wait for the last.
 constexpr size_t batch_bytes_max = 8 << 20;
-// The applier yields after this many effects, so that a long replay does not
-// hold up other actors, above all Raft's heartbeats.
-constexpr size_t effects_per_activation = 1024;
 
 // Erased rows keep their disk space at least until the next checkpoint. That is
 // normally triggered by writes, which a full disk rejects.
@@ -164,7 +162,7 @@ void applier_impl::apply_queued() {
 
 result<finished_entries> applier_impl::apply_slice() {
   finished_entries entries;
-  for (size_t effects = 0; effects < effects_per_activation && !queued_.empty();
+  for (size_t cost = 0; cost < apply_cost_per_activation && !queued_.empty();
        queued_.pop_front()) {
     if (const auto* next =
           queued_.size() > 1 ? queued_[1].entry.get() : nullptr)
@@ -173,7 +171,7 @@ result<finished_entries> applier_impl::apply_slice() {
                        sizeof(domain::effect));
     auto finished = TRY(apply_one(queued_.front()));
     if (finished.entry)
-      effects += queued_.front().entry->effects.size();
+      cost += apply_cost(*queued_.front().entry);
     entries.push_back(std::move(finished));
   }
   TRY(state_.commit());
