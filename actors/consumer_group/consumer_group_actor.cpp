@@ -69,11 +69,11 @@ public:
   void cancel(const cancel_pop& cancellation);
   void watch(const watch_queue& request);
   void on_queue_created(const queen::actors::queue_created& event);
-  void on_queue_configured(const domain::queue_options& options);
+  void on_queue_configured(const queue_configured& event);
   void
   on_subscription_changed(const queen::actors::subscription_changed& event);
   void on_flow_changing(const flow_changing& event);
-  void report(report_flow request);
+  void report(report_flow& request);
   void on_claim_reply(claim_reply& reply);
   void on_planned_append(const planned_append& next);
   void on_applied(const applied& notification);
@@ -263,8 +263,8 @@ void consumer_group_impl::on_subscription_changed(
   run_actions();
 }
 
-void consumer_group_impl::on_queue_configured(
-  const domain::queue_options& options) {
+void consumer_group_impl::on_queue_configured(const queue_configured& event) {
+  const auto& options = event.options;
   const auto before = std::exchange(identity_.options, options);
   if (same_retry_delays(before, options) &&
       before.delayed_processing == options.delayed_processing &&
@@ -291,7 +291,7 @@ void consumer_group_impl::on_flow_changed(const domain::put_flow& change) {
   flow_.on_changed(change.policy, std::move(busy));
 }
 
-void consumer_group_impl::report(report_flow request) {
+void consumer_group_impl::report(report_flow& request) {
   last_used_ = context_->now();
   load_subscription();
   flow_.load();
@@ -810,6 +810,17 @@ actor_status consumer_group_impl::inspect(bool detailed) const {
   return out;
 }
 
+/// The handler of a message that the registry has counted. The group is
+/// unloaded only when both counts agree.
+template <class Message>
+auto counted(const std::shared_ptr<consumer_group_impl>& impl,
+             void (consumer_group_impl::*handle)(Message&)) {
+  return [impl, handle](Message& message) {
+    impl->count_message();
+    (*impl.*handle)(message);
+  };
+}
+
 } // namespace
 
 consumer_group_actor::behavior_type
@@ -824,36 +835,15 @@ consumer_group(consumer_group_actor::pointer self, context_ptr context,
     [impl](claim_reply& reply) { impl->take(reply); },
     [impl](const planned_append& next) { impl->on_planned_append(next); },
     [impl](serve_pop& pop) { impl->take(pop); },
-    [impl](const cancel_pop& cancellation) {
-      impl->count_message();
-      impl->cancel(cancellation);
-    },
-    [impl](const watch_queue& request) {
-      impl->count_message();
-      impl->watch(request);
-    },
-    [impl](const queen::actors::queue_created& event) {
-      impl->count_message();
-      impl->on_queue_created(event);
-    },
-    [impl](const queen::actors::subscription_changed& event) {
-      impl->count_message();
-      impl->on_subscription_changed(event);
-    },
-    [impl](const queen::actors::queue_configured& event) {
-      impl->count_message();
-      impl->on_queue_configured(event.options);
-    },
+    counted(impl, &consumer_group_impl::cancel),
+    counted(impl, &consumer_group_impl::watch),
+    counted(impl, &consumer_group_impl::on_queue_created),
+    counted(impl, &consumer_group_impl::on_subscription_changed),
+    counted(impl, &consumer_group_impl::on_queue_configured),
     [impl](const wake& alarm) { impl->wake(alarm.at); },
     [impl](const continue_scan& scan) { impl->scan_next_slice(scan); },
-    [impl](const flow_changing& event) {
-      impl->count_message();
-      impl->on_flow_changing(event);
-    },
-    [impl](report_flow& request) {
-      impl->count_message();
-      impl->report(std::move(request));
-    },
+    counted(impl, &consumer_group_impl::on_flow_changing),
+    counted(impl, &consumer_group_impl::report),
     [impl](const passivate&) { impl->passivate(); },
   };
 }
