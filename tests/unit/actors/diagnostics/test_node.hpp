@@ -63,11 +63,13 @@ public:
   }
 
   /// Runs actors until all are idle, and returns the number of activations. The
-  /// log writer does not run while `disk_hangs` is set.
-  size_t run() {
+  /// log writer does not run while `disk_hangs` is set, nor does `delayed`.
+  size_t run(const caf::abstract_actor* delayed = nullptr) {
     size_t activations = 0;
     auto& jobs = scheduler_->jobs;
-    auto runnable = [this](caf::resumable* job) {
+    auto runnable = [this, delayed](caf::resumable* job) {
+      if (delayed && dynamic_cast<caf::abstract_actor*>(job) == delayed)
+        return false;
       return !disk_hangs || job->subtype() != caf::resumable::io_actor;
     };
     for (auto next = jobs.begin();

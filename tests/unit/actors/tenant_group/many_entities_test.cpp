@@ -224,4 +224,26 @@ TEST_CASE("a backlog that the block loaders read is delivered in order") {
   CHECK(next == 23);
 }
 
+TEST_CASE("an evicted partition keeps its id before its queue is known to be "
+          "stored") {
+  entity_node node{1};
+  const auto send = [&](const std::vector<std::string>& partitions) {
+    auto receiver = std::make_shared<test_node::port>();
+    node.send(node.pushes("q", partitions), receiver);
+    return receiver;
+  };
+  node.disk_hangs = true;
+  send({"first"});
+  node.run();
+  // These reach the tenant group before the news that the queue is stored.
+  send(partition_names(8));
+  const auto again = send({"first"});
+  node.disk_hangs = false;
+  node.run(
+    caf::actor_cast<caf::abstract_actor*>(node.node().tenant_group_of(0)));
+  node.run();
+  CHECK(std::get<transaction_reply>(again->reply.value()).pushes.at(0).offset ==
+        1);
+}
+
 } // namespace many_entities_test
