@@ -4,6 +4,7 @@ Unlike `JobClient`, this client never retries: a 503 fails the benchmark.
 """
 
 import contextlib
+import json
 import multiprocessing
 import os
 import tempfile
@@ -23,6 +24,16 @@ class Client(Connection):
     def __init__(self, port: int, token: str = "") -> None:
         super().__init__(port, token)
         self.http.timeout = TIMEOUT_S
+
+    def send_text(self, path: str, body: str) -> None:
+        self.http.request("POST", f"/api/v1/{path}", body.encode(), self.headers)
+
+    def receive(self) -> Any:
+        """Returns the body of the response to `send` or `send_text`."""
+        response = self.http.getresponse()
+        content = response.read()
+        assert response.status < 300, content
+        return json.loads(content or "{}")
 
     def push(
         self, queue: str, partitions: Iterable[str], payload: Callable[[], Any] = lambda: 1
@@ -61,6 +72,13 @@ class Node(Client):
 
     def cpu_us(self) -> float:
         return self.process.cpu_seconds() * 1e6
+
+    def stop(self) -> float:
+        """Returns the total CPU time in microseconds, with the final flush."""
+        self.close()
+        self.process.terminate()
+        os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOWAIT)  # keeps its clock readable
+        return self.cpu_us()
 
     def wait_until_idle(self) -> None:
         """Returns when the node uses under 2% of a core, or after a minute."""
