@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { Worker as Thread } from 'node:worker_threads'
 import { toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
+import { InFlight } from '../support/in-flight.js'
 import type { KeeperCommand, KeeperReport } from './keeper-protocol.js'
 
 export interface LeaseHolder {
@@ -13,7 +14,7 @@ export interface LeaseHolder {
 
 /** Renews the leases of a client's workers from a thread of its own. */
 export class LeaseKeeper {
-  readonly #holders = new Map<string, LeaseHolder>()
+  readonly #holders = new InFlight<string, LeaseHolder>()
   #thread?: Thread
   #ready?: Promise<void>
   #token?: string

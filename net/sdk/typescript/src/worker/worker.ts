@@ -8,6 +8,7 @@ import { route } from '../http/path.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
+import { InFlight } from '../support/in-flight.js'
 import { type Batch, isSuspect, statesOf } from './batch.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
@@ -64,7 +65,7 @@ export class Worker {
   readonly #loop = new LoopMonitor()
   readonly #totals = new Totals()
   /** The partitions that occupy a slot or wait for one. */
-  readonly #runs = new Set<PartitionRun>()
+  readonly #runs = new InFlight<PartitionRun>()
   #optionsRead?: Promise<void>
   #checkedUnordered?: Promise<void>
   #batches = 0
@@ -153,7 +154,7 @@ export class Worker {
   health(): WorkerHealth {
     const { concurrency: slots, timeoutMillis } = this.#settings
     const now = performance.now()
-    const ages = [...this.#runs].flatMap((run) =>
+    const ages = this.#runs.values().flatMap((run) =>
       run.running.map(({ startedAt }) => now - startedAt),
     )
     const busy = Math.min(slots, this.#runs.size)
@@ -261,7 +262,7 @@ export class Worker {
         ),
     )
     this.#batches++
-    for (const run of runs) this.#runs.add(run)
+    for (const run of runs) this.#runs.set(run, run)
     this.keeper.keep(leaseId, leaseSeconds, deadlines, {
       lost: (reason, kept) => loseLeases(runs, reason, kept),
       failed: (error) => this.#fail(error),
@@ -383,11 +384,11 @@ export class Worker {
 
   async #drain(): Promise<void> {
     this.#slots.open()
-    for (const run of this.#runs) run.stop()
+    for (const run of this.#runs.values()) run.stop()
     const drained = new AbortController()
     void this.#poller.drained().then(() => drained.abort())
     await sleep(this.#settings.graceMillis, drained.signal)
-    for (const run of this.#runs) run.shutDown()
+    for (const run of this.#runs.values()) run.shutDown()
     await sleep(handBackMillis, drained.signal)
     this.#halted.abort(new Error('the worker stopped'))
     await this.#poller.drained()
@@ -419,7 +420,7 @@ export class Worker {
       batches: () => this.#batches,
       busyWith: () =>
         this.#poller.subscribed
-          ? [...this.#runs].map((run) => `partition "${run.messages[0]!.partition}"`)
+          ? this.#runs.values().map((run) => `partition "${run.messages[0]!.partition}"`)
           : ['starting'],
       stop: () => this.stop(),
     }

@@ -1,3 +1,4 @@
+import { InFlight } from '../support/in-flight.js'
 import type { Session } from '../worker/session.js'
 import type { Companion } from '../worker/worker.js'
 import type { Hint } from './formats.js'
@@ -9,7 +10,7 @@ import { type Changes, longPollMillis, watchRequest } from './reads.js'
  */
 export class HintWatcher implements Companion {
   readonly #hints = new Map<string, Hint>()
-  readonly #listeners = new Map<string, (hint: Hint) => void>()
+  readonly #listeners = new InFlight<string, (hint: Hint) => void>()
   #after = 0
 
   constructor(private readonly ns: string) {}
