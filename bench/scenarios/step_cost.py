@@ -40,7 +40,9 @@ def complete_jobs(node: Node, count: int) -> None:
     clients = [Client(node.port) for _ in range(4)]
     while count:
         for client in clients:
-            client.send("pop/queue/jobs?consumerGroup=w&subscriptionMode=all&batch=64&partitions=64")
+            client.send(
+                "pop/queue/jobs?consumerGroup=w&subscriptionMode=all&batch=64&partitions=64"
+            )
         held = [(client, batch) for client in clients if (batch := client.receive())]
         assert held, f"{count} jobs were not delivered"
         for client, batch in held:

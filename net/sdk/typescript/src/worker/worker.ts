@@ -154,9 +154,9 @@ export class Worker {
   health(): WorkerHealth {
     const { concurrency: slots, timeoutMillis } = this.#settings
     const now = performance.now()
-    const ages = this.#runs.values().flatMap((run) =>
-      run.running.map(({ startedAt }) => now - startedAt),
-    )
+    const ages = this.#runs
+      .values()
+      .flatMap((run) => run.running.map(({ startedAt }) => now - startedAt))
     const busy = Math.min(slots, this.#runs.size)
     return assessHealth({ state: this.#state(), slots, busy }, this.#totals, ages, timeoutMillis)
   }
