@@ -4,6 +4,7 @@
 #include "actors/protocol/events.hpp"
 #include "actors/query/explanation.hpp"
 #include "actors/query/positions.hpp"
+#include "actors/query/timers.hpp"
 
 namespace queen::actors::queries {
 
@@ -73,9 +74,12 @@ std::optional<next_event> next_event_of(const store& store, time_us now) {
   time_us at = 0;
   uuid tenant;
   std::string queue, name;
-  if (timer->valid() &&
-      key::parse_timer_due(timer->key(), at, tenant, queue, name))
-    out.consider("timer", at);
+  for (; timer->valid(); timer->next())
+    if (key::parse_timer_due(timer->key(), at, tenant, queue, name) &&
+        is_timer_due_at(store, key::timer(tenant, queue, name), at)) {
+      out.consider("timer", at);
+      break;
+    }
 
   // Only the expiry of a client's key is observable.
   auto endings = key::expiry_index_prefix();

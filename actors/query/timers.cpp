@@ -12,6 +12,12 @@ constexpr size_t timer_page_bytes_max = 32 << 20;
 
 } // namespace
 
+bool is_timer_due_at(const persistence::store& store, std::string_view row_key,
+                     time_us due) {
+  const auto timer = read_row<timer_record>(store, row_key);
+  return timer && timer->deliver_at == due;
+}
+
 timer_page timers_of(const persistence::store& store, const uuid& tenant,
                      const timer_filter& filter) {
   timer_page out;
@@ -30,6 +36,9 @@ timer_page timers_of(const persistence::store& store, const uuid& tenant,
       continue;
     auto timer = read_row<timer_record>(store, key::timer(tenant, queue, name));
     if (!timer || (filter.failed && timer->attempts == 0))
+      continue;
+    // An entry that outlives a change of its timer is one of a deleted queue.
+    if (timer->deliver_at != due && store.get(cursor->key()))
       continue;
     bytes += timer->payload.view.size() + timer->headers.size();
     if (out.timers.size() == filter.limit ||

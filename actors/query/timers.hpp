@@ -21,4 +21,8 @@ struct timer_page {
 timer_page timers_of(const persistence::store& store,
                      const domain::uuid& tenant, const timer_filter& filter);
 
+/// False for the stale index entries that a deleted queue leaves for a while.
+bool is_timer_due_at(const persistence::store& store, std::string_view row_key,
+                     domain::time_us due);
+
 } // namespace queen::actors::queries

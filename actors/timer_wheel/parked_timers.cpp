@@ -75,18 +75,29 @@ void parked_timers::read_round(const queue_name& name, parked_queue& queue,
                                      timer.queue, timer.timer_key));
     if (timer.tenant != name.first || timer.queue != name.second)
       continue;
-    const auto stored = ordered ? read_timer(store_, timer) : std::nullopt;
-    if (stored && !partitions.insert(stored->partition).second)
+    const auto stored = read_timer(store_, timer);
+    if (stored && stored->deliver_at != due) // see deleted_timers.hpp
+      continue;
+    if (ordered && stored && !partitions.insert(stored->partition).second)
       break;
     out.push_back(std::move(timer));
   }
   from = rows->valid() ? rows->key() : std::string_view{};
 }
 
+// Queues take turns, so that one with millions of timers delays no other.
+parked_timers::queue_name parked_timers::take_next_queue() {
+  auto next = to_check_.upper_bound(last_checked_);
+  if (next == to_check_.end())
+    next = to_check_.begin();
+  last_checked_ = std::move(to_check_.extract(next).value());
+  return last_checked_;
+}
+
 std::vector<timer_ref> parked_timers::release(time_us now, size_t count) {
   std::vector<timer_ref> out;
   while (out.size() < count && !to_check_.empty()) {
-    const auto name = std::move(to_check_.extract(to_check_.begin()).value());
+    const auto name = take_next_queue();
     auto& queue = queues_.at(name);
     if (queue.in_flight != 0)
       continue;

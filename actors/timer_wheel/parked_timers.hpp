@@ -33,6 +33,7 @@ private:
     std::string untried_from; // the same for the deferred ones; empty: none
   };
 
+  queue_name take_next_queue();
   bool is_full(const queue_name& name) const;
   std::optional<domain::queue_record>
   stored_queue(const queue_name& name) const;
@@ -43,6 +44,7 @@ private:
   const persistence::store& store_;
   std::map<queue_name, parked_queue> queues_;
   std::set<queue_name> to_check_;
+  queue_name last_checked_;
 };
 
 } // namespace queen::actors

@@ -83,7 +83,8 @@ private:
   using job = std::variant<prepare, refused_fire>;
 
   bool start_fire(const timer_ref& which, bool was_parked = false);
-  void release_parked(domain::time_us now);
+  /// Returns true if it has stopped early to let other actors run.
+  bool release_parked(domain::time_us now);
   void go_on(const job& what);
   /// These return the transaction if it needs its timers no longer; the caller
   /// releases them.
@@ -190,10 +191,10 @@ void running_wheel::turn() {
   if (fires_.size() < fires_max)
     for (auto& which : state_.take_due(now, fires_max - fires_.size()))
       start_fire(which);
-  release_parked(now);
+  const bool yielded = release_parked(now);
   if (fires_.size() >= fires_max)
     return; // the end of one goes on
-  auto next = state_.next_wakeup(now);
+  auto next = yielded ? now : state_.next_wakeup(now);
   if (armed_at_ != 0 && armed_at_ <= next)
     return;
   armed_at_ = context_->env->manual()
@@ -202,15 +203,19 @@ void running_wheel::turn() {
   wake_at(self_, *context_, armed_at_);
 }
 
-void running_wheel::release_parked(domain::time_us now) {
-  while (fires_.size() < fires_max) {
+bool running_wheel::release_parked(domain::time_us now) {
+  size_t skipped = 0;
+  while (fires_.size() < fires_max && skipped < fires_max) {
     const auto released = parked_.release(now, fires_max - fires_.size());
     if (released.empty())
-      return;
+      break;
     for (const auto& timer : released)
-      if (!start_fire(timer, true))
+      if (!start_fire(timer, true)) {
         parked_.on_fired(timer);
+        ++skipped;
+      }
   }
+  return skipped >= fires_max;
 }
 
 // A fire is a call like any other: the push and the end of the timer are one

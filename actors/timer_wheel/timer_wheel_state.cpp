@@ -258,17 +258,20 @@ void timer_wheel_state::set(const timer_ref& which, time_us due) {
   due_.insert({due, which});
 }
 
+void timer_wheel_state::on_changed(const applied_timer& timer) {
+  const auto& [tenant, queue, timer_key, due] = timer;
+  if (due == read_until_)
+    resume_key_ = std::min(resume_key_,
+                           key::timer_due(due, tenant, queue, timer_key).str());
+  if (due != 0 && due < read_until_)
+    set({tenant, queue, timer_key}, due);
+  else if (!near_.empty())
+    forget({tenant, queue, timer_key});
+}
+
 void timer_wheel_state::applied(const applied_entry& entry) {
-  for (auto& t : entry.timers) {
-    if (t.due == read_until_)
-      resume_key_ =
-        std::min(resume_key_,
-                 key::timer_due(t.due, t.tenant, t.queue, t.timer_key).str());
-    if (t.due != 0 && t.due < read_until_)
-      set({t.tenant, t.queue, t.timer_key}, t.due);
-    else if (!near_.empty())
-      forget({t.tenant, t.queue, t.timer_key});
-  }
+  for (const auto& timer : entry.timers)
+    on_changed(timer);
   shed();
 }
 
@@ -313,15 +316,22 @@ void timer_wheel_state::read_on(time_us now) {
 std::vector<timer_ref> timer_wheel_state::take_due(time_us now, size_t count) {
   read_on(now);
   std::vector<timer_ref> out;
-  while (out.size() < count && !due_.empty() && due_.begin()->first <= now) {
-    out.push_back(due_.begin()->second);
-    forget(out.back());
+  for (; count > 0 && !due_.empty() && due_.begin()->first <= now; --count) {
+    auto [due, which] = *due_.begin();
+    forget(which);
+    // The time may be that of a stale index entry: see deleted_timers.hpp.
+    if (const auto timer = stored(which); timer && timer->deliver_at > due)
+      on_changed(
+        {which.tenant, which.queue, which.timer_key, timer->deliver_at});
+    else
+      out.push_back(std::move(which));
   }
   return out;
 }
 
 void timer_wheel_state::again(const timer_ref& which, time_us at) {
-  if (!near_.count(which) && stored(which))
+  const auto known = near_.find(which);
+  if ((known == near_.end() || at < known->second) && stored(which))
     set(which, at);
 }
 

@@ -82,6 +82,7 @@ private:
   decision fire(const domain::timer_op& op,
                 const std::optional<domain::timer_record>& there,
                 const domain::uuid& tenant, domain::time_us now) const;
+  void on_changed(const applied_timer& timer);
   void set(const timer_ref& which, domain::time_us due);
   void forget(const timer_ref& which);
   void read_on(domain::time_us now);

@@ -3,6 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/queue_view.hpp"
 #include "actors/query/stored_bytes.hpp"
+#include "actors/query/timers.hpp"
 #include "persistence/store/range_sizes.hpp"
 
 namespace queen::net {
@@ -59,15 +60,18 @@ int64_t timer_lag_us(const persistence::store& store, domain::time_us now,
   constexpr size_t keys_max = 100'000;
   const auto rows = store.scan(key::timers_due(), key::timers_due_from(now));
   rows->seek(key::timers_due());
-  for (size_t read = 0; rows->valid(); ++read, rows->next()) {
+  for (size_t read = 0; read <= keys_max && rows->valid();
+       ++read, rows->next()) {
     domain::time_us due = 0;
     domain::uuid tenant;
     std::string queue, timer;
     domain::require_key(
       key::parse_timer_due(rows->key(), due, tenant, queue, timer));
     const auto size = sizes.find({tenant, queue, {}});
-    if (read == keys_max || size == sizes.end() ||
-        size->second.stored_bytes.value_or(0) < size->second.max_stored_bytes)
+    if (read < keys_max && size != sizes.end() &&
+        size->second.stored_bytes.value_or(0) >= size->second.max_stored_bytes)
+      continue;
+    if (queries::is_timer_due_at(store, key::timer(tenant, queue, timer), due))
       return now - due;
   }
   return 0;

@@ -160,6 +160,33 @@ def test_the_timers_of_a_full_queue_fire_in_due_order(node):
     assert node.payloads("full", "p") == list(range(600))
 
 
+@pytest.mark.parametrize("name", ["waiting", "parked"])
+def test_a_deleted_queue_leaves_no_trace_in_new_timers_of_the_same_names(node, name):
+    def schedule(delay_ms, data):
+        timer = {"op": "schedule", "queue": name, "partition": "p", "delayMs": delay_ms}
+        for first in range(0, 1500, 250):
+            batch = [{**timer, "timerKey": f"t{first + n}", "data": data} for n in range(250)]
+            node.api("timers", {"operations": batch})
+
+    def stored():
+        return node.api(f"resources/queues/{name}/depth")["pending"]
+
+    node.fill(name)
+    schedule(1, "old")
+    if name == "parked":
+        node.advance(1)
+    assert node.request("DELETE", f"resources/queues/{name}")[0] == 200
+    node.configure(name)
+    schedule(HOUR_MS, "new")
+    node.restart()
+    node.wait_until_healthy()
+    node.advance(1000)
+    assert stored() == 0
+    node.advance(HOUR_MS)
+    eventually(lambda: stored() == 1500)
+    assert set(node.payloads(name, "p")) == {"new"}
+
+
 def test_older_data_gets_its_counters_while_the_cluster_serves():
     total = 10_500  # Without counters, `unread` is null from 10,001 partitions on.
     with Processes(in_memory=True) as processes:

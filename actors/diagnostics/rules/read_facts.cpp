@@ -231,7 +231,7 @@ void fact_reader::read_timers(const uuid& tenant) {
     ++rows;
     auto timer =
       read_row<timer_record>(store_, key::timer(tenant, queue, name));
-    if (!timer)
+    if (!timer || timer->deliver_at != due)
       continue;
     const bool rejected = timer->attempts > 0;
     if (!overdue && !rejected)

@@ -7,6 +7,7 @@
 
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/replication/applier/deleted_timers.hpp"
 #include "actors/replication/applier/former_groups.hpp"
 
 namespace queen::actors {
@@ -88,22 +89,11 @@ void erase_leases(pending_rows& rows, queue_id queue) {
 void erase_named_rows(apply_context& context, const erase_queue& effect,
                       bool written) {
   auto& rows = context.batch.rows;
-  const auto timers = key::timers_of(effect.tenant, effect.name);
-  rows.for_each(timers, [&](std::string_view row_key, std::string_view value) {
-    uuid tenant;
-    std::string queue, timer_key;
-    const auto timer = decode_timer(value);
-    if (!key::parse_timer(row_key, tenant, queue, timer_key) || !timer)
-      return;
-    rows.erase_unread(
-      key::timer_due(timer->deliver_at, tenant, queue, timer_key));
-    context.out.timers.push_back({tenant, queue, timer_key, 0});
-  });
   if (effect.queue != 0 && context.batch.level >= former_groups::since)
     former_groups::remember(rows, effect.tenant, effect.name,
                             context.out.stamp);
   rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);
-  rows.erase_prefix(timers, written);
+  deleted_timers::erase(context, effect, written);
   rows.erase(key::queue(effect.tenant, effect.name));
 }
 

@@ -3,6 +3,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/replication/applier/deleted_timers.hpp"
 #include "config/ensure.hpp"
 
 namespace queen::actors {
@@ -112,6 +113,11 @@ result<void> apply_effect(apply_context& context, const end_rows& effect) {
     if (!key::parse_expiry_index(index->key(), due, row_key))
       return error{errc::damaged, "invalid key in the expiry index"};
     ENSURE(due <= now);
+    if (deleted_timers::is_marker(row_key)) {
+      examined += TRY(deleted_timers::resume(context, index->key(), row_key,
+                                             effect.limit - examined));
+      continue;
+    }
     if (!index->value().empty()) {
       examined += TRY(resume_owner_cleanup(batch.rows, *index, due, row_key,
                                            effect.limit - examined));
