@@ -217,14 +217,18 @@ void check_token_file(const std::string& url, const std::string& name,
   broker.push_one(name, {"2"});
 }
 
+std::string& thread_token() {
+  thread_local std::string token;
+  return token;
+}
+
 /// Each thread pushes its number, with a token of its own.
 void push_as_tenants(const std::string& url, const std::string& name,
                      const std::vector<std::string>& tokens) {
-  static thread_local std::string token;
-  client broker{{.urls = {url}, .token = [] { return token; }}};
+  client broker{{.urls = {url}, .token = [] { return thread_token(); }}};
   const queue target{name, {.retry_limit = 7}};
   auto push = [&](size_t number) {
-    token = tokens.at(number % tokens.size());
+    thread_token() = tokens.at(number % tokens.size());
     broker.push_one(target, {std::to_string(number)});
   };
   for (size_t number = 0; number < tokens.size(); ++number)
