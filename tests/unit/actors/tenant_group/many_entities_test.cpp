@@ -229,7 +229,10 @@ TEST_CASE("an evicted partition keeps its id before its queue is known to be "
   entity_node node{1};
   const auto send = [&](const std::vector<std::string>& partitions) {
     auto receiver = std::make_shared<test_node::port>();
-    node.send(node.pushes("q", partitions), receiver);
+    auto request = node.pushes("q", partitions);
+    request.kind = request_kind::push;
+    request.pushes[0].transaction_id = "once";
+    node.send(std::move(request), receiver);
     return receiver;
   };
   node.disk_hangs = true;
@@ -242,8 +245,8 @@ TEST_CASE("an evicted partition keeps its id before its queue is known to be "
   node.run(
     caf::actor_cast<caf::abstract_actor*>(node.node().tenant_group_of(0)));
   node.run();
-  CHECK(std::get<transaction_reply>(again->reply.value()).pushes.at(0).offset ==
-        1);
+  CHECK(
+    std::get<transaction_reply>(again->reply.value()).pushes.at(0).duplicate);
 }
 
 } // namespace many_entities_test
