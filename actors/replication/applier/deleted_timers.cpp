@@ -73,12 +73,10 @@ result<uint32_t> resume(apply_context& context, std::string_view marker,
     if (key::timers_of(tenant, queue) != prefix)
       continue;
     // The queue's name can have new timers by now.
-    if (const auto bytes = rows.get(key::timer(tenant, queue, timer_key))) {
-      const auto timer = TRY(decode_timer(*bytes));
-      if (timer.deliver_at == due)
-        continue;
-    }
-    rows.erase_unread(index->key());
+    const auto timer =
+      TRY(rows.read(key::timer(tenant, queue, timer_key), decode_timer));
+    if (!timer || timer->deliver_at != due)
+      rows.erase_unread(index->key());
   }
   rows.erase(marker);
   if (index->valid())
