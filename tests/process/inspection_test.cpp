@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include <atomic>
+#include <future>
 #include <set>
 #include <thread>
 
@@ -44,6 +45,54 @@ size_t inspect_all(client& api, const std::string& query) {
     after = next.IsNull() ? "" : next.GetString();
   } while (!after.empty());
   return seen.size();
+}
+
+/// The request id of a slow transaction that has a vote, or an empty string.
+/// The broker's own transactions may be waiting too.
+std::string waiting_request(client& api) {
+  auto page = api.get(admin + "/actors?kind=transaction&state=active").json();
+  if (!page.HasMember("actors"))
+    return {};
+  for (auto& actor : page["actors"].GetArray()) {
+    auto response = api.get(admin + "/actors/" + actor["id"].GetString());
+    if (response.status != 200)
+      continue;
+    auto body = response.json();
+    auto& details = body["details"];
+    if (details.HasMember("requestId") &&
+        details["tookUs"].GetInt() >= 100000 && !details["votes"].Empty() &&
+        details["votes"][0]["vote"] == "yes")
+      return details["requestId"].GetString();
+  }
+  return {};
+}
+
+/// Pushes while the followers are paused. Returns whether a transaction was
+/// shown waiting, and then as slow. The leader may step down before that.
+bool shows_blocked_push(cluster& nodes) {
+  const auto leader = nodes.wait_for_leader();
+  const auto other = leader % 3 + 1, third = other % 3 + 1;
+  const auto push = [&] {
+    return nodes.node(leader)
+      .connect()
+      .call_with_retry("POST", "/api/v1/push", push_body("a", 1))
+      .status;
+  };
+  REQUIRE(push() == 201);
+  auto api = nodes.node(leader).connect();
+  nodes.pause(other);
+  nodes.pause(third);
+  auto status = std::async(std::launch::async, push);
+  std::string request;
+  eventually([&] {
+    request = waiting_request(api);
+    return !request.empty() || nodes.leader() != leader;
+  });
+  nodes.resume(other);
+  nodes.resume(third);
+  CHECK(status.get() == 201);
+  const auto slow = api.get(admin + "/transactions/recent?verdict=slow");
+  return !request.empty() && slow.body.find(request) != std::string::npos;
 }
 
 } // namespace
@@ -88,47 +137,10 @@ TEST_CASE("an operator sees a transaction wait for a majority and transfers "
           "leadership") {
   // Long enough that the leader stays in office while its followers are paused.
   cluster nodes{3, {{"QUEEN_RAFT_ELECTION_MS", "4000"}}};
-  auto leader = nodes.wait_for_leader();
-  auto other = leader % 3 + 1, third = other % 3 + 1;
-  auto api = nodes.node(leader).connect();
-  REQUIRE(
-    api.call_with_retry("POST", "/api/v1/push", push_body("a", 1)).status ==
-    201);
+  REQUIRE(eventually([&] { return shows_blocked_push(nodes); }));
 
-  nodes.pause(other);
-  nodes.pause(third);
-  int status = 0;
-  std::thread pusher{[&] {
-    auto pushes = nodes.node(leader).connect();
-    status =
-      pushes.call_with_retry("POST", "/api/v1/push", push_body("a", 2)).status;
-  }};
-  std::string request;
-  bool waited = eventually([&] {
-    auto page = api.get(admin + "/actors?kind=transaction&state=active").json();
-    if (page["actors"].Empty())
-      return false;
-    std::string id = page["actors"][0]["id"].GetString();
-    auto detail = api.get(admin + "/actors/" + id);
-    if (detail.status != 200)
-      return false;
-    auto text = detail.json();
-    auto& details = text["details"];
-    if (!details.HasMember("requestId") || details["tookUs"].GetInt() < 100000)
-      return false;
-    request = details["requestId"].GetString();
-    return details["votes"][0]["vote"] == "yes";
-  });
-  nodes.resume(other);
-  nodes.resume(third);
-  pusher.join();
-  CHECK(waited);
-  CHECK(status == 201);
-  auto slow = api.get(admin + "/transactions/recent?verdict=slow");
-  CHECK(slow.body.find(request) != std::string::npos);
-
-  auto transfer_body = R"({"to":)" + std::to_string(other) + "}";
-  leader = nodes.wait_for_leader();
+  const auto leader = nodes.wait_for_leader();
+  auto transfer_body = R"({"to":)" + std::to_string(leader % 3 + 1) + "}";
   auto moved = nodes.node(leader).connect().post(admin + "/groups/0/transfer",
                                                  transfer_body);
   INFO(moved.body);

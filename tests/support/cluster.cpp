@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include <sys/wait.h>
+
 #include <chrono>
 #include <csignal>
 #include <thread>
@@ -119,6 +121,10 @@ void cluster::partition(int a, int b) {
 void cluster::pause(int id) {
   paused_.insert(id);
   ::kill(node(id).pid(), SIGSTOP);
+  // On a busy machine its threads keep running for a while after the signal.
+  siginfo_t change{};
+  REQUIRE(::waitid(P_PID, static_cast<id_t>(node(id).pid()), &change,
+                   WSTOPPED | WEXITED | WNOWAIT) == 0);
 }
 
 void cluster::resume(int id) {

@@ -35,7 +35,7 @@ public:
   std::string raft_address(int id) const;
   std::string http_address(int id) const;
 
-  /// SIGSTOP: it is there and says nothing.
+  /// Sends SIGSTOP, and waits until all of its threads have stopped.
   void pause(int id);
   void resume(int id);
   /// Between the nodes; clients reach all of them whatever is cut.
