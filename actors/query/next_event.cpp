@@ -3,7 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/query/explanation.hpp"
-#include "actors/query/positions.hpp"
+#include "actors/query/queue_view.hpp"
 #include "actors/query/timers.hpp"
 
 namespace queen::actors::queries {
@@ -51,13 +51,18 @@ private:
 
 void consider_queue(const store& store, const queue_record& queue, time_us now,
                     earliest_event& out) {
-  for (const auto& group : or_default_reader(readers_of(store, queue)))
+  const queue_view view{store, now, queue};
+  for (const auto& group : or_default_reader(view.readers())) {
+    if (const auto tally = view.find_unfiltered_tally(group.first);
+        tally && tally->view.sums(tally->reader).behind == 0)
+      continue; // only pending messages can be held
     each_position(store, now, queue, group.first, group.second,
                   [&](const position& progress) {
                     if (auto held =
                           hold_of(store, now, queue, group.second, progress))
                       out.consider(name_of(held->reason), held->until);
                   });
+  }
 }
 
 } // namespace
