@@ -13,6 +13,7 @@
 
 #include <bitset>
 #include <cstdlib>
+#include <utility>
 
 namespace queen::persistence {
 
@@ -30,6 +31,12 @@ public:
   }
   /// Call before the key is written.
   void add(const hashed_key& key);
+  /// Call when the store was searched for a key that it does not have.
+  void count_miss(const hashed_key& key) {
+    misses_ += phase_ == phase::building && covers(key.bytes);
+  }
+  /// The searches since the last call that a finished build would have saved.
+  size_t take_misses() { return std::exchange(misses_, 0); }
   /// Call when the store's contents are replaced.
   void invalidate();
 
@@ -65,6 +72,7 @@ private:
   std::unique_ptr<uint64_t[], void (*)(void*)> words_{nullptr, std::free};
   uint64_t bits_set_ = 0;
   uint64_t listed_ = 0, added_ = 0; // keys, since the last build began
+  size_t misses_ = 0;
   uint64_t serial_ = 0;
   std::string from_; // where the build continues
 };

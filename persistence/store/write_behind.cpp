@@ -21,6 +21,12 @@ size_t filter_share(size_t cached_bytes, std::string_view tables) {
   return tables.empty() ? 0 : cached_bytes / 5;
 }
 
+// A build takes about a third of the work of a drain, and more while its delay
+// costs more: a search for an absent key takes as long as listing eight.
+size_t keys_to_list(size_t drained_bytes, size_t misses) {
+  return 1 + std::clamp(8 * misses, drained_bytes / 512, drained_bytes / 64);
+}
+
 void add_row(write_batch& batch, const buffered_row& row) {
   row.erased ? batch.erase(row.key.bytes) : batch.put(row.key.bytes, row.value);
 }
@@ -125,8 +131,8 @@ result<void> write_behind::build_filter() {
   std::unique_lock lock{guard_};
   filter_.begin_build_if_due();
   alone.unlock();
-  // About a third of the work of the drain itself.
-  for (size_t limit = enough_bytes_ / 512 + 1; limit > 0;) {
+  for (auto limit = keys_to_list(enough_bytes_, filter_.take_misses());
+       limit > 0;) {
     const auto slice = filter_.next_slice();
     if (!slice)
       break;
@@ -232,6 +238,8 @@ bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
   lock.unlock();
   const bool found = below_->get_into(bytes, out);
   lock.lock();
+  if (!found)
+    filter_.count_miss(key);
   if (sendings == sendings_ && !bypassing_)
     found ? cache_.put(key, out) : cache_.mark_absent(key);
   return found;

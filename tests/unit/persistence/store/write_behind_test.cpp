@@ -267,6 +267,19 @@ TEST_CASE("the filter spares the reads of new keys, and hides no stored one") {
   CHECK(stores.below.reads < 10);
 }
 
+TEST_CASE("the filter is built sooner while new keys are read") {
+  layers stores{16 << 10, 1 << 20};
+  for (int i = 0; i < 1000; ++i)
+    put(stores.below, "u" + std::to_string(i), "");
+  for (int round = 0; round < 6; ++round) { // of 30 without the reads
+    REQUIRE(stores.front.drain());
+    stores.below.reads = 0;
+    for (int i = 0; i < 50; ++i)
+      REQUIRE_FALSE(stores.front.get("u+" + std::to_string(50 * round + i)));
+  }
+  CHECK(stores.below.reads < 5);
+}
+
 TEST_CASE("the filter hides no row of an installed snapshot") {
   layers stores;
   put(stores.below, "u", "copied");
