@@ -105,7 +105,7 @@ def visit(node: Node, customers: int) -> tuple[float, float]:
 def report(title: str, samples: list[tuple[float, float]], node: Node) -> float:
     push_us, step_us = (float(mean(each)) for each in zip(*samples))
     print(f"{title:14} step {step_us:.0f} us, push {push_us:.0f} us, peak {node.peak_mib()} MiB")
-    return step_us
+    return push_us + step_us  # a compaction of both may fall into either phase
 
 
 def level(
@@ -128,7 +128,7 @@ def level(
                     small.append(report("new store", [visit(fresh, customers)], fresh))
         if large:
             ratio = report("large store", large, node) / mean(small)
-            print(f"{ratio:.2f} times the {mean(small):.0f} us of a step in a new store")
+            print(f"{ratio:.2f} times the {mean(small):.0f} us of a push and a step in a new store")
 
 
 SCENARIOS = [builds, level]
