@@ -12,3 +12,5 @@ if(rocksdb STREQUAL RocksDB::rocksdb AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   target_link_options(queen_persistence INTERFACE LINKER:--wrap=${crc_symbol})
 endif()
 queen_unit(queen_persistence persistence .)
+# A unit of its own, or queenctl would contain RocksDB.
+queen_unit(queen_persistence store store)
