@@ -144,11 +144,13 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.max_background_jobs = 3;
   options.env->SetBackgroundThreads(1, rocksdb::Env::HIGH);
   options.env->SetBackgroundThreads(2, rocksdb::Env::LOW);
-  // Level 0 is rewritten soon. In the last level, zstd would save a fifth of
-  // the tables' space, for half as much CPU time again in compactions.
+  // The sooner a level is rewritten, the less its compression may cost.
   options.compression_per_level = {rocksdb::kNoCompression};
   if (supports(rocksdb::kLZ4Compression))
     options.compression_per_level.push_back(rocksdb::kLZ4Compression);
+  if (supports(rocksdb::kZSTD))
+    options.bottommost_compression = rocksdb::kZSTD;
+  options.compression_opts.level = 1; // zstd's fastest regular level
   // Messages are written once: compaction moves their keys and leaves them.
   options.enable_blob_files = true;
   // A blob costs about 60 bytes more than a row in a table, which compactions
