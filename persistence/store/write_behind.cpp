@@ -21,8 +21,8 @@ size_t filter_share(size_t cached_bytes, std::string_view tables) {
   return tables.empty() ? 0 : cached_bytes / 5;
 }
 
-// A build takes about a third of the work of a drain, and more while its delay
-// costs more: a search for an absent key takes as long as listing eight.
+// A build takes about a third of the work of a drain, and more while reads
+// search the store for absent keys.
 size_t keys_to_list(size_t drained_bytes, size_t misses) {
   return 1 + std::clamp(8 * misses, drained_bytes / 512, drained_bytes / 64);
 }
