@@ -132,7 +132,7 @@ export class Connections {
           })
         })
       })
-      request.end(body)
+      request.end(body && Buffer.from(body))
     })
   }
 

@@ -16,6 +16,12 @@ const isOpaque = (value: object): boolean =>
 /** Cycles are only searched below this depth, which ordinary values never reach. */
 const cycleDepth = 64
 
+const isSimple = (value: unknown): boolean =>
+  typeof value === 'string' ||
+  typeof value === 'boolean' ||
+  value === null ||
+  Number.isFinite(value)
+
 /** Throws if JSON would lose a part of `value`. Returns whether it contains a `bigint`. */
 function inspect(value: unknown, key: string | number, ancestors: object[]): boolean {
   const toJSON = typeof value === 'object' && (value as { toJSON?: unknown } | null)?.toJSON
@@ -41,8 +47,11 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
       `${refusal(`a value of type ${type}`, key)}; use an array or a plain object`,
     )
   } else {
-    for (const name of Object.keys(value))
-      if (inspect((value as Record<string, unknown>)[name], name, ancestors)) bigints = true
+    for (const name in value) {
+      const member = (value as Record<string, unknown>)[name]
+      if (!isSimple(member) && Object.hasOwn(value, name) && inspect(member, name, ancestors))
+        bigints = true
+    }
   }
   ancestors.pop()
   return bigints
@@ -69,6 +78,25 @@ export function encode(value: unknown): string {
   const text = inspect(value, '', []) ? encodeBigints(value) : JSON.stringify(value)
   if (text === undefined) throw new TypeError(refusal(`a value of type ${typeof value}`, ''))
   return text
+}
+
+const needsNoEscape = /^[ !#-[\]-~]*$/
+
+/** A string as JSON. For short ones, this is several times cheaper than `JSON.stringify`. */
+export const quote = (text: string): string =>
+  needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text)
+
+/** A cheap upper bound of the bytes that a decoded value has as JSON. */
+export function maxEncodedBytes(value: unknown): number {
+  if (typeof value === 'string') return 6 * value.length + 2
+  if (typeof value === 'bigint') return String(value).length
+  if (typeof value !== 'object' || value === null) return 25
+  let bytes = 2
+  if (Array.isArray(value)) for (const item of value) bytes += maxEncodedBytes(item) + 1
+  else
+    for (const name in value)
+      bytes += 6 * name.length + 4 + maxEncodedBytes((value as Record<string, unknown>)[name])
+  return bytes
 }
 
 /** A deep copy of a decoded value. */

@@ -1,6 +1,6 @@
 // A leased batch, and the request that leases the next one together with a commit.
 import type { Message } from '../client/message.js'
-import { StoredKey } from './reader.js'
+import { StoredKey } from './stored-key.js'
 
 /** The parts of a pop's response that a worker uses. */
 export interface Batch {

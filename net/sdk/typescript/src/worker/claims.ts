@@ -6,9 +6,10 @@ import type { Operations } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import { backoffMillis } from '../http/retry.js'
 import { sleep } from '../support/async.js'
+import { quote } from '../support/json.js'
 import { truncateBytes } from '../support/text.js'
 import { uuidV7 } from '../support/uuid.js'
-import type { KeyId } from './effects.js'
+import { isMarker, type KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
@@ -19,7 +20,7 @@ const releaseTimeoutMillis = 2000
 const claimKey = (id: KeyId): string => truncateBytes(id, maxKeyBytes)
 
 export const encodeClaimCheck = (id: KeyId): string =>
-  `{"op":"check","ns":"${ns}","key":${JSON.stringify(claimKey(id))},"expect":0,"required":true}`
+  `{"op":"check","ns":"${ns}","key":${quote(claimKey(id))},"expect":0,"required":true}`
 
 /** Rows that a step holds, with their versions. */
 export type Claim = Map<string, number>
@@ -35,7 +36,14 @@ export class Claims {
   constructor(
     private readonly session: Session,
     private readonly halted: AbortSignal,
+    /** Prefixes of keys that no two partitions share. */
+    private readonly unshared: readonly string[] = [],
   ) {}
+
+  /** Whether a write of the key must respect a claim. */
+  appliesTo(id: KeyId): boolean {
+    return this.available && !isMarker(id) && !this.unshared.some((prefix) => id.startsWith(prefix))
+  }
 
   disable(): void {
     this.available = false

@@ -3,7 +3,7 @@ import type { Message } from '../client/message.js'
 import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
 import { describeError } from '../errors.js'
-import { encode, encodeWith } from '../support/json.js'
+import { encode, quote } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
   absorbEffects,
@@ -81,73 +81,60 @@ export const isOnlyAck = ({ steps, kv }: Part): boolean =>
   !steps[0]!.compensates &&
   kv.length === 0
 
+/** `members` is JSON text. */
+function kvOperation(id: KeyId, op: string, members: string, value?: string): Part['kv'][number] {
+  const { ns, key } = splitKeyId(id)
+  return { id, op, value, json: `{"op":"${op}","ns":${quote(ns)},"key":${quote(key)},${members}}` }
+}
+
+const membersOf = (fields: object): string => encode(fields).slice(1, -1)
+
 function kvOperations(id: KeyId, write: Write | undefined, expect: number | undefined): Part['kv'] {
-  const target = splitKeyId(id)
-  const operation = (op: string, fields: object) => ({
-    id,
-    op,
-    json: encode({ op, ...target, ...fields }),
-  })
-  const check = () => (expect === undefined ? [] : [operation('check', { expect, required: true })])
+  const condition = expect === undefined ? '"required":true' : `"expect":${expect},"required":true`
+  const check = () => (expect === undefined ? [] : [kvOperation(id, 'check', condition)])
   switch (write?.op) {
     case undefined:
       return check()
-    case 'put':
-      return [
-        {
-          id,
-          op: 'put',
-          value: write.json,
-          json: encodeWith(
-            { op: 'put', ...target, ...write.expiry, expect, required: true },
-            'value',
-            write.json,
-          ),
-        },
-      ]
+    case 'put': {
+      const expiry =
+        'forever' in write.expiry && write.expiry.forever === true
+          ? '"forever":true'
+          : membersOf(write.expiry)
+      return [kvOperation(id, 'put', `${expiry},${condition},"value":${write.json}`, write.json)]
+    }
     case 'delete':
       // A required delete of an absent key would roll back.
-      return expect === 0
-        ? check()
-        : [operation('delete', { expect, required: expect !== undefined })]
-    case 'incr':
+      if (expect === 0) return check()
+      return [kvOperation(id, 'delete', expect === undefined ? '"required":false' : condition)]
+    case 'incr': {
+      const { delta, min, max, expiry } = write
       return [
         ...check(),
-        operation('incr', {
-          delta: write.delta,
-          min: write.min,
-          max: write.max,
-          ...write.expiry,
-          required: true,
-        }),
+        kvOperation(id, 'incr', membersOf({ delta, min, max, ...expiry, required: true })),
       ]
+    }
   }
 }
 
-/** An ack completes the messages before it, so only the last success and a failure are named. */
-function acksOf(steps: FinishedStep[]): string[] {
-  return steps
-    .slice(steps.at(-1)!.outcome.status === 'completed' ? -1 : -2)
-    .map(({ message, outcome }) => {
-      const { transactionId, partitionId, leaseId, consumerGroup } = message
-      const details =
-        outcome.status === 'completed'
-          ? {}
-          : {
-              error: outcome.error && describeError(outcome.error),
-              delayMs: outcome.delayMs,
-            }
-      return JSON.stringify({
-        type: 'ack',
-        transactionId,
-        partitionId,
-        leaseId,
-        consumerGroup,
-        status: outcome.status,
-        ...details,
-      })
-    })
+function encodeAck({ message, outcome }: FinishedStep): string {
+  const { transactionId, partitionId, leaseId, consumerGroup } = message
+  const result =
+    outcome.status === 'completed'
+      ? '"status":"completed"'
+      : membersOf({
+          status: outcome.status,
+          error: outcome.error && describeError(outcome.error),
+          delayMs: outcome.delayMs,
+        })
+  return (
+    `{"type":"ack","transactionId":${quote(transactionId)},"partitionId":${quote(partitionId)},` +
+    `"leaseId":${quote(leaseId!)},"consumerGroup":${quote(consumerGroup)},${result}}`
+  )
 }
+
+/** An ack completes the messages before it, so only the last success and a failure are named. */
+const acksOf = (steps: FinishedStep[]): string[] =>
+  steps.slice(steps.at(-1)!.outcome.status === 'completed' ? -1 : -2).map(encodeAck)
 
 /** Merges steps. Returns undefined if their writes to one key cannot collapse. */
 function merge(
@@ -155,11 +142,14 @@ function merge(
   versionOf: VersionOf,
   checksClaim: (id: KeyId) => boolean,
 ): Part | undefined {
-  const merged = noEffects()
-  try {
-    for (const { effects } of steps) absorbEffects(merged, effects)
-  } catch {
-    return undefined
+  let merged = steps[0]!.effects
+  if (steps.length > 1) {
+    merged = noEffects()
+    try {
+      for (const { effects } of steps) absorbEffects(merged, effects)
+    } catch {
+      return undefined
+    }
   }
   const { keys, timers, pushes, guards } = merged
   const kv: Part['kv'] = []
@@ -247,19 +237,25 @@ export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
   return [...packParts(entries.filter(completes)), ...failures.map((entry) => [entry])]
 }
 
-/** Results come in the order acks, pushes, KV operations, guards, claim checks, timers. */
+/**
+ * The members of a transaction, without braces.
+ * Results come in the order acks, pushes, KV operations, guards, claim checks, timers.
+ */
 export function encodeTransaction(
   parts: Part[],
   guards: object[],
   timers: TimerOperation[],
 ): string {
-  const pushes = parts.flatMap((part) => part.pushes)
-  const operations = parts.flatMap((part) => part.acks)
+  const operations: string[] = []
+  const pushes: string[] = []
+  const kv: string[] = []
+  for (const part of parts) {
+    for (const ack of part.acks) operations.push(ack)
+    for (const push of part.pushes) pushes.push(push)
+    for (const { json } of part.kv) kv.push(json)
+  }
   if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
-  const kv = [
-    ...parts.flatMap((part) => part.kv.map(({ json }) => json)),
-    ...guards.map(encode),
-    ...parts.flatMap((part) => part.claimChecks.map(encodeClaimCheck)),
-  ]
-  return `{"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]}`
+  for (const guard of guards) kv.push(encode(guard))
+  for (const part of parts) for (const id of part.claimChecks) kv.push(encodeClaimCheck(id))
+  return `"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]`
 }

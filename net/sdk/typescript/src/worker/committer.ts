@@ -124,6 +124,7 @@ export class Committer {
       () => abandon.abort(new Error('the commit got no response for five minutes')),
       abandonMillis,
     )
+    const sentAt = performance.now()
     this.#inFlight++
     try {
       await this.#attempt(transactions, slotsFreed, abandon.signal)
@@ -135,8 +136,17 @@ export class Committer {
       clearTimeout(timer)
       unlink()
       this.#inFlight--
-      if (this.#gathering) this.#dispatchSoon()
+      if (this.#gathering) this.#awaitNextBatch(performance.now() - sentAt)
     }
+  }
+
+  /** The messages that a commit has pushed arrive about one round trip after its response. */
+  #awaitNextBatch(roundTripMillis: number): void {
+    clearTimeout(this.#gathering)
+    this.#gathering = setTimeout(
+      () => this.#dispatchSoon(),
+      Math.min(this.gatherMillis, 2 * roundTripMillis),
+    )
   }
 
   async #attempt(
@@ -175,11 +185,13 @@ export class Committer {
     if (verdict.success) {
       const acks = verdict.results.filter(({ type }) => type === 'ack')
       const kv = verdict.results.filter(({ type }) => type === 'kv')
+      let next = 0
       for (const entry of entries) {
         const deadLettered =
           Boolean(verdict.deadLettered) ||
           acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq)
-        entry.resolve({ kind: 'committed', kv: kv.splice(0, entry.part.kv.length), deadLettered })
+        const own = kv.slice(next, (next += entry.part.kv.length))
+        entry.resolve({ kind: 'committed', kv: own, deadLettered })
       }
     } else if (repeated) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
@@ -241,14 +253,14 @@ export class Committer {
   ): Promise<{ results: Verdict[]; next?: Batch }> {
     const steps = attempts.map(({ parts, guards, key }) => {
       const timers = parts.flatMap((part) => part.timers)
-      return `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards, timers).slice(1)}`
+      return `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards, timers)}}`
     })
     return this.#postStrictly({
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
       headers: next?.headers,
-      body: `{"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
+      body: `"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
       onRetry: () => attempts.forEach((attempt) => (attempt.repeated = true)),
     })
@@ -289,13 +301,16 @@ export class Committer {
     }
   }
 
-  /** Makes an ack that moves no cursor roll its step back, where the cluster supports that. */
+  /**
+   * Makes an ack that moves no cursor roll its step back, where the cluster supports that.
+   * `body` lacks its braces, because removing one would copy it.
+   */
   async #postStrictly<T>(request: Request & { body: string }): Promise<T> {
     if (performance.now() >= this.#lenientUntil) {
       try {
         return await this.session.send({
           ...request,
-          body: `{"strict":true,${request.body.slice(1)}`,
+          body: `{"strict":true,${request.body}}`,
           optionalField: 'strict',
         })
       } catch (error) {
@@ -303,6 +318,6 @@ export class Committer {
         this.#lenientUntil = performance.now() + lenientMillis
       }
     }
-    return this.session.send(request)
+    return this.session.send({ ...request, body: `{${request.body}}` })
   }
 }

@@ -59,6 +59,9 @@ export const noEffects = (): Effects => ({
   targets: [],
 })
 
+export const isEmpty = ({ pushes, keys, timers, guards }: Effects): boolean =>
+  pushes.length + keys.size + timers.size + guards.length === 0
+
 /** Keeps the reads, because the decision to fail or skip a message depends on them too. */
 export const readsOnly = ({ keys }: Effects): Effects => ({
   ...noEffects(),
@@ -115,6 +118,7 @@ export function collapseTimers(
 
 /** Adds `later` to `effects`, as if one step had staged both. */
 export function absorbEffects(effects: Effects, later: Effects): void {
+  if (isEmpty(later)) return
   const { keys, timers } = effects
   for (const [id, write] of later.keys)
     keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))

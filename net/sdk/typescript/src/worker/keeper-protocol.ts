@@ -5,8 +5,11 @@ export type KeeperCommand =
       seconds: number
       /** Per partition, when the running handler times out (`process.hrtime`), or 0. Shared memory. */
       deadlines: BigInt64Array
+      /** Becomes 1 when the lease must no longer be renewed. Shared memory. */
+      dropped: Int32Array
+      /** The leases that were dropped since the last command. */
+      forget: string[]
     }
-  | { type: 'drop'; leaseId: string }
   | { type: 'token'; token: string | undefined }
 
 export type KeeperReport =

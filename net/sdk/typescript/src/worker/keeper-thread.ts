@@ -42,6 +42,7 @@ function handlerIsOverdue({ deadlines }: Lease): boolean {
 }
 
 async function renew(lease: Lease): Promise<void> {
+  if (Atomics.load(lease.dropped, 0)) return void drop(lease.leaseId)
   const sentAt = performance.now()
   const left = Math.ceil(lease.expiresAt - sentAt)
   const millis = lease.seconds * 1000
@@ -80,8 +81,8 @@ async function renew(lease: Lease): Promise<void> {
 
 port.on('message', (command: KeeperCommand) => {
   if (command.type === 'token') token = command.token
-  else if (command.type === 'drop') drop(command.leaseId)
   else {
+    command.forget.forEach(drop)
     const lease = { ...command, expiresAt: performance.now() + command.seconds * 1000 }
     leases.set(lease.leaseId, lease)
     renewAfter(lease, (command.seconds * 1000) / 3)

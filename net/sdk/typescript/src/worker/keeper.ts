@@ -14,7 +14,9 @@ export interface LeaseHolder {
 
 /** Renews the leases of a client's workers from a thread of its own. */
 export class LeaseKeeper {
-  readonly #holders = new InFlight<string, LeaseHolder>()
+  readonly #holders = new InFlight<string, LeaseHolder & { dropped: Int32Array }>()
+  /** Dropped leases that the thread still has a timer for. */
+  readonly #dropped: string[] = []
   #thread?: Thread
   #ready?: Promise<void>
   #token?: string
@@ -48,13 +50,26 @@ export class LeaseKeeper {
 
   keep(leaseId: string, seconds: number, deadlines: BigInt64Array, holder: LeaseHolder): void {
     if (this.#failure) return holder.failed(this.#failure)
-    this.#holders.set(leaseId, holder)
+    const dropped = new Int32Array(new SharedArrayBuffer(4))
+    this.#holders.set(leaseId, { ...holder, dropped })
     this.#shareToken()
-    this.#post({ type: 'keep', leaseId, seconds, deadlines })
+    this.#post({
+      type: 'keep',
+      leaseId,
+      seconds,
+      deadlines,
+      dropped,
+      forget: this.#dropped.splice(0),
+    })
   }
 
+  /** Does not wake the thread, which would cost as much as a step. */
   drop(leaseId: string): void {
-    if (this.#holders.delete(leaseId)) this.#post({ type: 'drop', leaseId })
+    const holder = this.#holders.get(leaseId)
+    if (!holder) return
+    Atomics.store(holder.dropped, 0, 1)
+    this.#holders.delete(leaseId)
+    this.#dropped.push(leaseId)
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,8 @@
 import { QueenError, toError } from '../errors.js'
 import type { SharedMutex } from '../support/shared-mutex.js'
 import type { KeyId } from './effects.js'
-import type { Reader, StoredKey } from './reader.js'
+import type { Reader } from './reader.js'
+import type { StoredKey } from './stored-key.js'
 
 /** The committed value of every key that one partition's run has read. */
 export class KeyCache extends Map<KeyId, StoredKey> {

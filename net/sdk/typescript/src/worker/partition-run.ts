@@ -20,8 +20,9 @@ import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
 import { KeyCache } from './key-cache.js'
 import { ReadAhead } from './read-ahead.js'
-import { type Reader, StoredKey } from './reader.js'
+import type { Reader } from './reader.js'
 import { type RunnerContext, StepRunner } from './step-runner.js'
+import { StoredKey } from './stored-key.js'
 import type { Turns } from './turns.js'
 
 export interface RunContext extends RunnerContext {
@@ -158,16 +159,16 @@ export class PartitionRun {
     this.#forgetKeys()
   }
 
-  #read(id: KeyId): string | undefined | Promise<string | undefined> {
-    const stored = this.#stored.get(id) ?? this.#readAhead?.take(id)
+  /** The key as the pending steps leave it. */
+  #read(id: KeyId): StoredKey | Promise<StoredKey> {
+    let stored = this.#stored.get(id) ?? this.#readAhead?.take(id)
     if (!stored) return this.#load(id).then(() => this.#read(id))
     this.#stored.set(id, stored)
-    let { json } = stored
     for (const { effects } of this.#pending) {
       const write = effects.keys.get(id)
-      if (write) json = applyWrite(json, write)
+      if (write) stored = StoredKey.fromJson(stored.version, applyWrite(stored.json, write))
     }
-    return json
+    return stored
   }
 
   #load(id: KeyId): Promise<void> {

@@ -52,7 +52,7 @@ export class Poller {
   /** Starts pops for all free slots. */
   fill(): void {
     const { concurrency } = this.worker.settings()
-    const slotsPerPop = Math.min(this.#batchSize(), maxPartitionsPerPop)
+    const slotsPerPop = this.#slotsPerPop()
     while (!this.stopping.aborted && !quarantine.pausesPops) {
       const free = concurrency - this.worker.partitions() - this.#reservedSlots
       const slots = Math.min(free, slotsPerPop)
@@ -75,7 +75,7 @@ export class Poller {
 
   /** Reserves slots that a commit frees, for a pop that travels with it. */
   reserveNext(slotsFreed: number): NextPop | undefined {
-    const slots = Math.min(slotsFreed, this.#batchSize())
+    const slots = Math.min(slotsFreed, this.#slotsPerPop())
     if (slots <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
     this.#reservedSlots += slots
     let deliver!: NextPop['deliver']
@@ -101,13 +101,21 @@ export class Poller {
     return performance.now() < this.#singlePopsUntil ? 1 : this.worker.settings().batch
   }
 
+  /** Whether the batch size applies to each partition of a pop. */
+  #scalesBatch(): boolean {
+    return this.brokerHasSteps && this.worker.settings().batchPerPartition && this.#batchSize() > 1
+  }
+
+  #slotsPerPop(): number {
+    return Math.min(this.#scalesBatch() ? Infinity : this.#batchSize(), maxPartitionsPerPop)
+  }
+
   #parameters(slots: number) {
-    const { subscription, leaseSeconds, state, batchPerPartition } = this.worker.settings()
+    const { subscription, leaseSeconds, state } = this.worker.settings()
     const batch = this.#batchSize()
-    const size =
-      this.brokerHasSteps && batchPerPartition && batch > 1
-        ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
-        : { batch }
+    const size = this.#scalesBatch()
+      ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
+      : { batch }
     const ns = this.brokerHasSteps ? state?.ns : undefined
     return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns }
   }

@@ -1,6 +1,7 @@
 import type { Message } from '../client/message.js'
 import { type KeyId, splitMarkerId } from './effects.js'
-import type { Reader, StoredKey } from './reader.js'
+import type { Reader } from './reader.js'
+import type { StoredKey } from './stored-key.js'
 
 /** An older marker is read again, so that a handler rarely runs for a fact that was marked since. */
 const maxAgeMillis = 250

@@ -2,31 +2,9 @@ import { setImmediate } from 'node:timers'
 import type { KvRow } from '../client/kv.js'
 import { isRejection, QueenError } from '../errors.js'
 import { route } from '../http/path.js'
-import { encode } from '../support/json.js'
 import { type KeyId, splitKeyId } from './effects.js'
 import type { Session } from './session.js'
-
-/** A key's committed value. An absent key has version 0. */
-export class StoredKey {
-  static readonly absent = new StoredKey(0, undefined)
-  #json?: string
-
-  constructor(
-    readonly version: number,
-    readonly value: unknown,
-  ) {}
-
-  static fromJson(version: number, json: string): StoredKey {
-    const stored = new StoredKey(version, null)
-    stored.#json = json
-    return stored
-  }
-
-  /** Encoded on demand, so that a value such as `1e999` fails only the message that reads it. */
-  get json(): string | undefined {
-    return this.value === undefined ? undefined : (this.#json ??= encode(this.value))
-  }
-}
+import { StoredKey } from './stored-key.js'
 
 /** A request for one key. Exactly one of its callbacks is called. */
 export interface Read {

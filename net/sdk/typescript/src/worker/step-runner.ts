@@ -13,7 +13,8 @@ import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
 import type { StepHost } from './step-host.js'
-import { type CancelReason, type Handler, type KeySource, StagedStep } from './step.js'
+import { type CancelReason, type Handler, StagedStep } from './step.js'
+import type { StoredKey } from './stored-key.js'
 
 export interface RunnerContext {
   queue: QueueDefinition
@@ -32,7 +33,6 @@ const outageMillis = 1000
 
 /** Turns one partition's messages into finished steps by calling the handler and `onDeadLetter`. */
 export class StepRunner {
-  readonly #stateId: KeyId | undefined
   readonly #host: StepHost
   /** The spans of steps that have not committed yet. */
   readonly #spans = new Map<Message, StepSpan>()
@@ -42,7 +42,7 @@ export class StepRunner {
   constructor(
     private readonly context: RunnerContext,
     partition: string,
-    private readonly keys: KeySource,
+    private readonly keys: (id: KeyId) => StoredKey | Promise<StoredKey>,
     committed: StepHost['committed'],
     /** Aborts when the run is cancelled. */
     private readonly cancelled: LazyAbort,
@@ -50,9 +50,12 @@ export class StepRunner {
     private readonly markRunning: (running: boolean, extraMillis?: number) => void,
   ) {
     const { state } = context.settings
-    this.#stateId = state && keyId(state.ns, partition)
     this.#host = {
-      read: keys,
+      stateId: state && keyId(state.ns, partition),
+      read: (id) => {
+        const stored = keys(id)
+        return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
+      },
       committed,
       owners: context.owners,
       hadOutageSince: context.hadOutageSince,
@@ -64,7 +67,7 @@ export class StepRunner {
   }
 
   get stateId(): KeyId | undefined {
-    return this.#stateId
+    return this.#host.stateId
   }
 
   /** The calls that have not returned. */
@@ -72,24 +75,26 @@ export class StepRunner {
     return this.#executions.filter(({ running }) => running)
   }
 
-  async handle(message: Message): Promise<FinishedStep> {
+  handle(message: Message): Promise<FinishedStep> {
     const { queue, handler } = this.context
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
     this.#spans.set(message, span)
     let staged: StagedStep | undefined
-    const { effects, failure, cancelled } = await this.#execute(message, (step) => {
+    const executed = this.#execute(message, (step) => {
       staged = step
       const call = (data: unknown) => span.run(() => handler({ ...message, data }, step))
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
     })
-    if (cancelled) return handBack(message)
-    if (!failure && staged?.redeliver) return { ...handBack(message), effects }
-    if (!failure) return { message, effects, outcome: { status: 'completed' } }
-    const error = toError(failure.error)
-    return this.fail(message, error, error instanceof NonRetryable, effects)
+    return executed.then(({ effects, failure, cancelled }) => {
+      if (cancelled) return handBack(message)
+      if (!failure && staged?.redeliver) return { ...handBack(message), effects }
+      if (!failure) return { message, effects, outcome: { status: 'completed' } }
+      const error = toError(failure.error)
+      return this.fail(message, error, error instanceof NonRetryable, effects)
+    })
   }
 
   /** `thrown` is true for a `NonRetryable` of the application. `reads` are what the failure depends on. */
@@ -142,13 +147,13 @@ export class StepRunner {
 
   async #execute(message: Message, code: (step: StagedStep) => unknown): Promise<ExecutionResult> {
     const { settings, owners } = this.context
-    let effects = noEffects()
+    let effects: Effects | undefined
     try {
-      const state = this.#stateId && this.keys(this.#stateId)
-      const json = state instanceof Promise ? await state : state
-      if (this.cancelled.aborted) return { effects, cancelled: 'shutdown' }
-      const { read, metOutage } = new OutageWatch(this.keys, this.context.hadOutageSince)
-      const step = new StagedStep(message, settings, json, read, this.#host)
+      const state = this.stateId ? this.keys(this.stateId) : undefined
+      const stored = state instanceof Promise ? await state : state
+      if (this.cancelled.aborted) return { effects: noEffects(), cancelled: 'shutdown' }
+      const { read, metOutage } = new OutageWatch(this.#host.read, this.context.hadOutageSince)
+      const step = new StagedStep(message, settings, stored, read, this.#host)
       this.markRunning(true)
       const execution = new Execution(
         () => code(step),
@@ -165,7 +170,7 @@ export class StepRunner {
       if (creation) await creation
       return result
     } catch (error) {
-      effects = readsOnly(effects)
+      effects = readsOnly(effects ?? noEffects())
       return this.cancelled.aborted
         ? { effects, cancelled: 'shutdown' }
         : { effects, failure: { error } }
@@ -174,6 +179,7 @@ export class StepRunner {
 
   /** Creates the queues that a step writes to as they are defined, and waits out an outage. */
   #createQueues(effects: Effects): Promise<unknown> | undefined {
+    if (effects.targets.length === 0) return undefined
     const creations = effects.targets.flatMap((queue) => this.context.queues.ensure(queue) ?? [])
     if (creations.length === 0) return undefined
     const { signal } = this.cancelled

@@ -14,7 +14,7 @@ import { allowWrites, assertMayStage } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
-import { decode, encode, encodeWith } from '../support/json.js'
+import { decode, encode, quote } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
@@ -34,6 +34,7 @@ import {
 } from './effects.js'
 import type { WorkerSettings } from './options.js'
 import type { StepHost } from './step-host.js'
+import type { StoredKey } from './stored-key.js'
 
 /** Handles one message. It may run more than once; what it stages commits once. */
 export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
@@ -125,6 +126,8 @@ interface StepResult {
   failure?: { error: unknown }
 }
 
+const untouched = Symbol('untouched')
+
 export class StagedStep implements Step<unknown> {
   /** Cancels the nested steps. */
   onAbort?: (reason: AbortReason) => void
@@ -134,8 +137,7 @@ export class StagedStep implements Step<unknown> {
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
   readonly #stateId: KeyId | undefined
-  readonly #stateJson: string | undefined
-  #state: unknown
+  #state: unknown = untouched
   #stateExpiry?: WireExpiry
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
@@ -147,16 +149,14 @@ export class StagedStep implements Step<unknown> {
   constructor(
     private readonly message: Message,
     private readonly settings: WorkerSettings,
-    storedState: string | undefined,
+    readonly storedState: StoredKey | undefined,
     private readonly read: KeySource,
     readonly host: StepHost,
     /** Makes this a nested step, which has no state. */
     private readonly nestedKey?: string,
   ) {
     if (!settings.state || nestedKey) return
-    this.#stateId = keyId(settings.state.ns, message.partition)
-    this.#stateJson = storedState ?? settings.state.initialJson
-    this.#state = this.#stateJson === undefined ? undefined : decode(this.#stateJson, true)
+    this.#stateId = host.stateId!
     this.#effects.keys.set(this.#stateId, undefined)
   }
 
@@ -164,12 +164,19 @@ export class StagedStep implements Step<unknown> {
     return this.#stateId
   }
   get state(): unknown {
+    if (this.#state === untouched) {
+      const json = this.#stateJson
+      this.#state = json === undefined ? undefined : decode(json, true)
+    }
     return this.#state
   }
   set state(value: unknown) {
     this.#assertRunning()
     if (!this.#stateId) throw new TypeError('step.state needs the worker option "state"')
     this.#state = value
+  }
+  get #stateJson(): string | undefined {
+    return this.#stateId && (this.storedState?.json ?? this.settings.state!.initialJson)
   }
   get key(): string {
     return (
@@ -221,8 +228,13 @@ export class StagedStep implements Step<unknown> {
       this.#stageTimer({ op: 'schedule', ...address, timerKey, txn, delayMs, json })
       return timerKey
     }
-    const item = { ...address, traceId: this.message.traceId ?? undefined }
-    this.#effects.pushes.push(encodeWith(item, 'payload', json))
+    const { traceId } = this.message
+    this.#effects.pushes.push(
+      `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}` +
+        (address.headers === undefined ? '' : `,"headers":${JSON.stringify(address.headers)}`) +
+        (traceId ? `,"traceId":${quote(traceId)}` : '') +
+        `,"payload":${json}}`,
+    )
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
@@ -281,7 +293,8 @@ export class StagedStep implements Step<unknown> {
 
   guard(lock: Lock): void {
     this.#assertRunning()
-    this.#effects.guards.push(lock.permit())
+    const permit = lock.permit()
+    if (!this.#effects.guards.includes(permit)) this.#effects.guards.push(permit)
   }
 
   outside<R>(task: () => R): R {
@@ -303,7 +316,7 @@ export class StagedStep implements Step<unknown> {
     absorbEffects(this.#effects, effects)
   }
 
-  /** Assigns the state with another lifetime than the worker's. */
+  /** Writes the state, even if it is unchanged, with another lifetime than the worker's. */
   replaceState(value: unknown, expiry: Expiry): void {
     this.state = value
     this.#stateExpiry = toExpiry(expiry)
@@ -353,9 +366,9 @@ export class StagedStep implements Step<unknown> {
   }
 
   #stageState(): void {
-    if (!this.#stateId) return
+    if (!this.#stateId || this.#state === untouched) return
     const json = this.#state === undefined ? undefined : encode(this.#state)
-    if (json === this.#stateJson) return
+    if (!this.#stateExpiry && json === this.#stateJson) return
     this.#effects.keys.set(
       this.#stateId,
       json === undefined
@@ -366,7 +379,7 @@ export class StagedStep implements Step<unknown> {
 
   async #get(id: KeyId): Promise<unknown> {
     this.#assertRunning()
-    if (id === this.#stateId) return structuredClone(this.#state)
+    if (id === this.#stateId) return structuredClone(this.state)
     const staged = this.#effects.keys.get(id)
     this.#effects.keys.set(id, staged)
     const stored = await this.read(id)

@@ -22,10 +22,11 @@ import { toSettings, type WorkerOptions, type WorkerSettings } from './options.j
 import { PartitionRun, type RunContext } from './partition-run.js'
 import { Poller } from './poller.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
-import { Reader, type StoredKey } from './reader.js'
+import { Reader } from './reader.js'
 import { Session } from './session.js'
 import { Slots } from './slots.js'
 import type { Handler } from './step.js'
+import type { StoredKey } from './stored-key.js'
 import type { Turns } from './turns.js'
 
 /** After the grace period, the time for handing messages back. */
@@ -51,6 +52,8 @@ export interface WorkerExtension {
   companion: Companion
   /** How long a commit may wait for the one in flight. */
   gatherMillis: number
+  /** Prefixes of keys that no two partitions share, so that their writes check no claim. */
+  unsharedKeys: string[]
 }
 
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
@@ -88,7 +91,7 @@ export class Worker {
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
     const session = (this.#session = new Session(client.transport, queue.name, emit))
-    const claims = new Claims(session, halted)
+    const claims = new Claims(session, halted, extension?.unsharedKeys)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
     this.#poller = new Poller(queue.name, session, stopping, {

@@ -1,6 +1,13 @@
 import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
-import { type Effects, isBounded, type KeyId, noEffects, readsOnly } from '../worker/effects.js'
+import {
+  type Effects,
+  isBounded,
+  isEmpty,
+  type KeyId,
+  noEffects,
+  readsOnly,
+} from '../worker/effects.js'
 import { Execution, type ExecutionResult } from '../worker/execution.js'
 import { OutageWatch } from '../worker/outage-watch.js'
 import type { StagedStep } from '../worker/step.js'
@@ -66,13 +73,13 @@ export class Attempt {
       this.reads.add(id)
       return read(id)
     })
-    const code = async () => this.#keep(await request.fn(step))
+    const code = () => Promise.resolve(request.fn(step)).then((result) => this.#keep(result))
     this.execution = new Execution(code, step, request.policy.timeoutMillis, host.owners, metOutage)
   }
 
   /** What an execution that was not cancelled means for the run, and what commits with that. */
   judge({ effects, failure }: ExecutionResult, failures: number): Judgement {
-    const error = this.#violation(effects)
+    const error = !isEmpty(effects) && this.#violation(effects)
     if (error) return { verdict: { kind: 'ended', error }, effects: noEffects() }
     const verdict = failure
       ? judgeError(failure.error, failures, this.request.policy)

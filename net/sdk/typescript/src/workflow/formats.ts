@@ -1,7 +1,7 @@
 // The stored formats of workflows, which all SDKs and tools share. See docs/api/workflows.md.
 import { NonRetryable } from '../errors.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { decode, encode } from '../support/json.js'
+import { copyDecoded, decode, encode } from '../support/json.js'
 
 export const limits = {
   valueBytes: 32 << 10,
@@ -138,7 +138,14 @@ export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
   endedAt: null,
 })
 
-export const isOpen = ({ status }: RunStatus): boolean =>
+/** A copy that a turn may change. It shares the entries, which never change. */
+export const copyRecord = (record: RunRecord): RunRecord => ({
+  ...record,
+  pending: copyDecoded(record.pending) as RunRecord['pending'],
+  tail: record.tail.slice(),
+})
+
+export const isOpen = ({ status }: Pick<RunStatus, 'status'>): boolean =>
   status === 'running' || status === 'blocked'
 
 export const hasEnded = ({ status }: RunStatus): boolean =>
@@ -178,7 +185,9 @@ export function isTooDeep(json: string, envelope = 0): boolean {
 }
 
 const isText = (value: unknown, maxBytes: number): value is string =>
-  typeof value === 'string' && /^[^\0\p{Cs}]+$/u.test(value) && Buffer.byteLength(value) <= maxBytes
+  typeof value === 'string' &&
+  /^[^\0\p{Cs}]+$/u.test(value) &&
+  (3 * value.length <= maxBytes || Buffer.byteLength(value) <= maxBytes)
 
 export const isWorkflowName = (name: unknown): boolean =>
   typeof name === 'string' && /^[a-z0-9][a-z0-9_-]{0,47}$/.test(name)
@@ -229,8 +238,9 @@ export function parseMessage(payload: unknown): RunMessage {
     throw new NonRetryable(
       'not a workflow message: "type" must be start, signal, cancel or terminate',
     )
-  for (const [name, check] of Object.entries(messageFields[type]))
-    if (!check((payload as Fields)[name]))
+  const checks = messageFields[type]
+  for (const name in checks)
+    if (!checks[name]!((payload as Fields)[name]))
       throw new NonRetryable(`"${name}" of this ${type} message is missing, invalid or too large`)
   return payload as RunMessage
 }

@@ -1,3 +1,4 @@
+import { maxEncodedBytes } from '../support/json.js'
 import { byteSize, type Entry, limits } from './formats.js'
 
 /** Entries, and their size as a JSON array. */
@@ -29,7 +30,9 @@ export function paginate(entries: readonly Entry[]): Entry[][] {
 export class Journal {
   readonly entries: Entry[] = []
   readonly #sealedBytes: number = 0
+  /** Only an upper bound while the whole journal is below the smallest limit. */
   #tailBytes: number
+  #isExact = false
 
   /** Appends to `tail` in place. */
   constructor(
@@ -41,7 +44,8 @@ export class Journal {
       this.#sealedBytes += bytes
     }
     this.entries.push(...tail)
-    this.#tailBytes = byteSize(tail)
+    this.#tailBytes = maxEncodedBytes(tail)
+    this.#measureIfLarge()
   }
 
   get needsSealing(): boolean {
@@ -70,7 +74,8 @@ export class Journal {
   append(entry: Entry): void {
     this.entries.push(entry)
     this.tail.push(entry)
-    this.#tailBytes += byteSize(entry) + 1
+    this.#tailBytes += (this.#isExact ? byteSize(entry) : maxEncodedBytes(entry)) + 1
+    this.#measureIfLarge()
     const isLong =
       this.entries.length >= limits.restart.entries || this.#bytes >= limits.restart.bytes
     // The mark is stored, because another SDK may count the bytes differently.
@@ -80,6 +85,12 @@ export class Journal {
       this.#outgrewCarried()
     )
       entry.shouldRestart = true
+  }
+
+  #measureIfLarge(): void {
+    if (this.#isExact || this.#bytes <= limits.tailBytes) return
+    this.#tailBytes = byteSize(this.tail)
+    this.#isExact = true
   }
 
   /** Carried entries must not call for the next restart, or the code might never consume them. */

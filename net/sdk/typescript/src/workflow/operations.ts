@@ -46,8 +46,9 @@ class Operation {
 export class OperationTable {
   /** In the order of their requests. */
   readonly open = new Map<string, Operation>()
-  readonly #all = new Map<string, Operation>()
-  readonly #occurrences = new Map<string, number>()
+  readonly #all: Operation[] = []
+  /** By name. */
+  readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
   readonly #signals: ArrivedSignal[] = []
   #clock = 0
 
@@ -56,19 +57,20 @@ export class OperationTable {
   }
 
   wasRequested(id: string): boolean {
-    return this.#all.has(id)
+    return this.open.has(id) || this.#all.findLast((operation) => operation.id === id) !== undefined
   }
 
   add(name: string, request: OperationRequest): Promise<unknown> {
-    if (!isOperationName(name))
-      throw new TypeError(
-        `the name of ctx.${request.kind}() must be text of 1 to ${limits.nameBytes} bytes`,
-      )
-    const prefix = `${request.kind}:${name}`
-    const occurrence = (this.#occurrences.get(prefix) ?? 0) + 1
-    this.#occurrences.set(prefix, occurrence)
-    const operation = new Operation(`${prefix}#${occurrence}`, request)
-    this.#all.set(operation.id, operation)
+    let counts = this.#occurrences.get(name)
+    if (!counts) {
+      if (!isOperationName(name))
+        throw new TypeError(
+          `the name of ctx.${request.kind}() must be text of 1 to ${limits.nameBytes} bytes`,
+        )
+      this.#occurrences.set(name, (counts = { run: 0, sleep: 0, receive: 0, call: 0 }))
+    }
+    const operation = new Operation(`${request.kind}:${name}#${++counts[request.kind]}`, request)
+    this.#all.push(operation)
     this.open.set(operation.id, operation)
     return operation.promise
   }
@@ -112,9 +114,8 @@ export class OperationTable {
   }
 
   race<T>(promises: readonly Promise<unknown>[]): Promise<{ index: number; value: T }> {
-    const known = [...this.#all.values()]
     const rivals = promises.flatMap(
-      (promise) => known.findLast((operation) => operation.promise === promise) ?? [],
+      (promise) => this.#all.findLast((operation) => operation.promise === promise) ?? [],
     )
     if (rivals.length === 0 || rivals.length < promises.length)
       throw new TypeError(

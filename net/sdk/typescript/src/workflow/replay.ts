@@ -1,10 +1,11 @@
-import { nextTick } from 'node:process'
-import { NonRetryable, SchemaError } from '../errors.js'
+import { AsyncResource } from 'node:async_hooks'
+import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { copyDecoded } from '../support/json.js'
 import { Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
 import { Cancelled, LostRace, StepFailed, toResultError, toRunError } from './errors.js'
 import { type Entry, limits, type RunError, type RunRecord, toStored } from './formats.js'
+import { whenIdle } from './idle.js'
 import { type OperationRequest, OperationTable } from './operations.js'
 import { guardRejections } from './rejection-guard.js'
 
@@ -51,8 +52,6 @@ function outcomeOfError(error: unknown): Outcome {
   return blocked('error', error)
 }
 
-const resolved = Promise.resolve()
-
 /** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
 export class Replay {
   readonly operations = new OperationTable()
@@ -63,6 +62,8 @@ export class Replay {
   /** A cancellation that arrived after the code had ended. */
   #missedCancel?: Entry
   #outcome?: Outcome
+  /** The run has done nothing yet. */
+  #isNew = false
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
 
   constructor(
@@ -91,34 +92,23 @@ export class Replay {
   }
 
   /** Brings the code to the state of a stored run. */
-  async restore(entries: readonly Entry[], pending: RunRecord['pending']): Promise<void> {
+  restore(entries: readonly Entry[], pending: RunRecord['pending']): Promise<void> {
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
-      return this.#block(
+      this.#block(
         'version_too_old',
         `the run has version ${this.version}, but oldestVersion is ${oldestVersion}`,
       )
     const ids = Object.keys(pending)
-    await this.deliver(entries, ids.length === 0 && entries.every(({ op }) => !op))
-    for (const id of ids) this.#expectRequested(id)
+    this.#isNew = ids.length === 0 && entries.every(({ op }) => !op)
+    return this.deliver(entries, ids)
   }
 
-  /** Lets the code run until it is idle after each entry. `isNew`: the run has done nothing yet. */
-  async deliver(entries: readonly Entry[], isNew = false): Promise<void> {
-    if (this.#outcome?.status === 'blocked') return
-    const values: unknown[] = []
-    for (const { start, signal, value } of entries) {
-      try {
-        const parsed = start || signal ? this.workflow.parse(value, signal) : copyDecoded(value)
-        values.push(parsed instanceof Promise ? await parsed : parsed)
-      } catch (error) {
-        // A schema that has become stricter must not fail the runs that are under way.
-        if (!start || !isNew || !(error instanceof SchemaError)) return this.#block('error', error)
-        this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
-        return
-      }
-    }
-    await new Promise<void>((done) => this.#drive(entries, values, done))
+  /** Lets the code run until it is idle after each entry. By then it must have requested `expected`. */
+  deliver(entries: readonly Entry[], expected: string[] = []): Promise<void> {
+    return this.#outcome?.status === 'blocked'
+      ? Promise.resolve()
+      : this.#parse(entries, [], expected)
   }
 
   request<T>(name: string, request: OperationRequest): Promise<T> {
@@ -135,28 +125,63 @@ export class Replay {
     this.#phase = 'closed'
   }
 
-  /** Uses callbacks, because a promise for each entry would double the cost of a replay. */
-  #drive(entries: readonly Entry[], values: unknown[], done: () => void): void {
-    let next = 0
-    let releaseGuard: (() => void) | undefined
-    // A tick that a microtask requests runs only after the microtask queue has drained.
-    const whenIdle = () => nextTick(advance)
-    const advance = () => {
-      // Sequential code has no branch that could fail unobserved, and is spared the cost.
-      if (this.operations.open.size > 1)
-        releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
-      if (this.#outcome || !this.operations.matchSignal()) {
-        if (next === entries.length) {
-          this.#phase = 'paused'
-          releaseGuard?.()
-          return done()
-        }
-        this.#apply(entries[next]!, values[next++])
-      }
-      void resolved.then(whenIdle)
+  /** Completes `values`, and then drives the code. It waits only for asynchronous schemas. */
+  #parse(entries: readonly Entry[], values: unknown[], expected: string[]): Promise<void> {
+    const reject = (error: unknown) => {
+      // A schema that has become stricter must not fail the runs that are under way.
+      if (entries[values.length]!.start && this.#isNew && error instanceof SchemaError)
+        this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
+      else this.#block('error', error)
     }
-    this.#phase = 'delivering'
-    advance()
+    try {
+      while (values.length < entries.length) {
+        const { start, signal, value } = entries[values.length]!
+        const parsed = start || signal ? this.workflow.parse(value, signal) : copyDecoded(value)
+        if (parsed instanceof Promise)
+          return parsed.then((output) => {
+            values.push(output)
+            return this.#parse(entries, values, expected)
+          }, reject)
+        values.push(parsed)
+      }
+    } catch (error) {
+      return Promise.resolve(reject(error))
+    }
+    return this.#drive(entries, values, expected)
+  }
+
+  /** Uses callbacks, because a promise for each entry would double the cost of a replay. */
+  #drive(entries: readonly Entry[], values: unknown[], expected: string[]): Promise<void> {
+    return new Promise((done, fail) => {
+      let next = 0
+      let releaseGuard: (() => void) | undefined
+      const scope = new AsyncResource('QueenReplay')
+      const advance = () => {
+        // Sequential code has no branch that could fail unobserved, and is spared the cost.
+        if (this.operations.open.size > 1)
+          releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
+        if (this.#outcome || !this.operations.matchSignal()) {
+          if (next === entries.length) {
+            this.#phase = 'paused'
+            releaseGuard?.()
+            for (const id of expected) this.#expectRequested(id)
+            return done()
+          }
+          this.#apply(entries[next]!, values[next++])
+        }
+        whenIdle(resume)
+      }
+      const resume = () => {
+        try {
+          scope.runInAsyncScope(advance)
+        } catch (error) {
+          releaseGuard?.()
+          fail(toError(error))
+        }
+      }
+      this.#phase = 'delivering'
+      resume()
+    })
   }
 
   #noteRejection(error: unknown): void {

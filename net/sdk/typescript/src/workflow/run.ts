@@ -29,8 +29,10 @@ const ownKvOperations = 6
 const childBytesPerTurn = 1 << 20
 const forever = { forever: true }
 
+type Indexed = Pick<RunRecord, 'status' | 'version' | 'error'>
+
 /** The index keys of a record. A row is rewritten when its value here changes. */
-function indexKeys(id: string, record: RunRecord): Map<string, string> {
+function indexKeys(id: string, record: Indexed): Map<string, string> {
   const { status, version, error } = record
   const keys = new Map<string, string>()
   if (isOpen(record)) keys.set(`open/${version}/${id}`, '')
@@ -42,7 +44,7 @@ function indexKeys(id: string, record: RunRecord): Map<string, string> {
 export class Run {
   /** Absent until the pages are loaded. */
   journal?: Journal
-  readonly #indexed: Map<string, string>
+  readonly #indexed: Indexed
   readonly #cancelledChildren: { ns: string; id: string }[] = []
 
   /** Changes `record` in place. `at` is the time of the turn's message. */
@@ -53,7 +55,7 @@ export class Run {
     readonly at: number,
     private readonly step: Pick<Step, 'push' | 'schedule' | 'cancel' | 'kv'>,
   ) {
-    this.#indexed = indexKeys(id, record)
+    this.#indexed = { status: record.status, version: record.version, error: record.error }
   }
 
   get uid(): string {
@@ -66,8 +68,9 @@ export class Run {
   }
 
   get hasReadyFunction(): boolean {
-    const { pending } = this.record
-    return Object.keys(pending).some((op) => op.startsWith('run:') && !this.hasTimer(op))
+    for (const op in this.record.pending)
+      if (op.startsWith('run:') && !this.hasTimer(op)) return true
+    return false
   }
 
   isPending(op: string): boolean {
@@ -80,7 +83,9 @@ export class Run {
 
   /** Whether a pending child is missing from the `open` operations. */
   abandonsChild(open: ReadonlyMap<string, unknown>): boolean {
-    return Object.entries(this.record.pending).some(([op, { child }]) => child && !open.has(op))
+    const { pending } = this.record
+    for (const op in pending) if (pending[op]!.child && !open.has(op)) return true
+    return false
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
@@ -216,7 +221,8 @@ export class Run {
     const spare = Math.max(0, maxKvOperations - ownKvOperations - kvOperations - sealed)
     for (const { ns, id } of this.#cancelledChildren.slice(0, spare))
       this.step.kv.put(ns, id, 'cancel', hintExpiry)
-    for (const operation of Object.values(record.pending)) {
+    for (const op in record.pending) {
+      const operation = record.pending[op]!
       if (!operation.error) continue
       if (byteSize(record) <= limits.recordBytes) break
       delete operation.error
@@ -240,11 +246,14 @@ export class Run {
 
   #updateIndex(): void {
     const { index } = this.workflow.resources
-    const { startedAt, error } = this.record
+    const { status, version, startedAt, error } = this.record
+    const before = this.#indexed
+    if (status === before.status && version === before.version && error === before.error) return
+    const stored = indexKeys(this.id, before)
     const keys = indexKeys(this.id, this.record)
-    for (const key of this.#indexed.keys()) if (!keys.has(key)) this.step.kv.delete(index, key)
+    for (const key of stored.keys()) if (!keys.has(key)) this.step.kv.delete(index, key)
     for (const [key, summary] of keys)
-      if (this.#indexed.get(key) !== summary)
+      if (stored.get(key) !== summary)
         this.step.kv.put(
           index,
           key,

@@ -1,7 +1,7 @@
 import type { Message } from '../client/message.js'
 import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
-import { keyId, readsOnly } from '../worker/effects.js'
+import { isEmpty, keyId, readsOnly } from '../worker/effects.js'
 import type { AbortReason, StagedStep } from '../worker/step.js'
 import { Attempt, type Judgement } from './attempt.js'
 import { defaultPolicy } from './context.js'
@@ -11,6 +11,7 @@ import { findRejection } from './dry-run.js'
 import { toRunError } from './errors.js'
 import {
   byteSize,
+  copyRecord,
   type Entry,
   hasEnded,
   isId,
@@ -71,14 +72,15 @@ export class Turn {
     private readonly step: StagedStep,
   ) {
     const { partition: id, createdAt } = message
-    const record = (step.state === undefined ? newRecord('unstarted') : step.state) as RunRecord
+    const { value = newRecord('unstarted') } = step.storedState!
+    const record = value as RunRecord
     if (!isId(id)) throw new NonRetryable(`a run id has at most ${limits.idBytes} bytes`)
     if (typeof record?.format !== 'number')
       throw new NonRetryable(`the key "${step.stateId}" is not a workflow record`)
     const reason = needsNewerWorker(record, context.workflow)
     if (reason) throw new RetryAfter('1s', reason)
     this.#payload = parseMessage(message.data)
-    this.#run = new Run(context.workflow, id, record, Date.parse(createdAt), step)
+    this.#run = new Run(context.workflow, id, copyRecord(record), Date.parse(createdAt), step)
     // The turns before a `cancel` may have counted on it, and staged no `continue`.
     this.#hasSuccessor =
       this.#payload.type !== 'cancel' &&
@@ -223,23 +225,23 @@ export class Turn {
     })
     const ended: [Attempt, Judgement][] = []
     try {
-      await Promise.all(
-        attempts.map((attempt) =>
-          attempt.execution.result.then((result) => {
-            if (!result.cancelled)
-              ended.push([
-                attempt,
-                attempt.judge(result, run.record.pending[attempt.op]?.failures ?? 0),
-              ])
-          }),
-        ),
+      const endings = attempts.map((attempt) =>
+        attempt.execution.result.then((result) => {
+          const failures = run.record.pending[attempt.op]?.failures ?? 0
+          if (!result.cancelled) ended.push([attempt, attempt.judge(result, failures)])
+        }),
       )
+      await (endings.length === 1 ? endings[0] : Promise.all(endings))
     } finally {
       unlisten()
     }
     const entries: Entry[] = []
     for (const [attempt, judgement] of ended)
-      this.#record(attempt, await this.#enforceLimits(judgement), entries)
+      this.#record(
+        attempt,
+        isEmpty(judgement.effects) ? judgement : await this.#enforceLimits(judgement),
+        entries,
+      )
     step.absorb(this.#shared.effects)
     return entries
   }
