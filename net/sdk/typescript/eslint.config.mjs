@@ -11,4 +11,17 @@ export default [
     files: ['**/*.ts', '**/*.mts'],
   })),
   { files: ['**/*.ts', '**/*.mts'], languageOptions: { parserOptions: { projectService: true } } },
+  {
+    files: ['src/worker/*.ts', 'src/workflow/*.ts'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: 'AssignmentExpression[left.type="MemberExpression"] > :function',
+          message:
+            'V8 allocates this function as an old object, which keeps its step alive until a full collection. Assign it to a constant first.',
+        },
+      ],
+    },
+  },
 ]

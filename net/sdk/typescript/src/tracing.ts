@@ -15,6 +15,10 @@ function load(): typeof OpenTelemetry | undefined {
 
 const api = load()
 
+/** Where all copies of the API keep their providers. Many applications install it and register none. */
+const registry = Symbol.for('opentelemetry.js.api.1')
+const isRegistered = (): boolean => registry in globalThis
+
 export const traceHeaderNames = ['traceparent', 'tracestate', 'baggage']
 
 /** The broker's default limits for the headers of a message. */
@@ -28,8 +32,9 @@ function fitsLimits(headers: Headers): boolean {
 
 /** Adds as much of the active trace context as fits. Explicit headers win. */
 export function withTraceHeaders(headers: Headers | undefined): Headers | undefined {
+  if (!api || !isRegistered()) return headers
   const carrier: Headers = {}
-  api?.propagation.inject(api.context.active(), carrier)
+  api.propagation.inject(api.context.active(), carrier)
   let result = headers
   for (const name of traceHeaderNames) {
     if (carrier[name] === undefined) continue
@@ -47,10 +52,8 @@ export interface StepSpan {
   end(outcome: string, error?: Error): void
 }
 
-const noSpan: StepSpan = { run: (handler) => handler(), end: () => undefined }
-
-export function startStepSpan(message: Message<unknown>): StepSpan {
-  if (!api) return noSpan
+export function startStepSpan(message: Message<unknown>): StepSpan | undefined {
+  if (!api || !isRegistered()) return undefined
   const parent = api.propagation.extract(api.ROOT_CONTEXT, message.headers ?? {})
   const attributes = {
     'messaging.system': 'queen',

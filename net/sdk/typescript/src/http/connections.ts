@@ -61,7 +61,7 @@ export class Connections {
       url.protocol === 'https:'
         ? new TlsAgent({ ...pool, ...tls, ...(name && !isIP(name) && { servername: name }) })
         : new http.Agent(pool)
-    this.#target = { hostname, port, agent: this.#agent }
+    this.#target = { hostname, port }
     this.#basePath = url.pathname.replace(/\/+$/, '')
   }
 
@@ -78,7 +78,9 @@ export class Connections {
   }: Exchange): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
       const request = this.#module.request({
-        ...this.#target,
+        hostname: this.#target.hostname,
+        port: this.#target.port,
+        agent: this.#agent,
         method,
         path: this.#basePath + path,
         headers,

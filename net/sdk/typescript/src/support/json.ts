@@ -80,6 +80,16 @@ export function encode(value: unknown): string {
   return text
 }
 
+/** `encode` for a value that consists of parts which it has accepted before. */
+export function encodeAccepted(value: object): string {
+  if ('toJSON' in BigInt.prototype) return encode(value)
+  try {
+    return JSON.stringify(value)
+  } catch {
+    return encode(value) // It has a bigint.
+  }
+}
+
 const needsNoEscape = /^[ !#-[\]-~]*$/
 
 /** A string as JSON. For short ones, this is several times cheaper than `JSON.stringify`. */

@@ -194,11 +194,10 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
   const bins: { entries: T[]; used: Set<string>; kv: number; timers: number; bytes: number }[] = []
   for (const entry of entries) {
     const { kv, guards, timers, bytes } = entry.part
-    const resources = [
-      ...kv.map(({ id }) => id),
-      ...timers.map(timerId),
-      ...guards.map(({ name }) => `#${name}`),
-    ]
+    const resources: string[] = []
+    for (const { id } of kv) resources.push(id)
+    for (const timer of timers) resources.push(timerId(timer))
+    for (const { name } of guards) resources.push(`#${name}`)
     const operations = kvCount(entry.part)
     let bin = bins.find(
       (bin) =>

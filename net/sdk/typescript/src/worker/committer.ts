@@ -189,7 +189,7 @@ export class Committer {
       for (const entry of entries) {
         const deadLettered =
           Boolean(verdict.deadLettered) ||
-          acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq)
+          (acks.length > 0 && acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq))
         const own = kv.slice(next, (next += entry.part.kv.length))
         entry.resolve({ kind: 'committed', kv: own, deadLettered })
       }

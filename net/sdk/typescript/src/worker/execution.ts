@@ -30,6 +30,8 @@ export class Execution implements HandlerCall {
     readonly owners: readonly object[],
     /** Whether a read of the code has had to wait for an outage, which makes a timeout no failure. */
     private readonly metOutage: () => boolean,
+    /** Receives what the code has returned. It must not throw. */
+    private readonly onReturn?: (value: unknown) => void,
   ) {
     this.result = new Promise((resolve) => (this.#resolve = resolve))
     this.#timer = setTimeout(() => this.cancel('timeout'), timeoutMillis)
@@ -60,18 +62,26 @@ export class Execution implements HandlerCall {
     this.step.abort(reason)
   }
 
-  async #run(code: () => unknown): Promise<void> {
-    let failure: ExecutionResult['failure']
+  #run(code: () => unknown): Promise<void> {
     try {
-      await handlerScope.run({ call: this, allowsWrites: false }, code)
+      return Promise.resolve(handlerScope.run({ call: this, allowsWrites: false }, code)).then(
+        (value) => this.#finish(undefined, value),
+        (error: unknown) => this.#finish({ error }),
+      )
     } catch (error) {
-      failure = { error }
+      return Promise.resolve(this.#finish({ error }))
     }
+  }
+
+  #finish(failure: ExecutionResult['failure'], value?: unknown): Promise<void> | void {
+    if (!failure) this.onReturn?.(value)
     this.running = false
     // Code that blocked the event loop returns before its timer can fire.
     if (performance.now() - this.startedAt > this.timeoutMillis) this.cancel('timeout')
     const result = this.step.finish(failure)
-    this.#settle(result instanceof Promise ? await result : result)
+    return result instanceof Promise
+      ? result.then((late) => this.#settle(late))
+      : this.#settle(result)
   }
 
   #settle(result: ExecutionResult): void {

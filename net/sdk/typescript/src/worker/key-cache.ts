@@ -6,7 +6,7 @@ import type { StoredKey } from './stored-key.js'
 
 /** The committed value of every key that one partition's run has read. */
 export class KeyCache extends Map<KeyId, StoredKey> {
-  readonly #cancellations = new Set<() => void>()
+  #cancellations?: Set<() => void>
   #closed = false
 
   constructor(
@@ -31,20 +31,21 @@ export class KeyCache extends Map<KeyId, StoredKey> {
 
   /** Fails the loads in progress. */
   cancelLoads(): void {
-    for (const cancel of this.#cancellations) cancel()
+    this.#cancellations?.forEach((cancel) => cancel())
   }
 
   #fetch(id: KeyId): Promise<void> {
+    const cancellations = (this.#cancellations ??= new Set())
     return new Promise((resolve, reject) => {
       const finish = (stored: StoredKey | undefined, error?: Error) => {
-        if (!this.#cancellations.delete(cancel)) return
+        if (!cancellations.delete(cancel)) return
         if (stored && !this.has(id)) this.set(id, stored)
         this.mutex.release()
         if (stored) resolve()
         else reject(error!)
       }
       const cancel = () => finish(undefined, new QueenError('this step has ended', 'STEP_ENDED'))
-      this.#cancellations.add(cancel)
+      cancellations.add(cancel)
       if (this.#closed) cancel()
       else
         this.reader.read({

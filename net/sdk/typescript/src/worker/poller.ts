@@ -101,9 +101,9 @@ export class Poller {
     return performance.now() < this.#singlePopsUntil ? 1 : this.worker.settings().batch
   }
 
-  /** Whether the batch size applies to each partition of a pop. */
+  /** Whether the size of a pop grows with its slots. */
   #scalesBatch(): boolean {
-    return this.brokerHasSteps && this.worker.settings().batchPerPartition && this.#batchSize() > 1
+    return this.worker.settings().batchPerPartition && this.#batchSize() > 1
   }
 
   #slotsPerPop(): number {
@@ -113,9 +113,10 @@ export class Poller {
   #parameters(slots: number) {
     const { subscription, leaseSeconds, state } = this.worker.settings()
     const batch = this.#batchSize()
-    const size = this.#scalesBatch()
-      ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
-      : { batch }
+    const size =
+      this.brokerHasSteps && this.#scalesBatch()
+        ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
+        : { batch: Math.max(batch, slots) }
     const ns = this.brokerHasSteps ? state?.ns : undefined
     return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns }
   }

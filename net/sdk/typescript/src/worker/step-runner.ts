@@ -35,8 +35,8 @@ const outageMillis = 1000
 export class StepRunner {
   readonly #host: StepHost
   /** The spans of steps that have not committed yet. */
-  readonly #spans = new Map<Message, StepSpan>()
-  /** The latest call, after any earlier ones that outlive their cancellation. */
+  #spans?: Map<Message, StepSpan>
+  /** The current call, after any earlier ones that outlive their cancellation. */
   #executions: Execution[] = []
 
   constructor(
@@ -79,11 +79,14 @@ export class StepRunner {
     const { queue, handler } = this.context
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
-    this.#spans.set(message, span)
+    if (span) (this.#spans ??= new Map()).set(message, span)
     let staged: StagedStep | undefined
     const executed = this.#execute(message, (step) => {
       staged = step
-      const call = (data: unknown) => span.run(() => handler({ ...message, data }, step))
+      const call = (data: unknown) =>
+        span
+          ? span.run(() => handler({ ...message, data }, step))
+          : handler({ ...message, data }, step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
@@ -113,7 +116,7 @@ export class StepRunner {
     const { effects, failure, cancelled } = await this.#execute(message, (step) => {
       deadLetterSteps.add(step)
       const call = () => onDeadLetter({ ...message, data: copyDecoded(message.data) }, error, step)
-      const span = this.#spans.get(message)
+      const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
     })
     if (cancelled) return handBack(message)
@@ -137,12 +140,13 @@ export class StepRunner {
   }
 
   endSpan(message: Message, outcome: string, error?: Error): void {
-    this.#spans.get(message)?.end(outcome, error)
-    this.#spans.delete(message)
+    this.#spans?.get(message)?.end(outcome, error)
+    this.#spans?.delete(message)
   }
 
   endSpans(outcome: string, except?: Message): void {
-    for (const message of this.#spans.keys()) if (message !== except) this.endSpan(message, outcome)
+    for (const message of this.#spans?.keys() ?? [])
+      if (message !== except) this.endSpan(message, outcome)
   }
 
   async #execute(message: Message, code: (step: StagedStep) => unknown): Promise<ExecutionResult> {
@@ -162,9 +166,10 @@ export class StepRunner {
         owners,
         metOutage,
       )
-      this.#executions = [...this.running, execution]
+      this.#executions.push(execution)
       const result = await execution.result
       this.markRunning(false)
+      this.#executions = this.running
       ;({ effects } = result)
       const creation = this.#createQueues(effects)
       if (creation) await creation

@@ -138,7 +138,6 @@ export class StagedStep implements Step<unknown> {
   readonly #cancellation = new LazyAbort()
   readonly #stateId: KeyId | undefined
   #state: unknown = untouched
-  #stateExpiry?: WireExpiry
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
   #unfinishedMarks = 0
@@ -316,10 +315,10 @@ export class StagedStep implements Step<unknown> {
     absorbEffects(this.#effects, effects)
   }
 
-  /** Writes the state, even if it is unchanged, with another lifetime than the worker's. */
-  replaceState(value: unknown, expiry: Expiry): void {
-    this.state = value
-    this.#stateExpiry = toExpiry(expiry)
+  /** Writes the state from JSON text, with another lifetime than the worker's. */
+  replaceState(json: string, expiry: WireExpiry): void {
+    this.#assertRunning()
+    this.#effects.keys.set(this.#stateId!, { op: 'put', json, expiry })
   }
 
   abort(reason: AbortReason): void {
@@ -368,12 +367,12 @@ export class StagedStep implements Step<unknown> {
   #stageState(): void {
     if (!this.#stateId || this.#state === untouched) return
     const json = this.#state === undefined ? undefined : encode(this.#state)
-    if (!this.#stateExpiry && json === this.#stateJson) return
+    if (json === this.#stateJson) return
     this.#effects.keys.set(
       this.#stateId,
       json === undefined
         ? { op: 'delete' }
-        : { op: 'put', json, expiry: this.#stateExpiry ?? this.settings.state!.expiry },
+        : { op: 'put', json, expiry: this.settings.state!.expiry },
     )
   }
 

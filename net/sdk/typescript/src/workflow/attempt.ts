@@ -73,8 +73,15 @@ export class Attempt {
       this.reads.add(id)
       return read(id)
     })
-    const code = () => Promise.resolve(request.fn(step)).then((result) => this.#keep(result))
-    this.execution = new Execution(code, step, request.policy.timeoutMillis, host.owners, metOutage)
+    const code = () => request.fn(step)
+    this.execution = new Execution(
+      code,
+      step,
+      request.policy.timeoutMillis,
+      host.owners,
+      metOutage,
+      (result) => this.#keep(result),
+    )
   }
 
   /** What an execution that was not cancelled means for the run, and what commits with that. */

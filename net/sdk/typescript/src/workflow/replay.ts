@@ -62,6 +62,7 @@ export class Replay {
   /** A cancellation that arrived after the code had ended. */
   #missedCancel?: Entry
   #outcome?: Outcome
+  #scope?: AsyncResource
   /** The run has done nothing yet. */
   #isNew = false
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
@@ -155,7 +156,7 @@ export class Replay {
     return new Promise((done, fail) => {
       let next = 0
       let releaseGuard: (() => void) | undefined
-      const scope = new AsyncResource('QueenReplay')
+      const scope = (this.#scope ??= new AsyncResource('QueenReplay'))
       const advance = () => {
         // Sequential code has no branch that could fail unobserved, and is spared the cost.
         if (this.operations.open.size > 1)

@@ -1,4 +1,4 @@
-import type { Expiry } from '../client/kv-operations.js'
+import type { WireExpiry } from '../client/kv-operations.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Step } from '../worker/step.js'
 import type { Backoff } from './attempt.js'
@@ -27,7 +27,7 @@ const maxKvOperations = 64
 const ownKvOperations = 6
 /** With the functions' share and the pages, the children's inputs must fit one transaction. */
 const childBytesPerTurn = 1 << 20
-const forever = { forever: true }
+const forever: WireExpiry = { forever: true }
 
 type Indexed = Pick<RunRecord, 'status' | 'version' | 'error'>
 
@@ -62,7 +62,7 @@ export class Run {
     return this.record.uid!
   }
 
-  get expiry(): Expiry {
+  get expiry(): WireExpiry {
     const expires = hasEnded(this.record) || this.record.status === 'unstarted'
     return expires ? { ttlSeconds: this.workflow.retentionSeconds } : forever
   }

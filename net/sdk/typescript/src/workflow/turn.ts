@@ -1,6 +1,7 @@
 import type { Message } from '../client/message.js'
 import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
+import { encodeAccepted } from '../support/json.js'
 import { isEmpty, keyId, readsOnly } from '../worker/effects.js'
 import type { AbortReason, StagedStep } from '../worker/step.js'
 import { Attempt, type Judgement } from './attempt.js'
@@ -118,7 +119,7 @@ export class Turn {
       }
     }
     run.finish(this.#shared.kvOperations)
-    step.replaceState(run.record, run.expiry)
+    step.replaceState(encodeAccepted(run.record), run.expiry)
   }
 
   /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
