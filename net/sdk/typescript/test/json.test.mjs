@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decode, encode } from '../dist/support/json.js'
+import { decode, encode, encodeAccepted, maxEncodedBytes, quote } from '../dist/support/json.js'
 
 test('only unsafe integers become bigint', () => {
   const value = [
@@ -48,7 +48,7 @@ test('a bigint stays an integer when the application defines BigInt.prototype.to
   }
   t.after(() => delete BigInt.prototype.toJSON)
   assert.deepEqual(
-    [encode(-5n), encode({ wei: [10n ** 18n] })],
+    [encode(-5n), encodeAccepted({ wei: [10n ** 18n] })],
     ['-5', '{"wei":[1000000000000000000]}'],
   )
 })
@@ -61,4 +61,32 @@ test('duplicate keys and deep nesting do not fail a response with a big integer'
     true,
   )
   assert.deepEqual([big, text], [9007199254740993n, '"9007199254740993'])
+})
+
+test('quote equals JSON.stringify for every code unit', () => {
+  for (let code = 0; code <= 0xffff; code++) {
+    const text = `a${String.fromCharCode(code)}`
+    assert.equal(quote(text), JSON.stringify(text))
+  }
+})
+
+test('the shortcuts for decoded values agree with encode', () => {
+  const values = [
+    '\0\ud800€',
+    -0.0000012345678901234567,
+    -Number.MAX_VALUE,
+    10n ** 40n,
+    null,
+    [],
+    {},
+  ]
+  for (const value of values.flatMap((item) => [[item], { '\0': item }])) {
+    assert.equal(encodeAccepted(value), encode(value))
+    assert.ok(maxEncodedBytes(value) >= Buffer.byteLength(encode(value)), encode(value))
+  }
+})
+
+test('an iterator is rejected, and an inherited function is ignored', () => {
+  assert.throws(() => encode(new Map().keys()), /cannot be sent/)
+  assert.equal(encode(Object.create({ method() {} })), '{}')
 })

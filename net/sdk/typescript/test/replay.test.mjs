@@ -1,5 +1,6 @@
 // Replay and the journal, on plain values.
 import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
 import { defineWorkflow } from 'queen-sdk'
 import { Journal, paginate } from '../dist/workflow/journal.js'
@@ -102,4 +103,38 @@ test('the page cache evicts the page that was used least recently', async () => 
   const host = { read: (id) => ((reads += id), '[{}]'), committed: () => '[{}]' }
   for (const id of 'abacab') await cache.load(id, host)
   assert.equal(reads, 'abcb')
+})
+
+test('concurrent replays keep their order and context, whenever they start', async () => {
+  const storage = new AsyncLocalStorage()
+  async function code(ctx) {
+    for (const index of range(3)) {
+      for (const hop of range(20)) await hop
+      await ctx.sleep(`s${index}`, '1s')
+    }
+    return storage.getStore()
+  }
+  const entries = range(3).map((index) => ({ op: `sleep:s${index}#1` }))
+  const starts = [
+    queueMicrotask,
+    process.nextTick,
+    (go) => queueMicrotask(() => process.nextTick(go)),
+  ]
+  const start = (id) =>
+    new Promise((resolve) => starts[id % 3](() => resolve(storage.run(id, valueOf, code, entries))))
+  assert.deepEqual(await Promise.all(range(9).map(start)), range(9))
+})
+
+test('a tail needs sealing from its 4,097th byte', () => {
+  for (const bytes of [4096, 4097]) {
+    const entry = { value: 'x'.repeat(bytes - '[{},{"value":""}]'.length) }
+    const appended = new Journal([], [{}])
+    appended.append(entry)
+    for (const journal of [appended, new Journal([], [{}, entry])])
+      assert.equal(journal.needsSealing, bytes > 4096)
+  }
+})
+
+test('a stored number that JSON would turn into null is rejected', () => {
+  assert.throws(() => new Journal([], JSON.parse('[{"value":1e999}]')), /cannot be sent/)
 })

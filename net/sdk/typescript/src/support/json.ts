@@ -96,9 +96,10 @@ const needsNoEscape = /^[ !#-[\]-~]*$/
 export const quote = (text: string): string =>
   needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text)
 
-/** A cheap upper bound of the bytes that a decoded value has as JSON. */
+/** A cheap upper bound of the bytes that a decoded value has as JSON. Infinite if `encode` would throw. */
 export function maxEncodedBytes(value: unknown): number {
   if (typeof value === 'string') return 6 * value.length + 2
+  if (typeof value === 'number' && !Number.isFinite(value)) return Infinity
   if (typeof value === 'bigint') return String(value).length
   if (typeof value !== 'object' || value === null) return 25
   let bytes = 2
