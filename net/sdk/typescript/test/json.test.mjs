@@ -86,7 +86,16 @@ test('the shortcuts for decoded values agree with encode', () => {
   }
 })
 
-test('an iterator is rejected, and an inherited function is ignored', () => {
+test('an iterator is rejected, and an inherited getter is not called', () => {
   assert.throws(() => encode(new Map().keys()), /cannot be sent/)
-  assert.equal(encode(Object.create({ method() {} })), '{}')
+  assert.equal(
+    encode(
+      Object.create({
+        get lazy() {
+          return assert.fail()
+        },
+      }),
+    ),
+    '{}',
+  )
 })

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
-import { defineWorkflow } from 'queen-sdk'
+import { defineWorkflow, NonRetryable } from 'queen-sdk'
+import { parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
 import { PageCache } from '../dist/workflow/page-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
@@ -137,4 +138,15 @@ test('a tail needs sealing from its 4,097th byte', () => {
 
 test('a stored number that JSON would turn into null is rejected', () => {
   assert.throws(() => new Journal([], JSON.parse('[{"value":1e999}]')), /cannot be sent/)
+})
+
+test('a signal whose value cannot be stored is not retried', () => {
+  assert.throws(() => parseMessage({ type: 'signal', name: 'a', value: Infinity }), NonRetryable)
+})
+
+test('members of Object.prototype are not part of a message or a journal', (t) => {
+  Object.prototype.legacy = {}
+  t.after(() => delete Object.prototype.legacy)
+  assert.equal(parseMessage({ type: 'cancel' }).type, 'cancel')
+  assert.equal(new Journal([], [{ at: 1 }]).needsSealing, false)
 })

@@ -15,6 +15,7 @@ import {
 import { z } from 'zod'
 import {
   dataOf,
+  eventually,
   gate,
   range,
   recordResponses,
@@ -401,4 +402,17 @@ test('reusing the loser of a race blocks the run instead of cancelling it', asyn
   await runs.start('b')
   await runs.cancel('b')
   assert.equal((await settled(runs, 'b')).status, 'cancelled')
+})
+
+test('a run respects the claim of a step that reads its record', async (t) => {
+  const runs = deploy(t, async (ctx) => (await ctx.receive('go')).value)
+  await runs.start('a')
+  await broker.settle()
+  const responses = recordResponses(t)
+  await queen.kv.put('queen-claims', `${runs.ns}/a`, true, forever)
+  await runs.signal('a', 'go', 1)
+  await eventually(() => responses.length > 6)
+  assert.equal((await runs.status('a')).status, 'running')
+  await queen.kv.delete('queen-claims', `${runs.ns}/a`)
+  assert.equal(await runs.result('a'), 1)
 })

@@ -47,10 +47,9 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
       `${refusal(`a value of type ${type}`, key)}; use an array or a plain object`,
     )
   } else {
-    for (const name in value) {
+    for (const name of Object.keys(value)) {
       const member = (value as Record<string, unknown>)[name]
-      if (!isSimple(member) && Object.hasOwn(value, name) && inspect(member, name, ancestors))
-        bigints = true
+      if (!isSimple(member) && inspect(member, name, ancestors)) bigints = true
     }
   }
   ancestors.pop()
@@ -106,7 +105,8 @@ export function maxEncodedBytes(value: unknown): number {
   if (Array.isArray(value)) for (const item of value) bytes += maxEncodedBytes(item) + 1
   else
     for (const name in value)
-      bytes += 6 * name.length + 4 + maxEncodedBytes((value as Record<string, unknown>)[name])
+      if (Object.prototype.hasOwnProperty.call(value, name))
+        bytes += 6 * name.length + 4 + maxEncodedBytes((value as Record<string, unknown>)[name])
   return bytes
 }
 

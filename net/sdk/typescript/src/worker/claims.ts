@@ -9,7 +9,7 @@ import { sleep } from '../support/async.js'
 import { quote } from '../support/json.js'
 import { truncateBytes } from '../support/text.js'
 import { uuidV7 } from '../support/uuid.js'
-import { isMarker, type KeyId } from './effects.js'
+import type { KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
@@ -36,14 +36,7 @@ export class Claims {
   constructor(
     private readonly session: Session,
     private readonly halted: AbortSignal,
-    /** Prefixes of keys that no two partitions share. */
-    private readonly unshared: readonly string[] = [],
   ) {}
-
-  /** Whether a write of the key must respect a claim. */
-  appliesTo(id: KeyId): boolean {
-    return this.available && !isMarker(id) && !this.unshared.some((prefix) => id.startsWith(prefix))
-  }
 
   disable(): void {
     this.available = false

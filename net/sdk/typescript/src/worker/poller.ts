@@ -103,7 +103,7 @@ export class Poller {
 
   /** Whether the size of a pop grows with its slots. */
   #scalesBatch(): boolean {
-    return this.worker.settings().batchPerPartition && this.#batchSize() > 1
+    return this.brokerHasSteps && this.worker.settings().batchPerPartition && this.#batchSize() > 1
   }
 
   #slotsPerPop(): number {
@@ -113,10 +113,9 @@ export class Poller {
   #parameters(slots: number) {
     const { subscription, leaseSeconds, state } = this.worker.settings()
     const batch = this.#batchSize()
-    const size =
-      this.brokerHasSteps && this.#scalesBatch()
-        ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
-        : { batch: Math.max(batch, slots) }
+    const size = this.#scalesBatch()
+      ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
+      : { batch }
     const ns = this.brokerHasSteps ? state?.ns : undefined
     return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns }
   }

@@ -52,8 +52,6 @@ export interface WorkerExtension {
   companion: Companion
   /** How long a commit may wait for the one in flight. */
   gatherMillis: number
-  /** Prefixes of keys that no two partitions share, so that their writes check no claim. */
-  unsharedKeys: string[]
 }
 
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
@@ -91,7 +89,7 @@ export class Worker {
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
     const session = (this.#session = new Session(client.transport, queue.name, emit))
-    const claims = new Claims(session, halted, extension?.unsharedKeys)
+    const claims = new Claims(session, halted)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
     this.#poller = new Poller(queue.name, session, stopping, {

@@ -84,7 +84,7 @@ export class WorkflowClient<
   worker(options: WorkflowWorkerOptions = {}): Worker {
     rejectUnknown(options, workerOptionNames, "a workflow's worker()")
     const { workflow } = this
-    const { queue, records, index, hints } = workflow.resources
+    const { queue, records, hints } = workflow.resources
     const shared = {
       workflow,
       hints: new HintWatcher(hints),
@@ -96,7 +96,7 @@ export class WorkflowClient<
       queue,
       { ...options, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
-      { companion: shared.hints, gatherMillis, unsharedKeys: [`${records}/`, `${index}/`] },
+      { companion: shared.hints, gatherMillis },
     )
   }
 

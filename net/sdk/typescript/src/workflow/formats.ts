@@ -200,8 +200,14 @@ type Fields = Record<string, unknown>
 type Check = (value: unknown) => boolean
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0
-const fits: Check = (value) =>
-  byteSize(value) <= limits.valueBytes && !isTooDeep(encode(value ?? null))
+const fits: Check = (value) => {
+  try {
+    toStored(value, 'the value')
+    return true
+  } catch {
+    return false
+  }
+}
 const optional =
   (check: Check): Check =>
   (value) =>
@@ -239,7 +245,7 @@ export function parseMessage(payload: unknown): RunMessage {
       'not a workflow message: "type" must be start, signal, cancel or terminate',
     )
   const checks = messageFields[type]
-  for (const name in checks)
+  for (const name of Object.keys(checks))
     if (!checks[name]!((payload as Fields)[name]))
       throw new NonRetryable(`"${name}" of this ${type} message is missing, invalid or too large`)
   return payload as RunMessage

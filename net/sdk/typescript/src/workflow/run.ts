@@ -68,7 +68,7 @@ export class Run {
   }
 
   get hasReadyFunction(): boolean {
-    for (const op in this.record.pending)
+    for (const op of Object.keys(this.record.pending))
       if (op.startsWith('run:') && !this.hasTimer(op)) return true
     return false
   }
@@ -84,7 +84,7 @@ export class Run {
   /** Whether a pending child is missing from the `open` operations. */
   abandonsChild(open: ReadonlyMap<string, unknown>): boolean {
     const { pending } = this.record
-    for (const op in pending) if (pending[op]!.child && !open.has(op)) return true
+    for (const op of Object.keys(pending)) if (pending[op]!.child && !open.has(op)) return true
     return false
   }
 
@@ -221,7 +221,7 @@ export class Run {
     const spare = Math.max(0, maxKvOperations - ownKvOperations - kvOperations - sealed)
     for (const { ns, id } of this.#cancelledChildren.slice(0, spare))
       this.step.kv.put(ns, id, 'cancel', hintExpiry)
-    for (const op in record.pending) {
+    for (const op of Object.keys(record.pending)) {
       const operation = record.pending[op]!
       if (!operation.error) continue
       if (byteSize(record) <= limits.recordBytes) break
