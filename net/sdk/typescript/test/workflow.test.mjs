@@ -404,15 +404,26 @@ test('reusing the loser of a race blocks the run instead of cancelling it', asyn
   assert.equal((await settled(runs, 'b')).status, 'cancelled')
 })
 
-test('a run respects the claim of a step that reads its record', async (t) => {
-  const runs = deploy(t, async (ctx) => (await ctx.receive('go')).value)
+test('a slow step that reads the record of a busy run commits', async (t) => {
+  let done = false
+  let calls = 0
+  const runs = deploy(t, async (ctx) => {
+    for (let index = 0; index < 50; index++)
+      if (await ctx.run('spin', () => (calls++, done))) return
+    return ctx.restart()
+  })
   await runs.start('a')
-  await broker.settle()
-  const responses = recordResponses(t)
-  await queen.kv.put('queen-claims', `${runs.ns}/a`, true, forever)
-  await runs.signal('a', 'go', 1)
-  await eventually(() => responses.length > 6)
-  assert.equal((await runs.status('a')).status, 'running')
-  await queen.kv.delete('queen-claims', `${runs.ns}/a`)
-  assert.equal(await runs.result('a'), 1)
+  await eventually(() => calls > 2)
+  const onEvent = ({ type }) => (done ||= type === 'committed')
+  const reader = broker.client().worker('readers', { group: 'g', onEvent }, async (_, step) => {
+    await step.kv.get(runs.ns, 'a')
+    // Takes longer than a turn, which has two round trips.
+    for (const index of range(20))
+      await step.outside(() => queen.kv.put('pace', 'k', index, forever))
+  })
+  void reader.run()
+  t.after(() => ((done = true), reader.stop()))
+  await queen.queue('readers').push({ data: 1 })
+  await runs.result('a', { timeout: '2m' })
+  assert.equal(reader.health().committed, 1)
 })

@@ -13,6 +13,7 @@ import type { KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
+export { ns as claimNamespace }
 const maxKeyBytes = 512
 const releaseTimeoutMillis = 2000
 
@@ -36,6 +37,8 @@ export class Claims {
   constructor(
     private readonly session: Session,
     private readonly halted: AbortSignal,
+    /** Whether a key is known to need no check. */
+    readonly isUnclaimed?: (id: KeyId) => boolean,
   ) {}
 
   disable(): void {

@@ -42,7 +42,10 @@ export class Contention {
 
   /** Whether a commit that writes the key must check that nobody has claimed it. */
   readonly checksClaim = (id: KeyId): boolean =>
-    this.claims.available && !isMarker(id) && !covers(this.#claim, id)
+    this.claims.available &&
+    !isMarker(id) &&
+    !this.claims.isUnclaimed?.(id) &&
+    !covers(this.#claim, id)
 
   recordRun(millis: number): void {
     this.#longestRunMillis = Math.max(this.#longestRunMillis, millis)

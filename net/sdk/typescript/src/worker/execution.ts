@@ -21,7 +21,7 @@ export class Execution implements HandlerCall {
   running = true
   #settled = false
   #resolve!: (result: ExecutionResult) => void
-  #timer: NodeJS.Timeout
+  #timer?: NodeJS.Timeout
 
   constructor(
     code: () => unknown,
@@ -34,16 +34,22 @@ export class Execution implements HandlerCall {
     private readonly onReturn?: (value: unknown) => void,
   ) {
     this.result = new Promise((resolve) => (this.#resolve = resolve))
-    this.#timer = setTimeout(() => this.cancel('timeout'), timeoutMillis)
+    step.host.timeouts.add(this)
     this.returned = this.#run(code)
+  }
+
+  startTimer(): void {
+    if (this.#settled) return
+    clearTimeout(this.#timer)
+    const leftMillis = Math.ceil(this.startedAt + this.timeoutMillis - performance.now())
+    this.#timer = setTimeout(() => this.cancel('timeout'), Math.max(0, leftMillis))
   }
 
   /** Restarts the timeout, and adds `millis` to it. */
   extend(millis: number): void {
     if (this.#settled) return
-    clearTimeout(this.#timer)
     this.startedAt = performance.now() + millis
-    this.#timer = setTimeout(() => this.cancel('timeout'), this.timeoutMillis + millis)
+    this.startTimer()
   }
 
   /** Does nothing once there is a result. */

@@ -1,5 +1,6 @@
 import type { KeyId } from './effects.js'
 import type { KeySource } from './step.js'
+import type { TimeoutStarter } from './timeout-starter.js'
 
 /** What a partition's run offers to a handler of the SDK that nests steps in its own. */
 export interface StepHost {
@@ -10,6 +11,7 @@ export interface StepHost {
   /** The committed value of a key that has been read, without the writes of earlier steps. */
   readonly committed: (id: KeyId) => string | undefined
   readonly hadOutageSince: (time: number) => boolean
+  readonly timeouts: TimeoutStarter
   readonly owners: readonly object[]
   /** Restarts the running handler's timeout, and adds `millis` to it. */
   readonly extendTimeout: (millis: number) => void

@@ -15,6 +15,7 @@ import { OutageWatch } from './outage-watch.js'
 import type { StepHost } from './step-host.js'
 import { type CancelReason, type Handler, StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
+import type { TimeoutStarter } from './timeout-starter.js'
 
 export interface RunnerContext {
   queue: QueueDefinition
@@ -22,6 +23,7 @@ export interface RunnerContext {
   handler: Handler<unknown, unknown>
   failures: FailurePolicy
   queues: QueueCreator
+  timeouts: TimeoutStarter
   /** What waits for a handler when it stops. */
   owners: readonly object[]
   hadOutageSince: (time: number) => boolean
@@ -57,6 +59,7 @@ export class StepRunner {
         return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
       },
       committed,
+      timeouts: context.timeouts,
       owners: context.owners,
       hadOutageSince: context.hadOutageSince,
       extendTimeout: (millis) => {

@@ -12,7 +12,7 @@ import { InFlight } from '../support/in-flight.js'
 import { type Batch, isSuspect, statesOf } from './batch.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
-import { keyId } from './effects.js'
+import { type KeyId, keyId } from './effects.js'
 import { describeEvent, type WorkerEvent } from './events.js'
 import { FailurePolicy } from './failures.js'
 import { assessHealth, Totals, type WorkerHealth } from './health.js'
@@ -27,6 +27,7 @@ import { Session } from './session.js'
 import { Slots } from './slots.js'
 import type { Handler } from './step.js'
 import type { StoredKey } from './stored-key.js'
+import { TimeoutStarter } from './timeout-starter.js'
 import type { Turns } from './turns.js'
 
 /** After the grace period, the time for handing messages back. */
@@ -43,13 +44,15 @@ const looksLikeJob = ({ partition, transactionId }: Message) =>
 /** A background task that lives as long as its worker, and whose error stops the worker. */
 export interface Companion {
   /** Precedes the first pop. */
-  prepare(session: Session, signal: AbortSignal): Promise<void>
+  prepare?(session: Session, signal: AbortSignal): Promise<void>
   run(session: Session, signal: AbortSignal): Promise<void>
 }
 
 /** What the SDK's own handlers add to a worker. */
 export interface WorkerExtension {
-  companion: Companion
+  companions: Companion[]
+  /** Whether a write of the key needs no claim check. */
+  isUnclaimed: (id: KeyId) => boolean
   /** How long a commit may wait for the one in flight. */
   gatherMillis: number
 }
@@ -89,7 +92,7 @@ export class Worker {
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
     const session = (this.#session = new Session(client.transport, queue.name, emit))
-    const claims = new Claims(session, halted)
+    const claims = new Claims(session, halted, extension?.isUnclaimed)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
     this.#poller = new Poller(queue.name, session, stopping, {
@@ -107,6 +110,7 @@ export class Worker {
       stopping,
       emit,
       owners: [client, this],
+      timeouts: new TimeoutStarter(),
       queues: client.queues,
       failures: new FailurePolicy(),
       reader: new Reader(session, halted),
@@ -180,7 +184,7 @@ export class Worker {
         await Promise.all([
           this.keeper.start(),
           this.#configureQueue(this.#context.queue.options),
-          this.#startCompanion(),
+          ...(this.extension?.companions ?? []).map((companion) => this.#startCompanion(companion)),
         ])
       quarantine.onResume.add(this.#poller.fillSoon)
       this.#poller.fill()
@@ -196,10 +200,10 @@ export class Worker {
     if (this.#fatal) throw this.#fatal
   }
 
-  async #startCompanion(): Promise<void> {
+  async #startCompanion(companion: Companion): Promise<void> {
     const { signal } = this.#halted
-    await this.extension?.companion.prepare(this.#session, this.#stopping.signal)
-    this.extension?.companion.run(this.#session, signal).catch((error: unknown) => {
+    await companion.prepare?.(this.#session, this.#stopping.signal)
+    companion.run(this.#session, signal).catch((error: unknown) => {
       if (!signal.aborted) this.#fail(toError(error))
     })
   }

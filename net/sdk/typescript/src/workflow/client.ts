@@ -13,6 +13,7 @@ import type { WorkerOptions } from '../worker/options.js'
 import type { Handler, StagedStep } from '../worker/step.js'
 import type { Worker, WorkerExtension } from '../worker/worker.js'
 import { type CheckReport, checkRuns } from './check.js'
+import { ClaimWatcher } from './claim-watcher.js'
 import { type SignalSchemas, toRunId, Workflow } from './definition.js'
 import {
   type Hint,
@@ -91,12 +92,13 @@ export class WorkflowClient<
       pages: new PageCache(),
       transport: this.context.transport,
     }
+    const claims = new ClaimWatcher(records)
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(
       queue,
       { ...options, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
-      { companion: shared.hints, gatherMillis },
+      { companions: [shared.hints, claims], isUnclaimed: claims.isUnclaimed, gatherMillis },
     )
   }
 
