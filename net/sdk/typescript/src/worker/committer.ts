@@ -157,7 +157,8 @@ export class Committer {
   ): Promise<void> {
     const attempts = transactions.map((entries) => {
       const parts = entries.map(({ part }) => part)
-      const guards = parts.flatMap((part) => part.guards.map((permit) => permit.guard))
+      const guards: Guard[] = []
+      for (const part of parts) for (const { guard } of part.guards) guards.push(guard)
       return { entries, parts, guards, key: uuidV7(), repeated: false }
     })
     await this.session.transport.probe?.beforeCommit(

@@ -1,5 +1,6 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
 import { fullQueueMillis } from '../http/retry.js'
 import { LazyAbort, sleep } from '../support/async.js'
 import { SharedMutex } from '../support/shared-mutex.js'
@@ -302,9 +303,19 @@ export class PartitionRun {
   }
 
   #advance({ steps, kv }: Part, result: Extract<CommitResult, { kind: 'committed' }>): void {
+    const endsRun = this.#endsRun(steps)
+    if (!endsRun) this.#store(kv, result.kv)
+    this.#pending.splice(0, steps.length)
+    this.#committed += steps.length
+    this.#report(steps, result.deadLettered)
+    if (endsRun) this.#end()
+  }
+
+  /** Keeps what a commit wrote for the following messages. */
+  #store(kv: Part['kv'], results: Schemas['StepResult'][]): void {
     kv.forEach(({ id, op, value: json }, index) => {
       if (op === 'check' || !this.#stored.has(id)) return
-      const { version, value } = result.kv[index]!
+      const { version, value } = results[index]!
       if (op === 'delete') this.#stored.set(id, StoredKey.absent)
       // A short response has a value only after an `incr`.
       else
@@ -313,11 +324,7 @@ export class PartitionRun {
           json === undefined ? new StoredKey(version!, value) : StoredKey.fromJson(version!, json),
         )
     })
-    this.#pending.splice(0, steps.length)
-    this.#committed += steps.length
     this.#contention.recordCommit((id) => kv.some((operation) => operation.id === id))
-    this.#report(steps, result.deadLettered)
-    if (this.#endsRun(steps)) this.#end()
   }
 
   #report(steps: FinishedStep[], deadLettered: boolean): void {

@@ -158,7 +158,8 @@ export class TooLarge extends RangeError {}
 
 /** A copy of `value` as replay will see it. Throws if it is not JSON or is too large. */
 export function toStored(value: unknown, subject: string): unknown {
-  if (value === undefined) return undefined
+  if (value === undefined || value === null || typeof value === 'boolean') return value
+  if (Number.isSafeInteger(value)) return value || 0 // JSON has no -0.
   const json = encode(value)
   if (isTooDeep(json))
     throw new TooLarge(`${subject} is nested more than ${limits.depth} levels deep`)

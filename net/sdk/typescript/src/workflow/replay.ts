@@ -201,19 +201,20 @@ export class Replay {
     this.now = entry.at
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.operations.cancelAll()
-    else if (entry.start) void this.#call(value)
+    else if (entry.start) this.#call(value)
   }
 
-  async #call(input: unknown): Promise<void> {
-    let outcome: Outcome
-    try {
-      outcome = outcomeOfValue(
-        await this.workflow.code(new WorkflowContext(this, this.id, this.version), input),
-      )
-    } catch (error) {
-      outcome = outcomeOfError(error)
+  #call(input: unknown): void {
+    const end = (outcome: Outcome) => {
+      this.#outcome ??= this.#phase === 'delivering' ? outcome : blocked('idle', strayAwait)
     }
-    this.#outcome ??= this.#phase === 'delivering' ? outcome : blocked('idle', strayAwait)
+    const fail = (error: unknown) => end(outcomeOfError(error))
+    try {
+      const returned = this.workflow.code(new WorkflowContext(this, this.id, this.version), input)
+      Promise.resolve(returned).then((value) => end(outcomeOfValue(value)), fail)
+    } catch (error) {
+      fail(error)
+    }
   }
 
   #expectRequested(id: string): void {
