@@ -578,6 +578,11 @@ domain::slice compact(const domain::slice& json) {
   size_t kept = 0;
   std::string out;
   auto text = json.view;
+  // Four vectorized searches are cheaper than the loop below.
+  if (std::ranges::all_of(std::string_view{" \n\t\r"}, [&](char space) {
+        return text.find(space) == std::string_view::npos;
+      }))
+    return json;
   for (size_t i = 0; i < text.size(); ++i) {
     char c = text[i];
     if (quoted) {
