@@ -99,3 +99,11 @@ test('an iterator is rejected, and an inherited getter is not called', () => {
     '{}',
   )
 })
+
+test('a big integer is found at every position', () => {
+  for (let length = 0; length < 40; length++) {
+    assert.equal(decode(`${' '.repeat(length)}9007199254740993`, true), 9007199254740993n)
+    const value = [...Array(length).fill(length ** 9), 9007199254740993n]
+    assert.deepEqual(decode(encode(value), true), value)
+  }
+})

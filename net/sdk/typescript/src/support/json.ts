@@ -124,8 +124,20 @@ export function copyDecoded(value: unknown): unknown {
 export const encodeWith = (fields: object, name: string, json: string): string =>
   `${JSON.stringify(fields).slice(0, -1)},"${name}":${json}}`
 
-/** V8 skips ahead for this form, and not for a quantifier, so it rules out most texts cheaply. */
-const manyDigits = new RegExp('\\d'.repeat(16))
+const longDigits = 16
+
+/** Reads backwards from where such a run could end, so it skips most of a text. */
+function hasManyDigits(text: string): boolean {
+  for (let start = 0, at = longDigits - 1; at < text.length;) {
+    const code = text.charCodeAt(at)
+    if (code < 48 || code > 57) {
+      start = at + 1
+      at += longDigits
+    } else if (at-- === start) return true
+  }
+  return false
+}
+
 const longInteger = /(?:^|[:,[])\s*-?\d{16}/
 
 function parseNumber(text: string): number | bigint {
@@ -135,7 +147,7 @@ function parseNumber(text: string): number | bigint {
 
 /** With `bigints`, integers outside the safe range are returned as `bigint`. */
 export function decode(text: string, bigints: boolean): unknown {
-  if (!bigints || !manyDigits.test(text) || !longInteger.test(text)) return JSON.parse(text)
+  if (!bigints || !hasManyDigits(text) || !longInteger.test(text)) return JSON.parse(text)
   try {
     return lossless.parse(text, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch (error) {

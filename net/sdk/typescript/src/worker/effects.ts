@@ -118,7 +118,6 @@ export function collapseTimers(
 
 /** Adds `later` to `effects`, as if one step had staged both. */
 export function absorbEffects(effects: Effects, later: Effects): void {
-  if (isEmpty(later)) return
   const { keys, timers } = effects
   for (const [id, write] of later.keys)
     keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))

@@ -1,5 +1,5 @@
 // How the functions of one turn share its transaction.
-import { absorbEffects, type Effects, isEmpty, type KeyId, noEffects } from '../worker/effects.js'
+import { absorbEffects, type Effects, type KeyId, noEffects } from '../worker/effects.js'
 import { isTooDeep, limits } from './formats.js'
 
 /** The rest of a transaction is reserved for the run's record, pages, timers and children. */
@@ -47,7 +47,6 @@ export class SharedEffects {
 
   /** Returns false, and adds nothing, if the function must run again in the next turn. */
   add(effects: Effects, reads: ReadonlySet<KeyId>): boolean {
-    if (isEmpty(effects)) return true
     for (const [id, write] of effects.keys) {
       const earlier = this.effects.keys.get(id)
       if (earlier && (reads.has(id) || (earlier.op === 'put' && write?.op === 'incr'))) return false

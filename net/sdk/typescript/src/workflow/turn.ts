@@ -3,6 +3,7 @@ import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { encodeAccepted } from '../support/json.js'
 import { isEmpty, keyId, readsOnly } from '../worker/effects.js'
+import type { ExecutionResult } from '../worker/execution.js'
 import type { AbortReason, StagedStep } from '../worker/step.js'
 import { Attempt, type Judgement } from './attempt.js'
 import { defaultPolicy } from './context.js'
@@ -61,7 +62,8 @@ export function needsNewerWorker(record: RunRecord, { version }: Workflow): stri
 export class Turn {
   readonly #payload: RunMessage
   readonly #run: Run
-  readonly #shared = new SharedEffects()
+  /** Absent until a function has read or staged something. */
+  #shared?: SharedEffects
   readonly #send: Send = (request) =>
     sendUntilAborted(this.context.transport, request, this.step.signal)
   /** Another message of the run is known to follow, so it needs no `continue`. */
@@ -95,31 +97,31 @@ export class Turn {
     return this.#run.record.resultLease === this.message.leaseId
   }
 
-  async take(): Promise<void> {
-    const { step, message } = this
-    const { workflow } = this.context
-    const [run, payload] = [this.#run, this.#payload]
-    if (payload.type === 'cancel' || payload.type === 'terminate') {
-      step.kv.delete(workflow.resources.hints, run.id)
-      if (run.record.status === 'unstarted') await this.#queueIfStalled()
-    }
-    if (payload.type === 'signal' && !hasEnded(run.record)) await this.#validateSignal(payload)
-    const intake = takeIn(run, payload, message.replayOf?.messageId ?? message.id)
-    if (intake.next === 'nothing') return
-    if (intake.next === 'replay') {
-      run.journal ??= new Journal(
-        run.record.pages > 0 ? await this.#loadPages() : [],
-        run.record.tail,
-      )
-      const replay = new Replay(workflow, run.id, run.record.version!)
-      try {
-        await this.#advance(replay, run.journal, intake.entry)
-      } finally {
-        replay.close()
-      }
-    }
-    run.finish(this.#shared.kvOperations)
-    step.replaceState(encodeAccepted(run.record), run.expiry)
+  take(): Promise<void> | void {
+    const prepared = this.#prepare()
+    return prepared ? prepared.then(() => this.#takeIn()) : this.#takeIn()
+  }
+
+  #prepare(): Promise<void> | undefined {
+    const { id, record } = this.#run
+    const payload = this.#payload
+    if (payload.type === 'signal' && !hasEnded(record)) return this.#validateSignal(payload)
+    if (payload.type !== 'cancel' && payload.type !== 'terminate') return undefined
+    this.step.kv.delete(this.context.workflow.resources.hints, id)
+    return record.status === 'unstarted' ? this.#queueIfStalled() : undefined
+  }
+
+  #takeIn(): Promise<void> | void {
+    const { replayOf, id } = this.message
+    const intake = takeIn(this.#run, this.#payload, replayOf?.messageId ?? id)
+    if (intake.next === 'save') return this.#save()
+    if (intake.next === 'replay') return this.#replay(intake.entry)
+  }
+
+  #save(): void {
+    const run = this.#run
+    run.finish(this.#shared?.kvOperations ?? 0)
+    this.step.replaceState(encodeAccepted(run.record), run.expiry)
   }
 
   /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
@@ -151,35 +153,51 @@ export class Turn {
     )
   }
 
-  async #advance(replay: Replay, journal: Journal, entry: Entry | undefined): Promise<void> {
+  async #replay(entry: Entry | undefined): Promise<void> {
     const run = this.#run
-    await replay.restore(journal.entries, run.record.pending)
-    const staysBlocked = run.record.status === 'blocked' && replay.outcome.status === 'blocked'
-    // A full journal would fail the run for good, although corrected code can still finish it.
-    if (entry?.signal && staysBlocked && journal.isNearlyFull)
+    const { pages, tail, version, pending } = run.record
+    const journal = (run.journal ??= new Journal(pages > 0 ? await this.#loadPages() : [], tail))
+    const replay = new Replay(this.context.workflow, run.id, version!)
+    try {
+      await replay.restore(journal.entries, pending)
+      if (entry?.signal) this.#assertRoomWhileBlocked(replay, journal)
+      const cancelling =
+        this.#stopsFunctions(this.context.hints.get(run.id)) && (await this.#confirmHint())
+      this.#hasSuccessor ||= cancelling
+      if (entry?.signal && !cancelling && this.#isBehind(replay)) {
+        this.step.redeliver = this.#hasSuccessor = true
+      } else if (entry) {
+        if (!journal.fits(entry)) return this.#saveAsFull()
+        run.append(entry)
+        await replay.deliver([entry])
+      }
+      // A child's cancellation must not wait for the functions that compensate for it.
+      const waits = cancelling || this.#followsResults || run.abandonsChild(replay.operations.open)
+      const ready = waits ? [] : this.#readyFunctions(replay)
+      if (ready.length > 0) {
+        if (journal.freeEntries <= 0) return this.#saveAsFull()
+        await replay.deliver(
+          await this.#execute(ready.slice(0, Math.min(maxFunctions, journal.freeEntries))),
+        )
+      }
+      if (journal.freeEntries < 0 && replay.outcome.status === 'running') return this.#saveAsFull()
+      this.#conclude(replay)
+      this.#save()
+    } finally {
+      replay.close()
+    }
+  }
+
+  /** A full journal would fail the run for good, although corrected code can still finish it. */
+  #assertRoomWhileBlocked({ outcome }: Replay, journal: Journal): void {
+    if (
+      this.#run.record.status === 'blocked' &&
+      outcome.status === 'blocked' &&
+      journal.isNearlyFull
+    )
       throw new NonRetryable(
         'the run is blocked and its journal is nearly full; fix its code, then resume it',
       )
-    const cancelling =
-      this.#stopsFunctions(this.context.hints.get(run.id)) && (await this.#confirmHint())
-    this.#hasSuccessor ||= cancelling
-    if (entry?.signal && !cancelling && this.#isBehind(replay)) {
-      this.step.redeliver = this.#hasSuccessor = true
-    } else if (entry) {
-      if (!journal.fits(entry)) return this.#failFull()
-      run.append(entry)
-      await replay.deliver([entry])
-    }
-    // A child's cancellation must not wait for the functions that compensate for it.
-    const waits = cancelling || this.#followsResults || run.abandonsChild(replay.operations.open)
-    const ready = waits ? [] : this.#readyFunctions(replay)
-    if (ready.length > 0) {
-      if (journal.freeEntries <= 0) return this.#failFull()
-      await replay.deliver(
-        await this.#execute(ready.slice(0, Math.min(maxFunctions, journal.freeEntries))),
-      )
-    }
-    this.#conclude(replay, journal)
   }
 
   /** Signals can arrive faster than functions run, and would fill the journal however often it restarts. */
@@ -225,14 +243,13 @@ export class Turn {
       if (this.#stopsFunctions(hint)) abort('cancelled')
     })
     const ended: [Attempt, Judgement][] = []
+    const judge = (attempt: Attempt, result: ExecutionResult) => {
+      const failures = run.record.pending[attempt.op]?.failures ?? 0
+      if (!result.cancelled) ended.push([attempt, attempt.judge(result, failures)])
+    }
     try {
-      const endings = attempts.map((attempt) =>
-        attempt.execution.result.then((result) => {
-          const failures = run.record.pending[attempt.op]?.failures ?? 0
-          if (!result.cancelled) ended.push([attempt, attempt.judge(result, failures)])
-        }),
-      )
-      await (endings.length === 1 ? endings[0] : Promise.all(endings))
+      if (attempts.length === 1) judge(attempts[0]!, await attempts[0]!.execution.result)
+      else await Promise.all(attempts.map(async (each) => judge(each, await each.execution.result)))
     } finally {
       unlisten()
     }
@@ -243,7 +260,7 @@ export class Turn {
         isEmpty(judgement.effects) ? judgement : await this.#enforceLimits(judgement),
         entries,
       )
-    step.absorb(this.#shared.effects)
+    if (this.#shared) step.absorb(this.#shared.effects)
     return entries
   }
 
@@ -258,7 +275,8 @@ export class Turn {
   #record(attempt: Attempt, { verdict, effects }: Judgement, entries: Entry[]): void {
     const run = this.#run
     const { op } = attempt
-    if (!this.#shared.add(effects, attempt.reads)) return
+    if (!isEmpty(effects) && !(this.#shared ??= new SharedEffects()).add(effects, attempt.reads))
+      return
     if (verdict.error) this.#warn(`${op} failed: ${verdict.error.message}`)
     if (verdict.kind === 'retry') return run.backOff(op, verdict)
     const entry = { at: run.at, op, value: verdict.value, error: verdict.error }
@@ -266,20 +284,19 @@ export class Turn {
     entries.push(entry)
   }
 
-  #conclude(replay: Replay, journal: Journal): void {
+  #conclude(replay: Replay): void {
     const run = this.#run
     const { outcome, branchError } = replay
     if (branchError && outcome.status !== 'blocked')
       this.#warn(`a concurrent branch threw: ${branchError.message}`)
     switch (outcome.status) {
       case 'running': {
-        if (journal.freeEntries < 0) return this.#failFull()
         const startedAll = run.waitFor(replay.operations.open)
         if (!startedAll || (run.hasReadyFunction && !this.#hasSuccessor)) run.continue()
         return
       }
       case 'restarting':
-        if (this.#shared.kvOperations <= maxKvBeforeRestart)
+        if ((this.#shared?.kvOperations ?? 0) <= maxKvBeforeRestart)
           run.restart(outcome.input, replay.carriedEntries)
         return run.continue()
       case 'blocked':
@@ -290,10 +307,11 @@ export class Turn {
     }
   }
 
-  #failFull(): void {
+  #saveAsFull(): void {
     const reason =
       'the journal has reached 1,000 entries or 1 MiB; return ctx.restart() when ctx.shouldRestart is true'
     this.#run.end({ status: 'failed', error: toRunError('journal_full', reason) })
+    this.#save()
   }
 
   #warn(text: string): void {
