@@ -91,7 +91,7 @@ export function encodeAccepted(value: object): string {
 
 const needsNoEscape = /^[ !#-[\]-~]*$/
 
-/** A string as JSON. For short ones, this is several times cheaper than `JSON.stringify`. */
+/** A string as JSON. Most names need no call of `JSON.stringify`. */
 export const quote = (text: string): string =>
   needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text)
 
@@ -124,20 +124,8 @@ export function copyDecoded(value: unknown): unknown {
 export const encodeWith = (fields: object, name: string, json: string): string =>
   `${JSON.stringify(fields).slice(0, -1)},"${name}":${json}}`
 
-const longDigits = 16
-
-/** Reads backwards from where such a run could end, so it skips most of a text. */
-function hasManyDigits(text: string): boolean {
-  for (let start = 0, at = longDigits - 1; at < text.length;) {
-    const code = text.charCodeAt(at)
-    if (code < 48 || code > 57) {
-      start = at + 1
-      at += longDigits
-    } else if (at-- === start) return true
-  }
-  return false
-}
-
+/** V8 skips ahead for this form, and not for a quantifier, so it rules out most texts cheaply. */
+const manyDigits = new RegExp('\\d'.repeat(16))
 const longInteger = /(?:^|[:,[])\s*-?\d{16}/
 
 function parseNumber(text: string): number | bigint {
@@ -147,7 +135,7 @@ function parseNumber(text: string): number | bigint {
 
 /** With `bigints`, integers outside the safe range are returned as `bigint`. */
 export function decode(text: string, bigints: boolean): unknown {
-  if (!bigints || !hasManyDigits(text) || !longInteger.test(text)) return JSON.parse(text)
+  if (!bigints || !manyDigits.test(text) || !longInteger.test(text)) return JSON.parse(text)
   try {
     return lossless.parse(text, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch (error) {

@@ -186,13 +186,11 @@ export class Committer {
     if (verdict.success) {
       const acks = verdict.results.filter(({ type }) => type === 'ack')
       const kv = verdict.results.filter(({ type }) => type === 'kv')
-      let next = 0
       for (const entry of entries) {
         const deadLettered =
           Boolean(verdict.deadLettered) ||
-          (acks.length > 0 && acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq))
-        const own = kv.slice(next, (next += entry.part.kv.length))
-        entry.resolve({ kind: 'committed', kv: own, deadLettered })
+          acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq)
+        entry.resolve({ kind: 'committed', kv: kv.splice(0, entry.part.kv.length), deadLettered })
       }
     } else if (repeated) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })

@@ -63,7 +63,7 @@ export class LeaseKeeper {
     })
   }
 
-  /** Does not wake the thread, which would cost as much as a step. */
+  /** Does not wake the thread, which reads the flag before it renews. */
   drop(leaseId: string): void {
     const holder = this.#holders.get(leaseId)
     if (!holder) return

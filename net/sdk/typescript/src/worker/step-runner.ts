@@ -86,10 +86,10 @@ export class StepRunner {
     let staged: StagedStep | undefined
     const executed = this.#execute(message, (step) => {
       staged = step
-      const call = (data: unknown) =>
-        span
-          ? span.run(() => handler({ ...message, data }, step))
-          : handler({ ...message, data }, step)
+      const call = (data: unknown) => {
+        const run = () => handler({ ...message, data }, step)
+        return span ? span.run(run) : run()
+      }
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)

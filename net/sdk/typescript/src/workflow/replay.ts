@@ -63,8 +63,6 @@ export class Replay {
   #missedCancel?: Entry
   #outcome?: Outcome
   #scope?: AsyncResource
-  /** The run has done nothing yet. */
-  #isNew = false
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
 
   constructor(
@@ -100,9 +98,7 @@ export class Replay {
         'version_too_old',
         `the run has version ${this.version}, but oldestVersion is ${oldestVersion}`,
       )
-    const ids = Object.keys(pending)
-    this.#isNew = ids.length === 0 && entries.every(({ op }) => !op)
-    return this.deliver(entries, ids)
+    return this.deliver(entries, Object.keys(pending))
   }
 
   /** Lets the code run until it is idle after each entry. By then it must have requested `expected`. */
@@ -129,8 +125,9 @@ export class Replay {
   /** Completes `values`, and then drives the code. It waits only for asynchronous schemas. */
   #parse(entries: readonly Entry[], values: unknown[], expected: string[]): Promise<void> {
     const reject = (error: unknown) => {
+      const isNew = expected.length === 0 && entries.every(({ op }) => !op)
       // A schema that has become stricter must not fail the runs that are under way.
-      if (entries[values.length]!.start && this.#isNew && error instanceof SchemaError)
+      if (entries[values.length]!.start && isNew && error instanceof SchemaError)
         this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
       else this.#block('error', error)
     }

@@ -68,9 +68,8 @@ export class Run {
   }
 
   get hasReadyFunction(): boolean {
-    for (const op of Object.keys(this.record.pending))
-      if (op.startsWith('run:') && !this.hasTimer(op)) return true
-    return false
+    const { pending } = this.record
+    return Object.keys(pending).some((op) => op.startsWith('run:') && !this.hasTimer(op))
   }
 
   isPending(op: string): boolean {
@@ -83,9 +82,7 @@ export class Run {
 
   /** Whether a pending child is missing from the `open` operations. */
   abandonsChild(open: ReadonlyMap<string, unknown>): boolean {
-    const { pending } = this.record
-    for (const op of Object.keys(pending)) if (pending[op]!.child && !open.has(op)) return true
-    return false
+    return Object.entries(this.record.pending).some(([op, { child }]) => child && !open.has(op))
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
@@ -221,8 +218,7 @@ export class Run {
     const spare = Math.max(0, maxKvOperations - ownKvOperations - kvOperations - sealed)
     for (const { ns, id } of this.#cancelledChildren.slice(0, spare))
       this.step.kv.put(ns, id, 'cancel', hintExpiry)
-    for (const op of Object.keys(record.pending)) {
-      const operation = record.pending[op]!
+    for (const operation of Object.values(record.pending)) {
       if (!operation.error) continue
       if (byteSize(record) <= limits.recordBytes) break
       delete operation.error
