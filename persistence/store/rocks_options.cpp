@@ -3,7 +3,7 @@
 #include "persistence/store/rocks_files.hpp"
 #include "persistence/store/rocks_memtable.hpp"
 #include "persistence/store/rocks_read_check.hpp"
-#include "persistence/store/space_reclaimer.hpp"
+#include "persistence/store/rocks_tombstones.hpp"
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
@@ -24,54 +24,6 @@ bool supports(rocksdb::CompressionType type) {
   const auto built_in = rocksdb::GetSupportedCompressions();
   return std::find(built_in.begin(), built_in.end(), type) != built_in.end();
 }
-
-/// Says of a table that erases all below some prefix that it is to be merged
-/// soon: so the disk gets back what a deleted queue held. RocksDB stores that
-/// with the table, so a restart changes nothing.
-class prefix_erasures final : public rocksdb::TablePropertiesCollector {
-public:
-  rocksdb::Status AddUserKey(const rocksdb::Slice& key,
-                             const rocksdb::Slice& value,
-                             rocksdb::EntryType type, rocksdb::SequenceNumber,
-                             uint64_t) override {
-    any_ =
-      any_ || (type == rocksdb::kEntryRangeDeletion && ends_prefix(key, value));
-    return rocksdb::Status::OK();
-  }
-  rocksdb::Status Finish(rocksdb::UserCollectedProperties*) override {
-    return rocksdb::Status::OK();
-  }
-  rocksdb::UserCollectedProperties GetReadableProperties() const override {
-    return {};
-  }
-  const char* Name() const override { return "prefix_erasures"; }
-  bool NeedCompact() const override { return any_; }
-
-private:
-  /// Whether [begin, end) is all that begins with `begin`.
-  static bool ends_prefix(const rocksdb::Slice& begin,
-                          const rocksdb::Slice& end) {
-    auto last = end.size();
-    return last > 0 && last <= begin.size() &&
-           std::equal(end.data(), end.data() + last - 1, begin.data()) &&
-           static_cast<uint8_t>(end[last - 1]) ==
-             static_cast<uint8_t>(begin[last - 1]) + 1 &&
-           std::all_of(begin.data() + last, begin.data() + begin.size(),
-                       [](char c) { return c == '\xff'; });
-  }
-
-  bool any_ = false;
-};
-
-class prefix_erasures_factory final
-  : public rocksdb::TablePropertiesCollectorFactory {
-public:
-  rocksdb::TablePropertiesCollector*
-  CreateTablePropertiesCollector(Context) override {
-    return new prefix_erasures; // RocksDB deletes it
-  }
-  const char* Name() const override { return "prefix_erasures"; }
-};
 
 rocksdb::BlockBasedTableOptions table_options(const shared_resources& shared) {
   rocksdb::BlockBasedTableOptions table;
@@ -122,12 +74,10 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.avoid_flush_during_shutdown = false;
 
   options.compaction_style = rocksdb::kCompactionStyleLevel;
-  options.table_properties_collector_factories.push_back(
-    std::make_shared<prefix_erasures_factory>());
   options.table_properties_collector_factories.push_back(tombstone_recorder());
-  // Messages leave for blob files at the flush, so the tables of level 0 are
-  // small, and to merge them rewrites far larger ones: twice as rarely.
-  options.level0_file_num_compaction_trigger = 8;
+  // Merging level 0 rewrites most of the next level, so it happens rarely. In
+  // return, a read probes more filters, which are pinned in memory.
+  options.level0_file_num_compaction_trigger = 16;
   options.level_compaction_dynamic_level_bytes = true;
   // A file holds one table, so that random keys do not make compactions rewrite
   // the indexes that only grow at their end.
@@ -144,10 +94,11 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.max_background_jobs = 3;
   options.env->SetBackgroundThreads(1, rocksdb::Env::HIGH);
   options.env->SetBackgroundThreads(2, rocksdb::Env::LOW);
-  // The sooner a level is rewritten, the less its compression may cost.
-  options.compression_per_level = {rocksdb::kNoCompression};
-  if (supports(rocksdb::kLZ4Compression))
-    options.compression_per_level.push_back(rocksdb::kLZ4Compression);
+  // Level 0 too, because RocksDB also merges it when its files are larger than
+  // the next level.
+  options.compression = supports(rocksdb::kLZ4Compression)
+                          ? rocksdb::kLZ4Compression
+                          : rocksdb::kNoCompression;
   if (supports(rocksdb::kZSTD))
     options.bottommost_compression = rocksdb::kZSTD;
   options.compression_opts.level = 1; // zstd's fastest regular level
@@ -162,8 +113,7 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.enable_blob_garbage_collection = true;
   options.blob_garbage_collection_age_cutoff = 0; // blob_collector sets it
   options.blob_garbage_collection_force_threshold = 0.5;
-  if (supports(rocksdb::kLZ4Compression))
-    options.blob_compression_type = rocksdb::kLZ4Compression;
+  options.blob_compression_type = options.compression;
   // Written out as it grows, so that a flush does not hold up the log's sync.
   options.bytes_per_sync = 1 * mib;
 

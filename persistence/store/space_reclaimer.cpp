@@ -1,6 +1,7 @@
 #include "persistence/store/space_reclaimer.hpp"
 
 #include "persistence/store/blob_collection.hpp"
+#include "persistence/store/rocks_tombstones.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -8,8 +9,6 @@
 namespace queen::persistence {
 
 namespace {
-
-constexpr const char* tombstones_property = "queen.tombstone.tables";
 
 // A compaction must free this much, and an eighth of what it rewrites.
 constexpr uint64_t reclaimed_bytes_min = 1 << 20;
@@ -22,45 +21,7 @@ bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
                                  rewritten_bytes / rewritten_per_byte_freed);
 }
 
-class tombstone_collector final : public rocksdb::TablePropertiesCollector {
-public:
-  rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice&,
-                             rocksdb::EntryType type, rocksdb::SequenceNumber,
-                             uint64_t) override {
-    const bool erases =
-      type == rocksdb::kEntryDelete || type == rocksdb::kEntryRangeDeletion;
-    if (erases && !key.empty() && tables_.find(key[0]) == std::string::npos)
-      tables_ += key[0];
-    return rocksdb::Status::OK();
-  }
-  rocksdb::Status Finish(rocksdb::UserCollectedProperties* out) override {
-    out->emplace(tombstones_property, tables_);
-    return rocksdb::Status::OK();
-  }
-  rocksdb::UserCollectedProperties GetReadableProperties() const override {
-    return {};
-  }
-  const char* Name() const override { return "tombstone_collector"; }
-
-private:
-  std::string tables_;
-};
-
-class tombstone_collector_factory final
-  : public rocksdb::TablePropertiesCollectorFactory {
-public:
-  rocksdb::TablePropertiesCollector*
-  CreateTablePropertiesCollector(Context) override {
-    return new tombstone_collector; // RocksDB deletes it
-  }
-  const char* Name() const override { return "tombstone_collector"; }
-};
-
 } // namespace
-
-std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> tombstone_recorder() {
-  return std::make_shared<tombstone_collector_factory>();
-}
 
 void space_reclaimer::request(const erased_range& erased) {
   const std::lock_guard lock{mutex_};
@@ -106,11 +67,7 @@ bool space_reclaimer::has_tombstones(const erased_range& erased) const {
          .ok())
     return true; // the compaction reports the failure
   return std::any_of(files.begin(), files.end(), [&](const auto& file) {
-    const auto& properties = file.second->user_collected_properties;
-    const auto tables = properties.find(tombstones_property);
-    if (tables == properties.end()) // written by an earlier release
-      return file.second->num_deletions > 0;
-    return tables->second.find(erased.lower.front()) != std::string::npos;
+    return may_have_tombstones(*file.second, erased.lower.front());
   });
 }
 

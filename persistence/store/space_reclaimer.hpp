@@ -7,17 +7,12 @@
 #include "persistence/store/store.hpp"
 
 #include <rocksdb/db.h>
-#include <rocksdb/table_properties.h>
 
 #include <atomic>
 #include <future>
 #include <mutex>
 
 namespace queen::persistence {
-
-/// Records in each table file which first key bytes it has tombstones for, so
-/// that the reclaimer finds work that a restart interrupted.
-std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> tombstone_recorder();
 
 class space_reclaimer {
 public:

@@ -28,7 +28,6 @@ std::vector<std::string> fill(const std::string& directory,
                               uint64_t table_bytes) {
   auto options = rocks_options(make_shared_resources(1 << 20, 8 << 20));
   options.target_file_size_base = table_bytes;
-  options.compression_per_level.clear();
   options.compression = options.bottommost_compression =
     rocksdb::kNoCompression;
   rocksdb::DB* opened = nullptr;
@@ -144,8 +143,8 @@ TEST_CASE("a compaction that meets a corrupt table drops no row, and is "
     opened->on_read_failure([&](const error& reason) {
       reports += reason.code == errc::damaged ? 1 : 0;
     });
-    // The eighth table of level 0 starts a compaction with all others.
-    for (int table = 0; table < 8; ++table) {
+    // The sixteenth table of level 0 starts a compaction with all others.
+    for (int table = 0; table < 16; ++table) {
       REQUIRE(reports == 0);
       put(*opened, key_of(0), "new");
       put(*opened, key_of(row_count - 1), "new");
