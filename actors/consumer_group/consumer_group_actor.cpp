@@ -372,7 +372,7 @@ void consumer_group_impl::open(serve_pop pop) {
           released.partition)) // leased before this actor was loaded
       load_partition(released.partition);
     state_.released(released.partition, released.cursor, context_->now(),
-                    released.lease);
+                    released.lease, released.refilled);
   }
   by_request_[pop.command->request_id] = id;
   pops_[id].request = std::move(pop);

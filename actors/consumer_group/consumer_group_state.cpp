@@ -118,7 +118,8 @@ void consumer_group_state::rolled_back(partition_id id, time_us now) {
 }
 
 void consumer_group_state::released(partition_id id, domain::offset_t cursor,
-                                    time_us now, const domain::uuid& lease) {
+                                    time_us now, const domain::uuid& lease,
+                                    bool refilled) {
   if (flow_)
     flow_->on_lease_ended(id, lease);
   if (!hints_.contains(id))
@@ -126,7 +127,8 @@ void consumer_group_state::released(partition_id id, domain::offset_t cursor,
   auto& known = hints_[id];
   const bool held =
     known.state == status::leased || known.state == status::delayed;
-  if (held && (known.next == 0 || known.next > cursor) && !defers(id))
+  if (held && (refilled || known.next == 0 || known.next > cursor) &&
+      !defers(id))
     set(id, known, status::ready, now);
 }
 

@@ -85,9 +85,11 @@ public:
   /// A granted claim was never logged, so the partition is claimable again.
   void rolled_back(domain::partition_id id, domain::time_us now);
   /// A step that has not applied yet ends the partition's lease at `cursor`.
-  /// Partitions that are not known to be held are ignored.
+  /// Partitions that are not known to be held are ignored. `refilled`: the step
+  /// has also pushed to it.
   void released(domain::partition_id, domain::offset_t cursor,
-                domain::time_us now, const domain::uuid& lease = {});
+                domain::time_us now, const domain::uuid& lease = {},
+                bool refilled = false);
   /// A row of the scan; `cursor` is null when the group has none there. With
   /// `may_defer`, a flow policy may leave it to the scan of its key.
   void scanned(domain::partition_id, domain::offset_t log_start,

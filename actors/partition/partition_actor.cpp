@@ -123,8 +123,9 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare&& request) {
   auto out = vote_on(request, prepared);
   out.pushes = std::move(prepared.pushes);
   bool aborted = out.reason != domain::abort_reason::none;
-  out.awaited = !aborted && is_only_transaction(request.sequence) &&
-                !context_->consumers->waiting(queue_).empty();
+  out.awaited =
+    !aborted && is_only_transaction(request.sequence) &&
+    (request.pop_follows || !context_->consumers->waiting(queue_).empty());
   // After the vote, the stored row may already include the append to be
   // planned.
   if (out.awaited)

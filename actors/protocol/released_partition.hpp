@@ -15,6 +15,7 @@ struct released_partition {
   std::string group;
   domain::offset_t cursor = 0;
   domain::uuid lease = {};
+  bool refilled = false; // the step has also pushed to it
 };
 
 } // namespace queen::actors

@@ -25,7 +25,8 @@ struct prepare {
   domain::queue_options options; // of the participant's queue
   domain::time_us now = 0;       // the leader's clock
   vote_collector collector;
-  bool queue_full = false; // a partition may accept only duplicates
+  bool queue_full = false;  // a partition may accept only duplicates
+  bool pop_follows = false; // the same request may lease the pushed messages
 
   /// Precondition: the command is a transaction.
   const domain::transaction& transaction() const {

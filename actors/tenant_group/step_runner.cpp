@@ -117,6 +117,7 @@ private:
         std::move(client));
     planning_ = parts_.planner.begin(transaction_ptr{command_, &step.body},
                                      std::move(client));
+    planning_->set_next_pop(command_->pop_part());
     return true;
   }
 

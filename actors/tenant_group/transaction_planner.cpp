@@ -211,6 +211,19 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     draft.first_partition = partition.id;
   draft.add(std::move(participant), partition.handle, queue.record.options);
   draft.prepares.back().message.queue_full = full;
+  if (state.acks_for_next_pop(partition.id)) {
+    draft.prepares.back().message.pop_follows = true;
+    draft.plan->refilled.push_back(partition.id);
+  }
+}
+
+bool transaction_planner::progress::acks_for_next_pop(
+  domain::partition_id partition) const {
+  if (!next_pop_ || command_->acks.empty())
+    return false;
+  const auto& first = command_->acks.front(); // a single ack has no slot
+  return (first.partition == partition && first.group == next_pop_->group) ||
+         lease_slots_.contains({partition, next_pop_->group});
 }
 
 bool transaction_planner::may_have_partition(domain::queue_id queue,

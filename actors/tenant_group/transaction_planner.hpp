@@ -34,6 +34,9 @@ public:
   /// The planning of one transaction, which may take several slices.
   class progress {
   public:
+    /// Lets `pop`, which must outlive the planning, lease the messages that the
+    /// transaction pushes to partitions that it acks.
+    void set_next_pop(const domain::pop* pop) { next_pop_ = pop; }
     /// Precondition: `plan_slice` has returned true.
     transaction_draft take_draft() { return std::move(draft_); }
 
@@ -42,7 +45,10 @@ public:
     progress(transaction_ptr command, transaction_draft draft)
       : command_(std::move(command)), draft_(std::move(draft)) {}
 
+    bool acks_for_next_pop(domain::partition_id partition) const;
+
     transaction_ptr command_;
+    const domain::pop* next_pop_ = nullptr;
     transaction_draft draft_;
     uint32_t next_ack_ = 0, next_push_ = 0;
     std::vector<domain::uuid> required_; // leases that are still to be found

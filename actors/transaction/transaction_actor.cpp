@@ -93,6 +93,8 @@ private:
   void decide(open_transaction& open);
   bool fits_reply(const open_transaction& open);
   void commit(open_transaction& open, std::vector<domain::effect> effects);
+  void record_releases(const domain::log_entry& entry,
+                       std::vector<domain::partition_id> refilled);
   void abort(const open_transaction& open);
   domain::time_us result_expiry(const open_transaction& open) const;
   sync_hold_ptr series_hold();
@@ -243,11 +245,7 @@ void transaction_impl::commit(open_transaction& open,
       entry->effects.emplace_back(open.state.outcome(result_expiry(open)));
   }
   if (series_)
-    for (auto& effect : entry->effects)
-      if (auto put = std::get_if<domain::put_cursor>(&effect);
-          put && put->cursor.lease_id.nil())
-        series_->released.push_back(
-          {put->partition, put->group, put->cursor.cursor, put->closed_lease});
+    record_releases(*entry, std::move(open.plan->refilled));
   auto hold = series_hold();
   auto waiting = notifying(self_, open.plan->sequence);
   waiting->participants.reserve(plan.actors.size());
@@ -271,6 +269,17 @@ void transaction_impl::commit(open_transaction& open,
       send_or_call(dispatch_table(), self_, plan.actors[slot],
                    decided{plan.sequence, true, entry});
   }
+}
+
+void transaction_impl::record_releases(
+  const domain::log_entry& entry, std::vector<domain::partition_id> refilled) {
+  std::sort(refilled.begin(), refilled.end());
+  for (auto& effect : entry.effects)
+    if (auto put = std::get_if<domain::put_cursor>(&effect);
+        put && put->cursor.lease_id.nil())
+      series_->released.push_back(
+        {put->partition, put->group, put->cursor.cursor, put->closed_lease,
+         std::binary_search(refilled.begin(), refilled.end(), put->partition)});
 }
 
 void transaction_impl::abort(const open_transaction& open) {

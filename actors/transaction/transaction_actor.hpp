@@ -31,6 +31,8 @@ struct transaction_plan {
   domain::reply_to client;
   /// More transactions may follow, until `end_series`.
   bool in_series = false;
+  /// The partitions that it both acks and pushes to, if a pop follows.
+  std::vector<domain::partition_id> refilled;
   /// Held until the reply, for each queue in which it may create a partition.
   boost::container::small_vector<std::shared_ptr<const void>, 1> push_tokens;
 };

@@ -17,25 +17,30 @@ namespace {
 
 constexpr int64_t sync_us = 20'000;
 
-/// Two partitions of four messages each, with the first two of each leased.
+/// Two partitions of `backlog` messages, with the first two of each leased.
 class slow_disks {
 public:
-  explicit slow_disks(uint32_t nodes) : world_(options_for(nodes)) {
+  explicit slow_disks(uint32_t nodes, int backlog = 4)
+    : world_(options_for(nodes)) {
     auto push = new_transaction();
     for (const auto* partition : {"a", "b"})
-      for (int n = 0; n < 4; ++n) {
-        auto& item = push.pushes.emplace_back();
-        item.queue = "q";
-        item.partition = partition;
-        item.transaction_id = partition + std::to_string(n);
-        item.message_id = world_.fresh_uuid();
-        item.payload = domain::slice::own("0");
-      }
+      for (int n = 0; n < backlog; ++n)
+        push.pushes.push_back(new_message(partition, n));
     world_.insist(push);
     batch_ = std::get<domain::pop_reply>(world_.insist(new_pop()));
     for (raft::node_id node = 1; node <= nodes; ++node)
       world_.at_node(node).sync_takes(sync_us, sync_us);
     world_.run_until(world_.now_us() + second);
+  }
+
+  domain::push_item new_message(const std::string& partition, int number) {
+    domain::push_item item;
+    item.queue = "q";
+    item.partition = partition;
+    item.transaction_id = partition + std::to_string(number);
+    item.message_id = world_.fresh_uuid();
+    item.payload = domain::slice::own("0");
+    return item;
   }
 
   domain::pop new_pop() {
@@ -116,6 +121,40 @@ TEST_CASE("steps and the next batch from their partitions share one sync") {
   REQUIRE(next->partitions.size() == 2);
   for (auto& popped : next->partitions)
     CHECK(popped.messages.at(0).offset == 2);
+}
+
+TEST_CASE("the next batch has what steps push to their own partitions") {
+  slow_disks cluster{GENERATE(1U, 3U), 1};
+  auto request = cluster.steps();
+  auto& first = request.steps.at(0).body;
+  auto& last = request.steps.at(1).body;
+  for (auto* step : {&first, &last})
+    step->pushes.push_back(
+      cluster.new_message(step->acks[0].transaction_id.substr(0, 1), 1));
+  size_t expected = 1;
+  SECTION("in separate steps") {
+    expected = 2;
+  }
+  SECTION("in one step") {
+    first.acks.push_back(last.acks[0]);
+    first.pushes.push_back(last.pushes[0]);
+    request.steps.pop_back();
+    expected = 2;
+  }
+  SECTION("except from a step that rolls back") {
+    last.kv[0].min = domain::number{true, 100, 0};
+    last.kv[0].required = true;
+  }
+  request.next = cluster.new_pop();
+  CHECK(cluster.syncs_of(request) == 1);
+  auto next = domain::pop_reply_of(cluster.reply);
+  REQUIRE(next);
+  REQUIRE(next->partitions.size() == expected);
+  for (auto& popped : next->partitions) {
+    REQUIRE(popped.messages.size() == 1);
+    CHECK(popped.messages[0].offset == 1);
+    CHECK(popped.messages[0].transaction_id == popped.partition + "1");
+  }
 }
 
 TEST_CASE("steps and a separate pop take two syncs") {

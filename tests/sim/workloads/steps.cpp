@@ -1,7 +1,7 @@
 // Workers that commit one step per message with `commit_steps`, take their next
 // batch and its state from the same request, and resend under idempotency keys.
 // A partition's state counts its steps, so it must equal the offset of the next
-// message.
+// message. In the partition "chain", each step pushes the next input.
 
 #include "actors/domain/operations.hpp"
 #include "tests/sim/checkers/effects.hpp"
@@ -16,6 +16,7 @@ namespace {
 class steps_workload : public workload {
   static constexpr uint32_t partitions = 4, workers = 4, lease_seconds = 2;
   static constexpr int attempts_max = 3;
+  static constexpr size_t chain_length = 8;
 
 public:
   using workload::workload;
@@ -23,6 +24,7 @@ public:
   void start() override {
     for (uint32_t p = 0; p < partitions; ++p)
       produce("p" + std::to_string(p));
+    produce("chain", chain_length);
     for (uint32_t n = 0; n < workers; ++n)
       work();
   }
@@ -48,12 +50,15 @@ private:
             failure.detail.ends_with("has not announced its format level yet"));
   }
 
-  client produce(std::string partition) {
+  /// With `successors`, it pushes one input and leaves those to the steps.
+  client produce(std::string partition, size_t successors = 0) {
     client_scope scope{*this};
     while (more()) {
       auto id = fresh_name("m");
       inputs_[partition].push_back(id);
-      ++inputs_total_;
+      for (size_t n = 0; n < successors; ++n)
+        inputs_[partition].push_back(fresh_name("m"));
+      inputs_total_ += 1 + successors;
       for (auto end = fate::unknown; end != fate::done;) {
         auto push = call(domain::request_kind::push);
         push.pushes.push_back(message("steps-in", partition, id, "0"));
@@ -61,6 +66,8 @@ private:
         end = response.end();
         co_await pause(end == fate::done ? 30'000 : 200'000);
       }
+      if (successors > 0)
+        break;
     }
   }
 
@@ -158,6 +165,9 @@ private:
     ack.group = "g";
     ack.lease_id = to_string(batch.lease_id);
     step.pushes.push_back(message("steps-out", popped.partition, id, label));
+    if (popped.partition == "chain" && input.offset < chain_length)
+      step.pushes.push_back(message(
+        "steps-in", "chain", inputs_["chain"].at(input.offset + 1), "0"));
     // Holds only if the partition's previous step has committed.
     auto& count = step.kv.emplace_back();
     count.kind = domain::kv_op_kind::incr;
