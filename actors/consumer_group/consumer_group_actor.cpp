@@ -103,6 +103,7 @@ private:
   const domain::pop* resubscribing_pop() const;
   void on_queue_deleted();
   void open(serve_pop pop);
+  void add_released(const serve_pop& pop);
   bool reject_filter_mismatch(const serve_pop& pop) const;
   domain::pop_reply empty_reply(const domain::pop& request) const;
   void add_candidate(const partition_progress& progress,
@@ -365,20 +366,29 @@ void consumer_group_impl::open(serve_pop pop) {
     limits.only = stored_.find(identity_.queue_id, *limits.name);
   if (limits.only && !state_.knows(*limits.only))
     load_partition(*limits.only);
-  for (auto& released : pop.released) {
-    if (released.group != identity_.group)
-      continue;
-    if (!state_.knows(
-          released.partition)) // leased before this actor was loaded
-      load_partition(released.partition);
-    state_.released(released.partition, released.cursor, context_->now(),
-                    released.lease, released.refilled);
-  }
+  add_released(pop);
   by_request_[pop.command->request_id] = id;
   pops_[id].request = std::move(pop);
   state_.open(id, limits);
   run_actions();
   release_hold_if_parked(id);
+}
+
+void consumer_group_impl::add_released(const serve_pop& pop) {
+  // A later step may supersede a pushed message, and a pop of one partition
+  // could keep its flow slot forever.
+  const auto& current = subscription_.current();
+  const bool takes_pushes = !(current && current->conflation) &&
+                            !(pop.command->partition && state_.flow());
+  for (auto& released : pop.released) {
+    if (released.group != identity_.group)
+      continue;
+    // It may have been leased before this actor was loaded.
+    if (!state_.knows(released.partition))
+      load_partition(released.partition);
+    state_.released(released.partition, released.cursor, context_->now(),
+                    released.lease, released.refilled && takes_pushes);
+  }
 }
 
 // The steps that precede a pop must not wait for it to find messages.

@@ -120,16 +120,14 @@ void consumer_group_state::rolled_back(partition_id id, time_us now) {
 void consumer_group_state::released(partition_id id, domain::offset_t cursor,
                                     time_us now, const domain::uuid& lease,
                                     bool refilled) {
+  if (hints_.has(id, status::leased) || hints_.has(id, status::delayed)) {
+    auto& known = hints_[id];
+    if ((refilled || known.next == 0 || known.next > cursor) && !defers(id))
+      set(id, known, status::ready, now);
+  }
+  // Last, because a key with no lease and no candidate loses its place.
   if (flow_)
     flow_->on_lease_ended(id, lease);
-  if (!hints_.contains(id))
-    return;
-  auto& known = hints_[id];
-  const bool held =
-    known.state == status::leased || known.state == status::delayed;
-  if (held && (refilled || known.next == 0 || known.next > cursor) &&
-      !defers(id))
-    set(id, known, status::ready, now);
 }
 
 void consumer_group_state::scanned(partition_id id, domain::offset_t log_start,

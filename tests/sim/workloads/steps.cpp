@@ -24,7 +24,8 @@ public:
   void start() override {
     for (uint32_t p = 0; p < partitions; ++p)
       produce("p" + std::to_string(p));
-    produce("chain", chain_length);
+    if (!inputs_.contains("chain"))
+      produce("chain", chain_length);
     for (uint32_t n = 0; n < workers; ++n)
       work();
   }
