@@ -43,6 +43,11 @@ export class Poller {
     private readonly session: Session,
     private readonly stopping: AbortSignal,
     private readonly worker: BatchConsumer,
+    /**
+     * Steps push the worker's next messages. A long poll would compete with their own pop for
+     * those, so that pop also fills the idle slots.
+     */
+    private readonly chainsSteps = false,
   ) {}
 
   get brokerHasSteps(): boolean {
@@ -51,11 +56,9 @@ export class Poller {
 
   /** Starts pops for all free slots. */
   fill(): void {
-    const { concurrency } = this.worker.settings()
     const slotsPerPop = this.#slotsPerPop()
     while (!this.stopping.aborted && !quarantine.pausesPops) {
-      const free = concurrency - this.worker.partitions() - this.#reservedSlots
-      const slots = Math.min(free, slotsPerPop)
+      const slots = Math.min(this.#freeSlots(), slotsPerPop)
       // Slots become free one by one. Waiting for the open pop keeps each from getting its own.
       if (slots <= 0 || (slots < slotsPerPop && this.#openPops > 0)) return
       this.#reservedSlots += slots
@@ -67,16 +70,19 @@ export class Poller {
   readonly fillSoon = (): void => {
     if (this.#refillScheduled) return
     this.#refillScheduled = true
-    setImmediate(() => {
+    const refill = () => {
       this.#refillScheduled = false
       this.fill()
-    })
+    }
+    // Handlers that do not wait commit after one turn of the event loop.
+    setImmediate(this.chainsSteps ? () => setImmediate(refill) : refill)
   }
 
   /** Reserves slots that a commit frees, for a pop that travels with it. */
   reserveNext(slotsFreed: number): NextPop | undefined {
-    const slots = Math.min(slotsFreed, this.#slotsPerPop())
-    if (slots <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
+    if (slotsFreed <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
+    const idle = this.chainsSteps ? this.#freeSlots() : 0
+    const slots = Math.min(slotsFreed + idle, this.#slotsPerPop())
     this.#reservedSlots += slots
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
@@ -95,6 +101,11 @@ export class Poller {
   /** After `stopping` has aborted: resolves when every pop has ended and its batch is finished. */
   async drained(): Promise<void> {
     await Promise.all(this.#work)
+  }
+
+  #freeSlots(): number {
+    const taken = this.worker.partitions() + this.#reservedSlots
+    return Math.max(0, this.worker.settings().concurrency - taken)
   }
 
   #batchSize(): number {
@@ -157,7 +168,8 @@ export class Poller {
     if (first) this.#sawRetryCount = supportsSteps(first)
     const processing = first && this.worker.process(batch, sentAt)
     this.#reservedSlots -= slots
-    this.fill()
+    if (first && this.chainsSteps) this.fillSoon()
+    else this.fill()
     await processing
   }
 

@@ -55,6 +55,8 @@ export interface WorkerExtension {
   isUnclaimed: (id: KeyId) => boolean
   /** How long a commit may wait for the one in flight. */
   gatherMillis: number
+  /** Whether most steps push the next message of their own partition. */
+  chainsSteps: boolean
 }
 
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
@@ -95,12 +97,18 @@ export class Worker {
     const claims = new Claims(session, halted, extension?.isUnclaimed)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
-    this.#poller = new Poller(queue.name, session, stopping, {
-      settings: () => this.#settings,
-      partitions: () => this.#runs.size,
-      process: (batch, sentAt) => this.#process(batch, sentAt),
-      fail,
-    })
+    this.#poller = new Poller(
+      queue.name,
+      session,
+      stopping,
+      {
+        settings: () => this.#settings,
+        partitions: () => this.#runs.size,
+        process: (batch, sentAt) => this.#process(batch, sentAt),
+        fail,
+      },
+      extension?.chainsSteps,
+    )
     this.#context = {
       queue,
       settings,

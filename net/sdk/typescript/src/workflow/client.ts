@@ -98,7 +98,12 @@ export class WorkflowClient<
       queue,
       { ...options, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
-      { companions: [shared.hints, claims], isUnclaimed: claims.isUnclaimed, gatherMillis },
+      {
+        companions: [shared.hints, claims],
+        isUnclaimed: claims.isUnclaimed,
+        chainsSteps: true,
+        gatherMillis,
+      },
     )
   }
 
