@@ -2,10 +2,11 @@
 
 builds  old=QUEEND count=100000 runs=5
         another queend and the one under test, in turn on fresh stores
-level   customers=100000 before=100 visits=20 every=2 directory=
+level   customers=100000 before=100 cycles=5 visits=6 directory=
         A visit pushes one payment for each customer, and then commits their steps. Nothing expires.
-        After `before` visits, it measures `visits` more. After each `every` of them it measures the
-        second visit to a new store. `directory` keeps the large store for another run.
+        The large store first gets `before` visits. Each cycle starts a new store with one visit,
+        and measures `visits` more to both stores in turn. Six visits fill RocksDB's level 0, so
+        both figures include compaction. `directory` keeps the large store for another run.
 
 Each phase includes the flushes and compactions that it starts.
 """
@@ -111,8 +112,8 @@ def report(title: str, samples: list[tuple[float, float]], node: Node) -> float:
 def level(
     customers: int = 100_000,
     before: int = 100,
-    visits: int = 20,
-    every: int = 2,
+    cycles: int = 5,
+    visits: int = 6,
     directory: str = "",
 ) -> None:
     large, small = [], []
@@ -120,16 +121,17 @@ def level(
         for done in range(0, before, 10):
             samples = [visit(node, customers) for _ in range(min(10, before - done))]
             report(f"to {(done + len(samples)) * customers}", samples, node)
-        for number in range(visits):
-            large.append(visit(node, customers))
-            if number % every == 0:
-                with running() as fresh:
-                    visit(fresh, customers)
+        for _ in range(cycles):
+            with running() as fresh:
+                visit(fresh, customers)
+                for _ in range(visits):
+                    large.append(report("large store", [visit(node, customers)], node))
                     small.append(report("new store", [visit(fresh, customers)], fresh))
-        if large:
-            ratio = report("large store", large, node) / mean(small)
-            print(f"{ratio:.2f} times the {mean(small):.0f} us of a push and a step in a new store")
+    if large:
+        print(f"A push and a step cost {mean(large):.0f} us in the large store:")
+        for title, costs in ("a new store", small), ("its second visit alone", small[::visits]):
+            print(f"{mean(large) / mean(costs):.2f} times the {mean(costs):.0f} us of {title}")
 
 
 SCENARIOS = [builds, level]
-SMOKE = ["builds count=50 runs=1", "level customers=50 before=1 visits=1"]
+SMOKE = ["builds count=50 runs=1", "level customers=50 before=1 cycles=1 visits=1"]
