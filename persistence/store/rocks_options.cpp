@@ -75,9 +75,7 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
 
   options.compaction_style = rocksdb::kCompactionStyleLevel;
   options.table_properties_collector_factories.push_back(tombstone_recorder());
-  // Merging level 0 rewrites most of the next level, so it happens rarely. In
-  // return, a read probes more filters, which are pinned in memory.
-  options.level0_file_num_compaction_trigger = 16;
+  options.level0_file_num_compaction_trigger = level0_files_merged;
   options.level_compaction_dynamic_level_bytes = true;
   // A file holds one table, so that random keys do not make compactions rewrite
   // the indexes that only grow at their end.

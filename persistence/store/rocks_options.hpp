@@ -8,6 +8,10 @@
 
 namespace queen::persistence {
 
+/// Merging level 0 rewrites most of the next level, so it happens rarely. In
+/// return, a read probes more files.
+constexpr int level0_files_merged = 16;
+
 rocksdb::Options rocks_options(const shared_resources& shared);
 
 } // namespace queen::persistence

@@ -1,6 +1,7 @@
 // Disk writes and disk space for large values, before and after deletion.
 
 #include "persistence/store/blob_collection.hpp"
+#include "persistence/store/rocks_options.hpp"
 
 #include "background_work.hpp"
 #include "store_harness.hpp"
@@ -15,7 +16,6 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr uint64_t mib = 1 << 20;
-constexpr int tables_merged = 8;
 
 std::string incompressible(size_t bytes) {
   std::minstd_rand random{bytes};
@@ -42,7 +42,8 @@ struct backlog {
         put(*rows, prefix + std::to_string(i), value);
       REQUIRE(rows->flush());
       // The last level has a file for each first byte.
-      REQUIRE(eventually([&] { return files(".sst") < tables_merged + 2; }));
+      REQUIRE(
+        eventually([&] { return files(".sst") < level0_files_merged + 2; }));
     }
   }
 };
@@ -68,7 +69,7 @@ TEST_CASE("blob files are collected as far as their garbage pays for it") {
 }
 
 TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
-  constexpr int flushes = 6 * tables_merged;
+  constexpr int flushes = 6 * level0_files_merged;
   const auto before = io_bytes("wchar:");
   fill(flushes, incompressible(mib));
   CHECK((io_bytes("wchar:") - before) / mib < flushes * 4 * 11 / 10);
@@ -76,7 +77,7 @@ TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
 
 TEST_CASE_METHOD(
   backlog, "erased values are reclaimed from files that also hold live ones") {
-  constexpr int flushes = 2 * tables_merged;
+  constexpr int flushes = 2 * level0_files_merged;
   const auto value = incompressible(mib);
   fill(flushes, value);
   auto batch = rows->new_batch();
@@ -97,8 +98,8 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(backlog, "the small files of a quiet store are merged") {
-  fill(6 * tables_merged, incompressible(2000));
-  CHECK(eventually([&] { return files(".blob") <= 2L * tables_merged; }));
+  fill(6 * level0_files_merged, incompressible(2000));
+  CHECK(eventually([&] { return files(".blob") <= 2L * level0_files_merged; }));
 }
 
 } // namespace blob_collection_test

@@ -143,8 +143,8 @@ TEST_CASE("a compaction that meets a corrupt table drops no row, and is "
     opened->on_read_failure([&](const error& reason) {
       reports += reason.code == errc::damaged ? 1 : 0;
     });
-    // The sixteenth table of level 0 starts a compaction with all others.
-    for (int table = 0; table < 16; ++table) {
+    // The last table of level 0 starts a compaction with all others.
+    for (int table = 0; table < level0_files_merged; ++table) {
       REQUIRE(reports == 0);
       put(*opened, key_of(0), "new");
       put(*opened, key_of(row_count - 1), "new");

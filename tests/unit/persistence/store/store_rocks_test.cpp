@@ -2,6 +2,7 @@
 // its own damage.
 
 #include "background_work.hpp"
+#include "persistence/store/rocks_options.hpp"
 #include "persistence/store/scrubbable.hpp"
 #include "store_harness.hpp"
 
@@ -311,7 +312,7 @@ TEST_CASE("a key among very many is looked for without reading the disk") {
   rocks_world w;
   auto a = w.open("a");
   constexpr int keys = 600'000; // their filter is larger than a cache shard
-  constexpr int tables = 8;     // and then RocksDB merges them into one
+  constexpr int tables = level0_files_merged;
   for (int table = 0; table < tables; ++table) {
     auto batch = a->new_batch();
     for (int i = table; i < keys; i += tables)
