@@ -16,12 +16,18 @@ export interface BatchConsumer {
   fail(error: Error): void
 }
 
+interface Reservation {
+  slots: number
+}
+
 const longPollMillis = 30_000
 /** How long pops take single messages after `popSingly`. */
 const singlePopMillis = 60_000
 /** How long format level 7 is not tried again after a cluster has refused it. */
 const noStepsMillis = 60_000
 const maxScaledBatch = 1000
+/** How long the pop of a commit may keep idle slots from other pops. */
+const idleLoanMillis = 100
 
 const popHeaders = { 'queen-worker': `${hostname().slice(0, 100)}:${process.pid}` }
 
@@ -62,7 +68,7 @@ export class Poller {
       // Slots become free one by one. Waiting for the open pop keeps each from getting its own.
       if (slots <= 0 || (slots < slotsPerPop && this.#openPops > 0)) return
       this.#reservedSlots += slots
-      this.#track(this.#accept(this.#poll(slots), slots))
+      this.#track(this.#accept(this.#poll(slots), { slots }))
     }
   }
 
@@ -86,7 +92,9 @@ export class Poller {
     this.#reservedSlots += slots
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
-    this.#track(this.#accept(delivered, slots))
+    const reservation = { slots }
+    if (slots > slotsFreed) this.#shrinkIfLate(reservation, slotsFreed, delivered)
+    this.#track(this.#accept(delivered, reservation))
     return {
       parameters: { queue: this.queue, ...this.#parameters(slots) },
       headers: popHeaders,
@@ -101,6 +109,16 @@ export class Poller {
   /** After `stopping` has aborted: resolves when every pop has ended and its batch is finished. */
   async drained(): Promise<void> {
     await Promise.all(this.#work)
+  }
+
+  /** A slow commit must not stop new work. Its batch may then have to wait for slots. */
+  #shrinkIfLate(reservation: Reservation, slots: number, response: Promise<unknown>): void {
+    const timer = setTimeout(() => {
+      this.#reservedSlots -= reservation.slots - slots
+      reservation.slots = slots
+      this.fill()
+    }, idleLoanMillis)
+    void response.then(() => clearTimeout(timer))
   }
 
   #freeSlots(): number {
@@ -160,14 +178,14 @@ export class Poller {
     }
   }
 
-  /** Turns the reservation of `slots` into runs. */
-  async #accept(response: Promise<Batch | undefined>, slots: number): Promise<void> {
+  /** Turns a reservation into runs. */
+  async #accept(response: Promise<Batch | undefined>, reservation: Reservation): Promise<void> {
     const sentAt = performance.now()
     const batch = await response.finally(quarantine.trackPop())
     const first = batch?.messages[0]
     if (first) this.#sawRetryCount = supportsSteps(first)
     const processing = first && this.worker.process(batch, sentAt)
-    this.#reservedSlots -= slots
+    this.#reservedSlots -= reservation.slots
     if (first && this.chainsSteps) this.fillSoon()
     else this.fill()
     await processing
