@@ -23,7 +23,7 @@ test('a commit that gets no response gives back the idle slots', async () => {
   assert.equal(pops.length, 0)
 
   await eventually(() => pops.length === 1)
-  assert.equal(pops[0].slots, 6)
+  assert.equal(pops[0].slots, 8)
 
   running = 0
   next.deliver(undefined)

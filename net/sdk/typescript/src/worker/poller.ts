@@ -93,7 +93,7 @@ export class Poller {
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
     const reservation = { slots }
-    if (slots > slotsFreed) this.#shrinkIfLate(reservation, slotsFreed, delivered)
+    if (slots > slotsFreed) this.#releaseIfLate(reservation, delivered)
     this.#track(this.#accept(delivered, reservation))
     return {
       parameters: { queue: this.queue, ...this.#parameters(slots) },
@@ -112,10 +112,10 @@ export class Poller {
   }
 
   /** A slow commit must not stop new work. Its batch may then have to wait for slots. */
-  #shrinkIfLate(reservation: Reservation, slots: number, response: Promise<unknown>): void {
+  #releaseIfLate(reservation: Reservation, response: Promise<unknown>): void {
     const timer = setTimeout(() => {
-      this.#reservedSlots -= reservation.slots - slots
-      reservation.slots = slots
+      this.#reservedSlots -= reservation.slots
+      reservation.slots = 0
       this.fill()
     }, idleLoanMillis)
     void response.then(() => clearTimeout(timer))
