@@ -5,19 +5,37 @@ import { setImmediate } from 'node:timers/promises'
 import { Poller } from '../dist/worker/poller.js'
 import { eventually } from './support/helpers.mjs'
 
-test('a commit that gets no response gives back the idle slots', async () => {
+/** A worker with ten slots, of which two are busy. */
+function chainingWorker() {
   const pops = []
   const session = {
     send: ({ query }) => new Promise((respond) => pops.push({ slots: query.partitions, respond })),
   }
-  let running = 2
   const worker = {
+    running: 2,
     settings: () => ({ concurrency: 10, batch: 50 }),
-    partitions: () => running,
+    partitions: () => worker.running,
     fail: assert.ifError,
   }
   const poller = new Poller('q', session, new AbortController().signal, worker, true)
-  const next = poller.reserveNext(running)
+  return { pops, worker, poller }
+}
+
+test('a batch that commits at once fills the idle slots without a long poll', async () => {
+  const { pops, worker, poller } = chainingWorker()
+  const processing = new Promise((resolve) => (worker.process = async () => resolve()))
+  poller.reserveNext(2).deliver({ messages: [{}, {}] })
+  await processing
+  await setImmediate()
+  const next = poller.reserveNext(2)
+  assert.equal(next.parameters.partitions, 10)
+  assert.equal(pops.length, 0)
+  next.deliver(undefined)
+})
+
+test('a commit that gets no response gives back the idle slots', async () => {
+  const { pops, worker, poller } = chainingWorker()
+  const next = poller.reserveNext(2)
   assert.equal(next.parameters.partitions, 10)
   poller.fill()
   assert.equal(pops.length, 0)
@@ -25,7 +43,7 @@ test('a commit that gets no response gives back the idle slots', async () => {
   await eventually(() => pops.length === 1)
   assert.equal(pops[0].slots, 8)
 
-  running = 0
+  worker.running = 0
   next.deliver(undefined)
   await setImmediate()
   pops[0].respond(undefined)

@@ -89,17 +89,6 @@ test('concurrent calls share requests, and each gets its own result', async (t) 
   assert.deepEqual(await Promise.all(range(72).map((id) => runs.result(id))), range(72))
 })
 
-test('functions of runs that leave slots idle need no pop of their own', async (t) => {
-  const runs = define(async (ctx) => {
-    for (const round of range(40)) await ctx.run('f', () => round)
-  })
-  await Promise.all(range(4).map((id) => runs.start(id)))
-  const responses = recordResponses(t)
-  serve(t, runs)
-  await Promise.all(range(4).map((id) => runs.result(id)))
-  assert.ok(responses('pop') < 20, `${responses('pop')} pops`)
-})
-
 test('no function sees a result that is not committed, also within one batch', async (t) => {
   const seen = []
   const runs = define(async (ctx) => {
