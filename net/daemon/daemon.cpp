@@ -8,6 +8,7 @@
 #include "net/daemon/failure_policy.hpp"
 #include "net/daemon/frontend.hpp"
 #include "net/daemon/logging.hpp"
+#include "net/daemon/open_files.hpp"
 #include "net/daemon/platform.hpp"
 #include "net/daemon/repair_wait.hpp"
 #include "net/daemon/service_manager.hpp"
@@ -152,6 +153,17 @@ private:
   asio::steady_timer maintenance_timer_{io_};
 };
 
+int open_files_per_store(uint64_t raft_groups) {
+  const auto limit = raise_open_file_limit();
+  const auto shares = share_open_files(limit, raft_groups);
+  if (limit < shares.limit_needed)
+    spdlog::warn("the limit of {} open files is low for QUEEN_RAFT_GROUPS={}, "
+                 "and the node stops if it runs out; raise the hard limit to "
+                 "at least {} (ulimit -n, or LimitNOFILE)",
+                 limit, raft_groups, shares.limit_needed);
+  return shares.per_store;
+}
+
 // QUEEN_MEMORY_MB is split into a quarter for RocksDB's block cache, a quarter
 // for the row caches and a half for memtables.
 daemon::daemon(const config::settings& settings, daemon_config parsed)
@@ -161,7 +173,8 @@ daemon::daemon(const config::settings& settings, daemon_config parsed)
     repair_(node_settings_of(settings, config_.cluster, env_), node_parts()),
     peers_(link_options()),
     store_resources_(persistence::make_shared_resources(
-      settings.memory_mb << 18, 7 * (settings.memory_mb << 16))),
+      settings.memory_mb << 18, 7 * (settings.memory_mb << 16),
+      open_files_per_store(settings.raft_groups))),
     system_config_(lanes_.count()), system_(system_config_),
     maintenance_(std::make_shared<maintenance_status>(
       [this] { return maintenance_time(); })) {

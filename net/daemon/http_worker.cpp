@@ -1,11 +1,10 @@
 #include "net/daemon/http_worker.hpp"
 
 #include "config/loopback.hpp"
+#include "net/daemon/open_files.hpp"
 #include "net/daemon/wiring.hpp"
 #include "net/metrics/metrics_format.hpp"
 #include "net/metrics/node_metrics.hpp"
-
-#include <sys/resource.h>
 
 namespace queen::net {
 
@@ -14,16 +13,6 @@ namespace {
 // Limit on waiting for cancelled requests at shutdown. Releasing their leases
 // needs a leader, and so may need an election.
 constexpr auto idle_timeout = std::chrono::milliseconds(3000);
-
-/// Raises the soft limit, usually 1,024, to the hard limit and returns it.
-uint64_t raise_open_file_limit() {
-  rlimit files{};
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &files);
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  return files.rlim_cur;
-}
 
 bool is_explain_request(const http_request& request) {
   query_parameters query{request.query()};

@@ -3,6 +3,7 @@
 #include "actors/node/backup/restore.hpp"
 #include "net/daemon/daemon.hpp"
 #include "net/daemon/logging.hpp"
+#include "net/daemon/open_files.hpp"
 #include "net/daemon/system_environment.hpp"
 #include "persistence/disk/posix_reader.hpp"
 #include "persistence/store/rocks_store.hpp"
@@ -19,8 +20,10 @@ int run_restore(const config::settings& settings,
   system_environment env;
   persistence::posix_reader backup;
   persistence::posix_disk disk;
-  auto shared = persistence::make_shared_resources(settings.memory_mb << 18,
-                                                   settings.memory_mb << 19);
+  // One group is restored at a time, beside the copy that is being checked.
+  const auto files = share_open_files(raise_open_file_limit(), 2);
+  auto shared = persistence::make_shared_resources(
+    settings.memory_mb << 18, settings.memory_mb << 19, files.per_store);
   const auto full_percent = static_cast<unsigned>(settings.disk_high_percent);
   actors::restore_wiring wiring;
   wiring.env = &env;

@@ -3,6 +3,7 @@
 #include "actors/replication/applier/applier_state.hpp"
 #include "config/secrets.hpp"
 #include "net/auth/role_values.hpp"
+#include "net/daemon/open_files.hpp"
 
 #include <charconv>
 
@@ -190,10 +191,9 @@ server_options server_options_of(const config::settings& from,
   out.address = from.bind_address;
   out.port = static_cast<uint16_t>(from.port);
   out.body_bytes_max = from.max_body_bytes;
-  // Half is for the log, the stores and the other nodes, who end the process
-  // when they get none. A client only hears that there are too many.
-  out.connections_max =
-    std::clamp<uint64_t>(open_files / 2, 16, out.connections_max);
+  out.connections_max = std::clamp<uint64_t>(
+    share_open_files(open_files, from.raft_groups).connections, 16,
+    out.connections_max);
   return out;
 }
 

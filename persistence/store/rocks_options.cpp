@@ -116,6 +116,8 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.bytes_per_sync = 1 * mib;
 
   options.max_open_files = shared.open_files;
+  // Each shard rounds its part of that limit up, and the default is 64 shards.
+  options.table_cache_numshardbits = shared.open_files < 128 ? 0 : 3;
   options.allow_mmap_reads = false;
   options.max_manifest_file_size = 16 * mib;
   options.info_log_level = rocksdb::WARN_LEVEL;
