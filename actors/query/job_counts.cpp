@@ -136,10 +136,9 @@ void count_scheduled(const job_selection& selection, job_totals& out) {
   if (!rows->valid() || bytes == 0)
     return;
   out.approximate = true;
-  count = std::max(
-    count, count *
-             bytes_between(selection.store, prefix, key::prefix_end(prefix)) /
-             bytes);
+  const auto total = extrapolate_bytes(
+    selection.store, prefix, key::prefix_end(prefix), rows->key(), bytes);
+  count = count * total / bytes;
 }
 
 } // namespace

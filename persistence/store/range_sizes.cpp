@@ -10,7 +10,7 @@ static constexpr uint64_t scan_bytes_max = 64 << 10;
 uint64_t bytes_between(const store& source, std::string_view lower,
                        std::string_view upper) {
   auto estimates = dynamic_cast<const range_sizes*>(&source);
-  auto estimated = estimates ? estimates->estimate(lower, upper) : 0;
+  auto estimated = estimates ? estimates->estimate(lower, upper).total() : 0;
   if (estimated > scan_bytes_max)
     return estimated;
   uint64_t sum = 0;
@@ -21,6 +21,26 @@ uint64_t bytes_between(const store& source, std::string_view lower,
       return std::max(sum, estimated);
   }
   return sum;
+}
+
+uint64_t extrapolate_bytes(const store& source, std::string_view lower,
+                           std::string_view upper, std::string_view sample_end,
+                           uint64_t sample_bytes) {
+  // Files are measured in blocks, so less than a few says nothing.
+  constexpr uint64_t sampled_file_bytes_min = 16 << 10;
+  const auto* estimates = dynamic_cast<const range_sizes*>(&source);
+  const auto sample =
+    estimates ? estimates->estimate(lower, sample_end) : size_estimate{};
+  if (sample.file_bytes < sampled_file_bytes_min ||
+      sample.total() >= sample_bytes)
+    return std::max(sample_bytes, bytes_between(source, lower, upper));
+  const auto expansion =
+    static_cast<double>(sample_bytes - sample.memory_bytes) /
+    static_cast<double>(sample.file_bytes);
+  const auto rest = estimates->estimate(sample_end, upper);
+  return sample_bytes + rest.memory_bytes +
+         static_cast<uint64_t>(expansion *
+                               static_cast<double>(rest.file_bytes));
 }
 
 range_size size_of_range(const store& source, std::string_view lower,
@@ -35,7 +55,7 @@ range_size size_of_range(const store& source, std::string_view lower,
   }
   if (!rows->valid())
     return out;
-  auto total = std::max(out.bytes, bytes_between(source, lower, upper));
+  auto total = extrapolate_bytes(source, lower, upper, rows->key(), out.bytes);
   return {out.rows * total / std::max<uint64_t>(1, out.bytes), total};
 }
 

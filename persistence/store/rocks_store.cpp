@@ -146,16 +146,15 @@ public:
   rocks_store(const rocks_store&) = delete;
   rocks_store& operator=(const rocks_store&) = delete;
 
-  uint64_t estimate(std::string_view lower,
-                    std::string_view upper) const override {
-    rocksdb::SizeApproximationOptions options;
-    options.include_memtables = true;
+  size_estimate estimate(std::string_view lower,
+                         std::string_view upper) const override {
     const auto db = now();
     const rocksdb::Range range{slice(lower), slice(upper)};
-    uint64_t bytes = 0;
-    const auto done = (*db)->GetApproximateSizes(
-      options, (*db)->DefaultColumnFamily(), &range, 1, &bytes);
-    return done.ok() ? bytes : 0;
+    size_estimate out;
+    uint64_t rows = 0;
+    (*db)->GetApproximateMemTableStats(range, &rows, &out.memory_bytes);
+    const auto done = (*db)->GetApproximateSizes(&range, 1, &out.file_bytes);
+    return done.ok() ? out : size_estimate{};
   }
 
   std::unique_ptr<write_batch> new_batch() const override {

@@ -350,10 +350,10 @@ std::optional<key_slice> write_behind::try_list_slice(std::string_view lower,
   return list_slice(*below_, lower, end, limit);
 }
 
-uint64_t write_behind::estimate(std::string_view lower,
-                                std::string_view upper) const {
+size_estimate write_behind::estimate(std::string_view lower,
+                                     std::string_view upper) const {
   auto below = dynamic_cast<const range_sizes*>(below_.get());
-  return below ? below->estimate(lower, upper) : 0;
+  return below ? below->estimate(lower, upper) : size_estimate{};
 }
 
 result<void> write_behind::scrub(const pacer& pace) const {

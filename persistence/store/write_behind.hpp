@@ -63,8 +63,8 @@ public:
                                           size_t limit) const override;
   void reclaim(const erased_range& erased) override { below_->reclaim(erased); }
   /// Without what waits, which is little.
-  uint64_t estimate(std::string_view lower,
-                    std::string_view upper) const override;
+  size_estimate estimate(std::string_view lower,
+                         std::string_view upper) const override;
   result<void> scrub(const pacer& pace) const override;
   bool needs_drain() const override;
   result<void> drain() override;
