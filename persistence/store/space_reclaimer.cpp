@@ -25,7 +25,7 @@ bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
 
 void space_reclaimer::request(const erased_range& erased) {
   const std::lock_guard lock{mutex_};
-  pending_.add(erased);
+  pending_[erased.lower.front()].add(erased);
   if (stopped_ || std::exchange(working_, true))
     return;
   work_ = std::async(std::launch::async, [this] {
@@ -44,11 +44,16 @@ void space_reclaimer::stop() {
 // A request that is too small stays pending, and later ones add to it.
 std::optional<erased_range> space_reclaimer::take_request() {
   const std::lock_guard lock{mutex_};
-  working_ = !stopped_ && !pending_.empty() &&
-             worth_rewriting(pending_.bytes, table_bytes(pending_));
-  if (!working_)
+  // The largest first, so that a busy table cannot keep the others waiting.
+  erased_range* next = nullptr;
+  for (auto& [table, range] : pending_)
+    if (!stopped_ && range.bytes > (next ? next->bytes : 0) &&
+        worth_rewriting(range.bytes, table_bytes(range)))
+      next = &range;
+  working_ = next != nullptr;
+  if (!next)
     return std::nullopt;
-  return std::exchange(pending_, {});
+  return std::exchange(*next, {});
 }
 
 uint64_t space_reclaimer::table_bytes(const erased_range& erased) const {

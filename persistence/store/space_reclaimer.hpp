@@ -10,6 +10,7 @@
 
 #include <atomic>
 #include <future>
+#include <map>
 #include <mutex>
 
 namespace queen::persistence {
@@ -36,8 +37,8 @@ private:
 
   rocksdb::DB& db_;
   std::atomic<bool> stopped_{false};
-  std::mutex mutex_; // guards the members below
-  erased_range pending_;
+  std::mutex mutex_;                     // guards the members below
+  std::map<char, erased_range> pending_; // by table
   bool working_ = false;
   std::future<void> work_;
 };

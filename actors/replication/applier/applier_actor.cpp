@@ -108,7 +108,7 @@ private:
   void notify_listeners(const finished_entries& entries);
   void announce_leadership(uint64_t epoch);
   void maintain_store(const finished_entries& entries);
-  void checkpoint(persistence::erased_range reclaim = {});
+  void checkpoint(std::vector<persistence::erased_range> reclaim = {});
   void schedule_apply();
   void schedule_reclaim();
   void fail(const error& reason) {
@@ -331,17 +331,16 @@ void applier_impl::on_reclaim_due() {
   if (failed_)
     return;
   // A checkpoint on a completely full disk is fatal, so take none without need.
-  const bool needs_checkpoint = reclaim_.needs_checkpoint();
-  if (auto erased = reclaim_.end_interval()) {
-    if (needs_checkpoint)
-      checkpoint(std::move(*erased));
-    else
-      wiring_.store->reclaim(*erased);
-  }
+  auto plan = reclaim_.end_interval();
+  if (plan.needs_checkpoint)
+    checkpoint(std::move(plan.ranges));
+  else
+    for (const auto& range : plan.ranges)
+      wiring_.store->reclaim(range);
   schedule_reclaim();
 }
 
-void applier_impl::checkpoint(persistence::erased_range reclaim) {
+void applier_impl::checkpoint(std::vector<persistence::erased_range> reclaim) {
   bytes_since_checkpoint_ = ranges_since_checkpoint_ = 0;
   self_->send(wiring_.checkpointer,
               make_checkpoint{wiring_.store, state_.applied_index(),

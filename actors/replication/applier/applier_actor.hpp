@@ -53,7 +53,7 @@ struct make_checkpoint {
   persistence::store* store = nullptr;
   uint64_t index = 0;
   progress_listener listener;
-  persistence::erased_range reclaim = {}; // afterwards, unless it is empty
+  std::vector<persistence::erased_range> reclaim = {}; // afterwards
 };
 
 struct store_drained {};

@@ -9,6 +9,7 @@
 #include "actors/replication/applier/change_index.hpp"
 #include "actors/replication/applier/partition_heads.hpp"
 #include "actors/replication/applier/pending_rows.hpp"
+#include "actors/replication/applier/space_changes.hpp"
 #include "actors/replication/applier/tally_book.hpp"
 
 namespace queen::actors {
@@ -25,13 +26,6 @@ struct id_counter {
     changed = changed || id >= next;
     next = std::max(next, id + 1);
   }
-};
-
-/// Message bytes that were stored and erased, for planning compactions. Unlike
-/// the rows, this may differ between nodes.
-struct space_changes {
-  uint64_t appended_bytes = 0;
-  persistence::erased_range erased;
 };
 
 struct apply_batch {

@@ -86,6 +86,7 @@ result<void> apply_effect(apply_context& context,
   auto& batch = context.batch;
   for (const auto& [queue, id] : effect.dead_letters) {
     const auto row_key = key::dead_letter(queue, id);
+    batch.space.records.add_unread(batch.rows, row_key);
     if (!counts_dead_letter(batch, queue, row_key)) {
       batch.rows.erase_unread(row_key);
       continue;

@@ -24,6 +24,9 @@ result<void> apply_effect(apply_context& context, const put_kv& effect) {
   row.renewed = effect.renewed;
   batch.move_expiry(row_key, old ? old->expires_at : 0, effect.expires_at);
   batch.rows.put(row_key, encode_inline(row, batch.level));
+  if (!old)
+    batch.space.added_record_bytes +=
+      std::string_view{row_key}.size() + effect.value.view.size();
   batch.changes.record({effect.tenant, effect.ns, effect.key,
                         old ? old->version : 0, effect.version, 0});
   context.out.kv.push_back(
@@ -38,6 +41,7 @@ result<void> apply_effect(apply_context& context, const erase_kv& effect) {
   if (old) {
     batch.move_expiry(row_key, old->expires_at, 0);
     batch.rows.erase(row_key);
+    batch.space.records.add(row_key, old->value.size());
     batch.changes.record({effect.tenant, effect.ns, effect.key, old->version,
                           effect.version, context.out.stamp});
   }

@@ -126,6 +126,7 @@ result<void> apply_effect(apply_context& context, const end_rows& effect) {
     const bool watched =
       TRY(batch.changes.row_expired(row_key, now, batch.level));
     context.out.keys_expired = context.out.keys_expired || watched;
+    batch.space.records.add_unread(batch.rows, row_key);
     batch.rows.erase(row_key);
     batch.rows.erase_unread(index->key());
   }

@@ -8,27 +8,29 @@ using namespace domain;
 
 namespace {
 
-/// Returns whether the timer existed.
-result<bool> remove_timer(pending_rows& rows, const uuid& tenant,
-                          const std::string& queue,
-                          const std::string& timer_key) {
+/// Returns the size of the timer's row, or 0 if there was none.
+result<size_t> remove_timer(pending_rows& rows, const uuid& tenant,
+                            const std::string& queue,
+                            const std::string& timer_key) {
   const auto row_key = key::timer(tenant, queue, timer_key);
   const auto bytes = rows.get(row_key);
   if (!bytes)
-    return false;
+    return size_t{0};
   const auto old = TRY(decode_timer(*bytes));
   rows.erase_unread(key::timer_due(old.deliver_at, tenant, queue, timer_key));
   rows.erase(row_key);
-  return true;
+  return bytes->size();
 }
 
 result<void> cancel_timer(apply_context& context, const uuid& tenant,
                           const std::string& queue,
                           const std::string& timer_key) {
-  const bool existed =
+  const auto bytes =
     TRY(remove_timer(context.batch.rows, tenant, queue, timer_key));
-  if (existed)
-    context.out.timers.push_back({tenant, queue, timer_key, 0});
+  if (bytes == 0)
+    return {};
+  context.batch.space.records.add(key::timer(tenant, queue, timer_key), bytes);
+  context.out.timers.push_back({tenant, queue, timer_key, 0});
   return {};
 }
 
@@ -37,9 +39,12 @@ result<void> cancel_timer(apply_context& context, const uuid& tenant,
 result<void> apply_effect(apply_context& context, const put_timer& effect) {
   auto& rows = context.batch.rows;
   const auto& timer = effect.timer;
-  TRY(remove_timer(rows, effect.tenant, timer.queue, timer.timer_key));
-  rows.put(key::timer(effect.tenant, timer.queue, timer.timer_key),
-           encode_inline(timer, context.batch.level));
+  const auto replaced_bytes =
+    TRY(remove_timer(rows, effect.tenant, timer.queue, timer.timer_key));
+  const auto row = encode_inline(timer, context.batch.level);
+  if (replaced_bytes == 0)
+    context.batch.space.added_record_bytes += std::string_view{row}.size();
+  rows.put(key::timer(effect.tenant, timer.queue, timer.timer_key), row);
   rows.put_unread(key::timer_due(timer.deliver_at, effect.tenant, timer.queue,
                                  timer.timer_key),
                   "");

@@ -24,8 +24,8 @@ public:
     // The log may drop these entries only now that the store holds them.
     self_->send(request.listener, checkpointed{request.index});
     ask_other_groups(request.store);
-    if (!request.reclaim.empty())
-      request.store->reclaim(request.reclaim);
+    for (const auto& range : request.reclaim)
+      request.store->reclaim(range);
   }
 
   void drain(const drain_store& request) {

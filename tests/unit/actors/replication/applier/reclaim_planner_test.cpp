@@ -1,5 +1,7 @@
 #include "actors/replication/applier/reclaim_planner.hpp"
 
+#include "actors/domain/rows.hpp"
+
 #include <catch2/catch.hpp>
 
 namespace reclaim_planner_test {
@@ -13,18 +15,24 @@ constexpr uint64_t mib = 1 << 20;
 struct after_boot {
   actors::reclaim_planner planner;
 
-  after_boot() { REQUIRE(planner.end_interval()); }
+  after_boot() { REQUIRE(reclaims()); }
+
+  bool reclaims() { return !planner.end_interval().ranges.empty(); }
 };
 
 } // namespace
 
-TEST_CASE("reclaim: after a boot, all messages are candidates once") {
+TEST_CASE("reclaim: after a boot, messages and keys are candidates once") {
   actors::reclaim_planner planner;
   CHECK(planner.has_work());
-  CHECK_FALSE(planner.needs_checkpoint());
-  const auto range = planner.end_interval().value();
-  const auto key = domain::key::append(5, 6, 7);
-  CHECK((range.lower < key && key < range.upper));
+  const auto plan = planner.end_interval();
+  CHECK_FALSE(plan.needs_checkpoint);
+  for (const auto& key :
+       {domain::key::appends_of(5, 6), domain::key::kv_of({}, "n")})
+    CHECK(std::any_of(plan.ranges.begin(), plan.ranges.end(),
+                      [&](const auto& range) {
+                        return range.lower < key && key < range.upper;
+                      }));
   CHECK_FALSE(planner.has_work());
 }
 
@@ -32,10 +40,10 @@ TEST_CASE_METHOD(after_boot,
                  "reclaim: steady pushes defer it until they stop") {
   for (const char* upper : {"a3", "a9", "a5"}) {
     planner.add({10 * mib, {"a1", upper, 10 * mib}});
-    CHECK_FALSE(planner.end_interval());
+    CHECK_FALSE(reclaims());
     CHECK(planner.has_work());
   }
-  const auto range = planner.end_interval().value();
+  const auto range = planner.end_interval().ranges.at(0);
   CHECK(range.lower == "a1");
   CHECK(range.upper == "a9");
   CHECK(range.bytes == 30 * mib);
@@ -43,16 +51,32 @@ TEST_CASE_METHOD(after_boot,
 
 TEST_CASE_METHOD(after_boot, "reclaim: a shrinking store does not wait") {
   planner.add({10 * mib, {"a1", "a2", 100 * mib}});
-  CHECK(planner.needs_checkpoint());
-  CHECK(planner.end_interval());
-  CHECK_FALSE(planner.needs_checkpoint());
+  CHECK(planner.end_interval().needs_checkpoint);
+  CHECK_FALSE(planner.end_interval().needs_checkpoint);
 }
 
 TEST_CASE_METHOD(after_boot, "reclaim: small trims add up") {
   planner.add({0, {"a1", "a2", mib / 2}});
   CHECK_FALSE(planner.has_work());
   planner.add({0, {"a1", "a2", mib / 2}});
-  CHECK(planner.end_interval());
+  CHECK(reclaims());
+}
+
+TEST_CASE_METHOD(after_boot,
+                 "reclaim: new keys defer erased keys, but not messages") {
+  const auto messages = domain::key::appends_of_queue(1);
+  const auto key = domain::key::kv_of({}, "n");
+  actors::space_changes changes{
+    0, {messages, messages + "z", 10 * mib}, 10 * mib};
+  changes.records.add(key, 10 * mib);
+  planner.add(changes);
+  for (const auto& lower : {messages, key.substr(0, 1)}) {
+    const auto plan = planner.end_interval();
+    REQUIRE(plan.ranges.size() == 1);
+    CHECK(plan.ranges[0].lower == lower);
+    CHECK(plan.needs_checkpoint);
+  }
+  CHECK_FALSE(planner.has_work());
 }
 
 } // namespace reclaim_planner_test
