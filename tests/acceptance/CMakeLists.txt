@@ -1,8 +1,8 @@
-# The guarantees of job queues and flow control, against real nodes. README.md has the sizes.
+# Job queues, flow control and the store, against real nodes. README.md has the sizes.
 if(QUEEN_SANITIZE)
   return()
 endif()
-foreach(suite jobs job_delivery job_control flow next_batch)
+foreach(suite jobs job_delivery job_control flow next_batch store)
   add_test(NAME acceptance_${suite} COMMAND /usr/bin/python3 -m pytest -q
     ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
   set_tests_properties(acceptance_${suite} PROPERTIES LABELS process TIMEOUT 600
