@@ -370,6 +370,10 @@ applier_actor node::spawn_applier(uint32_t g, const shared_actors& shared) {
   wiring.checkpointer = shared.checkpointer;
   wiring.drainer = shared.store_writer;
   wiring.checkpoint_bytes = settings_.checkpoint_bytes;
+  wiring.free_bytes = [disk = parts_.disk,
+                       directory = settings_.directory]() -> result<uint64_t> {
+    return TRY(disk->space(directory)).available;
+  };
   wiring.fatal = parts_.fatal;
   wiring.dispatch = lane.dispatch_table;
   return system_.spawn<lane_actor<applier_actor>>(

@@ -84,6 +84,18 @@ size_t files_to_collect(std::span<const blob_file> oldest_first) {
   return count;
 }
 
+size_t files_that_fit(std::span<const blob_file> oldest_first,
+                      uint64_t free_bytes) {
+  size_t count = 0;
+  for (const auto& file : oldest_first) {
+    if (file.live_bytes > free_bytes)
+      break;
+    free_bytes -= file.live_bytes;
+    ++count;
+  }
+  return count;
+}
+
 void blob_collector::start(rocksdb::DB& db) {
   {
     const std::lock_guard lock{mutex_};

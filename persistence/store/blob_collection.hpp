@@ -24,6 +24,9 @@ double age_cutoff(size_t count, size_t total);
 
 /// How many of the oldest files are worth rewriting.
 size_t files_to_collect(std::span<const blob_file> oldest_first);
+/// How many of the oldest files can be copied into `free_bytes`.
+size_t files_that_fit(std::span<const blob_file> oldest_first,
+                      uint64_t free_bytes);
 
 /// Updates RocksDB's age cutoff after each flush and compaction.
 class blob_collector final : public rocksdb::EventListener {

@@ -1,5 +1,6 @@
 #include "persistence/store/space_reclaimer.hpp"
 
+#include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/blob_collection.hpp"
 #include "persistence/store/rocks_tombstones.hpp"
 
@@ -15,6 +16,8 @@ constexpr uint64_t reclaimed_bytes_min = 1 << 20;
 constexpr uint64_t rewritten_per_byte_freed = 8;
 // Each pass copies at most a quarter of the blobs (blob_collection.hpp).
 constexpr int blob_passes_max = 4;
+// The size of a log segment on a full disk.
+constexpr uint64_t log_headroom_bytes = 4 << 20;
 
 bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
   return freed_bytes >= std::max(reclaimed_bytes_min,
@@ -97,12 +100,21 @@ void space_reclaimer::compact(const erased_range& erased) {
 // others are referenced from anywhere, so moving them compacts all tables.
 void space_reclaimer::rewrite_blob_files() {
   for (int pass = 0; pass < blob_passes_max && !stopped_; ++pass) {
-    const auto files = blob_files_of(db_);
-    const auto count = files_to_collect(files);
     uint64_t garbage = 0, tables = 0;
+    db_.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
+    // After a compaction without space, RocksDB rejects even those that fit.
+    const auto reserved =
+      log_headroom_bytes +
+      std::min(tables, db_.GetOptions().max_compaction_bytes);
+    const auto space = posix_disk{}.space(db_.GetName());
+    if (!space || space->available < reserved)
+      return;
+    const auto files = blob_files_of(db_);
+    const auto count =
+      std::min(files_to_collect(files),
+               files_that_fit(files, space->available - reserved));
     for (size_t i = 0; i < count; ++i)
       garbage += files[i].garbage_bytes;
-    db_.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
     if (!worth_rewriting(garbage, tables))
       return;
     rocksdb::CompactRangeOptions options;

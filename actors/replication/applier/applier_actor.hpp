@@ -104,6 +104,8 @@ struct applier_wiring {
   /// Called if a store write fails or an entry is corrupt. Must stop the node.
   std::function<void(const error&)> fatal;
   dispatch_table_ptr dispatch; // direct dispatch table of its lane
+  /// Of the store's disk.
+  std::function<result<uint64_t>()> free_bytes = [] { return UINT64_MAX; };
 };
 
 applier_actor::behavior_type applier(applier_actor::pointer self,

@@ -29,6 +29,15 @@ char message_table() {
 
 } // namespace
 
+bool has_room_to_compact(const persistence::store::sizes& store,
+                         uint64_t free_bytes) {
+  constexpr uint64_t log_segment_bytes = 64 << 20;
+  constexpr uint64_t compaction_bytes_max = uint64_t{2} << 30;
+  const auto rewritten =
+    std::min(store.disk_bytes + store.memtable_bytes, compaction_bytes_max);
+  return free_bytes >= store.memtable_bytes + rewritten + log_segment_bytes;
+}
+
 reclaim_planner::reclaim_planner() {
   namespace key = domain::key;
   tables_[message_table()].range =
@@ -65,16 +74,18 @@ bool reclaim_planner::has_work() const {
   });
 }
 
-reclaim_plan reclaim_planner::end_interval() {
+reclaim_plan reclaim_planner::end_interval(bool has_room) {
   const auto appended = std::exchange(appended_in_interval_, 0);
   const auto records = std::exchange(records_in_interval_, 0);
   reclaim_plan plan;
   for (auto& [name, table] : tables_) {
     const auto erased = std::exchange(table.erased_in_interval, 0);
-    const auto added = appended + (name == message_table() ? 0 : records);
+    const bool messages = name == message_table();
+    const auto added = appended + (messages ? 0 : records);
     const bool idle = added <= std::max(idle_appended_bytes_max,
                                         erased / erased_per_byte_appended);
-    if (!idle || table.range.bytes < erased_bytes_min)
+    if (!idle || table.range.bytes < erased_bytes_min ||
+        (!messages && !has_room))
       continue;
     if (table.reported_bytes >= erased_bytes_min)
       plan.needs_checkpoint = true;

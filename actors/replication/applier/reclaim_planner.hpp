@@ -16,6 +16,10 @@ struct reclaim_plan {
   bool needs_checkpoint = false;
 };
 
+/// Whether a checkpoint and a compaction fit, even if they free nothing.
+bool has_room_to_compact(const persistence::store::sizes& store,
+                         uint64_t free_bytes);
+
 class reclaim_planner {
 public:
   /// Starts out with the tables that hold payloads as candidates, because a
@@ -25,8 +29,10 @@ public:
   void add(const space_changes& changes);
   /// Whether `end_interval` should be called after an interval.
   bool has_work() const;
-  /// What to reclaim now.
-  reclaim_plan end_interval();
+  /// What to reclaim now. Without room, that is only messages, as the remedy
+  /// for a full disk: a compaction that runs out of space makes RocksDB reject
+  /// the next ones.
+  reclaim_plan end_interval(bool has_room = true);
 
 private:
   struct candidate {

@@ -102,4 +102,11 @@ TEST_CASE_METHOD(backlog, "the small files of a quiet store are merged") {
   CHECK(eventually([&] { return files(".blob") <= 2L * level0_files_merged; }));
 }
 
+TEST_CASE("only the oldest blob files whose live bytes fit are copied") {
+  const std::vector<blob_file> files{{10, 90}, {30, 70}, {1, 99}};
+  CHECK(files_that_fit(files, 9) == 0);
+  CHECK(files_that_fit(files, 39) == 1);
+  CHECK(files_that_fit(files, 41) == 3);
+}
+
 } // namespace blob_collection_test

@@ -79,4 +79,27 @@ TEST_CASE_METHOD(after_boot,
   CHECK_FALSE(planner.has_work());
 }
 
+TEST_CASE("reclaim: without room, erased keys wait and take no checkpoint") {
+  actors::reclaim_planner planner;
+  actors::space_changes changes;
+  changes.records.add(domain::key::kv_of({}, "n"), 10 * mib);
+  planner.add(changes);
+  const auto plan = planner.end_interval(false);
+  REQUIRE(plan.ranges.size() == 1);
+  CHECK(domain::key::appends_of(5, 6).starts_with(plan.ranges[0].lower));
+  CHECK_FALSE(plan.needs_checkpoint);
+  CHECK(planner.has_work());
+  CHECK(planner.end_interval(true).needs_checkpoint);
+}
+
+TEST_CASE("reclaim: the room needed grows with the store, up to a bound") {
+  persistence::store::sizes store;
+  CHECK_FALSE(actors::has_room_to_compact(store, 0));
+  store.disk_bytes = 500 * mib;
+  CHECK_FALSE(actors::has_room_to_compact(store, 500 * mib));
+  CHECK(actors::has_room_to_compact(store, 600 * mib));
+  store.disk_bytes = 500'000 * mib;
+  CHECK(actors::has_room_to_compact(store, 3000 * mib));
+}
+
 } // namespace reclaim_planner_test
