@@ -172,8 +172,9 @@ TEST_CASE("a cluster of a release is upgraded node by node while it serves") {
     // only one upgrade checks it.
     if (sanitizer_memory == 1 && old.level == 1)
       CHECK(clients.slowest() < 2000);
+    INFO(clients.last_unknown());
+    CHECK(writes.unknown() == 0);
   }
-  CHECK(writes.unknown() == 0);
   check_everywhere(nodes, writes);
 }
 
