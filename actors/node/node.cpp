@@ -5,6 +5,7 @@
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
 #include "actors/replication/applier/checkpointer.hpp"
+#include "actors/replication/applier/reclaim_planner.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
 #include "actors/runtime/inspection.hpp"
@@ -370,9 +371,13 @@ applier_actor node::spawn_applier(uint32_t g, const shared_actors& shared) {
   wiring.checkpointer = shared.checkpointer;
   wiring.drainer = shared.store_writer;
   wiring.checkpoint_bytes = settings_.checkpoint_bytes;
-  wiring.free_bytes = [disk = parts_.disk,
-                       directory = settings_.directory]() -> result<uint64_t> {
-    return TRY(disk->space(directory)).available;
+  wiring.has_room = [this] {
+    std::vector<persistence::store::sizes> sizes;
+    sizes.reserve(groups_.size());
+    for (const auto& each : groups_)
+      sizes.push_back(each->store->size());
+    const auto space = parts_.disk->space(settings_.directory);
+    return space && has_room_to_compact(sizes, space->available);
   };
   wiring.fatal = parts_.fatal;
   wiring.dispatch = lane.dispatch_table;

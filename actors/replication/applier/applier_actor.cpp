@@ -330,9 +330,7 @@ void applier_impl::on_reclaim_due() {
   reclaim_scheduled_ = false;
   if (failed_)
     return;
-  const auto free_bytes = wiring_.free_bytes();
-  auto plan = reclaim_.end_interval(
-    free_bytes && has_room_to_compact(wiring_.store->size(), *free_bytes));
+  auto plan = reclaim_.end_interval(wiring_.has_room());
   // A checkpoint on a completely full disk is fatal, so take none without need.
   if (plan.needs_checkpoint)
     checkpoint(std::move(plan.ranges));

@@ -104,8 +104,8 @@ struct applier_wiring {
   /// Called if a store write fails or an entry is corrupt. Must stop the node.
   std::function<void(const error&)> fatal;
   dispatch_table_ptr dispatch; // direct dispatch table of its lane
-  /// Of the store's disk.
-  std::function<result<uint64_t>()> free_bytes = [] { return UINT64_MAX; };
+  /// Whether the disk has room for an optional checkpoint and compaction.
+  std::function<bool()> has_room = [] { return true; };
 };
 
 applier_actor::behavior_type applier(applier_actor::pointer self,

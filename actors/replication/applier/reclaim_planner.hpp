@@ -7,6 +7,8 @@
 
 #include "actors/replication/applier/space_changes.hpp"
 
+#include <span>
+
 namespace queen::actors {
 
 struct reclaim_plan {
@@ -16,8 +18,9 @@ struct reclaim_plan {
   bool needs_checkpoint = false;
 };
 
-/// Whether a checkpoint and a compaction fit, even if they free nothing.
-bool has_room_to_compact(const persistence::store::sizes& store,
+/// Whether a checkpoint and a compaction fit, even if they free nothing. It
+/// takes all stores of the node, because one checkpoint can flush them all.
+bool has_room_to_compact(std::span<const persistence::store::sizes> stores,
                          uint64_t free_bytes);
 
 class reclaim_planner {

@@ -93,13 +93,20 @@ TEST_CASE("reclaim: without room, erased keys wait and take no checkpoint") {
 }
 
 TEST_CASE("reclaim: the room needed grows with the store, up to a bound") {
-  persistence::store::sizes store;
-  CHECK_FALSE(actors::has_room_to_compact(store, 0));
-  store.disk_bytes = 500 * mib;
-  CHECK_FALSE(actors::has_room_to_compact(store, 500 * mib));
-  CHECK(actors::has_room_to_compact(store, 600 * mib));
-  store.disk_bytes = 500'000 * mib;
-  CHECK(actors::has_room_to_compact(store, 3000 * mib));
+  std::vector<persistence::store::sizes> stores(1);
+  CHECK_FALSE(actors::has_room_to_compact(stores, 0));
+  stores[0].disk_bytes = 500 * mib;
+  CHECK_FALSE(actors::has_room_to_compact(stores, 500 * mib));
+  CHECK(actors::has_room_to_compact(stores, 600 * mib));
+  stores[0].disk_bytes = 500'000 * mib;
+  CHECK(actors::has_room_to_compact(stores, 3000 * mib));
+}
+
+TEST_CASE("reclaim: the room needed includes the flushes of all groups") {
+  std::vector<persistence::store::sizes> stores(1);
+  CHECK(actors::has_room_to_compact(stores, 100 * mib));
+  stores.resize(16, {.memtable_bytes = 12 * mib});
+  CHECK_FALSE(actors::has_room_to_compact(stores, 100 * mib));
 }
 
 } // namespace reclaim_planner_test
