@@ -1,5 +1,7 @@
 #include "persistence/store/blob_collection.hpp"
 
+#include "persistence/disk/posix_disk.hpp"
+
 #include <fmt/format.h>
 #include <rocksdb/db.h>
 
@@ -16,6 +18,8 @@ constexpr uint64_t file_overhead_bytes = 1 << 20;
 // Copies need space before the originals are deleted. One compaction copies at
 // most a quarter of all bytes, or `copied_bytes_min` in a small store.
 constexpr uint64_t copied_divisor = 4, copied_bytes_min = 256 << 20;
+// The size of a log segment on a full disk.
+constexpr uint64_t log_headroom_bytes = 4 << 20;
 
 /// The number of files at which the benefit exceeds the cost by the most.
 size_t best_prefix(std::span<const blob_file> files) {
@@ -35,7 +39,7 @@ size_t best_prefix(std::span<const blob_file> files) {
 
 void set_age_cutoff(rocksdb::DB& db) {
   const auto files = blob_files_of(db);
-  const auto target = files_to_collect(files);
+  const auto target = files_to_rewrite(db, files);
   const auto total = static_cast<double>(files.size());
   const auto cutoff = db.GetOptions().blob_garbage_collection_age_cutoff;
   if (static_cast<size_t>(cutoff * total) == target)
@@ -94,6 +98,19 @@ size_t files_that_fit(std::span<const blob_file> oldest_first,
     ++count;
   }
   return count;
+}
+
+size_t files_to_rewrite(rocksdb::DB& db,
+                        std::span<const blob_file> oldest_first) {
+  uint64_t tables = 0;
+  db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
+  const auto reserved =
+    log_headroom_bytes + std::min(tables, db.GetOptions().max_compaction_bytes);
+  const auto space = posix_disk{}.space(db.GetName());
+  if (!space || space->available < reserved)
+    return 0;
+  return std::min(files_to_collect(oldest_first),
+                  files_that_fit(oldest_first, space->available - reserved));
 }
 
 void blob_collector::start(rocksdb::DB& db) {

@@ -27,6 +27,10 @@ size_t files_to_collect(std::span<const blob_file> oldest_first);
 /// How many of the oldest files can be copied into `free_bytes`.
 size_t files_that_fit(std::span<const blob_file> oldest_first,
                       uint64_t free_bytes);
+/// How many are worth it and fit on the database's disk. A compaction that does
+/// not fit fills the disk at every retry, and other writes then fail.
+size_t files_to_rewrite(rocksdb::DB& db,
+                        std::span<const blob_file> oldest_first);
 
 /// Updates RocksDB's age cutoff after each flush and compaction.
 class blob_collector final : public rocksdb::EventListener {

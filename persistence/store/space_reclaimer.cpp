@@ -1,6 +1,5 @@
 #include "persistence/store/space_reclaimer.hpp"
 
-#include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/blob_collection.hpp"
 #include "persistence/store/rocks_tombstones.hpp"
 
@@ -16,8 +15,6 @@ constexpr uint64_t reclaimed_bytes_min = 1 << 20;
 constexpr uint64_t rewritten_per_byte_freed = 8;
 // Each pass copies at most a quarter of the blobs (blob_collection.hpp).
 constexpr int blob_passes_max = 4;
-// The size of a log segment on a full disk.
-constexpr uint64_t log_headroom_bytes = 4 << 20;
 
 bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
   return freed_bytes >= std::max(reclaimed_bytes_min,
@@ -102,17 +99,8 @@ void space_reclaimer::rewrite_blob_files() {
   for (int pass = 0; pass < blob_passes_max && !stopped_; ++pass) {
     uint64_t garbage = 0, tables = 0;
     db_.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
-    // After a compaction without space, RocksDB rejects even those that fit.
-    const auto reserved =
-      log_headroom_bytes +
-      std::min(tables, db_.GetOptions().max_compaction_bytes);
-    const auto space = posix_disk{}.space(db_.GetName());
-    if (!space || space->available < reserved)
-      return;
     const auto files = blob_files_of(db_);
-    const auto count =
-      std::min(files_to_collect(files),
-               files_that_fit(files, space->available - reserved));
+    const auto count = files_to_rewrite(db_, files);
     for (size_t i = 0; i < count; ++i)
       garbage += files[i].garbage_bytes;
     if (!worth_rewriting(garbage, tables))

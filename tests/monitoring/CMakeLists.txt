@@ -5,7 +5,7 @@ endif()
 add_test(NAME monitoring COMMAND /usr/bin/python3 -m pytest -q -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR}/monitoring_test.py)
 add_test(NAME remedies COMMAND /usr/bin/python3 -m pytest -q -rs -p no:cacheprovider
-  ${CMAKE_CURRENT_SOURCE_DIR}/remedies_test.py)
+  ${CMAKE_CURRENT_SOURCE_DIR}/remedies_test.py ${CMAKE_CURRENT_SOURCE_DIR}/low_space_test.py)
 set_tests_properties(monitoring remedies PROPERTIES LABELS process TIMEOUT 400 ENVIRONMENT
   "QUEEND=$<TARGET_FILE:queend>;WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>;PYTHONDONTWRITEBYTECODE=1")
 add_test(NAME operating COMMAND
