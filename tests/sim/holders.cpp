@@ -51,6 +51,9 @@ complaints check_holders(world& cluster) {
       continue;
     auto& pop = *domain::pop_of(*abandoned.command);
     auto& store = leader->node()->store(group);
+    // After a blackout with a wrong wall clock, the cluster clock may not count
+    // the downtime. A lease then ends later without having been granted later.
+    const auto late_us = std::max<int64_t>(0, -leader->clock_error_us(group));
     auto prefix = domain::key::leases_of(pop.request_id);
     auto rows = store.scan(prefix, domain::key::prefix_end(prefix));
     for (rows->seek(prefix); rows->valid(); rows->next()) {
@@ -60,7 +63,8 @@ complaints check_holders(world& cluster) {
       auto remaining =
         remaining_us(store, rows->key(), *row, leader->time_of(group));
       if (remaining == 0 ||
-          may_be_in_flight(abandoned, pop, cluster.now_us() + remaining))
+          may_be_in_flight(abandoned, pop,
+                           cluster.now_us() + remaining - late_us))
         continue;
       out.push_back(
         "nobody holds the lease " + to_string(pop.request_id) + " of group " +

@@ -48,6 +48,15 @@ int64_t processor_ns() {
   return now.tv_sec * 1'000'000'000 + now.tv_nsec;
 }
 
+// A founding member can be caught up before its first write is durable. If it
+// crashes then, it restarts like a node with a new disk.
+bool has_applied_entries(actors::node& node, uint32_t groups) {
+  for (uint32_t group = 0; group < groups; ++group)
+    if (node.status(group).applied.load() == 0)
+      return false;
+  return true;
+}
+
 } // namespace
 
 // Stands where the product has its link to another node.
@@ -382,7 +391,10 @@ void machine::wipe() {
 
 void machine::corrupt_tail(uint64_t which) {
   whole_ = false;
-  corrupt_log_tail(disk_, which);
+  // Until a boot has cut the corrupt batch, a second fault would hit the batch
+  // before it. That is corruption inside the log, which must prevent the boot.
+  if (!std::exchange(tail_corrupt_, true))
+    corrupt_log_tail(disk_, which);
 }
 
 void machine::give(data other) {
@@ -629,6 +641,7 @@ void machine::disconnected(raft::node_id with) {
 void machine::tick() {
   if (listening())
     return;
+  tail_corrupt_ = false;
   if (repair_) {
     if (node_->caught_up())
       repair_->finish();
@@ -642,7 +655,8 @@ void machine::tick() {
     node_->tick();
     edge_->tick(steady_us());
   }
-  whole_ = whole_ || node_->caught_up();
+  whole_ = whole_ ||
+           (node_->caught_up() && has_applied_entries(*node_, options_.groups));
 }
 
 } // namespace queen::sim

@@ -274,6 +274,7 @@ private:
   bool stopping_ = false;
   bool off_ = false, recover_ = false, lost_tail_ = false;
   bool whole_ = false;
+  bool tail_corrupt_ = false; // injected since the node last ran
   bool foreign_ = false;
   bool may_refuse_ = false; // its data is not of this cluster
   uint64_t life_ = 0;

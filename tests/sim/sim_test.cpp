@@ -113,6 +113,15 @@ TEST_CASE("what seeds have shown once") {
   try_it(draw_plan(482, many));
 }
 
+TEST_CASE("the checks accept correct runs at the edge of the fault model") {
+  // A lease in flight to a dead node outlives a blackout with a wrong clock.
+  try_it(draw_plan(4958, everything()));
+  // Two faults choose the log tail of a node that is down.
+  try_it(draw_plan(8431, everything()));
+  // A founding member loses its first write, and another node stays down.
+  try_it(draw_plan(11959, everything()));
+}
+
 TEST_CASE("a backup has all that was answered before it, and nothing by "
           "halves") {
   auto from = everything();
