@@ -20,9 +20,12 @@ using steady = std::chrono::steady_clock;
 template <class Condition>
 bool becomes_true(Condition holds) {
   const auto deadline = steady::now() + 60s;
-  while (!holds() && steady::now() < deadline)
+  while (!holds()) {
+    if (steady::now() > deadline)
+      return false;
     std::this_thread::sleep_for(1ms);
-  return holds();
+  }
+  return true;
 }
 
 /// Behaves like a scan of a store that has no end.

@@ -47,9 +47,12 @@ bool has_prefix(const std::string& text, std::string_view prefix) {
 
 bool eventually(const std::function<bool()>& holds) {
   auto deadline = std::chrono::steady_clock::now() + wait_limit;
-  while (!holds() && std::chrono::steady_clock::now() < deadline)
+  while (!holds()) {
+    if (std::chrono::steady_clock::now() > deadline)
+      return false;
     std::this_thread::sleep_for(1ms);
-  return holds();
+  }
+  return true;
 }
 
 } // namespace

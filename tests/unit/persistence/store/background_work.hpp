@@ -21,11 +21,15 @@ inline uint64_t io_bytes(std::string_view counter) {
   return bytes;
 }
 
+/// True as soon as the condition holds once. Background work may undo it.
 template <class Condition>
 bool eventually(Condition holds) {
-  for (int i = 0; i < 3000 && !holds(); ++i)
+  for (int i = 0; i < 3000; ++i) {
+    if (holds())
+      return true;
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  return holds();
+  }
+  return false;
 }
 
 } // namespace store_test
