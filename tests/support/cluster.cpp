@@ -10,16 +10,6 @@
 
 namespace queen::test {
 
-bool eventually(const std::function<bool()>& holds, int seconds) {
-  auto end = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > end)
-      return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  return true;
-}
-
 cluster::cluster(int nodes, broker::environment more,
                  const std::string& program,
                  const std::function<void(int id, broker&)>& prepare)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "tests/support/broker.hpp"
+#include "tests/support/eventually.hpp"
 #include "tests/support/wire_cut.hpp"
 
 #include <functional>
@@ -55,8 +56,5 @@ private:
   std::vector<std::unique_ptr<broker>> nodes_;
   std::set<int> paused_;
 };
-
-/// Waits for a condition, not for a time; false after a long while.
-bool eventually(const std::function<bool()>& holds, int seconds = 60);
 
 } // namespace queen::test

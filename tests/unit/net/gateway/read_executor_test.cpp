@@ -2,6 +2,7 @@
 
 #include "net/gateway/open_queries.hpp"
 #include "persistence/store/read_cancellation.hpp"
+#include "tests/support/eventually.hpp"
 #include "tests/support/http_client.hpp"
 
 #include <catch2/catch.hpp>
@@ -17,16 +18,7 @@ using namespace queen::net;
 using namespace std::chrono_literals;
 using steady = std::chrono::steady_clock;
 
-template <class Condition>
-bool becomes_true(Condition holds) {
-  const auto deadline = steady::now() + 60s;
-  while (!holds()) {
-    if (steady::now() > deadline)
-      return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
+using queen::test::eventually;
 
 /// Behaves like a scan of a store that has no end.
 struct endless_scan {
@@ -35,7 +27,7 @@ struct endless_scan {
   http_response operator()() {
     started = true;
     try {
-      becomes_true([] {
+      eventually([] {
         persistence::read_cancellation::check();
         return false;
       });
@@ -104,7 +96,7 @@ TEST_CASE("a full read queue rejects queries until some are cancelled") {
     return cancelled;
   };
   auto running = submit(std::ref(scan));
-  REQUIRE(becomes_true([&] { return scan.started.load(); }));
+  REQUIRE(eventually([&] { return scan.started.load(); }));
   auto abandoned = submit([&] { ran += 100; });
   submit([&] { ++ran; });
   submit([&] { ran += 100; });
@@ -112,7 +104,7 @@ TEST_CASE("a full read queue rejects queries until some are cancelled") {
   *abandoned = true;
   submit([&] { ++ran; });
   *running = true;
-  CHECK(becomes_true([&] { return ran == 2; }));
+  CHECK(eventually([&] { return ran == 2; }));
   CHECK(rejected.size() == 1);
 }
 
@@ -120,7 +112,7 @@ TEST_CASE("stopping the read executor cancels the node's own work") {
   endless_scan scan;
   read_executor executor{1, 2};
   executor.submit({std::ref(scan)});
-  REQUIRE(becomes_true([&] { return scan.started.load(); }));
+  REQUIRE(eventually([&] { return scan.started.load(); }));
   executor.stop();
   CHECK(scan.cancelled);
 }
@@ -140,9 +132,9 @@ TEST_CASE("a query stops when its client disconnects") {
   query_server node{std::ref(scan)};
   test::http_client client{node.port, 60};
   client.send_raw(query_request);
-  REQUIRE(becomes_true([&] { return scan.started.load(); }));
+  REQUIRE(eventually([&] { return scan.started.load(); }));
   client.close();
-  CHECK(becomes_true([&] { return scan.cancelled.load(); }));
+  CHECK(eventually([&] { return scan.cancelled.load(); }));
 }
 
 TEST_CASE("a query stops at its deadline and gets 503") {
@@ -150,10 +142,10 @@ TEST_CASE("a query stops at its deadline and gets 503") {
   query_server node{std::ref(scan)};
   test::http_client client{node.port, 60};
   client.send_raw(query_request);
-  REQUIRE(becomes_true([&] { return scan.started.load(); }));
+  REQUIRE(eventually([&] { return scan.started.load(); }));
   node.tick(node.deadline);
   CHECK(client.read_response().status == 503);
-  CHECK(becomes_true([&] { return scan.cancelled.load(); }));
+  CHECK(eventually([&] { return scan.cancelled.load(); }));
 }
 
 TEST_CASE("a large response waits for memory without holding any") {
@@ -166,7 +158,7 @@ TEST_CASE("a large response waits for memory without holding any") {
   memory_budget::charge_response(node.memory, unread, query_server::budget / 2);
   test::http_client client{node.port, 60};
   client.send_raw(query_request);
-  REQUIRE(becomes_true([&] { return node.memory->under_response_pressure(); }));
+  REQUIRE(eventually([&] { return node.memory->under_response_pressure(); }));
   node.tick(steady::now());
   CHECK(built == 1);
   CHECK_FALSE(

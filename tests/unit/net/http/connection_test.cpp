@@ -1,6 +1,7 @@
 // Connections with difficult clients: half-closed, slow, still sending or
 // abruptly closed.
 
+#include "tests/support/eventually.hpp"
 #include "tests/support/http_client.hpp"
 #include "tests/unit/net/http/echo_server.hpp"
 
@@ -45,15 +46,7 @@ bool has_prefix(const std::string& text, std::string_view prefix) {
   return text.starts_with(prefix);
 }
 
-bool eventually(const std::function<bool()>& holds) {
-  auto deadline = std::chrono::steady_clock::now() + wait_limit;
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > deadline)
-      return false;
-    std::this_thread::sleep_for(1ms);
-  }
-  return true;
-}
+using queen::test::eventually;
 
 } // namespace
 

@@ -2,11 +2,11 @@
 
 #pragma once
 
+#include "tests/support/eventually.hpp"
+
 #include <catch2/catch.hpp>
 
-#include <chrono>
 #include <fstream>
-#include <thread>
 
 namespace store_test {
 
@@ -21,15 +21,6 @@ inline uint64_t io_bytes(std::string_view counter) {
   return bytes;
 }
 
-/// True as soon as the condition holds once. Background work may undo it.
-template <class Condition>
-bool eventually(Condition holds) {
-  for (int i = 0; i < 3000; ++i) {
-    if (holds())
-      return true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return false;
-}
+using queen::test::eventually;
 
 } // namespace store_test
