@@ -76,6 +76,9 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.compaction_style = rocksdb::kCompactionStyleLevel;
   options.table_properties_collector_factories.push_back(tombstone_recorder());
   options.level0_file_num_compaction_trigger = level0_files_merged;
+  // Each of those files may hold a version of a row. After this many, a scan
+  // seeks past the row instead, which searches every file.
+  options.max_sequential_skip_in_iterations = uint64_t{4} * level0_files_merged;
   options.level_compaction_dynamic_level_bytes = true;
   // A file holds one table, so that random keys do not make compactions rewrite
   // the indexes that only grow at their end.
@@ -89,9 +92,9 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.level0_stop_writes_trigger = 64;
   // RocksDB starts the second compaction only when it falls behind. Level 0
   // then does not have to wait for a long compaction further down.
-  options.max_background_jobs = 3;
+  options.max_background_jobs = 1 + compaction_threads;
   options.env->SetBackgroundThreads(1, rocksdb::Env::HIGH);
-  options.env->SetBackgroundThreads(2, rocksdb::Env::LOW);
+  options.env->SetBackgroundThreads(compaction_threads, rocksdb::Env::LOW);
   // Level 0 too, because RocksDB also merges it when its files are larger than
   // the next level.
   options.compression = supports(rocksdb::kLZ4Compression)

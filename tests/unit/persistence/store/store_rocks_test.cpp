@@ -6,6 +6,9 @@
 #include "persistence/store/scrubbable.hpp"
 #include "store_harness.hpp"
 
+#include <rocksdb/db.h>
+#include <rocksdb/statistics.h>
+
 #include <chrono>
 #include <fstream>
 #include <regex>
@@ -382,6 +385,25 @@ TEST_CASE(
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
   CHECK(a->size().disk_bytes < 10 * megabyte);
   CHECK(get(*a, "kept") == noise);
+}
+
+TEST_CASE("a scan does not seek past a row that is in every file of level 0") {
+  rocks_world world;
+  auto options = rocks_options(make_shared_resources(1 << 20, 8 << 20));
+  options.statistics = rocksdb::CreateDBStatistics();
+  rocksdb::DB* opened = nullptr;
+  REQUIRE(rocksdb::DB::Open(options, world.directory("a"), &opened).ok());
+  const std::unique_ptr<rocksdb::DB> db{opened};
+  for (int file = 1; file < level0_files_merged; ++file) {
+    REQUIRE(db->Put({}, "cursor", std::to_string(file)).ok());
+    REQUIRE(db->Flush({}).ok());
+  }
+  const std::unique_ptr<rocksdb::Iterator> rows{db->NewIterator({})};
+  rows->SeekToFirst();
+  REQUIRE(rows->Valid());
+  rows->Next();
+  CHECK(options.statistics->getTickerCount(
+          rocksdb::NUMBER_OF_RESEEKS_IN_ITERATION) == 0);
 }
 
 } // namespace store_rocks_test
