@@ -2,11 +2,11 @@
 
 builds  old=QUEEND count=100000 runs=5
         another queend and the one under test, in turn on fresh stores
-level   customers=100000 before=100 cycles=5 visits=6 directory=
+level   customers=100000 before=100 cycles=15 visits=2 directory=
         A visit pushes one payment for each customer, and then commits their steps. Nothing expires.
-        The large store first gets `before` visits. Each cycle starts a new store with one visit,
-        and measures `visits` more to both stores in turn. Six visits fill RocksDB's level 0, so
-        both figures include compaction. `directory` keeps the large store for another run.
+        The large store first gets `before` visits. Each cycle then measures `visits` more, and the
+        second visit to a new store. About every sixth visit to the large store starts a compaction;
+        a new store has none yet. `directory` keeps the large store for another run.
 
 Each phase includes the flushes and compactions that it starts.
 """
@@ -112,8 +112,8 @@ def report(title: str, samples: list[tuple[float, float]], node: Node) -> float:
 def level(
     customers: int = 100_000,
     before: int = 100,
-    cycles: int = 5,
-    visits: int = 6,
+    cycles: int = 15,
+    visits: int = 2,
     directory: str = "",
 ) -> None:
     large, small = [], []
@@ -122,15 +122,14 @@ def level(
             samples = [visit(node, customers) for _ in range(min(10, before - done))]
             report(f"to {(done + len(samples)) * customers}", samples, node)
         for _ in range(cycles):
+            for _ in range(visits):
+                large.append(report("large store", [visit(node, customers)], node))
             with running() as fresh:
                 visit(fresh, customers)
-                for _ in range(visits):
-                    large.append(report("large store", [visit(node, customers)], node))
-                    small.append(report("new store", [visit(fresh, customers)], fresh))
+                small.append(report("new store", [visit(fresh, customers)], fresh))
     if large:
         print(f"A push and a step cost {mean(large):.0f} us in the large store:")
-        for title, costs in ("a new store", small), ("its second visit alone", small[::visits]):
-            print(f"{mean(large) / mean(costs):.2f} times the {mean(costs):.0f} us of {title}")
+        print(f"{mean(large) / mean(small):.2f} times the {mean(small):.0f} us of a new store")
 
 
 SCENARIOS = [builds, level]
