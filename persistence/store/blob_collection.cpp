@@ -1,6 +1,7 @@
 #include "persistence/store/blob_collection.hpp"
 
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/rocks_options.hpp"
 
 #include <fmt/format.h>
 #include <rocksdb/db.h>
@@ -18,6 +19,8 @@ constexpr uint64_t file_overhead_bytes = 1 << 20;
 // Copies need space before the originals are deleted. One compaction copies at
 // most a quarter of all bytes, or `copied_bytes_min` in a small store.
 constexpr uint64_t copied_divisor = 4, copied_bytes_min = 256 << 20;
+// A blob file of 64 MiB, whose last row may exceed that size.
+constexpr uint64_t shared_copy_bytes_min = 128 << 20;
 // The size of a log segment on a full disk.
 constexpr uint64_t log_headroom_bytes = 4 << 20;
 
@@ -35,19 +38,6 @@ size_t best_prefix(std::span<const blob_file> files) {
     }
   }
   return best;
-}
-
-void set_age_cutoff(rocksdb::DB& db) {
-  const auto files = blob_files_of(db);
-  const auto target = files_to_rewrite(db, files);
-  const auto total = static_cast<double>(files.size());
-  const auto cutoff = db.GetOptions().blob_garbage_collection_age_cutoff;
-  if (static_cast<size_t>(cutoff * total) == target)
-    return;
-  const auto share = age_cutoff(target, files.size());
-  // A failing disk is reported by the next flush.
-  db.SetOptions({{"blob_garbage_collection_age_cutoff", fmt::to_string(share)}})
-    .PermitUncheckedError();
 }
 
 } // namespace
@@ -100,17 +90,39 @@ size_t files_that_fit(std::span<const blob_file> oldest_first,
   return count;
 }
 
+uint64_t copy_allowance(uint64_t free_bytes, copying mode) {
+  if (const auto share = free_bytes / compaction_threads;
+      share >= shared_copy_bytes_min)
+    return share;
+  return mode == copying::alone ? free_bytes : 0;
+}
+
 size_t files_to_rewrite(rocksdb::DB& db,
-                        std::span<const blob_file> oldest_first) {
-  uint64_t tables = 0;
+                        std::span<const blob_file> oldest_first, copying mode) {
+  uint64_t tables = 0, unflushed = 0;
   db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
-  const auto reserved =
-    log_headroom_bytes + std::min(tables, db.GetOptions().max_compaction_bytes);
+  db.GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
+  const auto reserved = log_headroom_bytes + unflushed +
+                        std::min(tables, db.GetOptions().max_compaction_bytes);
   const auto space = posix_disk{}.space(db.GetName());
   if (!space || space->available < reserved)
     return 0;
+  const auto share = copy_allowance(space->available - reserved, mode);
   return std::min(files_to_collect(oldest_first),
-                  files_that_fit(oldest_first, space->available - reserved));
+                  files_that_fit(oldest_first, share));
+}
+
+void set_age_cutoff(rocksdb::DB& db) {
+  const auto files = blob_files_of(db);
+  const auto target = files_to_rewrite(db, files, copying::concurrent);
+  const auto total = static_cast<double>(files.size());
+  const auto cutoff = db.GetOptions().blob_garbage_collection_age_cutoff;
+  if (static_cast<size_t>(cutoff * total) == target)
+    return;
+  const auto share = age_cutoff(target, files.size());
+  // A failing disk is reported by the next flush.
+  db.SetOptions({{"blob_garbage_collection_age_cutoff", fmt::to_string(share)}})
+    .PermitUncheckedError();
 }
 
 void blob_collector::start(rocksdb::DB& db) {
@@ -126,6 +138,10 @@ void blob_collector::stop() {
   const std::lock_guard lock{mutex_};
   db_ = nullptr;
   last = std::move(work_);
+}
+
+void blob_collector::OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) {
+  files_changed();
 }
 
 void blob_collector::OnFlushCompleted(rocksdb::DB*,

@@ -27,18 +27,27 @@ size_t files_to_collect(std::span<const blob_file> oldest_first);
 /// How many of the oldest files can be copied into `free_bytes`.
 size_t files_that_fit(std::span<const blob_file> oldest_first,
                       uint64_t free_bytes);
+
+enum class copying : uint8_t { concurrent, alone };
+/// What one compaction may copy. All stores of a node count on the same free
+/// space, and if that is too small to share, they must take turns.
+uint64_t copy_allowance(uint64_t free_bytes, copying mode);
 /// How many are worth it and fit on the database's disk. A compaction that does
 /// not fit fills the disk at every retry, and other writes then fail.
 size_t files_to_rewrite(rocksdb::DB& db,
-                        std::span<const blob_file> oldest_first);
+                        std::span<const blob_file> oldest_first, copying mode);
 
-/// Updates RocksDB's age cutoff after each flush and compaction.
+/// Makes automatic compactions rewrite that many. Not for RocksDB's threads.
+void set_age_cutoff(rocksdb::DB& db);
+
+/// Sets the age cutoff around each flush, and after each compaction.
 class blob_collector final : public rocksdb::EventListener {
 public:
   void start(rocksdb::DB& db);
   /// The database is not used once this has returned.
   void stop();
 
+  void OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) override;
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override;
   void OnCompactionCompleted(rocksdb::DB*,
                              const rocksdb::CompactionJobInfo&) override;

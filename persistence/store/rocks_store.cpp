@@ -238,6 +238,8 @@ public:
     // to cut the raft log and wants the flush now.
     options.allow_write_stall = true;
     const auto db = now();
+    // The flush may start a compaction, and the disk may have filled meanwhile.
+    set_age_cutoff(*db->get());
     return reported(db->outcome((*db)->Flush(options)));
   }
 

@@ -16,6 +16,9 @@ constexpr uint64_t rewritten_per_byte_freed = 8;
 // Each pass copies at most a quarter of the blobs (blob_collection.hpp).
 constexpr int blob_passes_max = 4;
 
+// One for the process, like RocksDB's threads.
+std::mutex copying_alone;
+
 bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
   return freed_bytes >= std::max(reclaimed_bytes_min,
                                  rewritten_bytes / rewritten_per_byte_freed);
@@ -99,8 +102,14 @@ void space_reclaimer::rewrite_blob_files() {
   for (int pass = 0; pass < blob_passes_max && !stopped_; ++pass) {
     uint64_t garbage = 0, tables = 0;
     db_.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
-    const auto files = blob_files_of(db_);
-    const auto count = files_to_rewrite(db_, files);
+    std::unique_lock turn{copying_alone, std::defer_lock};
+    auto files = blob_files_of(db_);
+    auto count = files_to_rewrite(db_, files, copying::concurrent);
+    if (count < files_to_collect(files)) {
+      turn.lock();
+      files = blob_files_of(db_);
+      count = files_to_rewrite(db_, files, copying::alone);
+    }
     for (size_t i = 0; i < count; ++i)
       garbage += files[i].garbage_bytes;
     if (!worth_rewriting(garbage, tables))

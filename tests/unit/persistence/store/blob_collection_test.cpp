@@ -50,6 +50,15 @@ struct backlog {
 
 } // namespace
 
+TEST_CASE("concurrent blob copies fit into the free space together") {
+  const uint64_t free_bytes = mib * GENERATE(1, 19, 255, 256, 5000);
+  const auto concurrent = copy_allowance(free_bytes, copying::concurrent);
+  const auto alone = copy_allowance(free_bytes, copying::alone);
+  CHECK(concurrent * compaction_threads <= free_bytes);
+  CHECK(alone + concurrent * (compaction_threads - 1) <= free_bytes);
+  CHECK(alone >= std::min(free_bytes, 64 * mib));
+}
+
 TEST_CASE("blob files are collected as far as their garbage pays for it") {
   constexpr blob_file clean{64 * mib, 0}, dirty{24 * mib, 40 * mib},
     tiny{2000, 0};
