@@ -92,7 +92,7 @@ static live_actor core_actor(const Handle& actor, std::string_view kind,
 struct node::shared_actors {
   log_writer_actor writer;
   checkpointer_actor checkpointer;
-  store_flusher_actor store_writer;
+  store_drainer_actor store_writer;
   std::shared_ptr<tail_budget> tails;
   std::shared_ptr<actor_budget> loaded_actors;
   std::shared_ptr<block_loaders> loaders;
@@ -267,9 +267,12 @@ node::shared_actors node::spawn_shared() {
     return log_writer(self, log_.get(), log_stats_, parts_.fatal, &format_);
   });
   log_writer_ = out.writer;
-  out.checkpointer =
-    blocking(checkpointer, checkpointer_wiring{log_stats_, parts_.fatal});
-  out.store_writer = blocking(store_flusher, parts_.fatal);
+  out.checkpointer = blocking(
+    checkpointer,
+    checkpointer_wiring{log_stats_, parts_.fatal, parts_.notice, [this] {
+                          return parts_.disk->space(settings_.directory);
+                        }});
+  out.store_writer = blocking(store_drainer, parts_.fatal);
   if (links_) {
     snapshots_wiring wiring;
     wiring.env = parts_.env;
@@ -371,13 +374,13 @@ applier_actor node::spawn_applier(uint32_t g, const shared_actors& shared) {
   wiring.checkpointer = shared.checkpointer;
   wiring.drainer = shared.store_writer;
   wiring.checkpoint_bytes = settings_.checkpoint_bytes;
-  wiring.has_room = [this] {
+  wiring.room = [this] {
     std::vector<persistence::store::sizes> sizes;
     sizes.reserve(groups_.size());
     for (const auto& each : groups_)
       sizes.push_back(each->store->size());
     const auto space = parts_.disk->space(settings_.directory);
-    return space && has_room_to_compact(sizes, space->available);
+    return space ? room_for(sizes, space->available) : disk_room{};
   };
   wiring.fatal = parts_.fatal;
   wiring.dispatch = lane.dispatch_table;

@@ -67,8 +67,8 @@ def enable_retention_on_a_full_disk(lab):
 
 def delete_a_queue_beside_a_quiet_raft_group(lab):
     """The messages compress well, so it is the log that fills the disk."""
-    lab.disk(48)
-    node = lab.node(QUEEN_RAFT_GROUPS="2", QUEEN_RAFT_DISK_HIGH_PCT="50")
+    lab.disk(240)
+    node = lab.node(QUEEN_RAFT_GROUPS="2", QUEEN_RAFT_DISK_HIGH_PCT="10")
     for _ in range(24):
         assert push(node, "logs", "x" * MIB) in (201, 507)
     yield node

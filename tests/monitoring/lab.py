@@ -33,7 +33,8 @@ class FaultyNode(Broker):
     """Runs on the machine of tests/support/machine.hpp, whose clock and disk a test controls."""
 
     def start(self, **overrides):
-        super().start(LD_PRELOAD=os.environ["WORSE_MACHINE_LIBRARY"], LOG_LEVEL="warn",
+        overrides.setdefault("LOG_LEVEL", "warn")
+        super().start(LD_PRELOAD=os.environ["WORSE_MACHINE_LIBRARY"],
                       WORSE_MACHINE=str(self.directory / "machine"), **overrides)
 
     def set_clock_ahead(self, seconds):
@@ -62,6 +63,10 @@ class Disk:
         blocks = space.f_bavail - space.f_blocks * (100 - percent) // 100
         with open(self.path / "other-data", "ab") as other:
             os.posix_fallocate(other.fileno(), other.tell(), blocks * space.f_frsize)
+
+    def used_percent(self):
+        space = os.statvfs(self.path)
+        return 100 - 100 * space.f_bavail / space.f_blocks
 
     def remove_other_data(self):
         (self.path / "other-data").unlink()

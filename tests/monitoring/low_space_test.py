@@ -1,26 +1,89 @@
 """Background work must not use up what is left of a nearly full disk."""
 
 from lab import Lab
+from node_scenarios import push
 from queen_testing import MIB, eventually
 from queen_testing.jobs import noise
 
 
+def push_mebibytes(node, **queues):
+    for queue, count in queues.items():
+        for _ in range(count):
+            node.push(queue, (noise(MIB // 16) for _ in range(16)))
+
+
+def fill_without_spares(disk, percent):
+    disk.fill_to(87)
+    eventually(lambda: disk.spare_bytes() == 0, "the spare log segments are released")
+    disk.fill_to(percent)
+
+
+def delete(node, queue):
+    assert node.request("DELETE", f"resources/queues/{queue}")[0] == 200
+
+
+def delete_and_compact(node, store, queue):
+    tables = set(store.glob("*.sst"))
+    delete(node, queue)
+    eventually(lambda: tables - set(store.glob("*.sst")), "the store is compacted")
+
+
 def test_a_blob_file_that_does_not_fit_is_not_copied(tmp_path):
     with Lab(tmp_path) as lab:
-        disk = lab.disk(160)
+        disk = lab.disk(400)
         node, store = lab.node(), disk.path / "group-0"
-        for queue, count in ("first", 15), ("second", 10):
-            for _ in range(count):
-                node.push(queue, (noise(MIB // 16) for _ in range(16)))
+        push_mebibytes(node, first=15, second=10)
         node.restart(clean=True)  # flushes both queues into one blob file
         node.wait_until_healthy()
-        disk.fill_to(90)
-        eventually(lambda: disk.spare_bytes() == 0, "the spare log segments are released")
-        disk.fill_to(97)
+        fill_without_spares(disk, 99)
 
-        tables = set(store.glob("*.sst"))
-        assert node.request("DELETE", "resources/queues/first")[0] == 200
-        eventually(lambda: tables - set(store.glob("*.sst")), "the store is compacted")
-        assert node.request("DELETE", "resources/queues/second")[0] == 200
+        delete_and_compact(node, store, "first")
+        delete(node, "second")
         eventually(lambda: node.store_bytes() < MIB, "the blob file is removed")
         assert "No space left" not in (store / "LOG").read_text()
+
+
+def test_a_blob_file_that_no_longer_fits_is_not_copied(tmp_path):
+    with Lab(tmp_path) as lab:
+        disk = lab.disk(800)
+        node, store = lab.node(), disk.path / "group-0"
+        push_mebibytes(node, first=15, second=2, kept=20)
+        node.restart(clean=True)
+        node.wait_until_healthy()
+        delete_and_compact(node, store, "first")  # marks the file for the next compaction
+        fill_without_spares(disk, 99)
+        delete_and_compact(node, store, "second")
+        assert "No space left" not in (store / "LOG").read_text()
+
+
+def test_a_checkpoint_waits_until_it_fits(tmp_path):
+    with Lab(tmp_path) as lab:
+        disk = lab.disk(400)
+        node = lab.node()
+        push_mebibytes(node, first=15)
+        node.stop()
+        node.quiet = True
+        node.start(LOG_LEVEL="info")
+        node.wait_until_healthy()
+        push_mebibytes(node, second=10)
+        fill_without_spares(disk, 99)
+
+        delete(node, "first")
+        log = node.process.output
+        eventually(lambda: "more free disk space" in log.read_text(), "the log gives the reason")
+        assert node.pop("second", autoAck="true")
+        disk.remove_other_data()
+        eventually(lambda: node.store_bytes() < 12 * MIB, "the deleted queue's space is freed")
+
+
+def test_a_small_disk_rejects_pushes_before_a_flush_fails(tmp_path):
+    with Lab(tmp_path) as lab:
+        disk = lab.disk(128)
+        node = lab.node()
+        for _ in range(512):
+            if disk.used_percent() >= 85:
+                break
+            assert push(node, "logs", noise(MIB // 4)) in (201, 507)
+        delete(node, "logs")
+        eventually(lambda: node.store_bytes() < MIB, "the deleted queue's space is freed")
+        eventually(lambda: push(node) == 201, "pushes are accepted")

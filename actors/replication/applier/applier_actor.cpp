@@ -31,6 +31,7 @@ constexpr std::chrono::seconds reclaim_interval{15};
 // RocksDB sorts all range tombstones of a memtable again for the first read
 // after each new one, so a checkpoint bounds their number.
 constexpr size_t range_tombstones_max = 4096;
+constexpr uint64_t bytes_between_room_checks = 2 << 20;
 
 struct finished_entry {
   std::shared_ptr<const applied_entry> entry; // null if it had no effects
@@ -109,6 +110,7 @@ private:
   void announce_leadership(uint64_t epoch);
   void maintain_store(const finished_entries& entries);
   void checkpoint(std::vector<persistence::erased_range> reclaim = {});
+  bool is_running_out_of_room();
   void schedule_apply();
   void schedule_reclaim();
   void fail(const error& reason) {
@@ -125,6 +127,7 @@ private:
     std::make_shared<consumer_directory>();
   reclaim_planner reclaim_;
   uint64_t bytes_since_checkpoint_ = 0;
+  uint64_t room_checks_ = 0; // since the checkpoint
   size_t ranges_since_checkpoint_ = 0;
   bool apply_scheduled_ = false, reclaim_scheduled_ = false;
   bool delete_checkpoint_scheduled_ = false, trim_checkpoint_scheduled_ = false;
@@ -275,7 +278,7 @@ applier_impl::replace_store(const snapshot_arrived& snapshot) {
                                    std::to_string(state_.applied_index()) +
                                    " instead of " +
                                    std::to_string(snapshot.index)};
-  bytes_since_checkpoint_ = ranges_since_checkpoint_ = 0;
+  bytes_since_checkpoint_ = ranges_since_checkpoint_ = room_checks_ = 0;
   reclaim_ = {};
   schedule_reclaim();
   snapshot_installed out{state_.applied_index(), state_.applied_term(), {}};
@@ -296,7 +299,8 @@ void applier_impl::maintain_store(const finished_entries& entries) {
   const auto ranges = state_.take_bulk_erases();
   ranges_since_checkpoint_ += ranges;
   if (bytes_since_checkpoint_ >= wiring_.checkpoint_bytes ||
-      ranges_since_checkpoint_ >= range_tombstones_max)
+      ranges_since_checkpoint_ >= range_tombstones_max ||
+      is_running_out_of_room())
     checkpoint();
   reclaim_.add(state_.take_space_changes());
   schedule_reclaim();
@@ -312,6 +316,11 @@ void applier_impl::maintain_store(const finished_entries& entries) {
     self_->delayed_send(
       self_, deleted ? checkpoint_after_queue_delete : checkpoint_after_trim,
       checkpoint_due{deleted});
+}
+
+bool applier_impl::is_running_out_of_room() {
+  const auto due = bytes_since_checkpoint_ / bytes_between_room_checks;
+  return std::exchange(room_checks_, due) < due && wiring_.room().should_flush;
 }
 
 void applier_impl::on_checkpoint_due(const checkpoint_due& timer) {
@@ -330,9 +339,10 @@ void applier_impl::on_reclaim_due() {
   reclaim_scheduled_ = false;
   if (failed_)
     return;
-  auto plan = reclaim_.end_interval(wiring_.has_room());
-  // A checkpoint on a completely full disk is fatal, so take none without need.
-  if (plan.needs_checkpoint)
+  const bool has_room = wiring_.room().can_compact;
+  auto plan = reclaim_.end_interval(has_room);
+  // A compaction may flush too, and only a checkpoint waits until that fits.
+  if (plan.needs_checkpoint || (!has_room && !plan.ranges.empty()))
     checkpoint(std::move(plan.ranges));
   else
     for (const auto& range : plan.ranges)
@@ -341,7 +351,7 @@ void applier_impl::on_reclaim_due() {
 }
 
 void applier_impl::checkpoint(std::vector<persistence::erased_range> reclaim) {
-  bytes_since_checkpoint_ = ranges_since_checkpoint_ = 0;
+  bytes_since_checkpoint_ = ranges_since_checkpoint_ = room_checks_ = 0;
   self_->send(wiring_.checkpointer,
               make_checkpoint{wiring_.store, state_.applied_index(),
                               wiring_.raft, std::move(reclaim)});

@@ -7,6 +7,7 @@
 
 #include "actors/protocol/leadership.hpp"
 #include "actors/replication/applier/applier_state.hpp"
+#include "actors/replication/applier/disk_room.hpp"
 #include "actors/replication/applier/install_messages.hpp"
 
 #include <caf/typed_event_based_actor.hpp>
@@ -64,10 +65,10 @@ struct drain_store {
   caf::typed_actor<caf::reacts_to<store_drained>> listener;
 };
 
-/// Runs a store's blocking operations on a thread of its own, so that the
-/// applier only ever writes to memory.
-using store_flusher_actor = caf::typed_actor<caf::reacts_to<make_checkpoint>,
-                                             caf::reacts_to<drain_store>>;
+// They run a store's blocking operations, each on a thread of its own, so that
+// the applier only ever writes to memory.
+using checkpoint_taker = caf::typed_actor<caf::reacts_to<make_checkpoint>>;
+using store_drainer_actor = caf::typed_actor<caf::reacts_to<drain_store>>;
 
 struct apply_now {};
 
@@ -98,21 +99,21 @@ struct applier_wiring {
   progress_listener raft;
   /// Two actors, because draining the write buffer cannot wait for a
   /// checkpoint.
-  store_flusher_actor checkpointer, drainer;
+  checkpoint_taker checkpointer;
+  store_drainer_actor drainer;
   /// A checkpoint is taken after this many bytes of applied entries.
   uint64_t checkpoint_bytes = 256ull << 20;
   /// Called if a store write fails or an entry is corrupt. Must stop the node.
   std::function<void(const error&)> fatal;
   dispatch_table_ptr dispatch; // direct dispatch table of its lane
-  /// Whether the disk has room for an optional checkpoint and compaction.
-  std::function<bool()> has_room = [] { return true; };
+  std::function<disk_room()> room;
 };
 
 applier_actor::behavior_type applier(applier_actor::pointer self,
                                      applier_wiring wiring);
 
-store_flusher_actor::behavior_type
-store_flusher(store_flusher_actor::pointer self,
+store_drainer_actor::behavior_type
+store_drainer(store_drainer_actor::pointer self,
               std::function<void(const error&)> fatal);
 
 } // namespace queen::actors

@@ -2,86 +2,125 @@
 
 #include "actors/runtime/inspection.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <map>
 
 namespace queen::actors {
 
 namespace {
 
-template <class Self>
-class store_flusher_impl {
+constexpr std::chrono::seconds space_poll_interval{1};
+
+class checkpointer_impl {
 public:
-  store_flusher_impl(Self self, checkpointer_wiring wiring)
+  checkpointer_impl(checkpointer_actor::pointer self,
+                    checkpointer_wiring wiring)
     : self_(self), wiring_(std::move(wiring)) {}
 
   void add(const add_applier& group) {
-    groups_.push_back({group.store, group.applier, false});
+    groups_.push_back({group.store, group.applier, {}});
   }
 
   void checkpoint(const make_checkpoint& request) {
+    const auto group =
+      std::find_if(groups_.begin(), groups_.end(), [&](const auto& each) {
+        return each.store == request.store;
+      });
+    if (group == groups_.end())
+      return; // it has not started, and has nothing to flush
+    for (const auto& range : request.reclaim)
+      group->erased[range.lower.front()].add(range);
+    if (const auto missing = missing_bytes(*group))
+      return wait_for_space(*group, missing);
     if (auto flushed = request.store->flush(); !flushed)
       return wiring_.fatal(flushed.reason());
     // The log may drop these entries only now that the store holds them.
     self_->send(request.listener, checkpointed{request.index});
-    ask_other_groups(request.store);
-    for (const auto& range : request.reclaim)
+    group->waiting = false;
+    if (!std::exchange(group->requested, false))
+      request_from_others(*group);
+    for (const auto& [table, range] : std::exchange(group->erased, {}))
       request.store->reclaim(range);
   }
 
-  void drain(const drain_store& request) {
-    if (auto drained = request.store->drain(); !drained)
-      return wiring_.fatal(drained.reason());
-    self_->send(request.listener, store_drained{});
+  void retry() {
+    retry_scheduled_ = false;
+    for (auto& group : groups_)
+      if (group.waiting && missing_bytes(group) != 0)
+        schedule_retry();
+      else if (std::exchange(group.waiting, false))
+        self_->send(group.applier, checkpoint_due{});
   }
 
 private:
   struct known_group {
     const persistence::store* store = nullptr;
     applier_actor applier;
-    bool asked = false; // its next checkpoint is a response
+    // By table. They are reclaimed after the next flush.
+    std::map<char, persistence::erased_range> erased;
+    bool requested = false; // its next checkpoint is a response
+    bool waiting = false;   // for disk space
   };
 
-  void ask_other_groups(const persistence::store* store) {
-    const auto own =
-      std::find_if(groups_.begin(), groups_.end(),
-                   [&](const auto& group) { return group.store == store; });
-    if (own == groups_.end() || std::exchange(own->asked, false) ||
-        wiring_.log->segments.load(std::memory_order_relaxed) <= 1)
+  // If the disk cannot be measured, the flush shows whether it works.
+  uint64_t missing_bytes(const known_group& group) const {
+    const auto needed = group.store->size().memtable_bytes;
+    const auto space = wiring_.space();
+    return space ? needed - std::min(needed, space->available) : 0;
+  }
+
+  void wait_for_space(known_group& group, uint64_t missing) {
+    if (!std::exchange(group.waiting, true))
+      wiring_.notice(fmt::format(
+        "Raft group {} needs {} MiB more free disk space for a checkpoint, and "
+        "deleted data keeps its space until then; enlarge the disk or remove "
+        "other files",
+        &group - groups_.data(), (missing >> 20) + 1));
+    schedule_retry();
+  }
+
+  void schedule_retry() {
+    if (!std::exchange(retry_scheduled_, true))
+      self_->delayed_send(self_, space_poll_interval, retry_checkpoints{});
+  }
+
+  void request_from_others(const known_group& done) {
+    if (wiring_.log->segments.load(std::memory_order_relaxed) <= 1)
       return;
     for (auto& group : groups_)
-      if (group.store != store && !std::exchange(group.asked, true))
+      if (&group != &done && !std::exchange(group.requested, true))
         self_->send(group.applier, checkpoint_due{});
   }
 
-  Self self_;
+  checkpointer_actor::pointer self_;
   const checkpointer_wiring wiring_;
   std::vector<known_group> groups_;
+  bool retry_scheduled_ = false;
 };
 
 } // namespace
 
-store_flusher_actor::behavior_type
-store_flusher(store_flusher_actor::pointer self,
+store_drainer_actor::behavior_type
+store_drainer(store_drainer_actor::pointer self,
               std::function<void(const error&)> fatal) {
-  auto impl =
-    std::make_shared<store_flusher_impl<store_flusher_actor::pointer>>(
-      self, checkpointer_wiring{nullptr, std::move(fatal)});
   enable_inspection(self, &stateless);
-  return {
-    [impl](const make_checkpoint& request) { impl->checkpoint(request); },
-    [impl](const drain_store& request) { impl->drain(request); },
-  };
+  return {[self, fatal = std::move(fatal)](const drain_store& request) {
+    if (auto drained = request.store->drain(); !drained)
+      return fatal(drained.reason());
+    self->send(request.listener, store_drained{});
+  }};
 }
 
 checkpointer_actor::behavior_type checkpointer(checkpointer_actor::pointer self,
                                                checkpointer_wiring wiring) {
-  auto impl = std::make_shared<store_flusher_impl<checkpointer_actor::pointer>>(
-    self, std::move(wiring));
+  auto impl = std::make_shared<checkpointer_impl>(self, std::move(wiring));
   enable_inspection(self, &stateless);
   return {
     [impl](const make_checkpoint& request) { impl->checkpoint(request); },
-    [impl](const drain_store& request) { impl->drain(request); },
     [impl](const add_applier& group) { impl->add(group); },
+    [impl](const retry_checkpoints&) { impl->retry(); },
   };
 }
 

@@ -29,19 +29,6 @@ char message_table() {
 
 } // namespace
 
-bool has_room_to_compact(std::span<const persistence::store::sizes> stores,
-                         uint64_t free_bytes) {
-  constexpr uint64_t log_segment_bytes = 64 << 20;
-  constexpr uint64_t compaction_bytes_max = uint64_t{2} << 30;
-  uint64_t flushed = 0, stored = 0;
-  for (const auto& store : stores) {
-    flushed += store.memtable_bytes;
-    stored += store.disk_bytes;
-  }
-  const auto rewritten = std::min(stored + flushed, compaction_bytes_max);
-  return free_bytes >= flushed + rewritten + log_segment_bytes;
-}
-
 reclaim_planner::reclaim_planner() {
   namespace key = domain::key;
   tables_[message_table()].range =

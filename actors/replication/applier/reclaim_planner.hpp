@@ -7,8 +7,6 @@
 
 #include "actors/replication/applier/space_changes.hpp"
 
-#include <span>
-
 namespace queen::actors {
 
 struct reclaim_plan {
@@ -17,11 +15,6 @@ struct reclaim_plan {
   /// before the boot are on disk already.
   bool needs_checkpoint = false;
 };
-
-/// Whether a checkpoint and a compaction fit, even if they free nothing. It
-/// takes all stores of the node, because one checkpoint can flush them all.
-bool has_room_to_compact(std::span<const persistence::store::sizes> stores,
-                         uint64_t free_bytes);
 
 class reclaim_planner {
 public:

@@ -1,3 +1,4 @@
+#include "actors/replication/applier/disk_room.hpp"
 #include "actors/replication/applier/reclaim_planner.hpp"
 
 #include "actors/domain/rows.hpp"
@@ -94,19 +95,26 @@ TEST_CASE("reclaim: without room, erased keys wait and take no checkpoint") {
 
 TEST_CASE("reclaim: the room needed grows with the store, up to a bound") {
   std::vector<persistence::store::sizes> stores(1);
-  CHECK_FALSE(actors::has_room_to_compact(stores, 0));
+  CHECK_FALSE(actors::room_for(stores, 0).can_compact);
   stores[0].disk_bytes = 500 * mib;
-  CHECK_FALSE(actors::has_room_to_compact(stores, 500 * mib));
-  CHECK(actors::has_room_to_compact(stores, 600 * mib));
+  CHECK_FALSE(actors::room_for(stores, 500 * mib).can_compact);
+  CHECK(actors::room_for(stores, 600 * mib).can_compact);
   stores[0].disk_bytes = 500'000 * mib;
-  CHECK(actors::has_room_to_compact(stores, 3000 * mib));
+  CHECK(actors::room_for(stores, 3000 * mib).can_compact);
 }
 
 TEST_CASE("reclaim: the room needed includes the flushes of all groups") {
   std::vector<persistence::store::sizes> stores(1);
-  CHECK(actors::has_room_to_compact(stores, 100 * mib));
+  CHECK(actors::room_for(stores, 100 * mib).can_compact);
   stores.resize(16, {.memtable_bytes = 12 * mib});
-  CHECK_FALSE(actors::has_room_to_compact(stores, 100 * mib));
+  CHECK_FALSE(actors::room_for(stores, 100 * mib).can_compact);
+}
+
+TEST_CASE("stores flush early only when the disk is short of space") {
+  const std::vector<persistence::store::sizes> stores(
+    4, {.memtable_bytes = 8 * mib});
+  CHECK(actors::room_for(stores, 100 * mib).should_flush);
+  CHECK_FALSE(actors::room_for(stores, 200 * mib).should_flush);
 }
 
 } // namespace reclaim_planner_test
