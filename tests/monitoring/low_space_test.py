@@ -1,5 +1,7 @@
 """Background work must not use up what is left of a nearly full disk."""
 
+import shutil
+
 from lab import Lab
 from node_scenarios import push
 from queen_testing import MIB, eventually
@@ -12,10 +14,12 @@ def push_mebibytes(node, **queues):
             node.push(queue, (noise(MIB // 16) for _ in range(16)))
 
 
-def fill_without_spares(disk, percent):
+def fill_without_spares(disk):
+    eventually(lambda: disk.spare_bytes() == 64 * MIB, "the spare log segment is complete")
     disk.fill_to(87)
-    eventually(lambda: disk.spare_bytes() == 0, "the spare log segments are released")
-    disk.fill_to(percent)
+    free = shutil.disk_usage(disk.path).total * 13 // 100 + 63 * MIB
+    eventually(lambda: shutil.disk_usage(disk.path).free > free, "its space is released")
+    disk.fill_to(99)
 
 
 def delete(node, queue):
@@ -35,7 +39,7 @@ def test_a_blob_file_that_does_not_fit_is_not_copied(tmp_path):
         push_mebibytes(node, first=15, second=10)
         node.restart(clean=True)  # flushes both queues into one blob file
         node.wait_until_healthy()
-        fill_without_spares(disk, 99)
+        fill_without_spares(disk)
 
         delete_and_compact(node, store, "first")
         delete(node, "second")
@@ -51,7 +55,7 @@ def test_a_blob_file_that_no_longer_fits_is_not_copied(tmp_path):
         node.restart(clean=True)
         node.wait_until_healthy()
         delete_and_compact(node, store, "first")  # marks the file for the next compaction
-        fill_without_spares(disk, 99)
+        fill_without_spares(disk)
         delete_and_compact(node, store, "second")
         assert "No space left" not in (store / "LOG").read_text()
 
@@ -66,7 +70,7 @@ def test_a_checkpoint_waits_until_it_fits(tmp_path):
         node.start(LOG_LEVEL="info")
         node.wait_until_healthy()
         push_mebibytes(node, second=10)
-        fill_without_spares(disk, 99)
+        fill_without_spares(disk)
 
         delete(node, "first")
         log = node.process.output
