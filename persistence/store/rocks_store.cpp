@@ -2,9 +2,11 @@
 
 #include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/flush_size.hpp"
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cancellation.hpp"
 #include "persistence/store/rocks_database.hpp"
+#include "persistence/store/rocks_flush_size.hpp"
 #include "persistence/store/rocks_keys.hpp"
 #include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_read_check.hpp"
@@ -120,6 +122,7 @@ private:
 
 class rocks_store final : public store,
                           public range_sizes,
+                          public flush_size,
                           public scrubbable,
                           public key_slices {
 public:
@@ -312,6 +315,12 @@ public:
     generations_.advance();
     use(std::move(*opened));
     return {};
+  }
+
+  uint64_t flush_bytes() const override {
+    const auto at_most = size().memtable_bytes;
+    return std::min(at_most,
+                    predict_flush_bytes(*now()->get()).value_or(at_most));
   }
 
   sizes size() const override {

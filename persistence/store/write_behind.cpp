@@ -392,10 +392,17 @@ result<void> write_behind::replace_by(const std::string& directory) {
                       [&] { return below_->replace_by(directory); });
 }
 
+uint64_t write_behind::flush_bytes() const {
+  std::unique_lock lock{guard_};
+  const auto buffered = waiting_->bytes() + leaving_->bytes();
+  lock.unlock();
+  return buffered + flush_bytes_of(*below_);
+}
+
 store::sizes write_behind::size() const {
   auto all = below_->size();
   const std::lock_guard lock{guard_};
-  all.memtable_bytes += waiting_->bytes();
+  all.memtable_bytes += waiting_->bytes() + leaving_->bytes();
   return all;
 }
 

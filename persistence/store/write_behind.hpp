@@ -12,6 +12,7 @@
 
 #pragma once
 
+#include "persistence/store/flush_size.hpp"
 #include "persistence/store/index_floors.hpp"
 #include "persistence/store/key_filter.hpp"
 #include "persistence/store/overlay_cursor.hpp"
@@ -28,6 +29,7 @@ namespace queen::persistence {
 
 class write_behind final : public store,
                            public range_sizes,
+                           public flush_size,
                            public scrubbable,
                            public key_slices {
 public:
@@ -77,6 +79,7 @@ public:
   result<void> checkpoint(const std::string& directory) override;
   result<void> replace_by(const std::string& directory) override;
   sizes size() const override;
+  uint64_t flush_bytes() const override;
   void on_read_failure(read_failure_handler handler) override {
     below_->on_read_failure(handler);
     store::on_read_failure(std::move(handler));

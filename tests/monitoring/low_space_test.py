@@ -80,14 +80,29 @@ def test_a_checkpoint_waits_until_it_fits(tmp_path):
         eventually(lambda: node.store_bytes() < 12 * MIB, "the deleted queue's space is freed")
 
 
-def test_a_small_disk_rejects_pushes_before_a_flush_fails(tmp_path):
+def test_the_unflushed_rows_of_a_deleted_queue_need_no_space(tmp_path):
+    with Lab(tmp_path) as lab:
+        disk = lab.disk(400)
+        node = lab.node()
+        push_mebibytes(node, logs=15)
+        node.restart(clean=True)
+        node.wait_until_healthy()
+        push_mebibytes(node, logs=10)
+        fill_without_spares(disk)
+        delete(node, "logs")
+        eventually(lambda: node.store_bytes() < MIB, "the deleted queue's space is freed")
+
+
+def test_a_small_disk_is_flushed_before_it_reaches_its_limit(tmp_path):
     with Lab(tmp_path) as lab:
         disk = lab.disk(128)
         node = lab.node()
-        for _ in range(512):
+        for pushed in range(512):
             if disk.used_percent() >= 85:
                 break
             assert push(node, "logs", noise(MIB // 4)) in (201, 507)
+        assert "No space left" not in (disk.path / "group-0/LOG").read_text()
+        assert pushed * MIB // 4 - node.store_bytes() < shutil.disk_usage(disk.path).free
         delete(node, "logs")
         eventually(lambda: node.store_bytes() < MIB, "the deleted queue's space is freed")
         eventually(lambda: push(node) == 201, "pushes are accepted")

@@ -1,6 +1,7 @@
 #include "actors/replication/applier/checkpointer.hpp"
 
 #include "actors/runtime/inspection.hpp"
+#include "persistence/store/flush_size.hpp"
 
 #include <fmt/format.h>
 
@@ -11,7 +12,7 @@ namespace queen::actors {
 
 namespace {
 
-constexpr std::chrono::seconds space_poll_interval{1};
+constexpr std::chrono::seconds space_poll_interval{5};
 
 class checkpointer_impl {
 public:
@@ -66,9 +67,11 @@ private:
 
   // If the disk cannot be measured, the flush shows whether it works.
   uint64_t missing_bytes(const known_group& group) const {
-    const auto needed = group.store->size().memtable_bytes;
     const auto space = wiring_.space();
-    return space ? needed - std::min(needed, space->available) : 0;
+    if (!space || group.store->size().memtable_bytes <= space->available)
+      return 0;
+    const auto needed = persistence::flush_bytes_of(*group.store);
+    return needed - std::min(needed, space->available);
   }
 
   void wait_for_space(known_group& group, uint64_t missing) {

@@ -1,6 +1,7 @@
 // Disk writes and disk space for large values, before and after deletion.
 
 #include "persistence/store/blob_collection.hpp"
+#include "persistence/store/flush_size.hpp"
 #include "persistence/store/rocks_options.hpp"
 
 #include "background_work.hpp"
@@ -49,6 +50,28 @@ struct backlog {
 };
 
 } // namespace
+
+TEST_CASE("the size of a flush is predicted from above") {
+  const size_t row_bytes = GENERATE(100, 300, 3 * mib);
+  const bool compresses = GENERATE(false, true), erased = GENERATE(false, true);
+  CAPTURE(row_bytes, compresses, erased);
+  backlog stored;
+  auto& rows = *stored.rows;
+  const auto bytes =
+    compresses ? std::string(9 * mib, 'x') : incompressible(9 * mib);
+  const auto batch = rows.new_batch();
+  for (size_t at = 0; at < bytes.size(); at += row_bytes)
+    batch->put("k" + std::to_string(10'000'000 + at),
+               bytes.substr(at, row_bytes));
+  if (erased)
+    batch->erase_range("k", "l");
+  REQUIRE(rows.write(*batch));
+
+  const auto predicted = flush_bytes_of(rows);
+  REQUIRE(rows.flush());
+  CHECK(predicted >= rows.size().disk_bytes);
+  CHECK(predicted < rows.size().disk_bytes + 5 * mib);
+}
 
 TEST_CASE("concurrent blob copies fit into the free space together") {
   const uint64_t free_bytes = mib * GENERATE(1, 19, 255, 256, 5000);
