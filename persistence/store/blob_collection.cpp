@@ -40,6 +40,13 @@ size_t best_prefix(std::span<const blob_file> files) {
   return best;
 }
 
+bool must_copy_alone(rocksdb::DB& db) {
+  const auto files = blob_files_of(db);
+  return !db.GetOptions().disable_auto_compactions &&
+         files_to_rewrite(db, files, copying::concurrent) <
+           files_to_rewrite(db, files, copying::alone);
+}
+
 } // namespace
 
 std::vector<blob_file> blob_files_of(rocksdb::DB& db) {
@@ -125,10 +132,11 @@ void set_age_cutoff(rocksdb::DB& db) {
     .PermitUncheckedError();
 }
 
-void blob_collector::start(rocksdb::DB& db) {
+void blob_collector::start(rocksdb::DB& db, std::function<void()> copy_alone) {
   {
     const std::lock_guard lock{mutex_};
     db_ = &db;
+    copy_alone_ = std::move(copy_alone);
   }
   files_changed();
 }
@@ -162,8 +170,11 @@ void blob_collector::files_changed() {
   if (!db_ || std::exchange(working_, true))
     return;
   work_ = std::async(std::launch::async, [this] {
-    while (auto* db = take_change())
+    while (auto* db = take_change()) {
       set_age_cutoff(*db);
+      if (must_copy_alone(*db))
+        copy_alone_();
+    }
   });
 }
 

@@ -6,6 +6,7 @@
 
 #include <rocksdb/listener.h>
 
+#include <functional>
 #include <future>
 #include <mutex>
 #include <span>
@@ -43,7 +44,9 @@ void set_age_cutoff(rocksdb::DB& db);
 /// Sets the age cutoff around each flush, and after each compaction.
 class blob_collector final : public rocksdb::EventListener {
 public:
-  void start(rocksdb::DB& db);
+  /// Calls `copy_alone` when files are worth rewriting, but the free space is
+  /// too small to share.
+  void start(rocksdb::DB& db, std::function<void()> copy_alone);
   /// The database is not used once this has returned.
   void stop();
 
@@ -59,6 +62,7 @@ private:
 
   std::mutex mutex_;
   rocksdb::DB* db_ = nullptr;
+  std::function<void()> copy_alone_;
   bool changed_ = false, working_ = false;
   std::future<void> work_;
 };

@@ -85,7 +85,7 @@ rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
                                std::shared_ptr<background_errors> errors)
   : db_(std::move(db)), directory_(std::move(directory)),
     blobs_(std::move(blobs)), errors_(std::move(errors)) {
-  blobs_->start(*db_);
+  blobs_->start(*db_, [this] { reclaimer_.request_blobs(); });
 }
 
 rocks_database::~rocks_database() {

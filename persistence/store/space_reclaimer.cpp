@@ -29,6 +29,16 @@ bool worth_rewriting(uint64_t freed_bytes, uint64_t rewritten_bytes) {
 void space_reclaimer::request(const erased_range& erased) {
   const std::lock_guard lock{mutex_};
   pending_[erased.lower.front()].add(erased);
+  start_work();
+}
+
+void space_reclaimer::request_blobs() {
+  const std::lock_guard lock{mutex_};
+  blobs_pending_ = true;
+  start_work();
+}
+
+void space_reclaimer::start_work() {
   if (stopped_ || std::exchange(working_, true))
     return;
   work_ = std::async(std::launch::async, [this] {
@@ -53,10 +63,10 @@ std::optional<erased_range> space_reclaimer::take_request() {
     if (!stopped_ && range.bytes > (next ? next->bytes : 0) &&
         worth_rewriting(range.bytes, table_bytes(range)))
       next = &range;
-  working_ = next != nullptr;
-  if (!next)
+  working_ = std::exchange(blobs_pending_, false) || next;
+  if (!working_)
     return std::nullopt;
-  return std::exchange(*next, {});
+  return next ? std::exchange(*next, {}) : erased_range{};
 }
 
 uint64_t space_reclaimer::table_bytes(const erased_range& erased) const {
@@ -81,7 +91,7 @@ bool space_reclaimer::has_tombstones(const erased_range& erased) const {
 
 // RocksDB reports a failed compaction with the next write or flush.
 void space_reclaimer::compact(const erased_range& erased) {
-  if (has_tombstones(erased)) {
+  if (!erased.empty() && has_tombstones(erased)) {
     rocksdb::CompactRangeOptions options;
     options.canceled = &stopped_;
     // A file that moves to the last level unchanged keeps its tombstones.

@@ -24,10 +24,14 @@ public:
 
   /// See store::reclaim.
   void request(const erased_range& erased);
+  /// Only rewrites blob files, as far as that is worth it.
+  void request_blobs();
   /// Cancels a running compaction. The database is not used afterwards.
   void stop();
 
 private:
+  void start_work(); // with the mutex held
+  /// An empty range stands for the blob files alone.
   std::optional<erased_range> take_request();
   bool has_tombstones(const erased_range& erased) const;
   /// Bytes of table files in a range, which is what compacting it rewrites.
@@ -39,7 +43,7 @@ private:
   std::atomic<bool> stopped_{false};
   std::mutex mutex_;                     // guards the members below
   std::map<char, erased_range> pending_; // by table
-  bool working_ = false;
+  bool blobs_pending_ = false, working_ = false;
   std::future<void> work_;
 };
 

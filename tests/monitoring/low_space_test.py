@@ -60,6 +60,20 @@ def test_a_blob_file_that_no_longer_fits_is_not_copied(tmp_path):
         assert "No space left" not in (store / "LOG").read_text()
 
 
+def test_every_deleted_queue_is_freed_from_the_files_that_it_shares(tmp_path):
+    """The compaction that follows each boot can free only one of them."""
+    with Lab(tmp_path) as lab:
+        lab.disk(300)
+        node = lab.node()
+        push_mebibytes(node, first=16, second=6, kept=1)
+        node.restart(clean=True)
+        node.wait_until_healthy()
+        delete(node, "first")
+        eventually(lambda: node.store_bytes() < 9 * MIB, "the first queue's space is freed")
+        delete(node, "second")
+        eventually(lambda: node.store_bytes() < 3 * MIB, "the second queue's space is freed")
+
+
 def test_a_checkpoint_waits_until_it_fits(tmp_path):
     with Lab(tmp_path) as lab:
         disk = lab.disk(400)
