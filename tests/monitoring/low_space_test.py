@@ -14,6 +14,12 @@ def push_mebibytes(node, **queues):
             node.push(queue, (noise(MIB // 16) for _ in range(16)))
 
 
+def store_in_one_blob_file(node, **queues):
+    push_mebibytes(node, **queues)
+    node.restart(clean=True)  # which flushes
+    node.wait_until_healthy()
+
+
 def fill_without_spares(disk):
     eventually(lambda: disk.spare_bytes() == 64 * MIB, "the spare log segment is complete")
     disk.fill_to(87)
@@ -36,9 +42,7 @@ def test_a_blob_file_that_does_not_fit_is_not_copied(tmp_path):
     with Lab(tmp_path) as lab:
         disk = lab.disk(400)
         node, store = lab.node(), disk.path / "group-0"
-        push_mebibytes(node, first=15, second=10)
-        node.restart(clean=True)  # flushes both queues into one blob file
-        node.wait_until_healthy()
+        store_in_one_blob_file(node, first=15, second=10)
         fill_without_spares(disk)
 
         delete_and_compact(node, store, "first")
@@ -51,9 +55,7 @@ def test_a_blob_file_that_no_longer_fits_is_not_copied(tmp_path):
     with Lab(tmp_path) as lab:
         disk = lab.disk(800)
         node, store = lab.node(), disk.path / "group-0"
-        push_mebibytes(node, first=15, second=2, kept=20)
-        node.restart(clean=True)
-        node.wait_until_healthy()
+        store_in_one_blob_file(node, first=15, second=2, kept=20)
         delete_and_compact(node, store, "first")  # marks the file for the next compaction
         fill_without_spares(disk)
         delete_and_compact(node, store, "second")
@@ -65,9 +67,7 @@ def test_every_deleted_queue_is_freed_from_the_files_that_it_shares(tmp_path):
     with Lab(tmp_path) as lab:
         lab.disk(300)
         node = lab.node()
-        push_mebibytes(node, first=16, second=6, kept=1)
-        node.restart(clean=True)
-        node.wait_until_healthy()
+        store_in_one_blob_file(node, first=16, second=6, kept=1)
         delete(node, "first")
         eventually(lambda: node.store_bytes() < 9 * MIB, "the first queue's space is freed")
         delete(node, "second")
@@ -98,9 +98,7 @@ def test_the_unflushed_rows_of_a_deleted_queue_need_no_space(tmp_path):
     with Lab(tmp_path) as lab:
         disk = lab.disk(400)
         node = lab.node()
-        push_mebibytes(node, logs=15)
-        node.restart(clean=True)
-        node.wait_until_healthy()
+        store_in_one_blob_file(node, logs=15)
         push_mebibytes(node, logs=10)
         fill_without_spares(disk)
         delete(node, "logs")
