@@ -9,9 +9,10 @@ namespace queen::persistence {
 namespace {
 
 // A window doubles while most of it is used. Otherwise a small one is tried
-// again after many lookups, which costs random reads a few percent.
+// again after many lookups. A trial searches every file, so each one that fails
+// makes the next wait longer.
 constexpr size_t window_rows_min = 4, window_rows_max = 64;
-constexpr size_t lookups_between_trials = 256;
+constexpr size_t lookups_between_trials = 256, trial_backoff_max = 8;
 // The cost of a larger row is mostly its bytes.
 constexpr size_t window_row_bytes_max = 4 << 10;
 // A window stays within the table and the queue with which its keys begin.
@@ -39,8 +40,9 @@ void rocks_read_ahead::on_lookup(std::string_view key, size_t value_bytes) {
   const bool continues =
     4 * window_.taken > 3 * rows && window_.rows.back().first <= key;
   if (value_bytes > window_row_bytes_max ||
-      (!continues && ++lookups_ < lookups_between_trials))
+      (!continues && ++lookups_ < lookups_between_trials * backoff_))
     return;
+  backoff_ = continues ? 1 : std::min(backoff_ + 1, trial_backoff_max);
   lookups_ = window_.taken = 0;
   lock.unlock();
   auto next = read_after(key, std::clamp(continues ? 2 * rows : 0,

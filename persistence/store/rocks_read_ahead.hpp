@@ -35,6 +35,7 @@ private:
   std::mutex mutex_;
   window window_;
   size_t lookups_ = 0; // since the window was read
+  size_t backoff_ = 1; // multiplies the lookups between trials
 };
 
 } // namespace queen::persistence

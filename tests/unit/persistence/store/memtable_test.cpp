@@ -95,15 +95,19 @@ TEST_CASE("reads in key order need few lookups") {
   auto db =
     open_rocks_database(folder / "a", make_shared_resources(8 << 20, 32 << 20));
   REQUIRE(db);
-  for (int job = 0; job < 2000; ++job)
+  constexpr int jobs = 6000;
+  for (int job = 0; job < jobs; ++job)
     REQUIRE((**db)->Put({}, job_key(job), "v").ok());
+  const int unordered = GENERATE(0, 100'000);
+  for (int i = 0; i < unordered; ++i)
+    (*db)->read_ahead().on_lookup(job_key(jobs - 1), 1);
   int lookups = 0;
-  for (int job = 0; job < 2000; ++job)
+  for (int job = 0; job < jobs; ++job)
     if (auto& ahead = (*db)->read_ahead(); !ahead.take(job_key(job))) {
       ahead.on_lookup(job_key(job), 1);
       ++lookups;
     }
-  CHECK(lookups < 300);
+  CHECK(lookups < (unordered ? 2200 : 400));
 }
 
 TEST_CASE("a row that was read ahead is not served after it has changed") {
