@@ -164,8 +164,8 @@ int open_files_per_store(uint64_t raft_groups) {
   return shares.per_store;
 }
 
-// QUEEN_MEMORY_MB is split into a quarter for RocksDB's block cache, a quarter
-// for the row caches and a half for memtables.
+// Of QUEEN_MEMORY_MB, a quarter is for RocksDB's block cache, three eighths are
+// for memtables, and three eighths for the row caches and key filters.
 daemon::daemon(const config::settings& settings, daemon_config parsed)
   : settings_(settings), config_(std::move(parsed)),
     cores_(settings.cores != 0 ? settings.cores : available_cores()),
@@ -173,7 +173,7 @@ daemon::daemon(const config::settings& settings, daemon_config parsed)
     repair_(node_settings_of(settings, config_.cluster, env_), node_parts()),
     peers_(link_options()),
     store_resources_(persistence::make_shared_resources(
-      settings.memory_mb << 18, 7 * (settings.memory_mb << 16),
+      settings.memory_mb << 18, 3 * (settings.memory_mb << 17),
       open_files_per_store(settings.raft_groups))),
     system_config_(lanes_.count()), system_(system_config_),
     maintenance_(std::make_shared<maintenance_status>(
@@ -238,12 +238,11 @@ daemon::open_store(const std::string& directory) {
             : persistence::store_recovery::none));
   TRY(persistence::catch_read_failure(
     [&] { return verify_payload_key(*rocks, config_.payload_key); }));
-  // In sixteenths: five here, four for the block cache, seven for memtables.
   const auto row_cache_bytes =
-    5 * (settings_.memory_mb << 16) / settings_.raft_groups;
+    3 * (settings_.memory_mb << 17) / settings_.raft_groups;
   auto store = actors::make_buffered_store(
     std::move(rocks),
-    std::clamp<size_t>(row_cache_bytes / 10, write_buffer_bytes_min,
+    std::clamp<size_t>(row_cache_bytes / 12, write_buffer_bytes_min,
                        write_buffer_bytes_max),
     row_cache_bytes);
   store->payload_key = config_.payload_key;

@@ -70,7 +70,7 @@ bool key_filter::build_is_due() const {
 void key_filter::begin_build_if_due() {
   if (!build_is_due())
     return;
-  size_ = size_ == 0 ? (size_max_ + 15) / 16 : size_max_;
+  size_ = size_ == 0 ? (size_max_ + 31) / 32 : size_max_;
   words_.reset();
   words_.reset(static_cast<uint64_t*>(std::calloc(size_, sizeof(uint64_t))));
   ENSURE(words_);

@@ -18,7 +18,7 @@ constexpr size_t most = 4;
 constexpr size_t overlay_rows_max = 64, overlay_bytes_max = 64 << 10;
 
 size_t filter_share(size_t cached_bytes, std::string_view tables) {
-  return tables.empty() ? 0 : cached_bytes / 5;
+  return tables.empty() ? 0 : cached_bytes / 3;
 }
 
 // A build takes about a third of the work of a drain, and more while reads

@@ -39,7 +39,7 @@ public:
   /// Up to `cached_bytes` of the rows whose keys begin with a letter of
   /// `cached_tables` are found without asking `below`. Rows of the
   /// `short_lived_tables` that come and go while they wait leave no trace
-  /// there. With `filtered_tables`, a fifth of `cached_bytes` goes to a
+  /// there. With `filtered_tables`, a third of `cached_bytes` goes to a
   /// key_filter, which the first `drain` starts to build.
   write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
                size_t cached_bytes = 0, std::string cached_tables = {},
