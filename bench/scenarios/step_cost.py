@@ -2,11 +2,12 @@
 
 builds  old=QUEEND count=100000 runs=5
         another queend and the one under test, in turn on fresh stores
-level   customers=100000 before=100 cycles=15 visits=2 directory=
+level   customers=100000 before=100 cycles=13 visits=3 directory=
         A visit pushes one payment for each customer, and then commits their steps. Nothing expires.
         The large store first gets `before` visits. Each cycle then measures `visits` more, and the
-        second visit to a new store. About every sixth visit to the large store starts a compaction;
-        a new store has none yet. `directory` keeps the large store for another run.
+        second visit to a new store. The large store compacts about every 13 visits, so the run
+        covers three such periods; a new store has no compaction yet.
+        `directory` keeps the large store for another run.
 
 Each phase includes the flushes and compactions that it starts.
 """
@@ -112,8 +113,8 @@ def report(title: str, samples: list[tuple[float, float]], node: Node) -> float:
 def level(
     customers: int = 100_000,
     before: int = 100,
-    cycles: int = 15,
-    visits: int = 2,
+    cycles: int = 13,
+    visits: int = 3,
     directory: str = "",
 ) -> None:
     large, small = [], []

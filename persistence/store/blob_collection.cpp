@@ -4,10 +4,8 @@
 #include "persistence/store/rocks_options.hpp"
 
 #include <fmt/format.h>
-#include <rocksdb/db.h>
 
 #include <algorithm>
-#include <utility>
 
 namespace queen::persistence {
 
@@ -38,13 +36,6 @@ size_t best_prefix(std::span<const blob_file> files) {
     }
   }
   return best;
-}
-
-bool must_copy_alone(rocksdb::DB& db) {
-  const auto files = blob_files_of(db);
-  return !db.GetOptions().disable_auto_compactions &&
-         files_to_rewrite(db, files, copying::concurrent) <
-           files_to_rewrite(db, files, copying::alone);
 }
 
 } // namespace
@@ -132,56 +123,11 @@ void set_age_cutoff(rocksdb::DB& db) {
     .PermitUncheckedError();
 }
 
-void blob_collector::start(rocksdb::DB& db, std::function<void()> copy_alone) {
-  {
-    const std::lock_guard lock{mutex_};
-    db_ = &db;
-    copy_alone_ = std::move(copy_alone);
-  }
-  files_changed();
-}
-
-void blob_collector::stop() {
-  std::future<void> last; // destroyed, and so awaited, after the unlock
-  const std::lock_guard lock{mutex_};
-  db_ = nullptr;
-  last = std::move(work_);
-}
-
-void blob_collector::OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) {
-  files_changed();
-}
-
-void blob_collector::OnFlushCompleted(rocksdb::DB*,
-                                      const rocksdb::FlushJobInfo&) {
-  files_changed();
-}
-
-void blob_collector::OnCompactionCompleted(rocksdb::DB*,
-                                           const rocksdb::CompactionJobInfo&) {
-  files_changed();
-}
-
-// Not on RocksDB's own thread: a change of options waits for writers, and a
-// stalled writer waits for that thread.
-void blob_collector::files_changed() {
-  const std::lock_guard lock{mutex_};
-  changed_ = true;
-  if (!db_ || std::exchange(working_, true))
-    return;
-  work_ = std::async(std::launch::async, [this] {
-    while (auto* db = take_change()) {
-      set_age_cutoff(*db);
-      if (must_copy_alone(*db))
-        copy_alone_();
-    }
-  });
-}
-
-rocksdb::DB* blob_collector::take_change() {
-  const std::lock_guard lock{mutex_};
-  working_ = db_ && std::exchange(changed_, false);
-  return working_ ? db_ : nullptr;
+bool must_copy_alone(rocksdb::DB& db) {
+  const auto files = blob_files_of(db);
+  return !db.GetOptions().disable_auto_compactions &&
+         files_to_rewrite(db, files, copying::concurrent) <
+           files_to_rewrite(db, files, copying::alone);
 }
 
 } // namespace queen::persistence

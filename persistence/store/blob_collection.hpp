@@ -4,11 +4,8 @@
 
 #pragma once
 
-#include <rocksdb/listener.h>
+#include <rocksdb/db.h>
 
-#include <functional>
-#include <future>
-#include <mutex>
 #include <span>
 #include <vector>
 
@@ -41,30 +38,7 @@ size_t files_to_rewrite(rocksdb::DB& db,
 /// Makes automatic compactions rewrite that many. Not for RocksDB's threads.
 void set_age_cutoff(rocksdb::DB& db);
 
-/// Sets the age cutoff around each flush, and after each compaction.
-class blob_collector final : public rocksdb::EventListener {
-public:
-  /// Calls `copy_alone` when files are worth rewriting, but the free space is
-  /// too small to share.
-  void start(rocksdb::DB& db, std::function<void()> copy_alone);
-  /// The database is not used once this has returned.
-  void stop();
-
-  void OnFlushBegin(rocksdb::DB*, const rocksdb::FlushJobInfo&) override;
-  void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override;
-  void OnCompactionCompleted(rocksdb::DB*,
-                             const rocksdb::CompactionJobInfo&) override;
-
-private:
-  void files_changed();
-  /// The database, if its files have changed since the last call.
-  rocksdb::DB* take_change();
-
-  std::mutex mutex_;
-  rocksdb::DB* db_ = nullptr;
-  std::function<void()> copy_alone_;
-  bool changed_ = false, working_ = false;
-  std::future<void> work_;
-};
+/// Whether files are worth rewriting, but the free space is too small to share.
+bool must_copy_alone(rocksdb::DB& db);
 
 } // namespace queen::persistence

@@ -1,5 +1,7 @@
 #include "persistence/store/rocks_database.hpp"
 
+#include "persistence/store/blob_collection.hpp"
+#include "persistence/store/level0_merge.hpp"
 #include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_options.hpp"
 
@@ -81,16 +83,16 @@ result<void> check_current(const std::string& directory) {
 
 rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
                                std::string directory,
-                               std::shared_ptr<blob_collector> blobs,
+                               std::shared_ptr<file_listener> files,
                                std::shared_ptr<background_errors> errors)
   : db_(std::move(db)), directory_(std::move(directory)),
-    blobs_(std::move(blobs)), errors_(std::move(errors)) {
-  blobs_->start(*db_, [this] { reclaimer_.request_blobs(); });
+    files_(std::move(files)), errors_(std::move(errors)) {
+  files_->start([this] { adjust_compactions(); });
 }
 
 rocks_database::~rocks_database() {
   reclaimer_.stop();
-  blobs_->stop();
+  files_->stop();
   if (!discarded_)
     return;
   // Nobody will read what the close would flush.
@@ -99,6 +101,13 @@ rocks_database::~rocks_database() {
   // What stays behind is removed when the store is opened next.
   std::error_code failed;
   fs::remove_all(directory_, failed);
+}
+
+void rocks_database::adjust_compactions() {
+  set_age_cutoff(*db_); // first, because set_merge may start a compaction
+  set_merge(*db_, choose_merge(merge_conditions_of(*db_)));
+  if (must_copy_alone(*db_))
+    reclaimer_.request_blobs();
 }
 
 error rocks_database::failure(const rocksdb::Status& status) const {
@@ -137,9 +146,9 @@ open_rocks_database(const std::string& directory,
   TRY(check_current(directory));
   TRY(check_rocks_manifest(directory));
   auto options = rocks_options(shared);
-  auto blobs = std::make_shared<blob_collector>();
+  auto files = std::make_shared<file_listener>();
   auto errors = std::make_shared<background_errors>();
-  options.listeners = {blobs, errors};
+  options.listeners = {files, errors};
   options.disable_auto_compactions = mode == compactions::disabled;
   rocksdb::DB* opened = nullptr;
   const auto status = rocksdb::DB::Open(options, directory, &opened);
@@ -147,7 +156,7 @@ open_rocks_database(const std::string& directory,
   if (!status.ok())
     return failure(directory, status);
   return std::make_shared<rocks_database>(std::move(db), directory,
-                                          std::move(blobs), std::move(errors));
+                                          std::move(files), std::move(errors));
 }
 
 } // namespace queen::persistence

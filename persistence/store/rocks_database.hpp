@@ -4,7 +4,7 @@
 
 #include "config/error.hpp"
 #include "persistence/store/background_errors.hpp"
-#include "persistence/store/blob_collection.hpp"
+#include "persistence/store/file_listener.hpp"
 #include "persistence/store/rocks_read_ahead.hpp"
 #include "persistence/store/shared_resources.hpp"
 #include "persistence/store/space_reclaimer.hpp"
@@ -20,7 +20,7 @@ namespace queen::persistence {
 class rocks_database {
 public:
   rocks_database(std::unique_ptr<rocksdb::DB> db, std::string directory,
-                 std::shared_ptr<blob_collector> blobs,
+                 std::shared_ptr<file_listener> files,
                  std::shared_ptr<background_errors> errors);
   ~rocks_database();
   rocks_database(const rocks_database&) = delete;
@@ -46,12 +46,13 @@ public:
                            std::string_view upper) const;
 
 private:
+  void adjust_compactions();
   error failure(const rocksdb::Status& status) const;
   bool is_live(const std::string& table_name) const;
 
   std::unique_ptr<rocksdb::DB> db_;
   const std::string directory_;
-  const std::shared_ptr<blob_collector> blobs_;
+  const std::shared_ptr<file_listener> files_;
   const std::shared_ptr<background_errors> errors_;
   space_reclaimer reclaimer_{*db_};
   rocks_read_ahead read_ahead_{*db_};

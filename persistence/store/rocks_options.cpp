@@ -75,10 +75,13 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
 
   options.compaction_style = rocksdb::kCompactionStyleLevel;
   options.table_properties_collector_factories.push_back(tombstone_recorder());
-  options.level0_file_num_compaction_trigger = level0_files_merged;
+  options.level0_file_num_compaction_trigger = small_merge.files;
+  options.level0_slowdown_writes_trigger = small_merge.slowdown_files();
+  options.level0_stop_writes_trigger = small_merge.stop_files();
+  options.max_bytes_for_level_base = small_merge.bytes;
   // Each of those files may hold a version of a row. After this many, a scan
   // seeks past the row instead, which searches every file.
-  options.max_sequential_skip_in_iterations = uint64_t{4} * level0_files_merged;
+  options.max_sequential_skip_in_iterations = uint64_t{2} * large_merge.files;
   options.level_compaction_dynamic_level_bytes = true;
   // A file holds one table, so that random keys do not make compactions rewrite
   // the indexes that only grow at their end.
@@ -86,10 +89,6 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
     rocksdb::NewSstPartitionerFixedPrefixFactory(1);
   // Fewer rewrites than with 10, for upper levels of a quarter of the last one.
   options.max_bytes_for_level_multiplier = 5;
-  // Those of level 0 are cheap to keep, so a long compaction need not stall
-  // writes.
-  options.level0_slowdown_writes_trigger = 48;
-  options.level0_stop_writes_trigger = 64;
   // RocksDB starts the second compaction only when it falls behind. Level 0
   // then does not have to wait for a long compaction further down.
   options.max_background_jobs = 1 + compaction_threads;
@@ -112,7 +111,7 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
   options.blob_file_size = 64 * mib;
   options.blob_cache = shared.block_cache;
   options.enable_blob_garbage_collection = true;
-  options.blob_garbage_collection_age_cutoff = 0; // blob_collector sets it
+  options.blob_garbage_collection_age_cutoff = 0; // see set_age_cutoff
   options.blob_garbage_collection_force_threshold = 0.5;
   options.blob_compression_type = options.compression;
   // Written out as it grows, so that a flush does not hold up the log's sync.

@@ -2,6 +2,7 @@
 
 #include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/blob_collection.hpp"
 #include "persistence/store/flush_size.hpp"
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cancellation.hpp"

@@ -44,7 +44,7 @@ struct backlog {
       REQUIRE(rows->flush());
       // The last level has a file for each first byte.
       REQUIRE(
-        eventually([&] { return files(".sst") < level0_files_merged + 2; }));
+        eventually([&] { return files(".sst") < small_merge.files + 2; }));
     }
   }
 };
@@ -101,7 +101,7 @@ TEST_CASE("blob files are collected as far as their garbage pays for it") {
 }
 
 TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
-  constexpr int flushes = 6 * level0_files_merged;
+  constexpr int flushes = 6 * small_merge.files;
   const auto before = io_bytes("wchar:");
   fill(flushes, incompressible(mib));
   CHECK((io_bytes("wchar:") - before) / mib < flushes * 4 * 11 / 10);
@@ -109,7 +109,7 @@ TEST_CASE_METHOD(backlog, "a backlog is written once, however long it grows") {
 
 TEST_CASE_METHOD(
   backlog, "erased values are reclaimed from files that also hold live ones") {
-  constexpr int flushes = 2 * level0_files_merged;
+  constexpr int flushes = 2 * small_merge.files;
   const auto value = incompressible(mib);
   fill(flushes, value);
   auto batch = rows->new_batch();
@@ -130,8 +130,8 @@ TEST_CASE_METHOD(
 }
 
 TEST_CASE_METHOD(backlog, "the small files of a quiet store are merged") {
-  fill(6 * level0_files_merged, incompressible(2000));
-  CHECK(eventually([&] { return files(".blob") <= 2L * level0_files_merged; }));
+  fill(6 * small_merge.files, incompressible(2000));
+  CHECK(eventually([&] { return files(".blob") <= 2L * small_merge.files; }));
 }
 
 TEST_CASE("only the oldest blob files whose live bytes fit are copied") {

@@ -144,7 +144,7 @@ TEST_CASE("a compaction that meets a corrupt table drops no row, and is "
       reports += reason.code == errc::damaged ? 1 : 0;
     });
     // The last table of level 0 starts a compaction with all others.
-    for (int table = 0; table < level0_files_merged; ++table) {
+    for (int table = 0; table < small_merge.files; ++table) {
       REQUIRE(reports == 0);
       put(*opened, key_of(0), "new");
       put(*opened, key_of(row_count - 1), "new");

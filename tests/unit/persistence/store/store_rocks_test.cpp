@@ -315,7 +315,7 @@ TEST_CASE("a key among very many is looked for without reading the disk") {
   rocks_world w;
   auto a = w.open("a");
   constexpr int keys = 600'000; // their filter is larger than a cache shard
-  constexpr int tables = level0_files_merged;
+  constexpr int tables = small_merge.files;
   for (int table = 0; table < tables; ++table) {
     auto batch = a->new_batch();
     for (int i = table; i < keys; i += tables)
@@ -394,7 +394,7 @@ TEST_CASE("a scan does not seek past a row that is in every file of level 0") {
   rocksdb::DB* opened = nullptr;
   REQUIRE(rocksdb::DB::Open(options, world.directory("a"), &opened).ok());
   const std::unique_ptr<rocksdb::DB> db{opened};
-  for (int file = 1; file < level0_files_merged; ++file) {
+  for (int file = 1; file < small_merge.files; ++file) {
     REQUIRE(db->Put({}, "cursor", std::to_string(file)).ok());
     REQUIRE(db->Flush({}).ok());
   }

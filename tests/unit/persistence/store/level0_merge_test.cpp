@@ -1,0 +1,49 @@
+// The size of level 0's merges, and its change in an open database.
+
+#include "persistence/store/level0_merge.hpp"
+#include "persistence/store/rocks_options.hpp"
+
+#include "background_work.hpp"
+#include "store_harness.hpp"
+
+namespace level0_merge_test {
+
+using namespace store_test;
+
+TEST_CASE("large merges need a large store, free space and file descriptors") {
+  constexpr uint64_t gib = 1 << 30;
+  CHECK(choose_merge({gib / 2, 8 * gib, 256}) == large_merge);
+  CHECK(choose_merge({gib / 2 - 1, 8 * gib, 256}) == small_merge);
+  CHECK(choose_merge({gib / 2, 8 * gib - 1, 256}) == small_merge);
+  CHECK(choose_merge({gib / 2, 8 * gib, 255}) == small_merge);
+}
+
+TEST_CASE("a return to small merges empties level 0 without another write") {
+  const scratch folder;
+  rocksdb::DB* opened = nullptr;
+  const auto options =
+    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
+  REQUIRE(rocksdb::DB::Open(options, folder / "a", &opened).ok());
+  const std::unique_ptr<rocksdb::DB> db{opened};
+  const auto level0_files = [&] {
+    std::string count;
+    db->GetProperty("rocksdb.num-files-at-level0", &count);
+    return std::stoi(count);
+  };
+
+  set_merge(*db, large_merge);
+  for (int file = 1; file < large_merge.files; ++file) {
+    REQUIRE(db->Put({}, "k", "v").ok());
+    REQUIRE(db->Flush({}).ok());
+    REQUIRE(level0_files() == file);
+  }
+  const auto conditions = merge_conditions_of(*db);
+  CHECK(conditions.table_bytes > 0);
+  CHECK(conditions.free_bytes > 0);
+  CHECK(conditions.open_files_max == 300);
+
+  set_merge(*db, choose_merge(conditions));
+  CHECK(eventually([&] { return level0_files() == 0; }));
+}
+
+} // namespace level0_merge_test
