@@ -2,10 +2,10 @@
 
 builds  old=QUEEND count=100000 runs=5
         another queend and the one under test, in turn on fresh stores
-level   customers=100000 before=100 cycles=13 visits=3 directory=
+level   customers=100000 before=100 cycles=12 visits=3 directory=
         A visit pushes one payment for each customer, and then commits their steps. Nothing expires.
         The large store first gets `before` visits. Each cycle then measures `visits` more, and the
-        second visit to a new store. The large store compacts about every 13 visits, so the run
+        second visit to a new store. The large store compacts about every 12 visits, so the run
         covers three such periods; a new store has no compaction yet.
         `directory` keeps the large store for another run.
 
@@ -113,7 +113,7 @@ def report(title: str, samples: list[tuple[float, float]], node: Node) -> float:
 def level(
     customers: int = 100_000,
     before: int = 100,
-    cycles: int = 13,
+    cycles: int = 12,
     visits: int = 3,
     directory: str = "",
 ) -> None:
