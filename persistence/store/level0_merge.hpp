@@ -27,10 +27,15 @@ struct merge_conditions {
   uint64_t table_bytes = 0;
   uint64_t free_bytes = 0;
   int open_files_max = 0;
+  int level0_files = 0;
 };
 
 /// Large merges are for large stores with space and file descriptors to spare.
+/// The return to small ones waits while the merge that it starts may not fit.
 level0_merge choose_merge(const merge_conditions& store);
+/// For opening a store. RocksDB starts an overdue merge at once, before its
+/// conditions can be read.
+level0_merge initial_merge(const std::string& directory);
 merge_conditions merge_conditions_of(rocksdb::DB& db);
 
 /// Starts a merge that is then overdue. Not for RocksDB's threads.

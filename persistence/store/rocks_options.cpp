@@ -47,7 +47,8 @@ rocksdb::BlockBasedTableOptions table_options(const shared_resources& shared) {
 
 } // namespace
 
-rocksdb::Options rocks_options(const shared_resources& shared) {
+rocksdb::Options rocks_options(const shared_resources& shared,
+                               const level0_merge& merge) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.env = rocks_files();
@@ -75,10 +76,10 @@ rocksdb::Options rocks_options(const shared_resources& shared) {
 
   options.compaction_style = rocksdb::kCompactionStyleLevel;
   options.table_properties_collector_factories.push_back(tombstone_recorder());
-  options.level0_file_num_compaction_trigger = small_merge.files;
-  options.level0_slowdown_writes_trigger = small_merge.slowdown_files();
-  options.level0_stop_writes_trigger = small_merge.stop_files();
-  options.max_bytes_for_level_base = small_merge.bytes;
+  options.level0_file_num_compaction_trigger = merge.files;
+  options.level0_slowdown_writes_trigger = merge.slowdown_files();
+  options.level0_stop_writes_trigger = merge.stop_files();
+  options.max_bytes_for_level_base = merge.bytes;
   // Each of those files may hold a version of a row. After this many, a scan
   // seeks past the row instead, which searches every file.
   options.max_sequential_skip_in_iterations = uint64_t{2} * large_merge.files;

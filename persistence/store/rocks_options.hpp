@@ -12,6 +12,7 @@ namespace queen::persistence {
 /// All stores of a node share them.
 constexpr int compaction_threads = 2;
 
-rocksdb::Options rocks_options(const shared_resources& shared);
+rocksdb::Options rocks_options(const shared_resources& shared,
+                               const level0_merge& merge = small_merge);
 
 } // namespace queen::persistence

@@ -6,6 +6,8 @@
 #include "background_work.hpp"
 #include "store_harness.hpp"
 
+#include <fstream>
+
 namespace level0_merge_test {
 
 using namespace store_test;
@@ -18,6 +20,27 @@ TEST_CASE("large merges need a large store, free space and file descriptors") {
   CHECK(choose_merge({gib / 2, 8 * gib, 255}) == small_merge);
 }
 
+TEST_CASE("a disk that has filled suddenly starts no overdue merge") {
+  constexpr uint64_t gib = 1 << 30;
+  CHECK(choose_merge({gib, gib / 10, 256, 25}) == large_merge);
+  CHECK(choose_merge({gib, gib, 256, 25}) == small_merge);
+  CHECK(choose_merge({gib, gib / 10, 256, 3}) == small_merge);
+}
+
+TEST_CASE("a store with large tables opens with large merges") {
+  const scratch folder;
+  const auto add_file = [&](const char* name) {
+    std::ofstream{folder / name}.close();
+    std::filesystem::resize_file(folder / name, 300 << 20);
+  };
+  CHECK(initial_merge(folder / "missing") == small_merge);
+  add_file("1.sst");
+  add_file("2.blob");
+  CHECK(initial_merge(folder / ".") == small_merge);
+  add_file("3.sst");
+  CHECK(initial_merge(folder / ".") == large_merge);
+}
+
 TEST_CASE("a return to small merges empties level 0 without another write") {
   const scratch folder;
   rocksdb::DB* opened = nullptr;
@@ -26,9 +49,7 @@ TEST_CASE("a return to small merges empties level 0 without another write") {
   REQUIRE(rocksdb::DB::Open(options, folder / "a", &opened).ok());
   const std::unique_ptr<rocksdb::DB> db{opened};
   const auto level0_files = [&] {
-    std::string count;
-    db->GetProperty("rocksdb.num-files-at-level0", &count);
-    return std::stoi(count);
+    return merge_conditions_of(*db).level0_files;
   };
 
   set_merge(*db, large_merge);
