@@ -28,8 +28,39 @@ std::optional<partition_progress> progress_reader::read(queue_id queue,
   return out;
 }
 
-// Both tables are sorted by partition, so this is a merge join.
+std::optional<partition_progress>
+progress_reader::read_cached(queue_id queue, partition_id id) const {
+  using persistence::cache_result;
+  persistence::row_buffer row, cursor;
+  if (!cache_ ||
+      cache_->get_cached(key::partition(queue, id), row) != cache_result::found)
+    return std::nullopt;
+  const auto known = cache_->get_cached(key::cursor(queue, group_, id), cursor);
+  if (known == cache_result::unknown)
+    return std::nullopt;
+  partition_progress out{id, domain::stored_row<domain::partition_row>(row),
+                         std::nullopt};
+  if (known == cache_result::found)
+    out.cursor = domain::stored_row<domain::cursor_record>(cursor);
+  return out;
+}
+
+// An iterator steps over every version of a row, and busy partitions have one
+// in most files. It is needed only from the first gap in the ids or the cache.
 progress_reader::scan_result progress_reader::scan(
+  queue_id queue, partition_id from, int rows_max,
+  const std::function<void(const partition_progress&)>& visit) const {
+  for (; rows_max > 0; --rows_max, ++from) {
+    const auto progress = read_cached(queue, from);
+    if (!progress)
+      return scan_stored(queue, from, rows_max, visit);
+    visit(*progress);
+  }
+  return {from, false};
+}
+
+// Both tables are sorted by partition, so this is a merge join.
+progress_reader::scan_result progress_reader::scan_stored(
   queue_id queue, partition_id from, int rows_max,
   const std::function<void(const partition_progress&)>& visit) const {
   auto partitions = store_.scan(key::partition(queue, from),

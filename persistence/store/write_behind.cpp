@@ -217,23 +217,36 @@ std::optional<std::string> write_behind::get(std::string_view key) const {
   return get_into(key, row) ? std::optional{row.take()} : std::nullopt;
 }
 
+cache_result write_behind::find_in_memory(const hashed_key& key,
+                                          row_buffer& out) const {
+  filter_.prefetch(key);
+  if (const auto* row = newest(key)) {
+    out.append(row->value);
+    return row->erased ? cache_result::absent : cache_result::found;
+  }
+  if (filter_.excludes(key))
+    return cache_result::absent;
+  if (const auto found = cache_.find(key)) {
+    out.append(*found);
+    return cache_result::found;
+  }
+  return cache_.is_absent(key) ? cache_result::absent : cache_result::unknown;
+}
+
+cache_result write_behind::get_cached(std::string_view bytes,
+                                      row_buffer& out) const {
+  const hashed_key key{bytes};
+  const std::lock_guard lock{guard_};
+  return find_in_memory(key, out);
+}
+
 bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
   read_cancellation::check();
   const hashed_key key{bytes};
   std::unique_lock lock{guard_};
-  filter_.prefetch(key);
-  if (const auto* row = newest(key)) {
-    out.append(row->value);
-    return !row->erased;
-  }
-  if (filter_.excludes(key))
-    return false;
-  if (const auto found = cache_.find(key)) {
-    out.append(*found);
-    return true;
-  }
-  if (cache_.is_absent(key))
-    return false;
+  if (const auto known = find_in_memory(key, out);
+      known != cache_result::unknown)
+    return known == cache_result::found;
   const auto sendings = sendings_;
   lock.unlock();
   const bool found = below_->get_into(bytes, out);

@@ -12,6 +12,7 @@
 
 #pragma once
 
+#include "persistence/store/cached_reads.hpp"
 #include "persistence/store/flush_size.hpp"
 #include "persistence/store/index_floors.hpp"
 #include "persistence/store/key_filter.hpp"
@@ -28,6 +29,7 @@
 namespace queen::persistence {
 
 class write_behind final : public store,
+                           public cached_reads,
                            public range_sizes,
                            public flush_size,
                            public scrubbable,
@@ -50,6 +52,7 @@ public:
   result<void> write(write_batch& batch) override;
   std::optional<std::string> get(std::string_view key) const override;
   bool get_into(std::string_view key, row_buffer& out) const override;
+  cache_result get_cached(std::string_view key, row_buffer& out) const override;
   std::optional<shared_row> read(std::string_view key) const override;
   /// Drains the buffer only if it has many rows between the bounds.
   std::unique_ptr<cursor> scan(std::string_view lower,
@@ -107,6 +110,8 @@ private:
   /// it affects from the cache, so that readers see it all at once.
   template <class Invalidate, class Change>
   result<void> change_below(Invalidate invalidate, Change change);
+  /// Requires `guard_`.
+  cache_result find_in_memory(const hashed_key& key, row_buffer& out) const;
   /// Null: not among the newest. With `guard_` held.
   const buffered_row* newest(const hashed_key& key) const;
 

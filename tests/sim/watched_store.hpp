@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "persistence/store/store.hpp"
+#include "persistence/store/cached_reads.hpp"
 
 #include <functional>
 
@@ -14,7 +14,8 @@ namespace queen::sim {
 /// Up to where the store holds the log.
 uint64_t applied_index(const persistence::store& of);
 
-class watched_store final : public persistence::store {
+class watched_store final : public persistence::store,
+                            public persistence::cached_reads {
 public:
   struct watchers {
     std::function<void(uint64_t applied, uint64_t digest)> applied;
@@ -34,6 +35,12 @@ public:
   std::optional<std::string> get(std::string_view key) const override {
     before_read();
     return inner_->get(key);
+  }
+  persistence::cache_result
+  get_cached(std::string_view key,
+             persistence::row_buffer& out) const override {
+    before_read();
+    return dynamic_cast<const cached_reads&>(*inner_).get_cached(key, out);
   }
   std::unique_ptr<persistence::cursor>
   scan(std::string_view lower, std::string_view upper) const override;
