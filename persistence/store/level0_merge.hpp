@@ -27,15 +27,17 @@ struct merge_conditions {
   uint64_t table_bytes = 0;
   uint64_t free_bytes = 0;
   int open_files_max = 0;
-  int level0_files = 0;
+  level0_merge current = small_merge;
 };
 
 /// Large merges are for large stores with space and file descriptors to spare.
-/// The return to small ones waits while the merge that it starts may not fit.
+/// The return to small ones makes compactions overdue, in level 0 and below, so
+/// it waits while they may not fit.
 level0_merge choose_merge(const merge_conditions& store);
-/// For opening a store. RocksDB starts an overdue merge at once, before its
-/// conditions can be read.
-level0_merge initial_merge(const std::string& directory);
+/// The size that a closed store last used, or the small one if it has no record
+/// of that. A store opens with it, because RocksDB starts an overdue merge
+/// before the conditions can be read.
+level0_merge last_merge(const std::string& directory);
 merge_conditions merge_conditions_of(rocksdb::DB& db);
 
 /// Starts a merge that is then overdue. Not for RocksDB's threads.

@@ -145,7 +145,7 @@ open_rocks_database(const std::string& directory,
                     const shared_resources& shared, compactions mode) {
   TRY(check_current(directory));
   TRY(check_rocks_manifest(directory));
-  auto options = rocks_options(shared, initial_merge(directory));
+  auto options = rocks_options(shared, last_merge(directory));
   auto files = std::make_shared<file_listener>();
   auto errors = std::make_shared<background_errors>();
   options.listeners = {files, errors};

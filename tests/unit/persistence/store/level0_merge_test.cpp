@@ -6,8 +6,6 @@
 #include "background_work.hpp"
 #include "store_harness.hpp"
 
-#include <fstream>
-
 namespace level0_merge_test {
 
 using namespace store_test;
@@ -20,36 +18,44 @@ TEST_CASE("large merges need a large store, free space and file descriptors") {
   CHECK(choose_merge({gib / 2, 8 * gib, 255}) == small_merge);
 }
 
-TEST_CASE("a disk that has filled suddenly starts no overdue merge") {
+TEST_CASE("a nearly full disk keeps the size of the merges") {
   constexpr uint64_t gib = 1 << 30;
-  CHECK(choose_merge({gib, gib / 10, 256, 25}) == large_merge);
-  CHECK(choose_merge({gib, gib, 256, 25}) == small_merge);
-  CHECK(choose_merge({gib, gib / 10, 256, 3}) == small_merge);
+  const uint64_t table_bytes = GENERATE(as<uint64_t>{}, 400 << 20, 1 << 30);
+  const int open_files = GENERATE(100, 256);
+  for (const auto& current : {small_merge, large_merge}) {
+    CHECK(choose_merge({table_bytes, gib / 10, open_files, current}) ==
+          current);
+    CHECK(choose_merge({table_bytes, gib, open_files, current}) == small_merge);
+  }
 }
 
-TEST_CASE("a store with large tables opens with large merges") {
+std::unique_ptr<rocksdb::DB> open_database(const std::string& directory) {
+  rocksdb::DB* opened = nullptr;
+  const auto options =
+    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
+  REQUIRE(rocksdb::DB::Open(options, directory, &opened).ok());
+  return std::unique_ptr<rocksdb::DB>{opened};
+}
+
+TEST_CASE("a store records the size of its merges") {
   const scratch folder;
-  const auto add_file = [&](const char* name) {
-    std::ofstream{folder / name}.close();
-    std::filesystem::resize_file(folder / name, 300 << 20);
-  };
-  CHECK(initial_merge(folder / "missing") == small_merge);
-  add_file("1.sst");
-  add_file("2.blob");
-  CHECK(initial_merge(folder / ".") == small_merge);
-  add_file("3.sst");
-  CHECK(initial_merge(folder / ".") == large_merge);
+  CHECK(last_merge(folder / "a") == small_merge);
+  const auto db = open_database(folder / "a");
+  for (const auto& merge : {small_merge, large_merge, small_merge}) {
+    set_merge(*db, merge);
+    CHECK(merge_conditions_of(*db).current == merge);
+    CHECK(last_merge(folder / "a") == merge);
+  }
 }
 
 TEST_CASE("a return to small merges empties level 0 without another write") {
   const scratch folder;
-  rocksdb::DB* opened = nullptr;
-  const auto options =
-    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
-  REQUIRE(rocksdb::DB::Open(options, folder / "a", &opened).ok());
-  const std::unique_ptr<rocksdb::DB> db{opened};
+  const auto db = open_database(folder / "a");
   const auto level0_files = [&] {
-    return merge_conditions_of(*db).level0_files;
+    std::string files;
+    db->GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0",
+                    &files);
+    return std::stoi(files);
   };
 
   set_merge(*db, large_merge);
