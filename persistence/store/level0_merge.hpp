@@ -34,9 +34,9 @@ struct merge_conditions {
 /// The return to small ones makes compactions overdue, in level 0 and below, so
 /// it waits while they may not fit.
 level0_merge choose_merge(const merge_conditions& store);
-/// The size that a closed store last used, or the small one if it has no record
-/// of that. A store opens with it, because RocksDB starts an overdue merge
-/// before the conditions can be read.
+/// The size that a closed store last used or, without a record of that, the
+/// largest that its tables allow. A store opens with it, because RocksDB starts
+/// an overdue merge before the conditions can be read.
 level0_merge last_merge(const std::string& directory);
 merge_conditions merge_conditions_of(rocksdb::DB& db);
 

@@ -6,6 +6,8 @@
 #include "background_work.hpp"
 #include "store_harness.hpp"
 
+#include <fstream>
+
 namespace level0_merge_test {
 
 using namespace store_test;
@@ -23,9 +25,10 @@ TEST_CASE("a nearly full disk keeps the size of the merges") {
   const uint64_t table_bytes = GENERATE(as<uint64_t>{}, 400 << 20, 1 << 30);
   const int open_files = GENERATE(100, 256);
   for (const auto& current : {small_merge, large_merge}) {
-    CHECK(choose_merge({table_bytes, gib / 10, open_files, current}) ==
+    CHECK(choose_merge({table_bytes, 2 * gib - 1, open_files, current}) ==
           current);
-    CHECK(choose_merge({table_bytes, gib, open_files, current}) == small_merge);
+    CHECK(choose_merge({table_bytes, 2 * gib, open_files, current}) ==
+          small_merge);
   }
 }
 
@@ -46,6 +49,24 @@ TEST_CASE("a store records the size of its merges") {
     CHECK(merge_conditions_of(*db).current == merge);
     CHECK(last_merge(folder / "a") == merge);
   }
+}
+
+TEST_CASE("without a record, a store with large tables gets large merges") {
+  const scratch folder;
+  const auto add_file = [&](const char* name, uint64_t bytes = 300 << 20) {
+    std::ofstream{folder / name}.close();
+    std::filesystem::resize_file(folder / name, bytes);
+  };
+  add_file("1.sst");
+  add_file("2.blob");
+  CHECK(last_merge(folder / ".") == small_merge);
+  add_file("3.sst");
+  CHECK(last_merge(folder / ".") == large_merge);
+  add_file("OPTIONS-000004", 0);
+  CHECK(last_merge(folder / ".") == large_merge);
+  std::ofstream{folder / "OPTIONS-000005"}
+    << "  level0_file_num_compaction_trigger=4\n";
+  CHECK(last_merge(folder / ".") == small_merge);
 }
 
 TEST_CASE("a return to small merges empties level 0 without another write") {
