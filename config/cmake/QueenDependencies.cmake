@@ -34,6 +34,7 @@ if(QUEEN_BUILD_ROCKSDB AND TARGET RocksDB::rocksdb)
   # It runs beside the other compilers, so it takes few jobs.
   add_custom_command(OUTPUT ${rocksdb_file} USES_TERMINAL VERBATIM
     DEPENDS ${rocksdb_script} ${CMAKE_SOURCE_DIR}/config/cmake/RocksDBUnits.cmake
+      ${CMAKE_SOURCE_DIR}/bench/rocksdb_training.cpp
     COMMAND ${CMAKE_COMMAND} -E env JOBS=2 ${rocksdb_script} ${rocksdb_file})
   add_custom_target(rocksdb_library DEPENDS ${rocksdb_file})
   add_dependencies(RocksDB::rocksdb rocksdb_library)

@@ -38,5 +38,9 @@ set_source_files_properties(${row_path} PROPERTIES HEADER_FILE_ONLY ON)
 set(row_unit "${CMAKE_BINARY_DIR}/row_path.cc")
 list(TRANSFORM row_path REPLACE ".+" "#include \"\\0\"\n")
 file(WRITE "${row_unit}" ${row_path})
-set_source_files_properties("${row_unit}" PROPERTIES COMPILE_OPTIONS -O3)
+set_source_files_properties("${row_unit}" PROPERTIES COMPILE_OPTIONS "-O3;${ROW_PATH_FLAGS}")
 target_sources(rocksdb PRIVATE "${row_unit}")
+
+# Records the profile of that unit.
+add_executable(training EXCLUDE_FROM_ALL "${TRAINING_SOURCE}")
+target_link_libraries(training rocksdb -fprofile-generate)
