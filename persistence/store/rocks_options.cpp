@@ -102,8 +102,8 @@ rocksdb::Options rocks_options(const shared_resources& shared,
                           : rocksdb::kNoCompression;
   if (supports(rocksdb::kZSTD))
     options.bottommost_compression = rocksdb::kZSTD;
-  // zstd without entropy coding of literals. For LZ4, this is the default.
-  options.compression_opts.level = -1;
+  // The fastest level of zstd that compresses hexadecimal ids.
+  options.compression_opts.level = 1;
   // Messages are written once: compaction moves their keys and leaves them.
   options.enable_blob_files = true;
   // A blob costs about 60 bytes more than a row in a table, which compactions
