@@ -1,9 +1,8 @@
 // The space that rows take in the last level.
 
 #include "persistence/store/level0_merge.hpp"
-#include "persistence/store/rocks_options.hpp"
 
-#include "store_harness.hpp"
+#include "open_database.hpp"
 
 #include <random>
 
@@ -13,11 +12,7 @@ using namespace store_test;
 
 TEST_CASE("the last level compresses random hexadecimal ids") {
   const scratch folder;
-  rocksdb::DB* opened = nullptr;
-  const auto options =
-    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
-  REQUIRE(rocksdb::DB::Open(options, folder / "a", &opened).ok());
-  const std::unique_ptr<rocksdb::DB> db{opened};
+  const auto db = open_database(folder / "a");
 
   constexpr uint64_t rows = 2000;
   constexpr uint64_t digits = 64;

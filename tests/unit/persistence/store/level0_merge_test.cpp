@@ -4,6 +4,7 @@
 #include "persistence/store/rocks_options.hpp"
 
 #include "background_work.hpp"
+#include "open_database.hpp"
 #include "store_harness.hpp"
 
 #include <fstream>
@@ -30,14 +31,6 @@ TEST_CASE("a nearly full disk keeps the size of the merges") {
     CHECK(choose_merge({table_bytes, 2 * gib, open_files, current}) ==
           small_merge);
   }
-}
-
-std::unique_ptr<rocksdb::DB> open_database(const std::string& directory) {
-  rocksdb::DB* opened = nullptr;
-  const auto options =
-    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
-  REQUIRE(rocksdb::DB::Open(options, directory, &opened).ok());
-  return std::unique_ptr<rocksdb::DB>{opened};
 }
 
 TEST_CASE("a store records the size of its merges") {
