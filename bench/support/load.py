@@ -50,12 +50,15 @@ def measure(scenario: str, *options: str, sync_ms: int = 0) -> Json:
 
 
 def in_turn(title: str, runs: int, variants: dict[str, Callable[[], Json]]) -> None:
+    print_medians(title, [{name: run() for name, run in variants.items()} for _ in range(runs)])
+
+
+def print_medians(title: str, rounds: Sequence[dict[str, Json]]) -> None:
     """Prints each figure's median and range, and its ratio to that of the previous variant."""
-    rounds = [{name: run() for name, run in variants.items()} for _ in range(runs)]
     print(title)
     for figure in FIGURES:
         previous = 0.0
-        for name in variants:
+        for name in rounds[0]:
             if values := sorted(each[name][figure] for each in rounds if figure in each[name]):
                 median = statistics.median(values)
                 row = f"  {figure:18}{name:14}{median:10.1f} ({values[0]:.1f} to {values[-1]:.1f})"
