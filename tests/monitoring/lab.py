@@ -1,6 +1,7 @@
 """The nodes and disks of one scenario, and the alerts that they raise."""
 
 import ctypes
+import errno
 import functools
 import os
 import re
@@ -59,10 +60,20 @@ class Disk:
 
     def fill_to(self, percent):
         """With a file that is not the node's."""
+        eventually(lambda: self._try_to_fill(percent), f"the disk is {percent}% full")
+
+    def _try_to_fill(self, percent):
+        """Returns False if the node has taken some of the space since it was measured."""
         space = os.statvfs(self.path)
         blocks = space.f_bavail - space.f_blocks * (100 - percent) // 100
-        with open(self.path / "other-data", "ab") as other:
-            os.posix_fallocate(other.fileno(), other.tell(), blocks * space.f_frsize)
+        try:
+            with open(self.path / "other-data", "ab") as other:
+                os.posix_fallocate(other.fileno(), other.tell(), blocks * space.f_frsize)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            return False
+        return True
 
     def used_percent(self):
         space = os.statvfs(self.path)
