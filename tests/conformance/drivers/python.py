@@ -142,6 +142,8 @@ async def reply_to(command, step=None):
     try:
         write(id=command["id"], result=await execute(command, step))
     except (Exception, asyncio.CancelledError) as error:
+        if isinstance(error, asyncio.CancelledError) and input_ended.is_set():
+            raise  # At exit, asyncio cancels each task once and then waits for it.
         details = {name: getattr(error, name, None) for name in ("code", "status")}
         write(id=command["id"], error={"message": repr(error), **details})
 
