@@ -38,15 +38,23 @@ def slow_syncs(folder: Path, sync_ms: int) -> dict[str, str]:
     return {"LD_PRELOAD": str(library), "WORSE_MACHINE": str(folder / "machine")}
 
 
+def command_in(folder: Path, scenario: str, *options: str) -> list[str]:
+    """A run that keeps its data and figures in `folder`. `scenario` may include options."""
+    name, *own = scenario.split()
+    return command_line([name, f"dir={folder}", f"json={folder}/figures", *own, *options])
+
+
+def figures_in(folder: Path) -> Json:
+    return dict(json.loads((folder / "figures").read_text()))
+
+
 def measure(scenario: str, *options: str, sync_ms: int = 0) -> Json:
     """The figures of one run. `scenario` may include options, separated by spaces."""
     with Processes() as processes:
-        figures = processes.folder / "figures"
-        name, *own = scenario.split()
-        command = command_line([name, f"dir={processes.folder}", f"json={figures}", *own, *options])
+        command = command_in(processes.folder, scenario, *options)
         environment = os.environ | slow_syncs(processes.folder, sync_ms)
         subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
-        return dict(json.loads(figures.read_text()))
+        return figures_in(processes.folder)
 
 
 def in_turn(title: str, runs: int, variants: dict[str, Callable[[], Json]]) -> None:

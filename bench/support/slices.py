@@ -1,7 +1,6 @@
 """Runs load generators in alternating slices of time, so that all meet the same machine speed."""
 
 import contextlib
-import json
 import os
 import signal
 import subprocess
@@ -9,7 +8,7 @@ from collections.abc import Sequence
 
 from queen_testing import Json, Processes
 
-from .load import command_line
+from .load import command_in, figures_in
 
 SLICE_S = 0.1
 OVERTIME_S = 600  # for a scenario's preload and the broker's start and stop
@@ -41,15 +40,13 @@ def cpu_in_slices(scenario: str, brokers: Sequence[str], seconds: float) -> list
 
     Rates and latencies are left out, because they include the pauses.
     """
-    name, *options = scenario.split()
     duration = seconds * len(brokers)
     with Processes() as processes:
         folders = [processes.folder / str(index) for index in range(len(brokers))]
         generators = []
         for broker, folder in zip(brokers, folders, strict=True):
             folder.mkdir()
-            own = [f"broker={broker}", f"dir={folder}", f"json={folder}/figures"]
-            command = command_line([name, *own, *options, f"seconds={duration}"])
+            command = command_in(folder, scenario, f"broker={broker}", f"seconds={duration}")
             generator = subprocess.Popen(command, stdout=subprocess.DEVNULL, process_group=0)
             processes.callback(_kill, generator)
             _signal(generator, signal.SIGSTOP)
@@ -62,5 +59,5 @@ def cpu_in_slices(scenario: str, brokers: Sequence[str], seconds: float) -> list
                 _run_slice(generator)
         else:
             raise TimeoutError(f"{scenario} did not finish")
-        results = [json.loads((folder / "figures").read_text()) for folder in folders]
+        results = [figures_in(folder) for folder in folders]
     return [{key: each[key] for key in each if key.endswith("_cpu_us")} for each in results]
