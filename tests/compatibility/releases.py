@@ -3,7 +3,7 @@
 from pathlib import Path
 
 ROOT = Path(__file__).parent
-RELEASES = ["ae4b688", "81fff62"]  # oldest first
+RELEASES = ["ae4b688", "81fff62", "9f6035b"]  # oldest first
 
 
 def scripts_of(release, name):

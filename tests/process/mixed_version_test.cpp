@@ -23,7 +23,7 @@ struct release {
 };
 
 std::vector<release> releases() {
-  return {{"3afc830", 1}, {"ae4b688", 6}, {"81fff62", 7}};
+  return {{"3afc830", 1}, {"ae4b688", 6}, {"81fff62", 7}, {"9f6035b", 8}};
 }
 
 constexpr int built_level = queen::newest_level;
@@ -90,7 +90,9 @@ void use_features(cluster& nodes, const wire_script& script, int level,
 } // namespace
 
 TEST_CASE("a cluster's level can be raised only when every node supports it") {
-  auto old = GENERATE(from_range(releases()));
+  auto old = GENERATE(
+    filter([](const release& each) { return each.level < built_level; },
+           from_range(releases())));
   INFO("release " << old.commit);
   auto released = released_program(old.commit);
   cluster nodes{3, {}, broker::built_program(), [&](int id, broker& node) {

@@ -20,6 +20,7 @@ namespace {
 constexpr const char* script_directories[] = {
   "/tests/compatibility/ae4b688/wire",
   "/tests/compatibility/81fff62/wire",
+  "/tests/compatibility/9f6035b/wire",
   "/tests/golden/v1/wire",
 };
 

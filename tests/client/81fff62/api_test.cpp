@@ -1,6 +1,8 @@
 // The public API of the C++ library at 81fff62 (0.8.0). Frozen: a name or a
 // signature that disappears or changes fails to compile here.
 
+#include "tests/client/api_checks.hpp"
+
 #include <queen/client.hpp>
 #include <queen/flow.hpp>
 #include <queen/transaction.hpp>
@@ -11,6 +13,7 @@
 
 namespace api_81fff62_test {
 
+using namespace queen::api_checks;
 using namespace queen::sdk;
 using queen::sdk::client;
 using queen::sdk::error;
@@ -25,48 +28,6 @@ using std::vector;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 using text = const string&;
-
-namespace {
-
-/// Compiles only for a member of exactly this type.
-template <class Type, class Owner>
-constexpr Type Owner::*field(Type Owner::*member) {
-  return member;
-}
-
-template <class Owner, class Type>
-constexpr bool has(std::type_identity_t<Type> Owner::*) {
-  return true;
-}
-
-/// Whether these are the first fields of an aggregate, in order. Positional
-/// initializers depend on that.
-template <class Owner, class... Types>
-bool begins_with(Types Owner::*... members) {
-  union storage {
-    storage() : first_byte{} {}
-    ~storage() {} // NOLINT(modernize-use-equals-default): that would delete it
-    char first_byte;
-    Owner object;
-  } probe;
-  size_t end = 0;
-  auto is_next = [&]<class Type>(Type Owner::*member) {
-    auto* address = reinterpret_cast<char*>(&(probe.object.*member));
-    auto offset = static_cast<size_t>(address - &probe.first_byte);
-    bool follows = offset >= end && offset < end + alignof(Type);
-    end = offset + sizeof(Type); // NOLINT(bugprone-sizeof-expression)
-    return follows;
-  };
-  return std::is_aggregate_v<Owner> && (is_next(members) && ...);
-}
-
-template <class... Enumerators>
-constexpr bool count_from_zero(Enumerators... values) {
-  int expected = 0;
-  return ((static_cast<int>(values) == expected++) && ...);
-}
-
-} // namespace
 
 static_assert(is_same_v<header_map, std::map<string, string>>);
 static_assert(is_same_v<handler, std::function<void(const message&, step&)>>);

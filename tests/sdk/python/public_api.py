@@ -1,6 +1,7 @@
 """Lists the public names and signatures of the `queen_sdk` that is on the path.
 
 To freeze a release: PYTHONPATH=<its SDK> python3 public_api.py > <commit>/api.txt
+Lines that an earlier release has can be left out.
 """
 
 import dataclasses
@@ -9,6 +10,7 @@ import inspect
 import re
 
 import queen_sdk
+import queen_sdk.postgres
 
 # Classes that programs reach through calls, attributes or `queen_sdk.testing`.
 REACHABLE = {
@@ -21,14 +23,19 @@ REACHABLE = {
     "testing": "Broker",
     "worker.step": "StepContext StepKv",
     "worker.worker": "WorkerStatus",
+    "workflows.definition": "StagedCalls",
+    "workflows.function_step": "FunctionStep",
 }
+# Exported classes that only the SDK constructs.
+HANDED_OUT = "Lock Worker PoppedMessage Job WorkflowClient WorkflowContext Workflow Outbox".split()
+HANDED_OUT += "CheckReport IncompatibleRun RunStatus StartResult WorkerHealth InboxStep".split()
 
 
-def _signature(function):
-    """The parameters after `self`, with their kinds and defaults."""
+def _signature(function, is_method=True):
+    """The parameters apart from `self`, with their kinds and defaults."""
     signature = inspect.signature(function)
     parameters = [each.replace(annotation=each.empty) for each in signature.parameters.values()]
-    return str(inspect.Signature(parameters[1:]))
+    return str(inspect.Signature(parameters[1:] if is_method else parameters))
 
 
 def _members(cls, constructible):
@@ -50,7 +57,8 @@ def _members(cls, constructible):
 
 def listing():
     """Maps each public name to its signature, which is empty for anything but a function."""
-    exported = {name: getattr(queen_sdk, name) for name in queen_sdk.__all__}
+    packages = queen_sdk, queen_sdk.postgres
+    exported = {name: getattr(each, name) for each in packages for name in each.__all__}
     reachable = {
         name: getattr(importlib.import_module(f"queen_sdk.{module}"), name)
         for module, names in REACHABLE.items()
@@ -58,9 +66,10 @@ def listing():
     }
     entries = dict.fromkeys(exported, "")
     for name, value in {**exported, **reachable}.items():
-        if inspect.isclass(value):
-            handed_out = name in ("Lock", "Worker", "PoppedMessage")
-            constructible = name == "Broker" or (name in exported and not handed_out)
+        if inspect.isfunction(value):
+            entries[name] = _signature(value, is_method=False)
+        elif inspect.isclass(value):
+            constructible = name == "Broker" or (name in exported and name not in HANDED_OUT)
             for member, text in _members(value, constructible).items():
                 entries[f"{name}.{member}"] = text
             if issubclass(value, BaseException):

@@ -1,4 +1,4 @@
-// api/ has the output of scripts/list-api.mjs for each release. The listings never change.
+// api/ has what each release added to the output of scripts/list-api.mjs. The listings never change.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
