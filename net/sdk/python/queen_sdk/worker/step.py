@@ -14,8 +14,7 @@ from ..client.kv import Number
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
-from ..ids import uuid7
-from ..inbox_scope import check_may_stage
+from ..inbox_scope import check_may_stage, dead_letter_steps
 from ..message import Message
 from ..queues import Queue, as_queue
 from ..round_trip import encode_plain
@@ -24,6 +23,7 @@ from ..session import handler_running
 from .context import WorkerContext
 from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, Write
 from .effects import collapse_timers, collapse_writes, incremented
+from .identity import OutputIds, origin_of
 from .ledger import UNREADABLE
 
 T = TypeVar("T")
@@ -61,6 +61,8 @@ class Staging:
         self.duplicate = False
         # The effects commit, but the message is delivered again.
         self.redeliver = False
+        # False for a workflow's turn, whose messages need no identity and cost less without one.
+        self.identifies_outputs = True
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.host = host
@@ -184,6 +186,7 @@ class BaseStep(_StepBound[M]):
         self._staging = staging
         self._message = message
         self._traits = context.traits
+        self._output_ids = OutputIds()
         state = context.options.state
         state_key = (state.ns, message.partition) if state else None
         self.kv: StepKv[M] = StepKv(context, staging, state_key)
@@ -195,6 +198,17 @@ class BaseStep(_StepBound[M]):
         return f"{self._group}:{replay_of['messageId'] if replay_of else self._message.id}"
 
     @property
+    def _stable_key(self) -> str:
+        """Like `key`, but also the same for a message that was emitted again after a restore."""
+        origin = origin_of(self._message)
+        return f"{self._group}:{origin}" if origin else self.key
+
+    @property
+    def _consumer(self) -> str:
+        """The scope of an inbox's business keys."""
+        return self._group
+
+    @property
     def signal(self) -> AbortSignal:
         """Aborts with `lease_lost`, `timeout` or `shutdown`."""
         return self._staging.signal
@@ -203,6 +217,10 @@ class BaseStep(_StepBound[M]):
     def cancelled(self) -> threading.Event:
         """Is set when `signal` aborts. A blocking handler can wait on it instead of sleeping."""
         return self._staging.signal.event
+
+    def _output_id(self, destination: codec.JsonObject) -> str:
+        key = self._stable_key + (":dead-letter" if self in dead_letter_steps else "")
+        return self._output_ids.next(key, destination["queue"], destination["partition"])
 
     def _destination(
         self, queue: Queue[Any], partition: wire.Partition | None, headers: wire.Headers | None
@@ -259,11 +277,13 @@ class BaseStep(_StepBound[M]):
         fields = self._destination(target, partition, headers)
         payload = target.encode(data, self._session.decimals)
         if delay is not None:
-            fields.update(txn=uuid7(), delayMs=to_millis(delay, "delay"))
+            fields.update(txn=self._output_id(fields), delayMs=to_millis(delay, "delay"))
             name = fields["timerKey"] = wire.job_name(fields["partition"], fields["txn"])
             codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
             self._staging.set_timer((target.name, name), TimerOp("schedule", fields, payload))
             return name
+        if self._staging.identifies_outputs:
+            fields["transactionId"] = self._output_id(fields)
         if self._message.trace_id:
             fields["traceId"] = self._message.trace_id
         self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
@@ -295,6 +315,8 @@ class BaseStep(_StepBound[M]):
         fields = {**self._destination(target, partition, headers), "timerKey": key, **timing}
         codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
         op = "schedule" if every is None and cron is None else "ensure"
+        if op == "schedule" and self._staging.identifies_outputs:
+            fields["txn"] = self._output_id(fields)
         payload = target.encode(data, self._session.decimals)
         self._staging.set_timer((target.name, key), TimerOp(op, codec.present(fields), payload))
 

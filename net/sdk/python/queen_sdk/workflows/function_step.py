@@ -1,6 +1,7 @@
 """The `step` argument of a function of `ctx.run`."""
 
 import asyncio
+import re
 from typing import Any, NoReturn, TypeAlias
 
 from ..errors import NonRetryable
@@ -34,12 +35,24 @@ class FunctionStep(BaseStep[M]):
     ) -> None:
         super().__init__(context, staging, message)
         self._key = key
+        # Replaces the run's uid in the stable key.
+        self._run_origin = ""
         self.kv = _FunctionKv(context, staging)
 
     @property
     def key(self) -> str:
         """An idempotency key for other systems: `<uid>:<operation id>` on every attempt."""
         return self._key
+
+    @property
+    def _stable_key(self) -> str:
+        origin = self._run_origin
+        return re.sub("^[^.:]*", lambda _: origin, self._key) if origin else self._key
+
+    @property
+    def _consumer(self) -> str:
+        """All workflows have the same consumer group."""
+        return self._message.queue
 
     @property
     def state(self) -> NoReturn:

@@ -10,13 +10,12 @@ import { type Headers, type Message, type Name, producerPartition } from '../cli
 import { jobName } from '../client/push.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { NonRetryable, QueenError } from '../errors.js'
-import { allowWrites, assertMayStage } from '../handler-scope.js'
+import { allowWrites, assertMayStage, deadLetterSteps } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { decode, encode, quote } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
-import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
   absorbEffects,
@@ -32,6 +31,7 @@ import {
   timerId,
   type Write,
 } from './effects.js'
+import { originOf, OutputIds } from './identity.js'
 import type { WorkerSettings } from './options.js'
 import type { StepHost } from './step-host.js'
 import type { StoredKey } from './stored-key.js'
@@ -133,6 +133,10 @@ export class StagedStep implements Step<unknown> {
   onAbort?: (reason: AbortReason) => void
   /** The effects commit, but the message is delivered again. */
   redeliver = false
+  /** False for a workflow's turn: its messages need no identity, and cost the broker less without. */
+  identifiesOutputs = true
+  /** Replaces the run's uid in the stable keys of nested steps. */
+  runOrigin?: string
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
@@ -140,6 +144,7 @@ export class StagedStep implements Step<unknown> {
   #state: unknown = untouched
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
+  #outputIds?: OutputIds
   #unfinishedMarks = 0
   #markFailure?: { error: unknown }
   #ended = false
@@ -183,6 +188,17 @@ export class StagedStep implements Step<unknown> {
       `${this.settings.group}:${this.message.replayOf?.messageId ?? this.message.id}`
     )
   }
+  /** Like `key`, but also the same for a message that was emitted again after a restore. */
+  get stableKey(): string {
+    const { nestedKey, runOrigin } = this
+    if (nestedKey) return runOrigin ? nestedKey.replace(/^[^.:]*/, runOrigin) : nestedKey
+    const origin = originOf(this.message)
+    return origin ? `${this.settings.group}:${origin}` : this.key
+  }
+  /** The consumer group, or a workflow's queue, because all workflows have the same group. */
+  get consumer(): string {
+    return this.nestedKey ? this.message.queue : this.settings.group
+  }
   get signal(): AbortSignal {
     return this.#cancellation.signal
   }
@@ -221,7 +237,7 @@ export class StagedStep implements Step<unknown> {
     const json = encode(data)
     const address = this.#address(queue, json, options)
     if (options.delay !== undefined) {
-      const txn = uuidV7()
+      const txn = this.#outputId(address)
       const timerKey = jobName(address.partition, txn)
       const delayMs = toMillis(options.delay, 'delay')
       this.#stageTimer({ op: 'schedule', ...address, timerKey, txn, delayMs, json })
@@ -230,6 +246,7 @@ export class StagedStep implements Step<unknown> {
     const { traceId } = this.message
     this.#effects.pushes.push(
       `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}` +
+        (this.identifiesOutputs ? `,"transactionId":"${this.#outputId(address)}"` : '') +
         (address.headers === undefined ? '' : `,"headers":${JSON.stringify(address.headers)}`) +
         (traceId ? `,"traceId":${quote(traceId)}` : '') +
         `,"payload":${json}}`,
@@ -246,8 +263,10 @@ export class StagedStep implements Step<unknown> {
     if (!delay && !every && !cron) throw new TypeError('step.schedule() needs delay, every or cron')
     const json = encode(data)
     const { queue: name, partition, headers } = this.#address(queue, json, options)
+    const hasIdentity = this.identifiesOutputs && !every && !cron
     this.#stageTimer({
       op: every || cron ? 'ensure' : 'schedule',
+      txn: hasIdentity ? this.#outputId({ queue: name, partition }) : undefined,
       queue: name,
       partition,
       headers,
@@ -307,7 +326,9 @@ export class StagedStep implements Step<unknown> {
   /** A step of the same message, whose effects commit only if this step absorbs them. */
   nest(key: string, read: KeySource): StagedStep {
     this.#assertRunning()
-    return new StagedStep(this.message, this.settings, undefined, read, this.host, key)
+    const nested = new StagedStep(this.message, this.settings, undefined, read, this.host, key)
+    nested.runOrigin = this.runOrigin
+    return nested
   }
 
   absorb(effects: Effects): void {
@@ -403,6 +424,13 @@ export class StagedStep implements Step<unknown> {
       partition: toName(options.partition ?? this.#inputPartition(), 'partition'),
       headers: withTraceHeaders(options.headers),
     }
+  }
+
+  #outputId({ queue, partition }: { queue: string; partition: string }): string {
+    this.#outputIds ??= new OutputIds(
+      this.stableKey + (deadLetterSteps.has(this) ? ':dead-letter' : ''),
+    )
+    return this.#outputIds.next(queue, partition)
   }
 
   /** A job's own partition would give the output one partition per job, or ever longer names. */

@@ -1,0 +1,49 @@
+// Identities that a repeat of a step reproduces. All SDKs follow docs/api/identity.md.
+import { createHash, randomInt } from 'node:crypto'
+import type { Message } from '../client/message.js'
+
+const identityPatterns = [
+  /^[0-9a-f]{16}~([\w-]{19})$/, // a step's output
+  /^([0-9a-f-]{28}6f626f78)$/, // an outbox row
+  /^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/, // a run of a recurring timer
+]
+
+const hex = (value: number, digits: number) => value.toString(16).padStart(digits, '0')
+let counter = randomInt(0x10000)
+
+export const digest = (...parts: (string | number)[]): string =>
+  createHash('sha256').update(parts.join('\0')).digest('base64url').slice(0, 19)
+
+/** What a message shares with its repeats, if its `transactionId` carries an identity. */
+export function originOf(message: Message): string | undefined {
+  const { transactionId } = message.replayOf ?? message
+  for (const pattern of identityPatterns) {
+    const identity = pattern.exec(transactionId)?.[1]
+    if (!identity) continue
+    // An application may forward one transactionId to several places.
+    const { queue, partition } = message
+    const isJob = partition.endsWith(`/${transactionId}`)
+    return digest(
+      queue,
+      partition.slice(0, isJob ? -transactionId.length - 1 : undefined),
+      identity,
+    )
+  }
+  return undefined
+}
+
+/** Generates the `transactionId` of each message that one step emits. */
+export class OutputIds {
+  readonly #counts = new Map<string, number>()
+
+  constructor(private readonly stableKey: string) {}
+
+  /** The prefix is new each time, because a duplicate would roll back a step after a seek. */
+  next(queue: string, partition: string): string {
+    const destination = `${queue}\0${partition}`
+    const position = this.#counts.get(destination) ?? 0
+    this.#counts.set(destination, position + 1)
+    counter = (counter + 1) % 0x10000
+    return `${hex(Date.now(), 12)}${hex(counter, 4)}~${digest(this.stableKey, destination, position)}`
+  }
+}
