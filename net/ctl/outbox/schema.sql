@@ -1,6 +1,9 @@
 -- Queen's outbox and inbox, schema version 1, for PostgreSQL 13 or later.
 -- The script is one statement, so it applies entirely or not at all. Running it again changes nothing.
+-- It upgrades an existing schema in place. The version changes only if earlier relays and SDKs could not use it.
 DO $install$
+DECLARE
+  grantee text;
 BEGIN
   -- Several instances of an application may migrate at once.
   PERFORM pg_advisory_xact_lock(hashtextextended('queen schema', 0));
@@ -15,12 +18,15 @@ BEGIN
     version integer NOT NULL,
     id uuid NOT NULL DEFAULT gen_random_uuid()
   );
-  IF EXISTS (SELECT FROM "queen".meta WHERE version >= 1) THEN
+  IF EXISTS (SELECT FROM "queen".meta WHERE version > 1) THEN
     RETURN;
   END IF;
-  INSERT INTO "queen".meta (version) VALUES (1);
+  -- A database made from a schema-only dump has the tables, but not this row.
+  IF NOT EXISTS (SELECT FROM "queen".meta) THEN
+    INSERT INTO "queen".meta (version) VALUES (1);
+  END IF;
 
-  CREATE TABLE "queen".outbox (
+  CREATE TABLE IF NOT EXISTS "queen".outbox (
     -- With a larger cache, a later push could get a lower id.
     id bigint GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY,
     uid uuid NOT NULL DEFAULT gen_random_uuid(),
@@ -42,7 +48,7 @@ BEGIN
     vacuum_truncate = false
   );
 
-  CREATE TABLE "queen".outbox_rejected (
+  CREATE TABLE IF NOT EXISTS "queen".outbox_rejected (
     -- Not unique, because a promoted standby can allocate an id again.
     id bigint NOT NULL,
     uid uuid NOT NULL,
@@ -57,32 +63,65 @@ BEGIN
     PRIMARY KEY (id, uid)
   );
 
-  CREATE TABLE "queen".inbox (
+  CREATE TABLE IF NOT EXISTS "queen".inbox (
     key text PRIMARY KEY,
     result json,
     created_at timestamptz NOT NULL DEFAULT now()
   );
-  CREATE INDEX ON "queen".inbox (created_at);
+  -- CREATE INDEX IF NOT EXISTS would lock the table even if the index exists.
+  IF to_regclass($name$"queen".inbox_created_at_idx$name$) IS NULL THEN
+    CREATE INDEX inbox_created_at_idx ON "queen".inbox (created_at);
+  END IF;
 
-  CREATE VIEW "queen".outbox_status AS
-  SELECT count(*) AS waiting_rows,
-    clock_timestamp() - min(created_at) AS oldest_row_age,
-    (SELECT count(*) FROM "queen".outbox_rejected) AS rejected_rows,
-    (SELECT clock_timestamp() - min(xact_start) FROM pg_stat_activity
-      WHERE datname = current_database() AND backend_type = 'client backend'
-        AND pid <> pg_backend_pid()) AS oldest_transaction_age
-  FROM "queen".outbox;
+  IF to_regclass($name$"queen".outbox_status$name$) IS NULL THEN
+    CREATE VIEW "queen".outbox_status AS
+    SELECT count(*) AS waiting_rows,
+      clock_timestamp() - min(created_at) AS oldest_row_age,
+      (SELECT count(*) FROM "queen".outbox_rejected) AS rejected_rows,
+      (SELECT clock_timestamp() - min(xact_start) FROM pg_stat_activity
+        WHERE datname = current_database() AND backend_type = 'client backend'
+          AND pid <> pg_backend_pid()) AS oldest_transaction_age
+    FROM "queen".outbox;
+  END IF;
 
-  CREATE FUNCTION "queen".push(
+  -- Pushes queue up behind a waiting ALTER TABLE, so it waits only briefly and then tries again.
+  FOR attempt IN 1..120 LOOP
+    EXIT WHEN (
+      SELECT count(*) = 2 FROM pg_attribute WHERE attname = 'queue_options' AND attrelid IN (
+        $name$"queen".outbox$name$::regclass, $name$"queen".outbox_rejected$name$::regclass));
+    DECLARE
+      previous_timeout text := current_setting('lock_timeout');
+    BEGIN
+      SET LOCAL lock_timeout = '250ms';
+      ALTER TABLE "queen".outbox ADD IF NOT EXISTS queue_options json;
+      ALTER TABLE "queen".outbox_rejected ADD IF NOT EXISTS queue_options json;
+      PERFORM set_config('lock_timeout', previous_timeout, true);
+    EXCEPTION WHEN lock_not_available THEN
+      IF attempt = 120 THEN
+        RAISE lock_not_available USING MESSAGE =
+          'cannot upgrade the outbox while a long transaction or a dump uses it; run the script again afterwards';
+      END IF;
+      PERFORM pg_sleep(0.25);
+    END;
+  END LOOP;
+
+  IF to_regproc($name$"queen".enqueue$name$) IS NOT NULL AND to_regproc($name$"queen".push$name$) IS NOT NULL THEN
+    RETURN;
+  END IF;
+
+  CREATE OR REPLACE FUNCTION "queen".enqueue(
     queue text,
     payload json,
     partition text DEFAULT 'Default',
     headers json DEFAULT NULL,
     transaction_id text DEFAULT NULL,
-    serialize boolean DEFAULT false
-  ) RETURNS uuid LANGUAGE plpgsql AS $push$
+    serialize boolean DEFAULT false,
+    delay interval DEFAULT NULL,
+    queue_options json DEFAULT NULL
+  ) RETURNS uuid LANGUAGE plpgsql AS $enqueue$
   DECLARE
-    new_uid uuid := gen_random_uuid();
+    -- The ending tells an inbox that this transactionId belongs to one row only.
+    new_uid uuid := left(gen_random_uuid()::text, 28) || '6f626f78';
     problem text;
   BEGIN
     problem := CASE
@@ -93,6 +132,11 @@ BEGIN
       WHEN octet_length(payload::text) > 1048576 THEN 'payload exceeds 1 MiB'
       WHEN json_typeof(headers) <> 'object' THEN 'headers must be a JSON object'
       WHEN serialize IS NULL THEN 'serialize must be true or false'
+      WHEN delay < interval '0' THEN 'delay must not be negative'
+      WHEN delay IS NOT NULL AND transaction_id LIKE '%/%'
+        THEN 'the transaction_id of a delayed push must not contain "/"'
+      WHEN json_typeof(queue_options) <> 'object' THEN 'queue_options must be a JSON object'
+      WHEN octet_length(queue_options::text) > 4096 THEN 'queue_options exceeds 4 KiB'
     END;
     IF problem IS NULL AND headers IS NOT NULL THEN
       SELECT min('header ' || to_json(left(key, 80))::text || CASE
@@ -106,14 +150,48 @@ BEGIN
       RAISE invalid_parameter_value USING MESSAGE = 'cannot push: ' || problem;
     END IF;
 
+    -- A relay that knows no delays would ignore a column and publish early. It cannot publish this reserved header.
+    IF delay IS NOT NULL THEN
+      headers := coalesce(headers::jsonb, '{}') || jsonb_build_object(
+        'queen-deliver-at', ceil(extract(epoch FROM clock_timestamp() + delay) * 1000)::bigint::text);
+    END IF;
+
     IF serialize THEN
       PERFORM pg_advisory_xact_lock(hashtextextended(partition, hashtextextended(queue, 0)));
     END IF;
     -- Without RETURNING, the caller needs only the INSERT privilege.
-    INSERT INTO "queen".outbox (uid, queue, partition, payload, headers, transaction_id)
-    VALUES (new_uid, queue, partition, payload, headers, transaction_id);
+    INSERT INTO "queen".outbox (uid, queue, partition, payload, headers, transaction_id, queue_options)
+    VALUES (new_uid, queue, partition, payload, headers, transaction_id, queue_options);
     RETURN new_uid;
   END
+  $enqueue$;
+
+  CREATE OR REPLACE FUNCTION "queen".push(
+    queue text,
+    payload json,
+    partition text DEFAULT 'Default',
+    headers json DEFAULT NULL,
+    transaction_id text DEFAULT NULL,
+    serialize boolean DEFAULT false
+  ) RETURNS uuid LANGUAGE plpgsql AS $push$
+  DECLARE
+    -- The SDKs pass a queue's options in this setting, so that one statement works before and after an upgrade.
+    queue_options json := nullif(current_setting('queen.queue_options', true), '');
+  BEGIN
+    IF queue_options IS NOT NULL THEN
+      PERFORM set_config('queen.queue_options', '', true);
+    END IF;
+    RETURN "queen".enqueue(queue, payload, partition, headers, transaction_id, serialize, NULL, queue_options);
+  END
   $push$;
+
+  -- Every role that may call push needs enqueue, also where new functions are private by default.
+  FOR grantee IN
+    SELECT CASE acl.grantee WHEN 0 THEN 'PUBLIC' ELSE acl.grantee::regrole::text END
+    FROM pg_proc, aclexplode(coalesce(proacl, acldefault('f', proowner))) acl
+    WHERE pg_proc.oid = $name$"queen".push(text, json, text, json, text, boolean)$name$::regprocedure
+  LOOP
+    EXECUTE $grant$GRANT EXECUTE ON FUNCTION "queen".enqueue TO $grant$ || grantee;
+  END LOOP;
 END
 $install$;

@@ -1,11 +1,32 @@
 """Lets one coroutine use a blocking or an asynchronous driver. It suspends only for the latter."""
 
+import importlib
 import inspect
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 Row: TypeAlias = Sequence[Any]
+
+
+class BlockingConnection(Protocol):
+    """A connection of psycopg, psycopg2 or Django, or a `Session` of SQLAlchemy."""
+
+    def commit(self) -> None:
+        ...
+
+
+class _CommitsAsynchronously(Protocol):
+    async def commit(self) -> None:
+        ...
+
+
+class _AsyncpgConnection(Protocol):
+    def is_in_transaction(self) -> bool:
+        ...
+
+
+AsyncConnection: TypeAlias = _CommitsAsynchronously | _AsyncpgConnection
 
 
 async def resolve(result: Any) -> Any:
@@ -21,8 +42,48 @@ async def enter(stack: AsyncExitStack, manager: Any) -> None:
         stack.enter_context(manager)
 
 
+def _is_asyncpg(connection: Any) -> bool:
+    return hasattr(connection, "fetchrow") and hasattr(connection, "is_in_transaction")
+
+
+def _is_sqlalchemy(connection: Any) -> bool:
+    return hasattr(connection, "begin_nested")
+
+
+def is_asynchronous(connection: Any, caller: str) -> bool:
+    """Raises `TypeError` unless `execute` supports the connection."""
+    if _is_asyncpg(connection):
+        return True
+    if _is_sqlalchemy(connection) and hasattr(connection, "stream"):
+        return True
+    if _is_sqlalchemy(connection) or hasattr(connection, "cursor"):
+        return inspect.iscoroutinefunction(getattr(connection, "commit", None))
+    raise TypeError(
+        f"{caller} needs the connection or SQLAlchemy session of the transaction, "
+        f"not a {type(connection).__name__}"
+    )
+
+
+async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object]) -> Any:
+    if hasattr(session, "flush"):
+        # Pending changes come first, because their row locks order the outbox's messages.
+        await resolve(session.flush())
+    named = {f"p{index}": value for index, value in enumerate(values)}
+    text = text.replace(":", r"\:") % tuple(f"(:{name})" for name in named)
+    statement = importlib.import_module("sqlalchemy").text(text)
+    return await resolve(session.execute(statement, named))
+
+
 async def execute(connection: Any, text: str, *values: object, fetch: bool = False) -> Row | None:
     """With `fetch`, returns the statement's first row, whatever the connection's row factory."""
+    row: Any
+    if _is_asyncpg(connection):
+        placeholders = tuple(f"${index + 1}" for index in range(len(values)))
+        row = await connection.fetchrow(text % placeholders, *values)
+        return tuple(row) if row and fetch else None
+    if _is_sqlalchemy(connection):
+        result = await _execute_sqlalchemy(connection, text, values)
+        return tuple(row) if fetch and (row := result.first()) else None
     if hasattr(connection, "pgconn"):
         # psycopg 3 would prepare a frequent statement, which fails behind a transaction pooler.
         cursor, options = connection.cursor(row_factory=lambda _: tuple), {"prepare": False}
@@ -30,7 +91,7 @@ async def execute(connection: Any, text: str, *values: object, fetch: bool = Fal
         cursor, options = connection.cursor(), {}
     try:
         await resolve(cursor.execute(text, values, **options))
-        row: Any = await resolve(cursor.fetchone()) if fetch else None
+        row = await resolve(cursor.fetchone()) if fetch else None
     finally:
         await resolve(cursor.close())
     return tuple(row.values()) if isinstance(row, Mapping) else row

@@ -1,32 +1,26 @@
 """The outbox: messages that are published if the caller's SQL transaction commits."""
 
 import functools
-import inspect
 from collections.abc import Callable
-from typing import Any, Generic, Protocol, TypeVar, overload
+from typing import Any, Generic, TypeVar, overload
 
 from .. import codec, wire
+from ..durations import Duration, to_millis
 from ..queues import Queue, as_queue
 from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
 from ..tracing import Tracing
+from .driver import AsyncConnection, BlockingConnection, is_asynchronous
 from .schema import VERSION, Schema
 
 T = TypeVar("T")
 R = TypeVar("R")
 
+# All parameters are text, because some drivers encode a value by the type that the server infers.
+_MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
+
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)
-
-
-class _Connection(Protocol):
-    def commit(self) -> None:
-        ...
-
-
-class _AsyncConnection(Protocol):
-    async def commit(self) -> None:
-        ...
 
 
 class Outbox(Generic[R]):
@@ -49,52 +43,58 @@ class Outbox(Generic[R]):
         headers: wire.Headers | None = None,
         transaction_id: str | None = None,
         serialize: bool = False,
+        delay: Duration | None = None,
     ) -> R:
         """Inserts a row and returns its `uid`. Await the call on an asynchronous connection.
 
         `serialize` locks the partition until the transaction ends, so that messages follow
-        commit order.
+        commit order. `delay` counts from this call.
         """
         target, traced = as_queue(queue), _tracing().inject(headers)
-        insertion = self._insert(
+        message = (
             target.name,
             target.encode(data, self._decimals).decode(),
             "Default" if partition is None else wire.to_name(partition, "a partition"),
             codec.encode(traced).decode() if traced else None,
             None if transaction_id is None else wire.to_name(transaction_id, "transaction_id"),
-            serialize,
+            str(serialize),
         )
-        return self._finish(insertion)
+        options = codec.encode(target.options).decode() if target.options else None
+        schema = self._schema.identifier
+        if delay is None:
+            # The schema of 0.9.0 has only `push`, and ignores the setting.
+            column = f"""CASE WHEN version = {VERSION}
+                AND set_config('queen.queue_options', %s::text, true) IS NOT NULL
+                THEN {schema}.push({_MESSAGE}) END"""
+            return self._finish(self._insert(column, options or "", *message))
+        column = f"""CASE version WHEN {VERSION} THEN {schema}.enqueue({_MESSAGE},
+            %s::text::float8 * interval '1 ms', %s::text::json) END"""
+        return self._finish(self._insert(column, *message, str(to_millis(delay, "delay")), options))
 
-    async def _insert(self, *values: object) -> str:
-        column = f"""CASE version WHEN {VERSION}
-            THEN {self._schema.identifier}.push(%s, %s, %s, %s, %s, %s) END"""
+    async def _insert(self, column: str, *values: str | None) -> str:
         (uid,) = await self._schema.select_verified(self._connection, column, *values)
         return str(uid)
 
 
 @overload
-def outbox(connection: _Connection, *, schema: str = ..., decimals: bool = ...) -> Outbox[str]:
+def outbox(
+    connection: BlockingConnection, *, schema: str = ..., decimals: bool = ...
+) -> Outbox[str]:
     ...
 
 
 @overload
 def outbox(
-    connection: _AsyncConnection, *, schema: str = ..., decimals: bool = ...
+    connection: AsyncConnection, *, schema: str = ..., decimals: bool = ...
 ) -> Outbox[Coro[str]]:
     ...
 
 
 def outbox(connection: Any, *, schema: str = "queen", decimals: bool = False) -> Outbox[Any]:
-    """Returns the outbox of a connection of psycopg 3, psycopg2 or Django. It never commits.
+    """Returns the outbox of a psycopg, asyncpg, Django or SQLAlchemy transaction. It never commits.
 
     With `decimals`, a queue's schema gets fractions as `Decimal`, as with the client's option.
     """
-    if not hasattr(connection, "cursor"):
-        raise TypeError(
-            f"outbox() needs the connection of the transaction, not a {type(connection).__name__}; "
-            "with SQLAlchemy, pass session.connection().connection"
-        )
-    if inspect.iscoroutinefunction(connection.commit):
+    if is_asynchronous(connection, "outbox()"):
         return Outbox(connection, schema, decimals, lambda insertion: insertion)
     return Outbox(connection, schema, decimals, run_to_end)

@@ -20,12 +20,20 @@ const sqlStates = {
 
 const maxCauses = 8
 
+/** `originalCode` and `meta` are Prisma's. */
+interface DriverError {
+  code?: unknown
+  originalCode?: unknown
+  cause?: unknown
+  meta?: { driverAdapterError?: unknown }
+}
+
 /** Also searches the causes, because query builders wrap the driver's errors. */
 export function hasSqlState(error: unknown, kind: keyof typeof sqlStates): boolean {
   for (let depth = 0; depth <= maxCauses && error; depth++) {
-    const { code, cause } = error as { code?: unknown; cause?: unknown }
-    if (typeof code === 'string' && sqlStates[kind].test(code)) return true
-    error = cause
+    const { code, originalCode = code, cause, meta } = error as DriverError
+    if (typeof originalCode === 'string' && sqlStates[kind].test(originalCode)) return true
+    error = cause ?? meta?.driverAdapterError
   }
   return false
 }

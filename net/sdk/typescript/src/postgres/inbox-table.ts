@@ -18,7 +18,10 @@ const endedEarly = (key: string) =>
     'INBOX_ENDED_EARLY',
   )
 
-/** The statements of the inbox. Each method needs an open transaction. */
+/**
+ * The statements of the inbox. Each method needs an open transaction. Keys are accessed only through
+ * `ON CONFLICT`, which takes no predicate locks, so serializable handlers do not conflict here.
+ */
 export class InboxTable {
   readonly #schema: Schema
   readonly #table: string
@@ -32,27 +35,42 @@ export class InboxTable {
     this.#table = `${this.#schema.identifier}.inbox`
   }
 
-  /** Verifies the schema and configures the transaction. `remote_apply` is stronger than `on`. */
-  async prepare(sql: Queryable): Promise<void> {
-    await this.#schema.selectVerified(
+  /** Verifies the schema, configures the transaction, and resolves with its id. */
+  async prepare(sql: Queryable): Promise<string> {
+    // `remote_apply` is stronger than `on`. A standby cannot assign an id, and fails in `once`.
+    const { xid } = await this.#schema.selectVerified(
       sql,
-      `set_config('idle_in_transaction_session_timeout', $1, true),
+      `CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id()::text END AS xid,
+       set_config('idle_in_transaction_session_timeout', $1::text, true),
        CASE WHEN current_setting('synchronous_commit') <> 'remote_apply'
          THEN set_config('synchronous_commit', 'on', true) END`,
       [String(this.idleTimeoutMillis)],
     )
+    return xid ?? ''
   }
 
-  /** Resolves with the key's stored JSON, or else stores that of `apply`. */
-  async once(sql: Queryable, key: string, apply: () => Promise<string>): Promise<string> {
-    const xid = await this.#claim(sql, key)
-    if (xid) return this.#store(sql, key, xid, await apply())
-    // The key's commit may not have reached a synchronous standby, and only a write waits for it.
-    const rewrite = `UPDATE ${this.#table} SET result = result WHERE key = $1 RETURNING result::text`
-    const stored = await this.#schema.firstRow(sql, rewrite, [key])
-    if (!stored) return this.once(sql, key, apply) // It expired between the two statements.
-    if (!stored.result) throw endedEarly(key)
-    return stored.result
+  /** Resolves with the JSON of the first stored key, or else of `apply`. All keys have it afterwards. */
+  async once(
+    sql: Queryable,
+    xid: string,
+    keys: string[],
+    apply: () => Promise<string>,
+  ): Promise<string> {
+    const { added, unfinished, result } = await this.#claim(sql, xid, keys)
+    if (!added) {
+      throw new QueenError(
+        'the inbox needs the client of an open transaction, not a pool or a client in autocommit mode',
+        'INBOX_NO_TRANSACTION',
+      )
+    }
+    if (unfinished) throw endedEarly(unfinished)
+    const json = result ?? (await apply())
+    return added === 'true' ? this.#store(sql, xid, keys, json) : json
+  }
+
+  async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
+    const select = 'SELECT pg_xact_status($1::text::xid8) AS status'
+    return (await this.#schema.firstRow(sql, select, [xid]))!.status === 'aborted'
   }
 
   /** Deletes up to `limit` expired rows, and resolves with their number. */
@@ -61,26 +79,41 @@ export class InboxTable {
       sql,
       `WITH deleted AS (
          DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
-           SELECT key FROM ${this.#table} WHERE created_at < now() - $1::float8 * interval '1 ms'
-           ORDER BY created_at LIMIT $2 FOR UPDATE SKIP LOCKED)) RETURNING 1)
+           SELECT key FROM ${this.#table} WHERE created_at < now() - $1::text::float8 * interval '1 ms'
+           ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING 1)
        SELECT count(*)::text FROM deleted`,
-      [this.keepMillis, limit],
+      [String(this.keepMillis), String(limit)],
     )
     return Number(row!.count)
   }
 
-  /** Waits for any transaction that holds the key. Resolves with our own id if the key is new. */
-  async #claim(sql: Queryable, key: string): Promise<string | null | undefined> {
-    const insert = `INSERT INTO ${this.#table} (key) VALUES ($1) ON CONFLICT DO NOTHING
-      RETURNING pg_current_xact_id()::text AS xid`
+  /** Inserts the keys in $1, unless the transaction in $2 has ended. */
+  #upsert(result: string, change: string): string {
+    return `INSERT INTO ${this.#table} (key, result)
+      SELECT value, ${result} FROM json_array_elements_text($1::text::json)
+      WHERE pg_current_xact_id()::text = $2::text
+      ON CONFLICT (key) DO UPDATE SET ${change}`
+  }
+
+  /**
+   * Waits for any transaction that holds a key. The update keeps a stored key while its message is
+   * retried, and makes the commit wait for a synchronous standby, which may not have the key yet.
+   */
+  async #claim(sql: Queryable, xid: string, keys: string[]) {
+    const claim = `WITH claimed AS (
+        ${this.#upsert('NULL', 'created_at = now()')} RETURNING key, result, xmax = 0 AS added)
+      SELECT bool_or(added)::text AS added,
+        min(key) FILTER (WHERE result IS NULL AND NOT added) AS unfinished,
+        (array_agg(result::text) FILTER (WHERE NOT added))[1] AS result
+      FROM claimed`
     try {
-      return (await this.#schema.firstRow(sql, insert, [key]))?.xid
+      return (await this.#schema.firstRow(sql, claim, [JSON.stringify(keys), xid]))!
     } catch (error) {
       throw hasSqlState(error, 'timeout') ? unavailable(error) : error
     }
   }
 
-  async #store(sql: Queryable, key: string, xid: string, json: string): Promise<string> {
+  async #store(sql: Queryable, xid: string, keys: string[], json: string): Promise<string> {
     const bytes = Buffer.byteLength(json)
     if (bytes > maxResultBytes) {
       throw new QueenError(
@@ -88,14 +121,13 @@ export class InboxTable {
         'INBOX_RESULT_TOO_LARGE',
       )
     }
-    const update = `UPDATE ${this.#table} SET result = $1
-      WHERE key = $2 AND pg_current_xact_id()::text = $3 RETURNING key`
+    const update = `${this.#upsert('$3::text::json', 'result = excluded.result')} RETURNING key`
     try {
-      if (await this.#schema.firstRow(sql, update, [json, key, xid])) return json
+      if (await this.#schema.firstRow(sql, update, [JSON.stringify(keys), xid, json])) return json
     } catch (cause) {
       throw hasSqlState(cause, 'aborted') ? rolledBack({ cause }) : cause
     }
-    throw endedEarly(key)
+    throw endedEarly(keys[0]!)
   }
 }
 

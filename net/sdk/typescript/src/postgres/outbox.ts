@@ -1,5 +1,6 @@
 import type { Headers, Name } from '../client/message.js'
 import { type QueueRef, toDefinition, validateEncoded } from '../queue-definition.js'
+import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
@@ -20,6 +21,8 @@ export interface OutboxPushOptions {
   transactionId?: Name
   /** Locks the partition until the transaction ends, so that messages follow commit order. */
   serialize?: boolean
+  /** The time from this call until delivery. The job's name is `<partition>/<transactionId>`. */
+  delay?: Duration
 }
 
 /** Writes messages in the caller's SQL transaction. The relay publishes them after the commit. */
@@ -38,30 +41,44 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
   if (typeof client?.query !== 'function')
     throw new TypeError('outbox() needs a client with a query(text, values) method')
   const schema = new Schema(settings.schema ?? 'queen', 'EXECUTE on push and INSERT on outbox')
-  const column = `CASE version WHEN ${schemaVersion}
-    THEN ${schema.identifier}.push($1, $2, $3, $4, $5, $6)::text END AS uid`
+  // All parameters are text, because some drivers encode a value by the type that the server infers.
+  const message = '$1::text, $2::text::json, $3::text, $4::text::json, $5::text, $6::text::boolean'
+  // The schema of 0.9.0 has only `push`, and ignores the setting.
+  const immediate = `CASE WHEN version = ${schemaVersion}
+    AND set_config('queen.queue_options', $7::text, true) IS NOT NULL
+    THEN ${schema.identifier}.push(${message})::text END AS uid`
+  const delayed = `CASE version WHEN ${schemaVersion} THEN ${schema.identifier}.enqueue(${message},
+    $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END AS uid`
   return {
     async push(queue, data, options = {}) {
       rejectUnknown(
         options,
-        ['partition', 'headers', 'transactionId', 'serialize'],
+        ['partition', 'headers', 'transactionId', 'serialize', 'delay'],
         'outbox.push()',
       )
-      const { partition = 'Default', transactionId, serialize = false } = options
+      const { partition = 'Default', transactionId, serialize = false, delay } = options
       const definition = toDefinition(queue)
       const json = encode(data)
       const headers = withTraceHeaders(options.headers)
+      const queueOptions = JSON.stringify(definition.options ?? {})
+      const timing = delay === undefined ? [] : [String(toMillis(delay, 'delay'))]
       const validated = validateEncoded(definition, json)
       // Without a needless await, the statement keeps its place among the caller's statements.
       if (validated instanceof Promise) await validated
-      const { uid } = await schema.selectVerified(client, column, [
-        definition.name,
-        json,
-        toName(partition, 'partition'),
-        headers ? encode(headers) : null,
-        transactionId === undefined ? null : toName(transactionId, 'transactionId'),
-        serialize,
-      ])
+      const { uid } = await schema.selectVerified(
+        client,
+        delay === undefined ? immediate : delayed,
+        [
+          definition.name,
+          json,
+          toName(partition, 'partition'),
+          headers ? encode(headers) : null,
+          transactionId === undefined ? null : toName(transactionId, 'transactionId'),
+          String(serialize),
+          queueOptions === '{}' ? '' : queueOptions,
+          ...timing,
+        ],
+      )
       return uid!
     },
   }

@@ -1,0 +1,68 @@
+"""The inbox on a transaction of the application."""
+
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from .. import codec
+from ..durations import Duration
+from ..runtime.blocking import run_to_end
+from .driver import AsyncConnection, BlockingConnection, is_asynchronous
+from .failures import DatabaseError
+from .inbox import table_of
+from .inbox_step import InboxStep, call_without_staging, inbox_keys, name_reused, record_use
+from .inbox_upkeep import InboxUpkeep
+
+
+class TransactionInbox:
+    """An inbox for transactions that the application or its ORM opens and commits."""
+
+    def __init__(
+        self,
+        *,
+        keep: Duration = "7d",
+        idle_timeout: Duration = "30s",
+        schema: str = "queen",
+        decimals: bool = False,
+        logger: logging.Logger | None = None,
+    ) -> None:
+        """The options are those of `Inbox`."""
+        self._table = table_of(schema, keep, idle_timeout)
+        self._decimals = decimals
+        self._upkeep = InboxUpkeep(logger)
+
+    def once(
+        self,
+        step: InboxStep,
+        connection: BlockingConnection | AsyncConnection,
+        apply: Callable[[], object],
+        *,
+        name: str = "",
+        key: str | int | None = None,
+    ) -> Any:
+        """Calls `apply()`, and stores and returns its JSON result in the open transaction.
+
+        If the step's message has been applied already, this returns the stored result instead.
+        The transaction must roll back if this raises, and otherwise commit before the handler ends.
+        On an asynchronous connection, pass an async function and await the call.
+        """
+        table, keys = self._table, inbox_keys(step, name, key)
+        awaits = is_asynchronous(connection, "inbox.once()")
+
+        async def run() -> Any:
+            try:
+                xid = await table.prepare(connection)
+                # The application may rerun a transaction, as after a serialization failure.
+                if (previous := record_use(step, keys[0], xid)) is not None:
+                    if not (previous and await table.has_rolled_back(connection, previous)):
+                        raise name_reused(name)
+                result = await table.once(
+                    connection, xid, keys, lambda: call_without_staging(step, apply, awaits)
+                )
+                await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
+            except DatabaseError as error:
+                raise self._upkeep.retry_later(error) from error
+            step.signal.raise_if_aborted()
+            return codec.decode(result, self._decimals)
+
+        return run() if awaits else run_to_end(run())

@@ -1,0 +1,93 @@
+// What an inbox takes from a handler's step, and what it forbids there.
+import type { Name } from '../client/message.js'
+import { QueenError } from '../errors.js'
+import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
+import { encode } from '../support/json.js'
+import { toName } from '../support/options.js'
+import type { StagedStep } from '../worker/step.js'
+
+/** The step of a worker's handler, or of a workflow's `ctx.run`. */
+export interface InboxStep {
+  readonly key: string
+  readonly signal: AbortSignal
+  readonly state?: unknown
+}
+
+/** A function's result, as decoded from JSON. */
+export type InboxResult<R> = R extends void ? null : R extends Date ? string : R
+
+/** Selects the key under which SQL applies once. */
+export interface InboxKeyOptions {
+  /** Tells apart the transactions of one handler. Empty by default. */
+  name?: string
+  /** A business key, such as a payment's id. The SQL then applies once per key and consumer group. */
+  key?: Name
+}
+
+const maxNameBytes = 200
+const maxKeyBytes = 255
+
+/** SDKs before 0.10.0 know only the first key of a message, so both are read and written. */
+export function inboxKeys(
+  step: InboxStep,
+  { name = '', key }: InboxKeyOptions,
+): [string, ...string[]] {
+  assertMayStage()
+  if (typeof step?.key !== 'string')
+    throw new TypeError("the inbox's first argument must be the handler's step")
+  if (typeof name !== 'string' || Buffer.byteLength(name) > maxNameBytes)
+    throw new RangeError(`name must be a string of at most ${maxNameBytes} bytes`)
+  const { stableKey = step.key, consumer = '' } = step as Partial<StagedStep>
+  const suffix = `${deadLetterSteps.has(step) ? ':dead-letter' : ''}/${name}`
+  if (key === undefined)
+    return stableKey === step.key ? [step.key + suffix] : [step.key + suffix, stableKey + suffix]
+  const text = toName(key, 'key')
+  if (!text || Buffer.byteLength(text) > maxKeyBytes)
+    throw new RangeError(`key must have 1 to ${maxKeyBytes} bytes`)
+  return [`${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`]
+}
+
+/** Shared by all inboxes, because two of them may use one table. */
+const uses = new WeakMap<InboxStep, Map<string, string>>()
+
+/**
+ * Records that a step uses a key, with the id of the application's transaction if there is one.
+ * Returns that of the previous use, or undefined for the first.
+ */
+export function recordUse(step: InboxStep, key: string, xid = ''): string | undefined {
+  const keys = uses.get(step) ?? new Map<string, string>()
+  const previous = keys.get(key)
+  uses.set(step, keys.set(key, xid))
+  return previous
+}
+
+/** A second transaction with the same key would be skipped silently. */
+export const nameReused = (name = ''): QueenError =>
+  new QueenError(
+    `this handler already has an inbox transaction named "${name}"; give each its own name`,
+    'INBOX_NAME_REUSED',
+  )
+
+function encodeResult(result: unknown): string {
+  try {
+    return encode(result ?? null)
+  } catch (cause) {
+    throw new TypeError(
+      "the function of inbox.transaction() must return JSON or nothing, and not a query's result object",
+      { cause },
+    )
+  }
+}
+
+/** Calls application code that must leave the step as it is, and encodes its result. */
+export async function callWithoutStaging(step: InboxStep, code: () => unknown): Promise<string> {
+  const scope = { running: true }
+  const state = encode(step.state ?? null)
+  try {
+    const result = await inboxScope.run(scope, code)
+    if (encode(step.state ?? null) !== state) throw stagedInInbox()
+    return encodeResult(result)
+  } finally {
+    scope.running = false
+  }
+}
