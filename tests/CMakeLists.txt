@@ -11,7 +11,7 @@ endif()
 add_subdirectory(support)
 # A command prefix for suites that start many nodes and do not test the disk.
 set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)
-foreach(layer tidy unit wire sim process fuzz client console packaging monitoring
+foreach(layer docs tidy unit wire sim process fuzz client console packaging monitoring
     model compatibility deployment acceptance sdk/typescript sdk/python
     conformance postgres)
   add_subdirectory(${layer})
