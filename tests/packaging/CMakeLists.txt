@@ -6,5 +6,5 @@ foreach(what install package release)
   add_test(NAME packaging_${what} COMMAND
     ${CMAKE_CURRENT_SOURCE_DIR}/${what}-test ${CMAKE_BINARY_DIR})
   set_tests_properties(packaging_${what} PROPERTIES LABELS packaging
-    SKIP_RETURN_CODE 77 TIMEOUT 900)
+    SKIP_RETURN_CODE 77 TIMEOUT 1800)
 endforeach()

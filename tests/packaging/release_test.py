@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import ssl
 import subprocess
 import sys
@@ -81,7 +82,8 @@ def readme_worker(processes):
 
 
 def test_every_artifact_has_a_checksum_and_the_same_version():
-    names = [path.name for path in (DEB, TARBALL, NPM, WHEEL)]
+    server_npm, server_wheel = sorted(ARTIFACTS.glob("queen?server-*"))
+    names = [path.name for path in (DEB, TARBALL, NPM, WHEEL, server_npm, server_wheel)]
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=ARTIFACTS).splitlines()
     assert sorted(checked) == sorted(f"{name}: OK" for name in names)
     assert len({re.search(r"\d+\.\d+\.\d+", name)[0] for name in names}) == 1
@@ -94,6 +96,21 @@ def test_the_tarball_has_licenses_and_authorities_and_no_link_to_the_outside(unp
     authorities = ssl.create_default_context(cafile=unpacked / "share/ca-certificates.crt")
     assert len(authorities.get_ca_certs()) > 100
     assert all(path.resolve(strict=True).is_relative_to(unpacked) for path in unpacked.rglob("*"))
+
+
+def test_the_manual_works_offline_in_a_browser(unpacked, tmp_path):
+    tools = json.loads((SOURCE / "tests/console/package.json").read_text())["devDependencies"]
+    (tmp_path / "package.json").write_text("{}")
+    driver = f"playwright-core@{tools['playwright-core']}"
+    run("npm", "install", "--prefer-offline", "--no-audit", driver, cwd=tmp_path)
+    script = shutil.copy(Path(__file__).with_name("browse-site.mjs"), tmp_path)
+    run("node", script, unpacked / "share/doc/queen/html")
+
+
+def test_the_manual_has_the_calls_that_the_sdks_reach_through_builders(unpacked):
+    reference = unpacked / "share/doc/queen/html/reference"
+    assert "QueueBuilder.push" in (reference / "python.html").read_text()
+    assert 'id="queuebuilder"' in (reference / "typescript/index.html").read_text()
 
 
 def test_the_broker_takes_only_glibc_and_openssl_from_the_system(broker, unpacked):

@@ -28,7 +28,10 @@ _POLL_SECONDS = 0.005
 
 
 class Broker:
-    """Runs `queend`, from `QUEEND` or the path, until `close`. Clients connect to `url`."""
+    """Runs `queend` until `close`. Clients connect to `url`.
+
+    The program comes from `QUEEND`, the package `queen-server` or the path, in that order.
+    """
 
     def __init__(
         self, environment: Mapping[str, str] | None = None, *, settle_timeout: Duration = "10s"

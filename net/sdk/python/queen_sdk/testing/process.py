@@ -1,5 +1,6 @@
 """Starts and stops `queend`."""
 
+import importlib.util
 import os
 import re
 import shutil
@@ -20,14 +21,28 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
+def _find_broker() -> str:
+    if configured := os.environ.get("QUEEND"):
+        return configured
+    package = importlib.util.find_spec("queen_server")
+    if package and package.origin:
+        # An application's own module may have the same name.
+        packaged = Path(package.origin).parent / "bin" / "queend"
+        if packaged.exists():
+            return str(packaged)
+    if on_path := shutil.which("queend"):
+        return on_path
+    raise FileNotFoundError(
+        "queend is not on PATH; set QUEEND to its location, "
+        "or install the release's queen-server package"
+    )
+
+
 class BrokerProcess:
     """A node on loopback with a temporary directory."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
-        executable = os.environ.get("QUEEND") or shutil.which("queend")
-        if executable is None:
-            raise FileNotFoundError("queend is not on PATH; set QUEEND to its location")
-        self._executable = executable
+        self._executable = _find_broker()
         self._directory = Path(tempfile.mkdtemp(prefix="queen-"))
         # The developer's own broker settings must not leak into a test.
         inherited = {

@@ -55,7 +55,7 @@ export class BrokerProcess {
     clearTimeout(timer)
     if (port) return port
     throw new Error(
-      `could not start "${this.program}"; set QUEEND to the broker's path\n${this.#log}`,
+      `could not start "${this.program}"; install the release's queen-server package, or set QUEEND to the broker's path\n${this.#log}`,
     )
   }
 

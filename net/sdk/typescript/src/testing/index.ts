@@ -18,10 +18,11 @@ import { Log } from '../support/log.js'
 import { rejectUnknown } from '../support/options.js'
 import { workflowGroup } from '../workflow/formats.js'
 import { BrokerProcess } from './broker-process.js'
+import { findBroker } from './find-broker.js'
 
 /** Options of `startBroker`. */
 export interface BrokerOptions {
-  /** Default: `QUEEND`, or `queend` on the path. */
+  /** Default: `QUEEND`, the package `queen-server`, or `queend` on the path. */
   program?: string
   /** Broker settings. */
   env?: Record<string, string>
@@ -286,7 +287,7 @@ export async function startBroker(options: BrokerOptions = {}): Promise<TestBrok
   rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout'], 'startBroker()')
   const directory = await mkdtemp(join(tmpdir(), 'queen-test-'))
   const env = { QUEEN_CLOCK: 'manual', ...options.env, QUEEN_RAFT_DIR: directory }
-  const broker = new BrokerProcess(options.program ?? process.env.QUEEND ?? 'queend', env)
+  const broker = new BrokerProcess(options.program ?? findBroker(), env)
   const cleanUp = async () => {
     await broker.kill()
     await rm(directory, { recursive: true, force: true })

@@ -1,0 +1,31 @@
+// browse-site.mjs SITE: reads the manual from file:// in an offline Chromium.
+import assert from "node:assert/strict";
+import { pathToFileURL } from "node:url";
+import { chromium } from "playwright-core";
+
+const site = `${pathToFileURL(process.argv[2])}/`;
+const browser = await chromium.launch({
+  executablePath: process.env.QUEEN_TEST_CHROMIUM ?? "/usr/bin/chromium-headless-shell",
+  args: ["--disable-gpu", "--disable-background-networking", "--disable-component-update"],
+});
+try {
+  const page = await browser.newPage({ offline: true, reducedMotion: "reduce" });
+  const problems = [];
+  page.setDefaultTimeout(120_000);
+  page.on("pageerror", error => problems.push(error.message));
+  page.on("request", request => request.url().startsWith(site) || problems.push(request.url()));
+
+  await page.goto(`${site}docs/concepts.html`);
+  await page.locator(".diagram svg").getByText("queue payments").waitFor();
+
+  await page.goto(`${site}docs/quickstart.html`);
+  await page.locator(".tabbed-labels").getByText("Python").first().click();
+  await page.getByText(".venv/bin/python billing.py").waitFor();
+
+  await page.locator(".md-search__input").pressSequentially("poison");
+  await page.locator('.md-search-result a[href*="acks.html#poison-messages"]').click();
+  await page.locator("#poison-messages").waitFor();
+  assert.deepEqual(problems, []);
+} finally {
+  await browser.close();
+}
