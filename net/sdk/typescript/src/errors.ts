@@ -118,6 +118,9 @@ function textOf(error: Error): string {
   return String(error.message || (first === undefined ? error.name : toError(first).message))
 }
 
+/** Probable causes that the SDK adds to the text of an application's error, which it must not change. */
+export const errorHints = new WeakMap<Error, string>()
+
 /** An error's message and those of its causes, within the size that an ack can carry. */
 export function describeError(thrown: unknown): string {
   const error = toError(thrown)
@@ -130,7 +133,8 @@ export function describeError(thrown: unknown): string {
     if (!texts.at(-1)!.includes(text)) texts.push(text)
     cause = toError(cause).cause
   }
-  return truncateBytes(texts.join(': caused by: '), maxErrorBytes)
+  const hint = errorHints.has(error) ? ` (${errorHints.get(error)})` : ''
+  return truncateBytes(texts.join(': caused by: ') + hint, maxErrorBytes)
 }
 
 export const hasCode = (error: unknown, code: string): boolean =>

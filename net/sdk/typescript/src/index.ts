@@ -1,3 +1,5 @@
+import './support/bundling.js'
+
 export { Queen } from './client/queen.js'
 export {
   HttpError,
@@ -24,6 +26,7 @@ export type {
 export type { Admin, FlowPolicy, ReplayTarget } from './client/admin.js'
 export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
 export type { ConsumeOperation } from './client/consume.js'
+export type { FlowSettings } from './client/flow-settings.js'
 export type {
   Job,
   JobCancellation,
@@ -50,6 +53,7 @@ export type { Operations, Schemas } from './generated/openapi.js'
 export type { TlsOptions } from './http/connections.js'
 export type { BearerToken } from './http/token.js'
 export type { QueueDefinition, QueueOptions, QueueRef } from './queue-definition.js'
+export type { QueueSettings } from './queue-options.js'
 export type { Duration } from './support/duration.js'
 export type { Logger } from './support/log.js'
 export type { WorkerEvent } from './worker/events.js'

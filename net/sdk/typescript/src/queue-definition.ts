@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { SchemaError } from './errors.js'
 import { queueOptionNames, type Schemas } from './generated/openapi.js'
+import { type QueueSettings, toQueueOptions } from './queue-options.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
 
@@ -22,11 +23,20 @@ export type QueueRef<Output = unknown, Input = Output> = string | QueueDefinitio
 /** Describes a queue. The optional `schema` (any Standard Schema) runs on push and on delivery. */
 export function defineQueue<Output = unknown, Input = Output>(
   name: string,
-  settings: QueueOptions & { schema?: StandardSchemaV1<Input, Output> } = {},
+  settings?: QueueOptions & { schema?: StandardSchemaV1<Input, Output> },
+): QueueDefinition<Output, Input>
+/** The same, with durations such as `retryDelay: '5s'`. */
+export function defineQueue<Output = unknown, Input = Output>(
+  name: string,
+  settings?: QueueSettings & { schema?: StandardSchemaV1<Input, Output> },
+): QueueDefinition<Output, Input>
+export function defineQueue<Output, Input>(
+  name: string,
+  settings: QueueSettings & { schema?: StandardSchemaV1<Input, Output> } = {},
 ): QueueDefinition<Output, Input> {
   rejectUnknown(settings, ['schema', ...queueOptionNames], 'defineQueue()')
   const { schema, ...options } = settings
-  return { name, options, schema }
+  return { name, options: toQueueOptions(options), schema }
 }
 
 export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I> {

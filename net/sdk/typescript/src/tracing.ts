@@ -45,6 +45,21 @@ export function withTraceHeaders(headers: Headers | undefined): Headers | undefi
   return result
 }
 
+/** The context key that OpenTelemetry's SDK and instrumentations check. */
+const suppression = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING')
+
+/** Keeps HTTP instrumentation from starting a trace for a request, or with `untraced` any span. */
+export function withoutNewTrace<T>(send: () => T, untraced = false): T {
+  if (!api || !isRegistered()) return send()
+  const active = api.context.active()
+  if (!untraced && api.trace.getSpan(active)) return send()
+  return api.context.with(active.setValue(suppression, true), send)
+}
+
+/** The broker appends the due time to the id of each run of a recurring timer. */
+const isRecurrence = ({ transactionId, replayOf }: Message): boolean =>
+  /@\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/.test(replayOf?.transactionId ?? transactionId)
+
 /** Covers one run of a handler and the commit of its step. */
 export interface StepSpan {
   run<T>(handler: () => T): T
@@ -64,13 +79,20 @@ export function startStepSpan(message: Message<unknown>): StepSpan | undefined {
     'messaging.consumer.group.name': message.consumerGroup,
     'messaging.message.id': message.id,
   }
+  const origin = isRecurrence(message) && api.trace.getSpanContext(parent)
+  const ownTrace = origin && { root: true, links: [{ context: origin }] }
   const span = api.trace
     .getTracer('queen-sdk')
-    .startSpan(`process ${message.queue}`, { kind: api.SpanKind.CONSUMER, attributes }, parent)
+    .startSpan(
+      `process ${message.queue}`,
+      { kind: api.SpanKind.CONSUMER, attributes, ...ownTrace },
+      parent,
+    )
   return {
     run: (handler) => api.context.with(api.trace.setSpan(parent, span), handler),
     end(outcome, error) {
       span.setAttribute('queen.outcome', outcome)
+      if (error) span.recordException(error)
       if (error || (outcome !== 'committed' && outcome !== 'handed_back')) {
         span.setAttribute('error.type', error?.name ?? outcome)
         span.setStatus({

@@ -63,3 +63,17 @@ test('an application with its own listener keeps its client and its locks', asyn
     clearInterval(alive)`)
   assert.deepEqual([exit, await stored('server.out')], [0, ['drained']])
 })
+
+test('the code after run() finishes with its lock and its buffer before the process exits', async () => {
+  await broker.queen.queue('cleanup').push(1)
+  const exit = await exitOf(`
+    clearInterval(alive)
+    const lock = queen.lock('cleanup', { ttl: '1h' })
+    await lock.acquire()
+    await queen.worker('cleanup', { group: 'g' }, terminate).run()
+    await queen.transaction().guard(lock).queue('cleanup.out').push('guarded').commit()
+    await queen.queue('cleanup.out').buffer({ timeMillis: 1 }).push('buffered')
+    await new Promise(() => {})`)
+  const { held } = await broker.queen.locks.get('cleanup')
+  assert.deepEqual([exit, await stored('cleanup.out'), held], [0, ['guarded', 'buffered'], false])
+})

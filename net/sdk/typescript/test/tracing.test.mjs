@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import http from 'node:http'
 import { test } from 'node:test'
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
@@ -12,6 +13,7 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base'
+import { NonRetryable } from 'queen-sdk'
 import { testBroker } from './support/helpers.mjs'
 
 const exporter = new InMemorySpanExporter()
@@ -43,6 +45,38 @@ test('one trace spans a push, a step and a timer', async (t) => {
     ['committed', 'committed'],
   )
   assert.equal(steps[1].parentSpanContext.spanId, steps[0].spanContext().spanId)
+})
+
+test('each run of a schedule has its own trace with a link and a stack, and polling has none', async (t) => {
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  exporter.reset()
+  const tracer = trace.getTracer('test')
+  const { request } = http
+  t.mock.method(http, 'request', (options) => {
+    tracer.startSpan(options.path, { kind: SpanKind.CLIENT }).end()
+    return request(options)
+  })
+  const renew = () => {
+    throw new NonRetryable('no')
+  }
+  const origin = await tracer.startActiveSpan('startup', async (span) => {
+    await broker.queen.timer('daily').key('k').cron('0 0 * * *').payload({}).ensure()
+    void broker.queen.worker('daily', { group: 'g' }, renew).run()
+    return span.spanContext().traceId
+  })
+  await broker.advance('2d')
+  const spans = (kind) => exporter.getFinishedSpans().filter((span) => span.kind === kind)
+  const runs = spans(SpanKind.CONSUMER)
+  assert.equal(new Set([origin, ...runs.map((run) => run.spanContext().traceId)]).size, 3)
+  for (const { links, events } of runs) {
+    assert.equal(links[0].context.traceId, origin)
+    assert.match(events[0].attributes['exception.stacktrace'], /at renew/)
+  }
+  assert.deepEqual(
+    spans(SpanKind.CLIENT).map(({ name }) => name),
+    ['/api/v1/timers'],
+  )
 })
 
 test('baggage that exceeds the header limit is left out, and a failed step names its error type', async (t) => {

@@ -189,10 +189,10 @@ test('a callback that rejects is logged and ends nothing', async (t) => {
   await queen.locks.release('callbacks', { token: lock.token })
   assert.equal(await lock.renew(), false)
   await eventually(() => lines.length === 2)
-  assert.deepEqual(lines, [
-    'queen: onEvent threw: monitoring is down',
-    'queen: onLost threw: monitoring is down',
-  ])
+  assert.deepEqual(
+    lines.map((text) => text.split('\n    at reject ')[0]),
+    ['queen: onEvent threw: monitoring is down', 'queen: onLost threw: monitoring is down'],
+  )
 })
 
 test('concurrent reads share a request, and an invalid key fails only its own read', async (t) => {

@@ -4,6 +4,7 @@ import { type Query, route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import { forwardAbort } from '../support/async.js'
 import type { Where } from './pop.js'
+import { type FlowSettings, toFlowBody } from './flow-settings.js'
 
 type QueryOf<K extends keyof Operations> = Operations[K]['query']
 type BodyOf<K extends keyof Operations> = Operations[K]['body']
@@ -203,9 +204,16 @@ export class Admin {
     return this.#post(route`/consumer-groups/${group}/queues/${queue}/pause`, { paused: false })
   }
 
-  /** Replaces a group's flow policy on a queue, which must exist. Live leases continue. */
-  setFlowPolicy(group: string, queue: string, policy: FlowPolicy): ResponseOf<'setFlow'> {
-    return this.transport.write({ method: 'PUT', path: flowPath(group, queue), body: policy })
+  /** Replaces a group's flow policy on a queue, which must exist, including limits that an operator has added. Live leases continue. */
+  setFlowPolicy(group: string, queue: string, policy: FlowPolicy): ResponseOf<'setFlow'>
+  /** The same, with rates such as `{ messages: 100, per: '1m' }`. */
+  setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'>
+  async setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'> {
+    return this.transport.write({
+      method: 'PUT',
+      path: flowPath(group, queue),
+      body: toFlowBody(policy),
+    })
   }
 
   /** A group's flow policy, or `flow: null`, with its leases and the keys that have most partitions waiting. */

@@ -173,6 +173,8 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         this.context.transport.log.write(
           'warn',
           `handler failed on "${unit[0]!.queue}": ${describeError(error)}`,
+          {},
+          error,
         )
         const acks = byPartition(open()).flatMap((failed) => {
           // Earlier messages without an ack must come back, not be completed by this one.

@@ -7,6 +7,7 @@ import {
   validate,
   validateEncoded,
 } from '../queue-definition.js'
+import { type QueueSettings, toQueueOptions } from '../queue-options.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toList, toName } from '../support/options.js'
 import {
@@ -166,9 +167,12 @@ export class QueueBuilder<
   }
 
   /** Sets the options that `create` sends. */
-  config(options: QueueOptions): this {
+  config(options: QueueOptions): this
+  /** The same, with durations such as `retryDelay: '5s'`. */
+  config(options: QueueSettings): this
+  config(options: QueueSettings): this {
     rejectUnknown(options, queueOptionNames, 'config()')
-    this.#options = { ...this.#options, ...options }
+    this.#options = { ...this.#options, ...toQueueOptions(options) }
     return this
   }
 

@@ -11,6 +11,7 @@ export interface Activity {
 const signals = ['SIGTERM', 'SIGINT'] as const
 /** Node loses a signal that is pending when its listener is removed, so brief gaps keep it. */
 const lingerMillis = 100
+const cleanupMillis = 5000
 const activities = new Set<Activity>()
 let state: 'idle' | 'listening' | 'finishing' | 'exiting' = 'idle'
 let linger: NodeJS.Timeout | undefined
@@ -63,10 +64,22 @@ async function finishAndContinue(): Promise<void> {
   stopListeningIfIdle()
 }
 
+/** Lets the code after `run()` finish. A server or an interval would keep the event loop alive forever. */
+function awaitCleanup(): Promise<unknown> {
+  return new Promise((resolve) => {
+    process.once('beforeExit', resolve)
+    setTimeout(resolve, cleanupMillis).unref()
+  })
+}
+
 async function finishAndExit(signal: NodeJS.Signals): Promise<void> {
   // A signal is the normal end of a consumer. Any other program was interrupted, and must say so.
   const consumed = (await finish('consumer')) > 0
-  if (!consumed) process.exitCode = 128 + constants.signals[signal]
+  if (consumed) {
+    void finish('buffer')
+    await awaitCleanup()
+    await finish('consumer') // Any that the application has started meanwhile.
+  } else process.exitCode = 128 + constants.signals[signal]
   state = 'exiting'
   await finish('buffer')
   await finish('lock')

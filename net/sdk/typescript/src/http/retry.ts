@@ -24,6 +24,7 @@ export interface FailedAttempt {
   throttled: boolean
   /** Failures of this kind so far, including this one. */
   count: number
+  /** What is left of the `Retry-After` of the node that gets the next attempt. */
   retryAfterSeconds?: number
 }
 

@@ -13,6 +13,7 @@ import { abortable, forwardAbort, sharedController, sleep } from '../support/asy
 import { decode, encode } from '../support/json.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
+import { withoutNewTrace } from '../tracing.js'
 import { Balancer, type Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import { type Query, withQuery } from './path.js'
@@ -56,6 +57,8 @@ export interface Request {
   /** A field that an older broker may ignore without a warning. */
   optionalField?: string
   bigints?: boolean
+  /** Belongs to no trace, whatever span is active. */
+  untraced?: boolean
   /** Called after each failed attempt that will be repeated. */
   onRetry?: (error: Error) => void
 }
@@ -145,6 +148,8 @@ export class Transport {
     const { failover } = this.settings
     const body = typeof request.body === 'object' ? encode(request.body) : request.body
     const counts = { throttled: 0, failed: 0 }
+    // By node: when its `Retry-After` ends.
+    const notBefore: number[] = []
     let node = this.#balancer.first(request.affinity)
     for (let refresh = false; ;) {
       this.assertOpen()
@@ -162,11 +167,14 @@ export class Transport {
         if (request.rejectWhenFull && hasCode(error, 'queue_full')) throw error
         const throttled = response?.status === 429
         const count = throttled ? ++counts.throttled : ++counts.failed
+        const now = performance.now()
+        notBefore[node] = now + (response?.retryAfterSeconds ?? 0) * 1000
         if (failover && !throttled) {
-          if (blamesNode(error)) this.#balancer.markDown(node, performance.now())
+          if (blamesNode(error)) this.#balancer.markDown(node, now)
           node = this.#balancer.after(node)
         }
-        const failure = { throttled, count, retryAfterSeconds: response?.retryAfterSeconds }
+        const retryAfterSeconds = Math.max(0, (notBefore[node] ?? 0) - now) / 1000
+        const failure = { throttled, count, retryAfterSeconds }
         const delay = retryDelay(
           request.retry ?? this.settings.retry,
           failure,
@@ -183,13 +191,14 @@ export class Transport {
   /** Requests return to a failed node only after this has succeeded, so that none waits for it. */
   async #probeNode(node: number): Promise<void> {
     try {
-      const response = await this.#nodes[node]!.send({
+      const exchange = {
         method: 'GET',
         path: '/health',
         headers: this.#headers(this.token),
         timeoutMillis: Math.min(this.settings.timeoutMillis, probeTimeoutMillis),
         background: true,
-      })
+      }
+      const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
       parseResponse(response, false, { method: 'GET', expects: 'status' })
       this.#balancer.markUp(node)
     } catch {
@@ -223,7 +232,7 @@ export class Transport {
     this.assertOpen()
     const headers = this.#headers(token, request.headers)
     if (body !== undefined) headers['content-type'] = 'application/json'
-    const response = await node.send({
+    const exchange = {
       method: request.method,
       path: withQuery(request.path, request.query),
       headers,
@@ -232,7 +241,8 @@ export class Transport {
         (request.timeoutMillis ?? this.settings.timeoutMillis) + (request.waitMillis ?? 0),
       signal: request.signal,
       drainOnAbort: request.drainOnAbort,
-    })
+    }
+    const response = await withoutNewTrace(() => node.send(exchange), request.untraced)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)

@@ -1,4 +1,6 @@
-import { describeError } from '../errors.js'
+import { describeError, RetryAfter } from '../errors.js'
+import { stackFrames } from './stack.js'
+import { escapeControls } from './text.js'
 
 type Level = 'warn' | 'error'
 
@@ -27,13 +29,20 @@ export class Log {
     private readonly structured: boolean,
   ) {}
 
-  /** A logger that fails must not fail the work that it reports on. */
-  write(level: Level, message: string, fields: object = {}): void {
+  /**
+   * The stack of `error` follows the text, or is the field `stack` beside `err`. A logger that fails
+   * must not fail the work that it reports on.
+   */
+  write(level: Level, text: string, fields: object = {}, error?: unknown): void {
+    const message = escapeControls(text)
     isolate(
       () => {
-        if (!this.structured) return (this.logger ?? console)[level](`queen: ${message}`)
-        if (this.logger) return this.logger[level](fields, message)
-        return console.error(JSON.stringify({ time: new Date(), level, message, ...fields }))
+        const stack = (error instanceof RetryAfter ? '' : stackFrames(error)) || undefined
+        if (!this.structured)
+          return (this.logger ?? console)[level](`queen: ${message}${stack ? `\n${stack}` : ''}`)
+        if (this.logger)
+          return this.logger[level](stack ? { ...fields, err: error, stack } : fields, message)
+        return console.error(JSON.stringify({ time: new Date(), level, message, stack, ...fields }))
       },
       () => console.error(`queen: ${message}`),
     )
@@ -42,7 +51,7 @@ export class Log {
   /** Calls an application's callback without waiting for it, and logs its error or rejection. */
   notify(name: string, callback: () => unknown, fields?: object): void {
     isolate(callback, (error) =>
-      this.write('error', `${name} threw: ${describeError(error)}`, fields),
+      this.write('error', `${name} threw: ${describeError(error)}`, fields, error),
     )
   }
 

@@ -19,9 +19,6 @@ export interface NextPop {
 /** `retryCount`, the pop parameter `state` and the steps route came with the same format level. */
 export const supportsSteps = (message: Message): boolean => message.retryCount !== undefined
 
-/** Whether an earlier lease on the message expired, so that it may have crashed its worker. */
-export const isSuspect = (message: Message): boolean => message.afterExpiry === true
-
 /** The state that came with a batch, for each of its partitions. */
 export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | undefined {
   if (!batch.state) return undefined

@@ -16,7 +16,8 @@ export type WorkerEvent =
   | { type: 'blocked'; millis: number }
   | { type: 'connection'; state: 'lost' | 'restored'; error?: Error }
 
-const name = (message: Message) => `message ${message.id} of partition "${message.partition}"`
+const name = (message: Message) =>
+  `message ${message.id} of partition ${JSON.stringify(message.partition)}`
 
 /** The default log line. Commits have none. */
 export function describeEvent(event: WorkerEvent): string | undefined {

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { Worker as Thread } from 'node:worker_threads'
-import { toError } from '../errors.js'
+import { QueenError, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
+import { bundlingAdvice } from '../support/bundling.js'
 import { InFlight } from '../support/in-flight.js'
 import type { KeeperCommand, KeeperReport } from './keeper-protocol.js'
 
@@ -31,7 +32,12 @@ export class LeaseKeeper {
         execArgv: [],
       })
       this.#thread = thread
-      thread.on('error', (error) => {
+      thread.on('error', (cause: NodeJS.ErrnoException) => {
+        const error = cause.code?.endsWith('MODULE_NOT_FOUND')
+          ? new QueenError(`the lease keeper's file is missing: ${bundlingAdvice}`, cause.code, {
+              cause,
+            })
+          : cause
         this.#failure = error
         reject(error)
         for (const holder of this.#holders.values()) holder.failed(error)

@@ -6,12 +6,15 @@ import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import type { WorkerEvent } from './events.js'
+import type { Migration } from './state-migration.js'
 import type { DeadLetterHandler } from './step.js'
 
 /** Per-partition state: the KV row in `ns` whose key is the partition name. Needs `ttl` or `forever`. */
 export interface StateOptions<S> extends Omit<Expiry, 'until'> {
   ns: string
   initial: S
+  /** Converts a stored row of any age, including the current one, before the handler sees it. */
+  migrate?(stored: Partial<NoInfer<S>>): NoInfer<S>
 }
 
 /** Options of `queen.worker()`. */
@@ -20,7 +23,7 @@ export interface WorkerOptions<S = undefined> {
   group: string
   /** Where a new group starts. Default `all`. */
   from?: 'all' | 'new' | Date
-  /** Partitions in progress at once. Default 32. */
+  /** Partitions in progress at once. Default 8. */
   concurrency?: number
   /** Messages per pop. By default 50 for each partition and 1,000 in all, or 64 on an unordered queue. */
   batch?: number
@@ -70,9 +73,9 @@ export interface WorkerSettings {
   retriesForever: boolean
   onDeadLetter?: DeadLetterHandler<unknown>
   retryLimit: number
-  limitsDeliveries: boolean
+  deliveryLimit: number
   unordered: boolean
-  state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry }
+  state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry; migrate?: Migration }
 }
 
 export function toBackoff(
@@ -128,9 +131,11 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
   if (state) {
     rejectUnknown(
       state,
-      ['ns', 'initial', ...expiryNames.filter((name) => name !== 'until')],
+      ['ns', 'initial', 'migrate', ...expiryNames.filter((name) => name !== 'until')],
       'state',
     )
+    if (state.migrate !== undefined && typeof state.migrate !== 'function')
+      throw new TypeError('state.migrate must be a function')
     if (!/^[a-z0-9][a-z0-9._-]{0,63}$/.test(state.ns ?? '')) {
       throw new TypeError(
         'state.ns must be 1 to 64 of a-z, 0-9, ".", "_" and "-", starting with a letter or digit',
@@ -146,7 +151,7 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
         : { subscriptionMode: from }),
       where: typeof where === 'object' ? encode(where) : where,
     },
-    concurrency: integerAtLeast(1, options.concurrency ?? 32, 'concurrency'),
+    concurrency: integerAtLeast(1, options.concurrency ?? 8, 'concurrency'),
     batch: integerAtLeast(
       1,
       options.batch ?? (queue.unordered ? maxPartitionsPerPop : 50),
@@ -168,12 +173,13 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     retriesForever: retry === 'forever',
     onDeadLetter,
     retryLimit: queue.retryLimit ?? Infinity,
-    limitsDeliveries: Boolean(queue.deliveryLimit),
+    deliveryLimit: queue.deliveryLimit ?? 0,
     unordered: queue.unordered ?? false,
     state: state && {
       ns: state.ns,
       initialJson: state.initial === undefined ? undefined : encode(state.initial),
       expiry: toExpiry(state),
+      migrate: state.migrate?.bind(state) as Migration | undefined,
     },
   }
 }

@@ -33,6 +33,7 @@ export class Session {
         affinity: this.queue,
         retry: persistent,
         bigints: true,
+        untraced: true,
         onRetry,
       }),
     )

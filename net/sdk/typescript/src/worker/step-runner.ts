@@ -1,6 +1,13 @@
 import type { Message } from '../client/message.js'
 import type { QueueCreator } from '../client/queue-creator.js'
-import { describeError, isTransient, NonRetryable, QueenError, toError } from '../errors.js'
+import {
+  describeError,
+  errorHints,
+  isTransient,
+  NonRetryable,
+  QueenError,
+  toError,
+} from '../errors.js'
 import { deadLetterSteps } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { abortable, type LazyAbort, sleep } from '../support/async.js'
@@ -12,6 +19,7 @@ import { Execution, type ExecutionResult } from './execution.js'
 import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
+import { describeMissingMembers } from './state-migration.js'
 import type { StepHost } from './step-host.js'
 import { type CancelReason, type Handler, StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
@@ -99,8 +107,17 @@ export class StepRunner {
       if (!failure && staged?.redeliver) return { ...handBack(message), effects }
       if (!failure) return { message, effects, outcome: { status: 'completed' } }
       const error = toError(failure.error)
+      this.#hintAtOldState(error, staged?.storedState)
       return this.fail(message, error, error instanceof NonRetryable, effects)
     })
+  }
+
+  #hintAtOldState(error: Error, stored: StoredKey | undefined): void {
+    const { state } = this.context.settings
+    if (!state || state.migrate || error instanceof QueenError) return
+    const hint = describeMissingMembers(state.initialJson, stored?.value)
+    if (hint) errorHints.set(error, hint)
+    else errorHints.delete(error)
   }
 
   /** `thrown` is true for a `NonRetryable` of the application. `reads` are what the failure depends on. */

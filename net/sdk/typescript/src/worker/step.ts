@@ -33,6 +33,7 @@ import {
 } from './effects.js'
 import { originOf, OutputIds } from './identity.js'
 import type { WorkerSettings } from './options.js'
+import { migrateState } from './state-migration.js'
 import type { StepHost } from './step-host.js'
 import type { StoredKey } from './stored-key.js'
 
@@ -170,7 +171,9 @@ export class StagedStep implements Step<unknown> {
   get state(): unknown {
     if (this.#state === untouched) {
       const json = this.#stateJson
-      this.#state = json === undefined ? undefined : decode(json, true)
+      const value = json === undefined ? undefined : decode(json, true)
+      const migrate = this.storedState?.json && this.settings.state?.migrate
+      this.#state = migrate ? migrateState(migrate, value) : value
     }
     return this.#state
   }

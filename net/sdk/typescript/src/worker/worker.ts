@@ -7,13 +7,15 @@ import { currentCaller } from '../http/caller.js'
 import { route } from '../http/path.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
+import { explainRejectedOptions } from '../queue-options.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
-import { type Batch, isSuspect, statesOf } from './batch.js'
+import { type Batch, statesOf } from './batch.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
 import { type KeyId, keyId } from './effects.js'
 import { describeEvent, type WorkerEvent } from './events.js'
+import { ExpiryHistory } from './expiry-history.js'
 import { FailurePolicy } from './failures.js'
 import { assessHealth, Totals, type WorkerHealth } from './health.js'
 import type { LeaseKeeper } from './keeper.js'
@@ -25,6 +27,7 @@ import { quarantine, suspectDelayMillis } from './quarantine.js'
 import { Reader } from './reader.js'
 import { Session } from './session.js'
 import { Slots } from './slots.js'
+import { StackRecorder } from './stack-recorder.js'
 import type { Handler } from './step.js'
 import type { StoredKey } from './stored-key.js'
 import { TimeoutStarter } from './timeout-starter.js'
@@ -66,6 +69,8 @@ export class Worker {
   readonly #session: Session
   readonly #poller: Poller
   readonly #slots: Slots
+  readonly #stacks: StackRecorder
+  readonly #expiries = new ExpiryHistory()
   readonly #stopping = sharedController()
   readonly #halted = sharedController()
   readonly #loop = new LoopMonitor()
@@ -97,6 +102,7 @@ export class Worker {
     const claims = new Claims(session, halted, extension?.isUnclaimed)
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
+    this.#stacks = new StackRecorder(session)
     this.#poller = new Poller(
       queue.name,
       session,
@@ -202,6 +208,7 @@ export class Worker {
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
     quarantine.onResume.delete(this.#poller.fillSoon)
     await this.#drain()
+    await this.#stacks.drained()
     this.#loop.stop()
     probe?.workers.delete(observed)
     unlink()
@@ -219,13 +226,17 @@ export class Worker {
   /** Merges `changes` into the queue's options, and adapts the worker's settings to the result. */
   async #configureQueue(changes: QueueOptions): Promise<void> {
     const { name } = this.#context.queue
-    const { options } = await this.#session.send<Operations['configureQueue']['response']>({
-      method: 'POST',
-      path: route`/configure`,
-      expects: 'options',
-      body: { queue: name, mode: 'merge', options: changes },
-      signal: this.#stopping.signal,
-    })
+    const { options } = await this.#session
+      .send<Operations['configureQueue']['response']>({
+        method: 'POST',
+        path: route`/configure`,
+        expects: 'options',
+        body: { queue: name, mode: 'merge', options: changes },
+        signal: this.#stopping.signal,
+      })
+      .catch((error: unknown) => {
+        throw explainRejectedOptions(error, name)
+      })
     this.client.queues.remember(name)
     this.#context.settings = toSettings(this.#options, options)
     const warn = (text: string) => this.client.transport.log.warnOnce(`queue "${name}" ${text}`)
@@ -332,7 +343,7 @@ export class Worker {
     prepared: Promise<(StoredKey | undefined)[]>,
     index: number,
   ): Promise<void> {
-    if (!this.#settings.limitsDeliveries || !isSuspect(run.messages[0]!))
+    if (!this.#expiries.isSuspect(run.messages[0]!, this.#settings.deliveryLimit))
       return this.#runInSlot(run, prepared, index)
     return quarantine.admit(
       (leave) => {
@@ -414,6 +425,7 @@ export class Worker {
 
   #emit(event: WorkerEvent): void {
     this.#totals.record(event)
+    if (event.type === 'deadLettered') this.#stacks.record(event.message, event.error)
     const { log } = this.client.transport
     const { onEvent, group } = this.#options
     const fields = { event: event.type, queue: this.#context.queue.name, group }
@@ -422,7 +434,8 @@ export class Worker {
       event.type === 'connection' ? handlerScope.run(undefined, onEvent!, event) : onEvent!(event)
     if (onEvent) return log.notify('onEvent', call, fields)
     const line = describeEvent(event)
-    if (line) log.write('warn', `worker ${group} on "${fields.queue}": ${line}`, fields)
+    const error = 'message' in event && 'error' in event ? event.error : undefined
+    if (line) log.write('warn', `worker ${group} on "${fields.queue}": ${line}`, fields, error)
   }
 
   #observed(): ObservedWorker {

@@ -96,7 +96,13 @@ export class WorkflowClient<
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(
       queue,
-      { ...options, group: workflowGroup, state, timeout: turnTimeout },
+      {
+        ...options,
+        concurrency: options.concurrency ?? 32,
+        group: workflowGroup,
+        state,
+        timeout: turnTimeout,
+      },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
       {
         companions: [shared.hints, claims],
