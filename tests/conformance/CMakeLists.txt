@@ -17,6 +17,8 @@ if(QUEEN_SANITIZE)
 endif()
 queen_conformance_test(blocking scenarios --driver=blocking)
 queen_conformance_test(asyncio scenarios --driver=asyncio)
+queen_conformance_test(uvloop scenarios --driver=asyncio --uvloop
+  --ignore=scenarios/contention_test.py)
 queen_conformance_test(workflows_python workflows --driver=asyncio
   --ignore=workflows/mixed_test.py)
 

@@ -23,6 +23,7 @@ def pytest_addoption(parser):
     parser.addoption("--checkout", default=HERE.parents[1], type=Path, help="has the SDKs")
     parser.addoption("--typescript-sdk", type=Path, help="a built package; default: the checkout's")
     parser.addoption("--cpp-driver", type=Path, help="the program conformance_driver")
+    parser.addoption("--uvloop", action="store_true", help="the event loop of the asyncio driver")
     parser.addoption("--seeds", default="1", help="for the random scenario: 7, or a range as 1-100")
 
 
@@ -65,6 +66,7 @@ def start_driver(pytestconfig, checkout, typescript_sdk):
             command = [pytestconfig.getoption("cpp_driver")]
         else:
             command = [sys.executable, HERE / "drivers/python.py", kind]
+            command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []
             environment = {"PYTHONPATH": os.fspath(checkout / "net/sdk/python")}
         return Driver(command, environment)
 

@@ -1,4 +1,4 @@
-"""The driver of the Python SDK. Usage: python.py blocking|asyncio
+"""The driver of the Python SDK. Usage: python.py blocking|asyncio [--uvloop]
 
 Commands are coroutines for both clients. With the blocking client they never suspend.
 """
@@ -480,5 +480,10 @@ async def main_asyncio():
 
 if BLOCKING:
     main_blocking()
+elif "--uvloop" in sys.argv:
+    import uvloop
+
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+        runner.run(main_asyncio())
 else:
     asyncio.run(main_asyncio())

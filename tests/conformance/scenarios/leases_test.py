@@ -4,6 +4,7 @@ import os
 import signal
 from urllib.parse import quote
 
+import pytest
 from differences import reason_for_lacking
 from harness.brokers import GROUP
 from harness.proxy import is_commit, on_first
@@ -122,12 +123,28 @@ def test_a_frozen_worker_commits_nothing_after_losing_its_lease(
     assert (broker.payloads(out), broker.value(queue, "p")) == (["successor"], 1)
 
 
-def test_messages_that_follow_a_crash_run_one_at_a_time(sdk, broker, queue, gate):
-    """Otherwise a message that ends the process would take its neighbours to the dead letters."""
+def test_after_one_crash_slow_messages_run_side_by_side(sdk, broker, queue, new_gate):
     broker.configure(queue, deliveryLimit=5)
-    broker.push_spread(queue, range(3), partitions=3)
-    assert len(broker.take(queue)) == 3
+    for partition in "abc":
+        broker.push(queue, [0, 1], partition)
+    assert len(broker.take(queue)) == 6
     broker.expire_leases(queue)
+    gates = [new_gate(), new_gate()]
+    worker = sdk.worker(queue, lambda message, step: gates[message.data].hold())
+    for gate in gates:
+        gate.wait_for_arrivals(3)
+        gate.open()
+    worker.wait_for("committed", 6)
+
+
+@pytest.mark.parametrize("limit, crashes", [(5, 2), (3, 1)])
+def test_suspects_of_a_crash_run_one_at_a_time(sdk, broker, queue, gate, limit, crashes):
+    """Otherwise a message that ends the process would take its neighbours to the dead letters."""
+    broker.configure(queue, deliveryLimit=limit)
+    broker.push_spread(queue, range(3), partitions=3)
+    for _ in range(crashes):
+        assert sum(len(broker.take(queue)) for _ in range(3)) == 3
+        broker.expire_leases(queue)
     worker = sdk.worker(defined(queue, retryLimit=0), lambda message, step: gate.hold())
     gate.wait_for_arrivals()
     eventually(lambda: broker.states(queue).count("retry delay") == 2 or len(gate.arrivals) > 1)

@@ -7,12 +7,6 @@ import pytest
 from public_api import listing
 
 RELEASES = sorted(Path(__file__).parent.glob("*/api.txt"))
-# Defaults that were changed on purpose. Each has an upgrade note.
-NEW_DEFAULTS = {
-    (f"{client}.worker", name)
-    for client in ("Queen", "AsyncQueen")
-    for name in ("concurrency", "batch")
-}
 
 
 def parameters(signature):
@@ -36,8 +30,6 @@ def breaks(released, current):
             continue
         before, after = parameters(released[name]), parameters(current[name])
         for parameter, (position, default) in before.items():
-            if (name, parameter) in NEW_DEFAULTS and parameter in after:
-                default = after[parameter][1] or default
             if after.get(parameter) != (position, default):
                 problems.append(f"{name} changed {parameter}")
         problems += [f"{name} needs {x}" for x in after.keys() - before if after[x][1] is None]

@@ -4,6 +4,7 @@ import sys
 from contextvars import ContextVar
 from types import SimpleNamespace
 
+import aiohttp
 import pytest
 
 
@@ -12,20 +13,32 @@ def telemetry(monkeypatch):
     current, spans = ContextVar("context", default={}), []
 
     class Span:
-        def __init__(self, name, context, kind, attributes):
+        def __init__(self, name, context, kind, attributes, links=()):
             self.name, self.parent, self.attributes = name, context["traceparent"], attributes
-            self.ended = False
+            self.ended, self.links = False, links
             self.set_attribute = attributes.__setitem__
             spans.append(self)
 
         def end(self):
             self.ended = True
 
+    def current_span(context=None):
+        name = (context or current.get()).get("traceparent")
+        return SimpleNamespace(get_span_context=lambda: SimpleNamespace(name=name, is_valid=name))
+
     modules = {
-        "context": SimpleNamespace(attach=current.set, detach=current.reset),
+        "context": SimpleNamespace(
+            attach=current.set,
+            detach=current.reset,
+            _SUPPRESS_INSTRUMENTATION_KEY="suppressed",
+            set_value=lambda key, value: {**current.get(), key: value},
+        ),
         "propagate": SimpleNamespace(inject=lambda to: to.update(current.get()), extract=dict),
         "trace": SimpleNamespace(
             get_tracer=lambda name: SimpleNamespace(start_span=Span),
+            INVALID_SPAN=SimpleNamespace(parent="no", name="parent"),
+            Link=lambda origin: origin.name,
+            get_current_span=current_span,
             SpanKind=SimpleNamespace(CONSUMER="consumer"),
             set_span_in_context=lambda span, parent: {
                 **parent,
@@ -37,6 +50,29 @@ def telemetry(monkeypatch):
     for name, module in modules.items():
         monkeypatch.setitem(sys.modules, f"opentelemetry.{name}", module)
     return current, spans
+
+
+@pytest.mark.parametrize("kind", ["asyncio"])
+def test_runs_of_a_schedule_start_traces_and_polls_start_none(telemetry, broker, app, monkeypatch):
+    current, spans = telemetry
+    request, suppressed = aiohttp.ClientSession.request, set()
+
+    def instrumented(*arguments, **options):
+        suppressed.add(current.get().get("suppressed"))
+        return request(*arguments, **options)
+
+    async def handler(message, step):
+        if message.data == "subscribe":
+            step.schedule("in", "daily", "renew", every="1d", delay="1d")
+
+    monkeypatch.setattr(aiohttp.ClientSession, "request", instrumented)
+    app.start(handler)
+    token = current.set({"traceparent": "root"})
+    broker.client().queue("in").push("subscribe")
+    current.reset(token)
+    broker.advance("2d")
+    assert [(x.parent, x.links) for x in spans[1:]] == [("no>parent", ["root>process in"])] * 2
+    assert suppressed == {True}
 
 
 def test_one_trace_spans_a_push_a_step_and_a_timer(telemetry, broker, app):

@@ -61,7 +61,7 @@ class Definitions:
         except HttpError as error:
             if not is_refused(error, 403):
                 raise
-            self._logger.warning("may not create queue %s as defined: %s", queue.name, error)
+            self._logger.warning("may not create queue %r as defined: %s", queue.name, error)
         self.remember(queue.name, identity)
 
 

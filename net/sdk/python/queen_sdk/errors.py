@@ -1,6 +1,7 @@
 """The exceptions that the SDK raises, and those that a handler raises to choose its ack."""
 
 import re
+import traceback
 from typing import Any
 
 from .durations import Duration, to_millis
@@ -8,6 +9,8 @@ from .durations import Duration, to_millis
 MAX_RETRY_DELAY_MS = 7 * 24 * 3600 * 1000
 _MAX_CAUSES = 8
 _MAX_ERROR_BYTES = 16_384
+_MAX_FRAMES = 10
+_MAX_STACK_BYTES = 8192
 _ERROR_CODE = re.compile(r"[a-z_]+")
 
 
@@ -35,7 +38,7 @@ class HttpError(QueenError):
         text = fields.get("detail") or fields.get("error") or body
         # KV, timer and lock routes put the code in `error` and the text in `detail`.
         code = fields.get("code") or (fields.get("error") if "detail" in fields else None)
-        super().__init__(f"HTTP {status}: {text}", code)
+        super().__init__(escape_controls(f"HTTP {status}: {text}"), code)
         self.status = status
         self.reason: str | None = fields.get("reason")
         self.result = body
@@ -98,6 +101,22 @@ def _cause_of(error: BaseException) -> BaseException | None:
         first: BaseException = error.exceptions[0]
         return first
     return error.__cause__ if error.__suppress_context__ else error.__context__
+
+
+def escape_controls(text: str) -> str:
+    """Keeps a text from forging log lines or controlling a terminal."""
+    return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
+
+
+def stack_frames(error: BaseException) -> str:
+    """The innermost frames of an error and its causes, without their messages."""
+    sections: dict[int, str] = {}
+    cause: BaseException | None = error
+    while cause is not None and id(cause) not in sections and len(sections) <= _MAX_CAUSES:
+        sections[id(cause)] = "".join(traceback.format_tb(cause.__traceback__, -_MAX_FRAMES))
+        cause = _cause_of(cause)
+    encoded = "caused by:\n".join(filter(None, sections.values())).encode(errors="replace")
+    return encoded[:_MAX_STACK_BYTES].decode(errors="ignore")
 
 
 def describe_error(error: BaseException, with_type: bool = True) -> str:

@@ -33,7 +33,7 @@ class Message(Generic[T]):
         self._acked_as: str | None = None
 
     def __repr__(self) -> str:
-        return f"<Message {self.queue}/{self.partition} offset {self.offset}>"
+        return f"<Message {self.queue!r}/{self.partition!r} offset {self.offset}>"
 
     @property
     def data(self) -> T:

@@ -1,10 +1,13 @@
 """Queue definitions: a name, a payload type and the queue's options."""
 
 import dataclasses
+import math
 from collections.abc import Callable, Mapping
+from datetime import timedelta
 from typing import Any, Generic, TypeVar
 
 from . import codec, round_trip
+from .durations import to_millis
 from .errors import PayloadError
 
 T = TypeVar("T")
@@ -17,6 +20,20 @@ _OPTIONS = frozenset(
     retention_sink_hold_max_seconds unordered idle_partition_seconds retry_backoff retry_delay_max
     retry_jitter max_stored_bytes""".split()
 )
+_IN_MILLISECONDS = frozenset({"retry_delay", "retry_delay_max"})
+_IN_SECONDS = {"lease_time", "delayed_processing", "window_buffer"} | {
+    name for name in _OPTIONS if name.endswith("_seconds")
+}
+
+
+def _in_broker_unit(name: str, value: Any) -> Any:
+    """Converts a duration, rounding up. The broker validates every other value."""
+    if isinstance(value, timedelta) or (isinstance(value, str) and value[-1:].isalpha()):
+        if name in _IN_MILLISECONDS:
+            return to_millis(value, name)
+        if name in _IN_SECONDS:
+            return math.ceil(to_millis(value, name) / 1000)
+    return value
 
 
 def camel_case(name: str) -> str:
@@ -29,7 +46,7 @@ def queue_options(options: Mapping[str, Any]) -> codec.JsonObject:
     """Converts queue options to the API's spelling, and rejects unknown ones."""
     if unknown := sorted(options.keys() - _OPTIONS):
         raise TypeError(f"unknown queue option {unknown[0]!r}")
-    return {camel_case(name): value for name, value in options.items()}
+    return {camel_case(name): _in_broker_unit(name, value) for name, value in options.items()}
 
 
 def _validate_model(schema: Any, value: Any) -> Any:

@@ -13,6 +13,8 @@ from .wire import Headers
 _MAX_HEADERS = 64
 _MAX_HEADER_BYTES = 8192
 _HEADER_NAME = re.compile(r"(?!queen-)[a-z0-9._-]{1,64}")
+# The broker appends the due time to the id of each run of a recurring timer.
+_RECURRENCE = re.compile(r"@\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$")
 
 
 def _fits(headers: Headers) -> bool:
@@ -72,6 +74,8 @@ class _RecordingSpan(Span):
 
     def end(self, outcome: str, error: str | None = None, cause: object = None) -> None:
         self._span.set_attribute("queen.outcome", outcome)
+        if isinstance(cause, BaseException):
+            self._span.record_exception(cause)
         if error is not None:
             self._span.set_attribute("error.type", type(cause).__name__ if cause else "_OTHER")
             self._span.set_status(self._api.trace.Status(self._api.trace.StatusCode.ERROR, error))
@@ -91,6 +95,21 @@ class Tracing:
         self._api = importlib.import_module("opentelemetry")
         self._tracer = self._api.trace.get_tracer("queen_sdk")
 
+    @contextmanager
+    def without_new_trace(self, untraced: bool) -> Iterator[None]:
+        """Keeps HTTP instrumentation from starting a trace, or with `untraced` any span."""
+        api = self._api
+        # Instrumentations share this key, although the API does not declare it public.
+        key = api and getattr(api.context, "_SUPPRESS_INSTRUMENTATION_KEY", None)
+        if not key or (not untraced and api.trace.get_current_span().get_span_context().is_valid):
+            yield
+            return
+        token = api.context.attach(api.context.set_value(key, True))
+        try:
+            yield
+        finally:
+            api.context.detach(token)
+
     def inject(self, headers: Headers | None) -> dict[str, str] | None:
         """Adds the current trace context to a message's headers. Explicit headers win."""
         carrier: dict[str, str] = {}
@@ -99,10 +118,18 @@ class Tracing:
         return merge_headers(carrier, headers or {}) or None
 
     def consumer_span(self, message: Message[Any]) -> Span:
-        """Starts a span that continues the trace in the message's headers."""
+        """Starts a span that continues the trace in the message's headers.
+
+        Each run of a recurring timer starts a trace of its own, with a link to that one.
+        """
         if self._api is None:
             return NO_SPAN
         parent = self._api.propagate.extract(_Carrier(message.headers))
+        trace, options = self._api.trace, {}
+        if _RECURRENCE.search((message.replay_of or message.raw)["transactionId"]):
+            origin = trace.get_current_span(parent).get_span_context()
+            options["links"] = [trace.Link(origin)] if origin.is_valid else []
+            parent = trace.set_span_in_context(trace.INVALID_SPAN, parent)
         span = self._tracer.start_span(
             f"process {message.queue}",
             context=parent,
@@ -116,5 +143,6 @@ class Tracing:
                 "messaging.consumer.group.name": message.consumer_group,
                 "messaging.message.id": message.id,
             },
+            **options,
         )
         return _RecordingSpan(self._api, span, parent)

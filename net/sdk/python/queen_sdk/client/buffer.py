@@ -242,7 +242,7 @@ class Buffer:
             if failures == _ATTEMPTS or is_refused(error, 400, 413):
                 raise error
             if attempts == 1:
-                session.logger.warning("buffered pushes to %s wait: %s", self.queue.name, error)
+                session.logger.warning("buffered pushes to %r wait: %s", self.queue.name, error)
             if closing:
                 await session.runtime.sleep(self.options.retry_delay_millis / 1000)
             else:
@@ -260,7 +260,7 @@ class Buffer:
             items = [session.decode(item.body) for item in batch]
             if await session.callbacks.call_logged("on_buffer_error", self, callback, error, items):
                 return
-        session.logger.error("dropped %d pushes to %s: %s", len(batch), self.queue.name, error)
+        session.logger.error("dropped %d pushes to %r: %s", len(batch), self.queue.name, error)
         self._unreported = error
 
 

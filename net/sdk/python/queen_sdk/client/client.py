@@ -98,7 +98,7 @@ class Client(SessionBound[M]):
         group: str,
         state: State[S] | None = None,
         from_: Literal["all", "new"] | Instant = "all",
-        concurrency: int = 32,
+        concurrency: int = 8,
         batch: int | None = None,
         lease: Duration = "30s",
         timeout: Duration = "5m",

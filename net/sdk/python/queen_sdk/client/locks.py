@@ -217,7 +217,7 @@ class Lock(SessionBound[M]):
             if permit is not None:
                 await permit.release()
         except QueenError as error:
-            self._session.logger.warning("could not release the lock %s: %s", self.name, error)
+            self._session.logger.warning("could not release the lock %r: %s", self.name, error)
 
     async def _acquire(self, deadline: float, signal: AbortSignal | None) -> Permit | None:
         pause = 0.1
@@ -259,7 +259,7 @@ class Lock(SessionBound[M]):
                 if self._auto_renew and permit.held:
                     await permit.renew()
             except QueenError as error:
-                self._session.logger.warning("could not renew the lock %s: %s", self.name, error)
+                self._session.logger.warning("could not renew the lock %r: %s", self.name, error)
 
     async def _watch(self, permit: Permit) -> None:
         try:

@@ -15,11 +15,12 @@ from yarl import URL
 from .. import forks
 from ..abort import AbortSignal
 from ..errors import NetworkError, NotSent
+from ..tracing import Tracing
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, Runtime
 from .base import reset_on_close
 
-# While a long poll is sent, the connector records its socket here.
-_poll_sockets: contextvars.ContextVar[list[Any] | None]
+# While a long poll is sent, the connector records a duplicate of its socket here.
+_poll_sockets: contextvars.ContextVar[list[socket.socket] | None]
 _poll_sockets = contextvars.ContextVar("poll_sockets", default=None)
 
 # A forked child shares its parent's selector, so finalizing these would break the parent.
@@ -33,9 +34,20 @@ class _Connector(aiohttp.TCPConnector):
     async def connect(self, *arguments: Any, **options: Any) -> Any:
         connection = await super().connect(*arguments, **options)
         if (sockets := _poll_sockets.get()) is not None and connection.transport is not None:
-            sockets.append(connection.transport.get_extra_info("socket"))
-            reset_on_close(sockets[-1], True)
+            if own := _duplicate_socket(connection.transport):
+                sockets.append(own)
+                reset_on_close(own, True)
         return connection
+
+
+def _duplicate_socket(transport: asyncio.BaseTransport) -> socket.socket | None:
+    """A loop's own socket object may lack `shutdown`, and its descriptor can close at any time."""
+    if transport.is_closing() or (shared := transport.get_extra_info("socket")) is None:
+        return None
+    try:
+        return socket.socket(fileno=socket.dup(shared.fileno()))
+    except OSError:  # Without a free descriptor, the poll ends with an ordinary close.
+        return None
 
 
 def _call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
@@ -105,6 +117,7 @@ class AsyncioRuntime(Runtime):
         self._session: aiohttp.ClientSession | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
         self._tasks: set[asyncio.Task[None]] = set()
+        self._tracing = Tracing()
         forks.watch(self)
 
     def after_fork(self) -> None:
@@ -126,6 +139,10 @@ class AsyncioRuntime(Runtime):
         return coroutine
 
     async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
+        with self._tracing.without_new_trace(untraced=request.long_poll):
+            return await self._exchange(request, signal)
+
+    async def _exchange(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
         self._loop = loop = asyncio.get_running_loop()
         if self._session is None:
             self._session = aiohttp.ClientSession(
@@ -143,7 +160,7 @@ class AsyncioRuntime(Runtime):
             _call_on(loop, shorten_deadline)
 
         tls: dict[str, Any] = {"ssl": self._ssl_context} if self._ssl_context else {}
-        sockets: list[Any] = []
+        sockets: list[socket.socket] = []
         _poll_sockets.set(sockets if request.long_poll else None)
         try:
             async with deadline:
@@ -158,14 +175,15 @@ class AsyncioRuntime(Runtime):
                     ) as response:
                         body = await response.read()
             while sockets:
-                reset_on_close(sockets.pop(), False)
+                with sockets.pop() as answered:
+                    reset_on_close(answered, False)
         except (OSError, aiohttp.ClientError) as error:
             kind = NotSent if isinstance(error, aiohttp.ClientConnectorError) else NetworkError
             raise kind(f"{request.url}: {type(error).__name__}: {error}") from error
         finally:
             for abandoned in sockets:
                 # Closing is not enough while a forked child has a copy of the socket.
-                with suppress(OSError, AttributeError):
+                with suppress(OSError), abandoned:
                     abandoned.shutdown(socket.SHUT_RDWR)
         headers = {name.lower(): value for name, value in response.headers.items()}
         return HttpResponse(response.status, headers, body)
@@ -182,7 +200,8 @@ class AsyncioRuntime(Runtime):
 
         started = _start_despite_cancellation(cancellable(cancel_on) if cancel_on else coroutine)
         started.send(None)
-        task: asyncio.Task[None] = loop.create_task(started, context=contextvars.Context())
+        # Callers may hold a lock, and the loop's task factory might start the task at once.
+        task: asyncio.Task[None] = contextvars.Context().run(lambda: asyncio.Task(started))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 

@@ -24,6 +24,7 @@ _IDLE_THREAD_SECONDS = 5
 _SIGNAL_CHECK_SECONDS = 0.25
 # Nothing can interrupt a connect, so it must not take as long as a long poll.
 _MAX_CONNECT_SECONDS = 10
+_MAX_INTERIM_RESPONSES = 100
 
 
 def run_to_end(coroutine: Coro[R]) -> R:
@@ -87,6 +88,18 @@ class _ThreadPool:
             self._idle.release()
 
 
+class _FinalResponse(http.client.HTTPResponse):
+    """Reads past every interim response. `http.client` skips only status 100."""
+
+    def begin(self) -> None:
+        for _ in range(_MAX_INTERIM_RESPONSES):
+            super().begin()
+            if self.status >= 200:
+                return
+            self.headers = cast(Any, None)  # Makes `begin` read another head.
+        raise http.client.HTTPException("too many interim responses")
+
+
 def _closed_by_peer(connection: http.client.HTTPConnection) -> bool:
     poller = select.poll()
     poller.register(connection.sock, select.POLLIN)
@@ -146,6 +159,7 @@ class BlockingRuntime(Runtime):
         try:
             if connection.sock is None:
                 connection.timeout = min(request.timeout_seconds, _MAX_CONNECT_SECONDS)
+                connection.response_class = _FinalResponse
                 connection.connect()
             connected = True
             cast(socket.socket, connection.sock).settimeout(request.timeout_seconds)

@@ -15,6 +15,7 @@ from ..session import Session
 from ..transport.retry import COMMIT, RetryPolicy, is_refused, is_transient
 from ..transport.transport import Request
 from .events import EventKind, WorkerEvent, log_event
+from .expiry_history import ExpiryHistory
 from .failures import Attempt, FailurePolicy, FirstWaits
 from .health import Vitals
 from .options import WorkerOptions
@@ -45,6 +46,7 @@ class WorkerContext:
         self.broker_has_steps = False
         self._steps_refused_until = 0.0
         self.traits = QueueTraits()
+        self.expiries = ExpiryHistory()
         self._traits_confirmed = False
         self._first_waits = FirstWaits()
 
@@ -78,9 +80,10 @@ class WorkerContext:
             self.session.callbacks.notify("on_event", self, on_event, event)
 
     def report_connection(self, error: Exception) -> None:
-        """Reports a request that failed and will be retried."""
-        self.vitals.connected = False
-        self.emit("connection", error=str(error), exception=error)
+        """Reports a request that failed and will be retried. The log gets one per outage."""
+        was_connected, self.vitals.connected = self.vitals.connected, False
+        if was_connected or self.options.on_event is not None:
+            self.emit("connection", error=str(error), exception=error)
         self.contacted.set()
 
     def final_outcome(
@@ -123,7 +126,10 @@ class WorkerContext:
         response = await self.session.transport.send(
             request, policy, signal, self.report_connection
         )
-        self.vitals.connected = True
+        was_connected, self.vitals.connected = self.vitals.connected, True
+        if not was_connected and self.options.on_event is None:
+            names = self.options.queue.name, self.options.group
+            self.session.logger.warning("connection (queue %r, group %r): restored", *names)
         return response
 
     async def confirm_traits(self, partitions: Iterable[str]) -> None:

@@ -88,7 +88,8 @@ class Delivery:
             else:
                 admission.refusal = HANDED_BACK
         first = self._batch.partitions[name][0]
-        if first.raw.get("afterExpiry") and context.traits.delivery_limit and not admission.refusal:
+        is_suspect = context.expiries.is_suspect(first, context.traits.delivery_limit)
+        if is_suspect and not admission.refusal:
             run.suspect = Suspect(context.runtime)
             # A predecessor may go on to wait for a full queue, whose consumer needs the gate.
             if admission.predecessor or not run.suspect.admit():

@@ -4,7 +4,7 @@ import logging
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
-from ..errors import RetryAfter
+from ..errors import RetryAfter, escape_controls
 from ..message import Message
 
 EventKind: TypeAlias = Literal[
@@ -34,11 +34,11 @@ def log_event(logger: logging.Logger, event: WorkerEvent) -> None:
     expected = isinstance(event.exception, RetryAfter)
     logger.log(
         logging.ERROR if event.kind == "dead_lettered" else logging.WARNING,
-        "%s (queue %s, group %s): %s",
+        "%s (queue %r, group %r): %s",
         event.kind,
         event.queue,
         event.group,
-        ": ".join(filter(None, details)),
+        escape_controls(": ".join(filter(None, details))),
         exc_info=event.exception if event.message and not expected else None,
         extra={"queen_event": event},
     )

@@ -25,11 +25,21 @@ class State(Generic[S]):
     """Gives each partition a JSON value, stored in `ns` under the partition's name.
 
     `initial` is the value while no row exists. The lifetime restarts with each write.
+    `migrate` converts a stored row of any age, also a current one, before the handler sees it.
     """
 
     def __init__(
-        self, ns: str, initial: S, *, ttl: Duration | None = None, forever: bool = False
+        self,
+        ns: str,
+        initial: S,
+        *,
+        ttl: Duration | None = None,
+        forever: bool = False,
+        migrate: Callable[[Any], S] | None = None,
     ) -> None:
+        if migrate is not None and not callable(migrate):
+            raise TypeError("migrate must be a function")
+        self.migrate = migrate
         self.ns = wire.check_namespace(ns)
         self.expiry = expiry_fields(ttl, forever=forever)
         self.initial = codec.encode(initial)

@@ -24,6 +24,7 @@ from .plan import Committed, Rejection, plan_commit
 from .runner import Pass, Runner
 from .services import Services
 from .slots import Slot
+from .stacks import record_stack
 from .suspects import Suspect, suspect_gate
 
 # A step that pushes to a full queue is tried again after the pause, as the broker's Retry-After
@@ -202,7 +203,7 @@ class PartitionRun:
             with runner.mutex:
                 runner.ledger.committed(result.versions)
             runner.notify_progress()
-            self._report(batch.steps, result)
+            await self._report(batch.steps, result)
             if last.outcome.status != "completed" or last.position + 1 == len(work.messages):
                 return _Next.END
             self._committed = last.position + 1
@@ -330,7 +331,7 @@ class PartitionRun:
         result = await self._services.committer.commit(plan_commit([step], Effects(), {}))
         if isinstance(result, Rejection):
             raise _LeaseLost(result.error)
-        self._report([step], result)
+        await self._report([step], result)
 
     async def _await_exit(self, runner: Runner) -> None:
         """Keeps a discarded handler from overlapping with its own rerun."""
@@ -341,7 +342,7 @@ class PartitionRun:
                 return
             await self._wait(runner)
 
-    def _report(self, steps: Sequence[FinishedStep], result: Committed) -> None:
+    async def _report(self, steps: Sequence[FinishedStep], result: Committed) -> None:
         for step in steps:
             outcome = step.outcome
             details: dict[str, Any] = {"error": outcome.error, "exception": outcome.exception}
@@ -353,6 +354,7 @@ class PartitionRun:
             elif outcome.status == "dlq" or result.dead_lettered:
                 step.span.end("dead_lettered", outcome.error, outcome.exception)
                 self._context.emit("dead_lettered", step.message, **details)
+                await record_stack(self._context, step.message, outcome.exception)
             else:
                 step.span.end("retried", outcome.error, outcome.exception)
                 self._context.emit("retried", step.message, delay_ms=outcome.delay_ms, **details)

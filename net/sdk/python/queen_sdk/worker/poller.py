@@ -143,7 +143,7 @@ class Poller:
                 await self._expire_soon(lease_id)
             self._batch = 1
             context.session.logger.warning(
-                "partition %s of queue %s repeats a transaction id; continuing with batch=1",
+                "partition %r of queue %r repeats a transaction id; continuing with batch=1",
                 name,
                 context.options.queue.name,
             )

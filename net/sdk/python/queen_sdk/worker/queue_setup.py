@@ -28,6 +28,15 @@ def queue_warnings(options: codec.JsonObject, retry: Retry) -> list[str]:
     return warnings
 
 
+def _explain_rejection(text: str, queue: str) -> str:
+    if "unordered cannot be changed" in text:
+        text += (
+            "; a push without this definition may have created it. Drain and delete the queue, "
+            "and create it before its producers start"
+        )
+    return f"cannot configure queue {queue!r}: {text}"
+
+
 class QueueSetup:
     """A full disk does not keep the worker from starting, since consuming is what frees space."""
 
@@ -44,6 +53,8 @@ class QueueSetup:
             result = await self._send(configure_request(queue, "merge"))
             warnings, due_at = result.get("warnings") or [], math.inf
         except HttpError as error:
+            if error.status == 400 and error.from_broker:
+                error.args = (_explain_rejection(str(error), queue.name),)
             if error.code != "storage_full":
                 raise
             result = await self._send(describe_request(queue))
@@ -55,7 +66,7 @@ class QueueSetup:
         context.traits = QueueTraits.from_options(result["options"])
         context.session.definitions.remember(queue.name)
         for warning in [*queue_warnings(result["options"], context.options.retry), *warnings]:
-            context.session.logger.warning("queue %s: %s", queue.name, warning)
+            context.session.logger.warning("queue %r: %s", queue.name, warning)
 
     async def _send(self, request: Request) -> codec.JsonObject:
         response = await self._context.send(request, SINGLE_ATTEMPT, self._context.stopping)

@@ -23,6 +23,7 @@ from .ledger import FinishedStep, Ledger, Row
 from .outcomes import COMPLETED, HANDED_BACK, Outcome, outcome_of
 from .read_ahead import ReadAhead
 from .reader import Reader
+from .state_migration import hint_at_old_state, migrate_state
 from .step import Staging, StepContext
 
 
@@ -67,6 +68,7 @@ class Runner:
         self._span = NO_SPAN
         self._read_ahead = ReadAhead()
         self._reads_in_flight = 0
+        self._stored_state: bytes | None = None
 
     def notify_progress(self) -> None:
         """Wakes the runner after the ledger has shrunk."""
@@ -195,7 +197,8 @@ class Runner:
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
                 raise
-            return outcome_of(error)
+            state = self._context.options.state
+            return hint_at_old_state(outcome_of(error), state, self._stored_state)
         finally:
             staging.running = False
             elapsed = time.monotonic() - started
@@ -219,7 +222,8 @@ class Runner:
         try:
             function, arguments = self._callee(message)
             if state:
-                loaded = await staging.read((state.ns, message.partition)) or state.initial
+                self._stored_state = await staging.read((state.ns, message.partition))
+                loaded = self._stored_state or state.initial
                 step.state = context.session.decode(loaded)
         except QueenError as error:
             if isinstance(error, PayloadError) or is_refused(error, 400, 413):
@@ -228,6 +232,8 @@ class Runner:
         token = handler_running.set(lambda: staging.running)
         try:
             with span.activate():
+                if state and state.migrate and self._stored_state:
+                    step.state = migrate_state(state.migrate, step.state)
                 await context.session.callbacks.call(context, function, *arguments, step)
         finally:
             handler_running.reset(token)
