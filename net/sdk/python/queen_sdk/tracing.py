@@ -3,7 +3,7 @@
 import importlib
 import re
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
 from .message import Message
@@ -75,7 +75,8 @@ class _RecordingSpan(Span):
     def end(self, outcome: str, error: str | None = None, cause: object = None) -> None:
         self._span.set_attribute("queen.outcome", outcome)
         if isinstance(cause, BaseException):
-            self._span.record_exception(cause)
+            with suppress(Exception):  # Its `__str__` may raise, which must not stop the worker.
+                self._span.record_exception(cause)
         if error is not None:
             self._span.set_attribute("error.type", type(cause).__name__ if cause else "_OTHER")
             self._span.set_status(self._api.trace.Status(self._api.trace.StatusCode.ERROR, error))
