@@ -1,6 +1,8 @@
 """What only the C++ SDK offers, through library_user.cpp. tests/conformance has the rest."""
 
 import os
+from base64 import urlsafe_b64encode
+from hashlib import sha256
 
 import pytest
 from queen_testing import JWT_SECRET, Broker, eventually, token
@@ -80,6 +82,28 @@ def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
     assert trace.items() <= whole.items()
     assert set(reduced) == {"traceparent", "own"}
     assert [row.get("traceId") for row in broker.records(queue + ".out", queue)] == [trace_id, None]
+
+
+@pytest.mark.parametrize(
+    "first, repeat",
+    [
+        ("0198000000000001~Lsj2hQWista-_BY09Hj", "0198000000000002~Lsj2hQWista-_BY09Hj"),
+        ("0f8fad5b-d9cb-469f-a165-70866f626f78",) * 2,
+        ("01980000-0000-7000-8000-000000000001@2027-01-01T09:00:00.000000Z",) * 2,
+    ],
+)
+def test_the_outputs_of_a_repeated_message_have_one_identity(library, broker, queue, first, repeat):
+    def digest(*parts):
+        return urlsafe_b64encode(sha256("\0".join(parts).encode()).digest())[:19].decode()
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    for transaction_id in first, repeat:
+        broker.push(queue, [1], transactionId=transaction_id)
+    program, out = library("forward"), queue + ".out"
+    eventually(lambda: program.lines().count("committed") == 2)
+    key = f"{broker.groups(queue)[0]}:{digest(queue, queue, first.split('~')[-1])}"
+    endings = [record["transactionId"][16:] for record in broker.records(out, queue)]
+    assert endings == ["~" + digest(key, out, queue, "0")] * 2
 
 
 def test_a_worker_drains_a_broker_that_is_held_below_the_level_of_steps(processes, library, queue):

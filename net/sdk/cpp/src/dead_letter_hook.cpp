@@ -45,6 +45,7 @@ compensation dead_letter_hook::run(const message& input,
   threads_.emplace_back([&worker, &input, reason, call, guarded_read] {
     try {
       step_context context{worker, input, guarded_read, call->cancel};
+      context.is_dead_letter_hook = true;
       context.run([&](step& current) {
         worker.options.on_dead_letter(input, reason, current);
       });

@@ -62,13 +62,23 @@ std::string output_partition(const step_context& context) {
   return name.substr(0, name.rfind('/'));
 }
 
-void address_output(const step_context& context, new_message& output) {
+std::string next_output_id(step_context& context, const queue& target,
+                           const std::string& partition) {
+  auto key = stable_key(context.worker.options.group, context.input);
+  if (context.is_dead_letter_hook)
+    key += ":dead-letter";
+  return context.ids.next(key, target.name, partition);
+}
+
+void address_output(step_context& context, const queue& target,
+                    new_message& output) {
   if (!output.transaction_id.empty())
     throw std::invalid_argument(
       "a step's push takes no transaction id, because a duplicate would roll "
       "back the whole step");
   if (output.partition.empty())
     output.partition = output_partition(context);
+  output.transaction_id = next_output_id(context, target, output.partition);
 }
 
 } // namespace
@@ -92,7 +102,7 @@ void step::push(const queue& target, new_message output) {
     push(target, std::move(output), *delay);
     return;
   }
-  address_output(context_, output);
+  address_output(context_, target, output);
   if (output.trace_id.empty())
     output.trace_id = context_.input.trace_id;
   propagate_trace(context_.input, output.headers);
@@ -101,7 +111,7 @@ void step::push(const queue& target, new_message output) {
 
 std::string step::push(const queue& target, new_message output,
                        milliseconds delay) {
-  address_output(context_, output);
+  address_output(context_, target, output);
   output.delay = delay;
   auto entry = delayed_timer(std::move(output));
   auto name = entry.key;
@@ -115,6 +125,8 @@ void step::schedule(const queue& target, timer entry) {
     target.schema(entry.data);
   if (entry.partition.empty())
     entry.partition = output_partition(context_);
+  if (entry.transaction_id.empty() && !entry.every && entry.cron.empty())
+    entry.transaction_id = next_output_id(context_, target, entry.partition);
   propagate_trace(context_.input, entry.headers);
   context_.staged.verbatim.define(target);
   timer_id id{target.name, entry.key};

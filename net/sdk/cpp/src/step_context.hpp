@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "net/sdk/cpp/src/output_ids.hpp"
 #include "net/sdk/cpp/src/worker_context.hpp"
 
 namespace queen::sdk {
@@ -34,6 +35,8 @@ struct step_context {
   const cancellation& cancel;
   effects staged = {};
   bool is_repeat = false; // `once` found its marker
+  bool is_dead_letter_hook = false;
+  output_ids ids = {};
 
   template <class Body>
   void run(Body body) {
