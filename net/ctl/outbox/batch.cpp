@@ -2,6 +2,7 @@
 
 #include "net/sdk/cpp/json.hpp"
 
+#include <absl/strings/numbers.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
@@ -10,6 +11,27 @@
 #include <unordered_map>
 
 namespace queen::ctl::outbox {
+
+void extract_delay(outbox_row& row, int64_t now_ms) {
+  constexpr std::string_view due_header = "queen-deliver-at";
+  // If the header stays, the broker rejects the row.
+  if (row.headers.find(due_header) == row.headers.npos ||
+      !client::is_json(row.headers))
+    return;
+  const client::json_view headers{row.headers};
+  const auto due_text = headers[due_header].string();
+  int64_t due_ms = 0;
+  if (!absl::SimpleAtoi(due_text, &due_ms))
+    return;
+  std::vector<std::string> others;
+  for (auto& [name, value] : headers.members())
+    if (name != due_header)
+      others.push_back(
+        fmt::format("{}:{}", client::quoted(name), value.text()));
+  row.headers =
+    others.empty() ? "" : fmt::format("{{{}}}", fmt::join(others, ","));
+  row.delay_ms = std::max(due_ms, now_ms) - now_ms;
+}
 
 checkpoint checkpoint_of(std::string source, std::span<const outbox_row> rows) {
   checkpoint result{std::move(source)};
@@ -57,10 +79,13 @@ std::optional<std::string> parse_claim(client::json_view value) {
   return name;
 }
 
-size_t distinct_prefix_size(std::span<const outbox_row> rows) {
+size_t publishable_prefix_size(std::span<const outbox_row> rows) {
+  constexpr size_t timers_max = 256;
+  size_t timers = 0;
   std::set<std::array<std::string_view, 3>> seen;
   for (auto& row : rows)
-    if (!seen.insert({row.transaction_id, row.partition, row.queue}).second)
+    if ((row.delay_ms && ++timers > timers_max) ||
+        !seen.insert({row.transaction_id, row.partition, row.queue}).second)
       break;
   return seen.size();
 }
@@ -68,7 +93,7 @@ size_t distinct_prefix_size(std::span<const outbox_row> rows) {
 bool mark_duplicate(std::span<outbox_row> rows, size_t index) {
   size_t item = 0;
   for (auto& row : rows)
-    if (!row.is_duplicate && item++ == index) {
+    if (!row.is_duplicate && !row.delay_ms && item++ == index) {
       row.is_duplicate = true;
       return true;
     }
@@ -88,28 +113,42 @@ static std::string claim_operation(std::string_view source,
     condition, client::quoted(name));
 }
 
+/// A delayed row becomes the same timer as a delayed push of an SDK.
+static std::string row_operation(const outbox_row& row) {
+  auto destination =
+    fmt::format(R"("queue":{},"partition":{}{}{})", client::quoted(row.queue),
+                client::quoted(row.partition),
+                row.headers.empty() ? "" : R"(,"headers":)", row.headers);
+  auto id = client::quoted(row.transaction_id);
+  if (!row.delay_ms)
+    return fmt::format(
+      R"({{"type":"push",{},"transactionId":{},"payload":{}}})", destination,
+      id, row.payload);
+  return fmt::format(
+    R"({{"op":"ensure",{},"timerKey":{},"txn":{},"delayMs":{},"data":{}}})",
+    destination, client::quoted(row.partition + "/" + row.transaction_id), id,
+    *row.delay_ms, row.payload);
+}
+
 std::string transaction_body(std::span<const outbox_row> rows,
                              std::string_view name, const checkpoint& next,
                              expected_versions expected) {
-  std::vector<std::string> pushes, uids;
+  std::vector<std::string> pushes, timers, uids;
   for (auto& row : rows)
     if (!row.is_duplicate)
-      pushes.push_back(fmt::format(
-        R"({{"type":"push","queue":{},"partition":{},"transactionId":{},)"
-        R"("payload":{}{}{}}})",
-        client::quoted(row.queue), client::quoted(row.partition),
-        client::quoted(row.transaction_id), row.payload,
-        row.headers.empty() ? "" : R"(,"headers":)", row.headers));
+      (row.delay_ms ? timers : pushes).push_back(row_operation(row));
   for (auto& uid : next.uids)
     uids.push_back(client::quoted(uid));
   // The checkpoint comes first, because `verdict_of` takes the first version.
   return fmt::format(
-    R"({{"answer":"short","operations":[{}],"kv":[{{"op":"put","ns":"{}",)"
+    R"({{"answer":"short","operations":[{}],"timers":[{}],)"
+    R"("kv":[{{"op":"put","ns":"{}",)"
     R"("key":{},"forever":true,"expect":{},"required":true,)"
     R"("value":{{"format":1,"source":{},"ids":[{}],"uids":[{}]}}}},{}]}})",
-    fmt::join(pushes, ","), kv_namespace, client::quoted(name),
-    expected.checkpoint, client::quoted(next.source), fmt::join(next.ids, ","),
-    fmt::join(uids, ","), claim_operation(next.source, name, expected.claim));
+    fmt::join(pushes, ","), fmt::join(timers, ","), kv_namespace,
+    client::quoted(name), expected.checkpoint, client::quoted(next.source),
+    fmt::join(next.ids, ","), fmt::join(uids, ","),
+    claim_operation(next.source, name, expected.claim));
 }
 
 } // namespace queen::ctl::outbox

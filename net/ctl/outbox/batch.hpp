@@ -19,9 +19,16 @@ struct outbox_row {
   std::string payload; // JSON
   std::string headers; // JSON, or "" for none
   std::string transaction_id;
+  std::string queue_options = {}; // JSON, or "" for none
+  /// What remains of the row's delay, if it has one.
+  std::optional<int64_t> delay_ms = {};
   /// The broker already has the message, so the row is only checkpointed.
   bool is_duplicate = false;
 };
+
+/// Moves the due time from the row's headers, where the SQL function stores it,
+/// to `delay_ms`. `now_ms` is the database's time.
+void extract_delay(outbox_row& row, int64_t now_ms);
 
 /// The last published batch. A promoted standby can allocate an id again, so a
 /// row is identified by its id together with the uid at the same position.
@@ -51,8 +58,8 @@ struct expected_versions {
 
 /// The number of rows before the first that repeats a transaction id of its
 /// partition. Within one transaction, the broker drops such a repetition even
-/// if deduplication is off.
-size_t distinct_prefix_size(std::span<const outbox_row> rows);
+/// if deduplication is off. The prefix also ends at the limit for timers.
+size_t publishable_prefix_size(std::span<const outbox_row> rows);
 
 /// Marks the row that became item `index` of the transaction. Returns false if
 /// there is no such item.

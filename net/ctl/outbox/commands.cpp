@@ -79,11 +79,13 @@ int run_relay(command_context& ctx) {
 int show_outbox_status(command_context& ctx) {
   constexpr int warning_exit_code = 1;
   auto name = outbox_name(ctx.args);
-  auto response = ctx.post(
-    "/api/v1/kv",
-    fmt::format(
-      R"({{"operations":[{{"op":"get","ns":"{}","key":"{}/status"}}]}})",
-      outbox::kv_namespace, name));
+  auto read = [&](const std::string& key) {
+    return ctx.post(
+      "/api/v1/kv",
+      fmt::format(R"({{"operations":[{{"op":"get","ns":"{}","key":"{}"}}]}})",
+                  outbox::kv_namespace, key));
+  };
+  auto response = read(name + "/status");
   auto& results = client::list_at(response.body, "results");
   if (results.Empty())
     throw command_error{exit_code::failure,
@@ -101,8 +103,14 @@ int show_outbox_status(command_context& ctx) {
   auto warnings = outbox::status_warnings(
     *stored, static_cast<double>(wall_clock() - *updated_at) / 1e6,
     ctx.args.duration("max-age"));
+  // An active relay of 0.9.0 does not copy this report into its status.
+  const auto unseen = read(outbox::unseen_rows_key(name));
+  for (auto result : client::json_view{unseen.text}["results"].elements())
+    if (result["value"].is_object())
+      warnings.push_back(outbox::unseen_rows_warning(result["value"]));
   ctx.out.object(*stored,
                  {{"Host", "host"},
+                  {"Database", "database"},
                   {"Updated", "updatedAt", column::time},
                   {"Rows per second", "rowsPerSecond"},
                   {"Oldest row", "oldestAgeSeconds", column::seconds},

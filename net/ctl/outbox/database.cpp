@@ -4,14 +4,18 @@
 #include "net/ctl/outbox/connection_string.hpp"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <future>
 
 #include <poll.h>
 #include <sys/stat.h>
 
 namespace queen::ctl::outbox {
+
+constexpr int wait_slice_ms = 100;
 
 std::string sql_array(const std::vector<std::string>& elements) {
   std::string text = "{";
@@ -41,6 +45,8 @@ database::database(std::string file)
 }
 
 void database::connect() {
+  if (connection_)
+    return;
   // The password may have been rotated. A pipe can be read only once.
   struct stat file_status {};
   if (::stat(file_.c_str(), &file_status) == 0 &&
@@ -67,7 +73,16 @@ void database::connect() {
     keywords.push_back(keyword);
     values.push_back(value);
   }
-  connection_.reset(pq().connectdbParams(keywords.data(), values.data(), 1));
+  // libpq's nonblocking functions would ignore connect_timeout, and so never
+  // try the next host.
+  auto connecting = std::async(std::launch::async, [&] {
+    return decltype(connection_){
+      pq().connectdbParams(keywords.data(), values.data(), 1), pq().finish};
+  });
+  while (connecting.wait_for(milliseconds{wait_slice_ms}) !=
+         std::future_status::ready)
+    while_waiting_();
+  connection_ = connecting.get();
   if (pq().status(connection_.get()) != libpq::connection_ok) {
     auto cause = last_error();
     throw database_error{fmt::format(
@@ -77,6 +92,9 @@ void database::connect() {
         ? "pass --database-file, or check the PG* variables"
         : "check the server and the connection string in " + file_)};
   }
+  address_ =
+    fmt::format("{}:{}/{}", pq().host(connection_.get()),
+                pq().port(connection_.get()), pq().db(connection_.get()));
   // Such a database stores any bytes. If it had to send UTF-8, one invalid row
   // would fail every select instead of being rejected by the broker.
   auto encoding = pq().parameterStatus(connection_.get(), "server_encoding");
@@ -100,7 +118,6 @@ database_error database::connection_lost() const {
 // one that waits for a lock or a standby would keep its server process, and the
 // retries would use up the application's connections.
 database::result_ptr database::next_result() {
-  constexpr int poll_interval_ms = 100;
   auto deadline = client::clock::now() + shutdown_grace;
   while (pq().isBusy(connection_.get()) != 0) {
     if (!command_context::interrupted)
@@ -108,7 +125,8 @@ database::result_ptr database::next_result() {
     else if (client::clock::now() > deadline)
       throw database_error{"interrupted while waiting for PostgreSQL"};
     pollfd input{pq().socket(connection_.get()), POLLIN, 0};
-    ::poll(&input, 1, poll_interval_ms);
+    ::poll(&input, 1, wait_slice_ms);
+    while_waiting_();
     if (pq().consumeInput(connection_.get()) == 0)
       throw connection_lost();
   }
@@ -135,25 +153,46 @@ void database::check_result(const pg_result& result) const {
       fmt::format("{}; GRANT the role USAGE on the schema, SELECT on meta, and "
                   "SELECT, INSERT, DELETE on outbox and outbox_rejected",
                   message)};
-  throw database_error{fmt::format(
-    "PostgreSQL returned an error: {} (SQLSTATE {})", message, code)};
+  auto text = fmt::format("PostgreSQL returned an error: {} (SQLSTATE {})",
+                          message, code);
+  if (std::string_view{code}.starts_with("22"))
+    throw data_error{text};
+  throw database_error{text};
 }
 
+std::string
+database::with_literals(const std::string& sql,
+                        const std::vector<std::string>& parameters) {
+  std::vector<std::pair<std::string, std::string>> literals;
+  for (auto& parameter : parameters) {
+    const std::unique_ptr<char, void (*)(void*)> literal{
+      pq().escapeLiteral(connection_.get(), parameter.data(), parameter.size()),
+      pq().freemem};
+    if (!literal)
+      throw data_error{"cannot send a value to PostgreSQL: " + last_error()};
+    literals.emplace_back(fmt::format("${}", literals.size() + 1),
+                          literal.get());
+  }
+  return absl::StrReplaceAll(sql, literals);
+}
+
+// At a default isolation of serializable, each poll would make the
+// application's pushes fail. A pooler keeps no session setting, and only a
+// query without separate parameters can hold two statements.
 std::vector<sql_row>
 database::query(const std::string& sql,
                 const std::vector<std::string>& parameters) {
-  if (!connection_)
-    connect();
-  std::vector<const char*> values;
-  for (auto& parameter : parameters)
-    values.push_back(parameter.c_str());
-  if (pq().sendQueryParams(connection_.get(), sql.c_str(),
-                           static_cast<int>(values.size()), nullptr,
-                           values.data(), nullptr, nullptr, 0) == 0)
+  connect();
+  const auto text = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" +
+                    with_literals(sql, parameters);
+  if (pq().sendQuery(connection_.get(), text.c_str()) == 0)
     throw connection_lost();
+  // The commit follows the rows, and its failure is a further result.
+  std::vector<result_ptr> results;
+  while (auto result = next_result())
+    results.push_back(std::move(result));
   std::vector<sql_row> rows;
-  // The commit follows the rows, and its failure is a second result.
-  while (auto result = next_result()) {
+  for (auto& result : results) {
     check_result(*result);
     const int width = pq().nfields(result.get());
     for (int row = 0; row < pq().ntuples(result.get()); ++row) {

@@ -36,7 +36,12 @@ libpq load_libpq() {
   bind(api.parameterStatus, "PQparameterStatus");
   bind(api.setClientEncoding, "PQsetClientEncoding");
   bind(api.socket, "PQsocket");
-  bind(api.sendQueryParams, "PQsendQueryParams");
+  bind(api.host, "PQhost");
+  bind(api.port, "PQport");
+  bind(api.db, "PQdb");
+  bind(api.escapeLiteral, "PQescapeLiteral");
+  bind(api.freemem, "PQfreemem");
+  bind(api.sendQuery, "PQsendQuery");
   bind(api.consumeInput, "PQconsumeInput");
   bind(api.isBusy, "PQisBusy");
   bind(api.getResult, "PQgetResult");

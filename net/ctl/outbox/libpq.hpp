@@ -3,6 +3,8 @@
 
 #pragma once
 
+#include <cstddef>
+
 namespace queen::ctl::outbox {
 
 struct pg_connection;
@@ -37,8 +39,12 @@ struct libpq {
   const char* (*parameterStatus)(const pg_connection*, const char*);
   int (*setClientEncoding)(pg_connection*, const char*);
   int (*socket)(const pg_connection*);
-  int (*sendQueryParams)(pg_connection*, const char*, int, const unsigned*,
-                         const char* const*, const int*, const int*, int);
+  char* (*host)(const pg_connection*);
+  char* (*port)(const pg_connection*);
+  char* (*db)(const pg_connection*);
+  char* (*escapeLiteral)(pg_connection*, const char*, size_t);
+  void (*freemem)(void*);
+  int (*sendQuery)(pg_connection*, const char*);
   int (*consumeInput)(pg_connection*);
   int (*isBusy)(pg_connection*);
   pg_result* (*getResult)(pg_connection*);

@@ -2,6 +2,7 @@
 
 #include "net/ctl/command_context.hpp"
 #include "net/ctl/outbox/status.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
 
@@ -14,7 +15,7 @@ std::string describe(const client::response& failure) {
     return "no response from the broker: " + failure.why;
   auto body = client::is_json(failure.body) ? client::json_view{failure.body}
                                             : client::json_view{};
-  if (body["error"].is_null())
+  if (failure.is_foreign || body["error"].is_null())
     return fmt::format("unexpected HTTP {} response from the broker or a proxy",
                        failure.status);
   return excerpt(fmt::format(
@@ -23,7 +24,7 @@ std::string describe(const client::response& failure) {
 }
 
 void throw_failure(const client::response& failure) {
-  if (failure.status == 401 || failure.status == 403)
+  if (!failure.is_foreign && (failure.status == 401 || failure.status == 403))
     throw command_error{exit_code::unauthorized,
                         fmt::format("{}; the relay needs a read-write token "
                                     "for the KV namespaces {} and queen-locks",
@@ -32,12 +33,16 @@ void throw_failure(const client::response& failure) {
 }
 
 client::response outbox_broker::post(std::string target, std::string body) {
-  client::request request{"POST", std::move(target), std::move(body)};
+  return send({"POST", std::move(target), std::move(body)});
+}
+
+client::response outbox_broker::send(client::request request) {
   request.retried = false;
   request.patience = std::chrono::seconds{15};
   request.grace = shutdown_grace;
   auto response = client_.call(std::move(request));
-  if (response.status == 0 || response.status >= 500) {
+  response.is_foreign = sdk::is_foreign({}, response);
+  if (response.status == 0 || response.is_foreign || response.status >= 500) {
     auto options = client_.how();
     auto& servers = options.servers;
     std::rotate(servers.begin(), servers.begin() + 1, servers.end());
@@ -104,6 +109,32 @@ client::response outbox_broker::commit(std::span<const outbox_row> rows,
               transaction_body(rows, name_, next, expected));
 }
 
+std::optional<client::response>
+outbox_broker::create_queue(const std::string& queue,
+                            const std::string& options) {
+  auto configure = [&](std::string_view mode) {
+    return post("/api/v1/configure",
+                fmt::format(R"({{"queue":{},"mode":"{}","options":{}}})",
+                            client::quoted(queue), mode, options));
+  };
+  auto response = configure("create");
+  // The mode needs format level 8, and invalid options do not matter if the
+  // queue exists.
+  if (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 409)) {
+    auto lookup = send(
+      {"GET", "/api/v1/resources/queues/" + client::percent_encode(queue)});
+    if (sdk::is_rejection(lookup, 404))
+      response = configure("merge");
+    else if (lookup.good() || lookup.status == 0 || lookup.status == 429 ||
+             lookup.status >= 500)
+      response = std::move(lookup);
+  }
+  if (response.good() && !response.is_foreign &&
+      client::json_view{response.body}["options"].is_object())
+    return std::nullopt;
+  return response;
+}
+
 std::optional<int64_t> outbox_broker::acquire_lock(const std::string& owner,
                                                    std::chrono::seconds ttl) {
   auto text = run_operation(
@@ -131,6 +162,29 @@ void outbox_broker::write_status(const std::string& status) {
       R"({{"op":"put","ns":"{}","key":{},"value":{},"forever":true}})",
       kv_namespace, client::quoted(name_ + "/status"), status),
     "applied");
+}
+
+void outbox_broker::write_unseen_rows(const std::string& report) {
+  run_operation(
+    "/api/v1/kv",
+    fmt::format(
+      R"({{"op":"put","ns":"{}","key":{},"value":{},"ttlSeconds":15}})",
+      kv_namespace, client::quoted(unseen_rows_key(name_)), report),
+    "applied");
+}
+
+std::string outbox_broker::read_value(std::string_view key) {
+  auto text = read_key(key);
+  auto value = client::json_view{text}["value"];
+  return value.is_object() ? std::string{value.text()} : "";
+}
+
+std::string outbox_broker::read_status() {
+  return read_value(name_ + "/status");
+}
+
+std::string outbox_broker::read_unseen_rows() {
+  return read_value(unseen_rows_key(name_));
 }
 
 } // namespace queen::ctl::outbox

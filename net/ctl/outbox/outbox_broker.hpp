@@ -17,7 +17,8 @@ struct broker_error : std::runtime_error {
 };
 
 std::string describe(const client::response& failure);
-/// Throws `command_error` for a 401 or 403, and otherwise `broker_error`.
+/// Throws `command_error` for the broker's 401 or 403, and otherwise
+/// `broker_error`.
 [[noreturn]] void throw_failure(const client::response& failure);
 
 struct stored_checkpoint {
@@ -30,7 +31,7 @@ struct stored_claim {
   int64_t version = 0; // 0: there is none
 };
 
-/// All requests but `commit` fail through `throw_failure`.
+/// All requests but `commit` and `create_queue` fail through `throw_failure`.
 class outbox_broker {
 public:
   outbox_broker(client::options options, std::string name)
@@ -42,14 +43,25 @@ public:
   stored_claim read_claim(std::string_view source);
   client::response commit(std::span<const outbox_row> rows,
                           const checkpoint& next, expected_versions expected);
+  /// Leaves an existing queue as it is. Returns the response that failed, if
+  /// any.
+  std::optional<client::response> create_queue(const std::string& queue,
+                                               const std::string& options);
   /// Acquires or extends the lock. Returns its token, or nullopt if it has
   /// another owner.
   std::optional<int64_t> acquire_lock(const std::string& owner,
                                       std::chrono::seconds ttl);
   void release_lock(int64_t token);
   void write_status(const std::string& status);
+  /// The report expires unless it is written again.
+  void write_unseen_rows(const std::string& report);
+  /// These return JSON, or "" if there is none.
+  std::string read_status();
+  std::string read_unseen_rows();
 
 private:
+  client::response send(client::request request);
+  std::string read_value(std::string_view key);
   client::response post(std::string target, std::string body);
   /// Returns the result of one KV or lock operation, which has `result_field`.
   std::string run_operation(std::string target, const std::string& operation,

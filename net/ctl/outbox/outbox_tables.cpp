@@ -1,5 +1,6 @@
 #include "net/ctl/outbox/outbox_tables.hpp"
 
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 namespace queen::ctl::outbox {
@@ -13,19 +14,26 @@ constexpr std::string_view select_meta = R"(
 /// Takes the members of a `rejected_filter` as $1 and $2.
 constexpr std::string_view matching_rejected = R"(
   "queen".outbox_rejected
-  WHERE (cardinality($1::bigint[]) = 0 OR id = ANY($1))
+  WHERE (cardinality($1::bigint[]) = 0 OR id = ANY($1::bigint[]))
     AND ($2 = '' OR queue = $2))";
 
-constexpr std::string_view message_columns =
-  "uid, queue, partition, payload, headers, transaction_id";
+/// Takes the filter's queues as $1, and a limit as $2. The schema of 0.9.0 has
+/// no column queue_options, so there the name refers to the outer NULL.
+std::string oldest_rows(const queue_filter& filter) {
+  constexpr std::string_view sql = R"(
+    (SELECT NULL::json AS queue_options) absent, LATERAL (
+      SELECT *, queue_options AS options FROM "queen".outbox
+      WHERE queue {} ($1::text[]) ORDER BY id LIMIT $2) oldest)";
+  return fmt::format(sql,
+                     filter.mode == queue_filter::only ? "= ANY" : "<> ALL");
+}
 
 /// Checks a result that starts with the columns of `select_meta`.
 std::string verified_source(const std::vector<sql_row>& rows) {
   if (rows.empty())
     throw setup_error{
-      fmt::format("the table meta is empty; restore its row, or insert one "
-                  "with version {} and pass --adopt",
-                  sql_schema::version)};
+      "the table meta is empty; restore its row, or apply the output of "
+      "\"queenctl postgres schema\", which gives the database a new id"};
   auto& meta = rows.front();
   if (meta.at(0) != "off")
     throw read_only_error();
@@ -84,32 +92,50 @@ void outbox_tables::verify_relay_privileges() {
 selection outbox_tables::select(const queue_filter& filter, size_t limit) {
   constexpr std::string_view sql = R"(
     SELECT meta.*, batch.id, uid, queue, partition, payload, headers,
-      coalesce(transaction_id, uid::text), bytes_with_next > $3
+      coalesce(transaction_id, uid::text), options,
+      floor(extract(epoch FROM now()) * 1000)::bigint, bytes_with_next > $3
     FROM ({} LIMIT 1) meta LEFT JOIN (
-      SELECT *, sum(bytes) OVER prefix AS total_bytes,
+      SELECT oldest.*, sum(bytes) OVER prefix AS total_bytes,
         sum(bytes) OVER prefix + lead(bytes) OVER prefix AS bytes_with_next
-      FROM (SELECT * FROM "queen".outbox WHERE queue {} ($1::text[])
-        ORDER BY id LIMIT $2) oldest
+      FROM {}
       WINDOW prefix AS (ORDER BY id ROWS UNBOUNDED PRECEDING)
     ) batch ON total_bytes <= $3
     ORDER BY batch.id)";
-  auto rows =
-    query(fmt::format(sql, select_meta,
-                      filter.mode == queue_filter::only ? "= ANY" : "<> ALL"),
-          {sql_array(filter.queues), std::to_string(limit),
-           std::to_string(batch_bytes_max)});
+  auto rows = query(fmt::format(sql, select_meta, oldest_rows(filter)),
+                    {sql_array(filter.queues), std::to_string(limit),
+                     std::to_string(batch_bytes_max)});
   selection result{verified_source(rows)};
   for (auto& row : rows)
-    if (!row.at(3).empty())
+    if (!row.at(3).empty()) {
       result.rows.push_back({.id = std::move(row[3]),
                              .uid = std::move(row[4]),
                              .queue = std::move(row[5]),
                              .partition = std::move(row[6]),
                              .payload = std::move(row[7]),
                              .headers = std::move(row[8]),
-                             .transaction_id = std::move(row[9])});
+                             .transaction_id = std::move(row[9]),
+                             .queue_options = std::move(row[10])});
+      extract_delay(result.rows.back(), std::stoll(row[11]));
+    }
   result.is_full = result.rows.size() == limit || rows.back().back() == "t";
   return result;
+}
+
+// A row with a lower id can commit at any time, so only a statement that names
+// a row proves that it is at fault.
+std::optional<std::string>
+outbox_tables::reject_unconvertible(const queue_filter& filter, size_t limit) {
+  for (auto& row : query(
+         fmt::format("SELECT id, uid FROM {} ORDER BY id", oldest_rows(filter)),
+         {sql_array(filter.queues), std::to_string(limit)})) {
+    try {
+      query(R"(SELECT * FROM "queen".outbox WHERE id = $1 AND uid = $2)", row);
+    } catch (const data_error& error) {
+      reject(row[0], row[1], error.what());
+      return row[0];
+    }
+  }
+  return std::nullopt;
 }
 
 // The next batch replaces the checkpoint, so a crash must not undo this delete.
@@ -118,7 +144,7 @@ void outbox_tables::remove(const checkpoint& published) {
     WITH deleted AS (
       DELETE FROM "queen".outbox
       WHERE id = ANY($1::bigint[])
-        AND uid = ($2::uuid[])[array_position($1, id)])
+        AND uid = ($2::uuid[])[array_position($1::bigint[], id)])
     SELECT set_config('synchronous_commit', 'on', true))";
   query(sql, {sql_array(published.ids), sql_array(published.uids)});
 }
@@ -139,37 +165,63 @@ void outbox_tables::wait_for_replication() {
     END $$)");
 }
 
-void outbox_tables::reject(const outbox_row& row, const std::string& error) {
+std::string outbox_tables::message_columns() {
+  auto upgraded = query(R"(
+    SELECT attname FROM pg_attribute
+    WHERE attrelid = $1::regclass AND attname = 'queue_options')",
+                        {schema_.qualify(R"("queen".outbox)")});
+  return fmt::format(
+    "uid, queue, partition, payload, headers, transaction_id{}",
+    upgraded.empty() ? "" : ", queue_options");
+}
+
+void outbox_tables::reject(const std::string& id, const std::string& uid,
+                           const std::string& error) {
   constexpr std::string_view sql = R"(
     WITH moved AS (
       DELETE FROM "queen".outbox WHERE id = $1 AND uid = $2 RETURNING *)
     INSERT INTO "queen".outbox_rejected (id, {0}, created_at, error)
     SELECT id, {0}, created_at, $3 FROM moved RETURNING id)";
-  query(fmt::format(sql, message_columns), {row.id, row.uid, error});
+  const auto statement = fmt::format(sql, message_columns());
+  try {
+    query(statement, {id, uid, error});
+  } catch (const data_error&) { // the database's encoding lacks a character
+    query(statement, {id, uid, absl::CHexEscape(error)});
+  }
 }
 
 // The view outbox_status would count the whole backlog.
 table_statistics outbox_tables::statistics() {
   verify_rows_are_visible();
   auto rows = query(R"(
-    SELECT greatest(0, (
-        SELECT extract(epoch FROM clock_timestamp() - created_at)
-        FROM "queen".outbox ORDER BY id LIMIT 1)),
-      (SELECT count(*) FROM "queen".outbox_rejected))");
-  return {std::stod(rows.at(0).at(0)), std::stoll(rows.at(0).at(1))};
+    SELECT greatest(0, extract(epoch FROM clock_timestamp() - created_at)),
+      rejected.count, uid
+    FROM (SELECT count(*) FROM "queen".outbox_rejected) rejected LEFT JOIN (
+      SELECT uid, created_at FROM "queen".outbox ORDER BY id LIMIT 1
+    ) oldest ON true)");
+  auto& row = rows.at(0);
+  return {std::stod(row.at(0)), std::stoll(row.at(1)), row.at(2)};
 }
 
 std::vector<rejected_row>
 outbox_tables::list_rejected(const rejected_filter& filter, size_t limit) {
-  constexpr std::string_view sql = R"(
-    SELECT id, uid, left(queue, 500), left(partition, 500),
-      left(payload::text, 200), error,
-      (extract(epoch FROM rejected_at) * 1000000)::bigint
-    FROM {} ORDER BY id LIMIT $3)";
+  auto list = [&](std::string_view before, std::string_view after) {
+    constexpr std::string_view sql = R"(
+      SELECT id, uid, {1}left(queue, 500){2}, {1}left(partition, 500){2},
+        {1}left(payload::text, 200){2}, error,
+        (extract(epoch FROM rejected_at) * 1000000)::bigint
+      FROM {0} ORDER BY id LIMIT $3)";
+    return query(fmt::format(sql, matching_rejected, before, after),
+                 {sql_array(filter.ids), filter.queue, std::to_string(limit)});
+  };
+  std::vector<sql_row> rows;
+  try {
+    rows = list("", "");
+  } catch (const data_error&) { // a row has no form in UTF-8
+    rows = list("encode(convert_to(", ", getdatabaseencoding()), 'escape')");
+  }
   std::vector<rejected_row> result;
-  for (auto& row :
-       query(fmt::format(sql, matching_rejected),
-             {sql_array(filter.ids), filter.queue, std::to_string(limit)}))
+  for (auto& row : rows)
     result.push_back({std::stoll(row[0]), row[1], row[2], row[3], row[4],
                       row[5], std::stoll(row[6])});
   return result;
@@ -181,7 +233,7 @@ int64_t outbox_tables::retry_rejected(const rejected_filter& filter) {
       inserted AS (
         INSERT INTO "queen".outbox ({1}) SELECT {1} FROM moved ORDER BY id)
     SELECT count(*) FROM moved)";
-  auto rows = query(fmt::format(sql, matching_rejected, message_columns),
+  auto rows = query(fmt::format(sql, matching_rejected, message_columns()),
                     {sql_array(filter.ids), filter.queue});
   return std::stoll(rows.at(0).at(0));
 }

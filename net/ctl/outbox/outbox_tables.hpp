@@ -39,7 +39,7 @@ public:
   outbox_tables(database connection, sql_schema schema)
     : database_(std::move(connection)), schema_(std::move(schema)) {}
 
-  void disconnect() { database_.disconnect(); }
+  database& connection() { return database_; }
 
   /// Returns the database's id. Throws unless the server is writable, has the
   /// supported schema version, and shows the role every row.
@@ -49,11 +49,16 @@ public:
 
   /// The committed rows with the lowest ids, up to `batch_bytes_max`.
   selection select(const queue_filter& filter, size_t limit);
+  /// After `select` has thrown `data_error`: rejects the first of those rows
+  /// that the server cannot send. Returns its id, if there is one.
+  std::optional<std::string> reject_unconvertible(const queue_filter& filter,
+                                                  size_t limit);
   /// Deletes the rows durably.
   void remove(const checkpoint& published);
   /// Returns when the synchronous standbys, if any, have all earlier commits.
   void wait_for_replication();
-  void reject(const outbox_row& row, const std::string& error);
+  void reject(const std::string& id, const std::string& uid,
+              const std::string& error);
   table_statistics statistics();
 
   std::vector<rejected_row> list_rejected(const rejected_filter& filter,
@@ -63,6 +68,8 @@ public:
   int64_t delete_rejected(const rejected_filter& filter);
 
 private:
+  /// The columns that move between the two tables in this database's schema.
+  std::string message_columns();
   void verify_rows_are_visible();
   std::vector<sql_row> query(std::string_view sql,
                              const std::vector<std::string>& parameters = {});

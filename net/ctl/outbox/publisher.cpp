@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 namespace queen::ctl::outbox {
 
@@ -76,7 +77,19 @@ void publisher::retry_held(const std::string& queue) {
 
 selection publisher::select(const queue_filter& filter, size_t limit) {
   const auto start = client::clock::now();
-  auto batch = tables_.select(filter, limit);
+  selection batch;
+  try {
+    batch = tables_.select(filter, limit);
+  } catch (const data_error& error) {
+    auto id = tables_.reject_unconvertible(filter, limit);
+    if (!id)
+      throw;
+    log_.warn(
+      fmt::format("moved row {} to outbox_rejected: {}", *id, error.what()));
+    // The search for the next such row reads up to a batch, one row at a time.
+    row_limit_ = std::max<size_t>(row_limit_ / 2, 1);
+    return {.source = source_, .is_full = true};
+  }
   select_duration_ = client::clock::now() - start;
   if (batch.source != source_)
     throw database_error{"the id in the table meta has changed"};
@@ -91,12 +104,11 @@ bool publisher::publish(std::vector<outbox_row> rows) {
   if (rows.empty())
     return true;
   const auto selected_count = rows.size();
-  rows.resize(distinct_prefix_size(rows));
+  rows.resize(publishable_prefix_size(rows));
   // Each repetition has fewer items than the one before.
   for (bool is_clean = true;; is_clean = false) {
     auto next = checkpoint_of(source_, rows);
-    auto response =
-      broker_.commit(rows, next, {checkpoint_.version, claim_version_});
+    auto response = send_batch(rows, next);
     auto result = verdict_of(response);
     switch (result.outcome) {
     case verdict::committed:
@@ -126,9 +138,12 @@ bool publisher::publish(std::vector<outbox_row> rows) {
       if (isolate_fault(rows))
         hold(rows[0].queue, "scope_denied");
       return false;
+    case verdict::proxy_refusal:
     case verdict::invalid:
       if (isolate_fault(rows)) {
-        tables_.reject(rows[0], describe(response));
+        if (result.outcome == verdict::proxy_refusal)
+          require_recurrence(rows[0], response);
+        tables_.reject(rows[0].id, rows[0].uid, describe(response));
         log_.warn(fmt::format("moved row {} to outbox_rejected: {}", rows[0].id,
                               describe(response)));
       }
@@ -139,6 +154,39 @@ bool publisher::publish(std::vector<outbox_row> rows) {
       throw_failure(response);
     }
   }
+}
+
+// No queue is remembered across batches, because a deletion or a restore can
+// remove it.
+client::response publisher::send_batch(std::span<const outbox_row> rows,
+                                       const checkpoint& next) {
+  std::set<std::string_view> defined;
+  for (auto& row : rows) {
+    if (row.queue_options.empty() || !defined.insert(row.queue).second)
+      continue;
+    auto failure = broker_.create_queue(row.queue, row.queue_options);
+    if (!failure)
+      continue;
+    if (failure->status != 403 || failure->is_foreign)
+      return *failure;
+    // As in the SDKs, a token that may only push still does so.
+    if (!std::exchange(has_warned_of_definition_, true))
+      log_.warn(fmt::format("this token cannot create queue \"{}\" as defined; "
+                            "create it before the first push",
+                            excerpt(row.queue)));
+  }
+  return broker_.commit(rows, next, {checkpoint_.version, claim_version_});
+}
+
+// The relay's backoff spreads these attempts over about six seconds.
+void publisher::require_recurrence(const outbox_row& row,
+                                   const client::response& refusal) {
+  constexpr unsigned refusals_max = 8;
+  if (std::exchange(refused_uid_, row.uid) != row.uid)
+    refusal_count_ = 0;
+  if (++refusal_count_ < refusals_max)
+    throw_failure(refusal);
+  refused_uid_.clear();
 }
 
 void publisher::commit_without_rows(checkpoint next) {

@@ -11,7 +11,7 @@
 
 #include "net/ctl/outbox/outbox_broker.hpp"
 #include "net/ctl/outbox/outbox_tables.hpp"
-#include "net/ctl/output.hpp"
+#include "net/ctl/outbox/relay_log.hpp"
 
 #include <utility>
 
@@ -51,6 +51,14 @@ private:
   selection select(const queue_filter& filter, size_t limit);
   /// Returns whether all of `rows` were published.
   bool publish(std::vector<outbox_row> rows);
+  /// Creates the queues that `rows` define, and commits the batch. Returns the
+  /// first response that failed, or that of the commit.
+  client::response send_batch(std::span<const outbox_row> rows,
+                              const checkpoint& next);
+  /// Throws until a proxy has refused the row so often that an outage does not
+  /// explain it.
+  void require_recurrence(const outbox_row& row,
+                          const client::response& refusal);
   void commit_without_rows(checkpoint next);
   [[noreturn]] void throw_fenced();
   /// Returns whether `rows` is a single row that causes the broker's refusal.
@@ -60,13 +68,16 @@ private:
 
   outbox_tables& tables_;
   outbox_broker& broker_;
-  output& log_;
+  relay_log log_;
   publisher_options options_;
   std::string source_;
   stored_checkpoint checkpoint_;
   int64_t claim_version_ = 0;
   bool is_recovered_ = false;
   size_t row_limit_;
+  std::string refused_uid_; // the row that a proxy refused last
+  unsigned refusal_count_ = 0;
+  bool has_warned_of_definition_ = false;
   held_queues held_;
   client::clock::duration select_duration_{};
   size_t published_count_ = 0;

@@ -26,6 +26,11 @@ relay::relay(outbox_tables& tables, outbox_broker& broker, output& log,
   ::gethostname(host, sizeof host - 1);
   status_.host = excerpt(host);
   lock_owner_ = status_.host + "/" + client::new_idempotency_key();
+  tables_.connection().while_waiting([this] { keep_lock(); });
+}
+
+relay::~relay() {
+  tables_.connection().while_waiting([] {});
 }
 
 void relay::run() {
@@ -44,11 +49,14 @@ relay::time_point relay::tick() {
   if (!is_verified_)
     publisher_.verify();
   is_verified_ = true;
+  // A copy that is still connecting must not keep the lock from one that is
+  // ready.
+  tables_.connection().connect();
+  status_.database = excerpt(tables_.connection().address());
   if (!lock_token_ || clock::now() >= next_lock_refresh_)
     refresh_lock();
   if (!lock_token_) {
-    tables_.disconnect();
-    log_state("waiting, because another relay holds the lock");
+    wait_for_lock();
     return std::min(next_lock_refresh_, clock::now() + 1s);
   }
   if (clock::now() >= next_poll_) {
@@ -59,7 +67,7 @@ relay::time_point relay::tick() {
     backoff_ = 0ms;
     log_state("publishing");
   }
-  if (clock::now() >= next_status_)
+  if (lock_token_ && clock::now() >= next_status_)
     report_status(tables_.statistics());
   return std::min({next_poll_, next_lock_refresh_, next_status_});
 }
@@ -77,13 +85,49 @@ relay::time_point relay::tick_or_back_off() {
     if (!is_verified_ && dynamic_cast<const setup_error*>(&error))
       throw;
     record_error(error.what());
-    tables_.disconnect();
-    if (lock_token_)
-      report_status(std::nullopt);
+    tables_.connection().disconnect();
+    if (is_verified_)
+      report_database_outage();
     release_lock(); // another copy may be able to reach the database
   }
   backoff_ = std::clamp(backoff_ * 2, 50ms, 5000ms);
   return clock::now() + backoff_;
+}
+
+void relay::wait_for_lock() {
+  const auto active_status = broker_.read_status();
+  const auto own = tables_.statistics();
+  backoff_ = 0ms;
+  if (unseen_rows_.observe(client::json_view{active_status}, own)) {
+    const auto report = unseen_rows_json(status_, own.oldest_age_seconds);
+    broker_.write_unseen_rows(report);
+    if (std::exchange(unseen_rows_until_, clock::now() + 15s) < clock::now())
+      log_.warn(unseen_rows_warning(client::json_view{report}));
+  }
+  log_state("waiting, because another relay holds the lock");
+}
+
+// The lock is free only if no copy can use the database.
+void relay::report_database_outage() {
+  try {
+    if (!lock_token_)
+      refresh_lock();
+  } catch (const broker_error&) {
+    return; // the status could not be stored either
+  }
+  if (lock_token_)
+    report_status(std::nullopt);
+}
+
+void relay::keep_lock() {
+  if (!lock_token_ || clock::now() < next_lock_refresh_)
+    return;
+  try {
+    refresh_lock();
+  } catch (const broker_error& error) {
+    next_lock_refresh_ = clock::now() + milliseconds{options_.lock_ttl} / 10;
+    record_error(error.what());
+  }
 }
 
 void relay::refresh_lock() {
@@ -116,6 +160,7 @@ void relay::report_status(std::optional<table_statistics> table) {
   status_.select_ms = seconds{publisher_.select_duration()}.count() * 1000;
   status_.table = table;
   try {
+    status_.unseen_rows = broker_.read_unseen_rows();
     broker_.write_status(status_json(status_, publisher_.held(), wall_clock()));
   } catch (const broker_error& error) {
     if (backoff_ == 0ms) // otherwise the outage is in the log already

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/ctl/outbox/publisher.hpp"
+#include "net/ctl/outbox/unseen_rows.hpp"
 
 namespace queen::ctl::outbox {
 
@@ -17,6 +18,9 @@ class relay {
 public:
   relay(outbox_tables& tables, outbox_broker& broker, output& log,
         const relay_options& options);
+  relay(const relay&) = delete;
+  relay& operator=(const relay&) = delete;
+  ~relay();
 
   /// Returns after an interrupt. Throws `command_error` if the relay cannot
   /// continue, and `setup_error` if it cannot start.
@@ -29,7 +33,11 @@ private:
   time_point tick();
   time_point tick_or_back_off();
 
+  void wait_for_lock();
+  void report_database_outage();
   void refresh_lock();
+  /// Extends a held lock if that is due. A failure is only recorded.
+  void keep_lock();
   void release_lock();
   void report_status(std::optional<table_statistics> table);
   void record_error(const std::string& message);
@@ -38,10 +46,12 @@ private:
 
   outbox_tables& tables_;
   outbox_broker& broker_;
-  output& log_;
+  relay_log log_;
   relay_options options_;
   publisher publisher_;
   relay_status status_;
+  unseen_rows_detector unseen_rows_;
+  time_point unseen_rows_until_;
   std::string lock_owner_;
   std::optional<int64_t> lock_token_;
   std::string logged_state_;

@@ -2,12 +2,40 @@
 
 #include "net/ctl/terminal_text.hpp"
 
+#include <absl/strings/numbers.h>
 #include <fmt/ranges.h>
+
+#include <algorithm>
 
 namespace queen::ctl::outbox {
 
 std::string excerpt(std::string_view text) {
   return escape_for_terminal(text.substr(0, 500));
+}
+
+std::optional<double> seconds_in(client::json_view value) {
+  double seconds = 0;
+  if (!absl::SimpleAtod(std::string{value.text()}, &seconds))
+    return std::nullopt;
+  return seconds;
+}
+
+std::string unseen_rows_key(std::string_view name) {
+  return fmt::format("unseen:{}", name);
+}
+
+std::string unseen_rows_json(const relay_status& copy, double age_seconds) {
+  return fmt::format(R"({{"host":{},"database":{},"oldestAgeSeconds":{:.3f}}})",
+                     client::quoted(copy.host), client::quoted(copy.database),
+                     age_seconds);
+}
+
+std::string unseen_rows_warning(client::json_view report) {
+  return fmt::format("the waiting relay on {} has rows in {} that the active "
+                     "relay does not see; if the database has failed over, "
+                     "stop the relays of the former primary",
+                     excerpt(report["host"].string()),
+                     excerpt(report["database"].string()));
 }
 
 std::string status_json(const relay_status& status, const held_queues& held,
@@ -20,8 +48,17 @@ std::string status_json(const relay_status& status, const held_queues& held,
                                    client::quoted(excerpt(queue)),
                                    entry.reason));
   std::string oldest_age = "null", rejected_rows = "null", last_error = "null";
+  std::string unseen;
   if (status.table) {
-    oldest_age = fmt::format("{:.3f}", status.table->oldest_age_seconds);
+    auto age = status.table->oldest_age_seconds;
+    // Everything that watches the age then also notices the other database.
+    if (auto unseen_age = seconds_in(
+          client::json_view{status.unseen_rows}["oldestAgeSeconds"])) {
+      unseen = fmt::format(R"(,"unseenRows":{},"ownOldestAgeSeconds":{:.3f})",
+                           status.unseen_rows, age);
+      age = std::max(age, *unseen_age);
+    }
+    oldest_age = fmt::format("{:.3f}", age);
     rejected_rows = std::to_string(status.table->rejected_rows);
   }
   if (!status.last_error.empty())
@@ -31,10 +68,11 @@ std::string status_json(const relay_status& status, const held_queues& held,
   return fmt::format(
     R"({{"format":1,"host":{},"rowsPerSecond":{:.1f},"oldestAgeSeconds":{},)"
     R"("heldQueues":[{}],"heldQueueCount":{},"rejectedRows":{},)"
-    R"("selectMs":{:.1f},"lastError":{},"updatedAt":"{}"}})",
+    R"("selectMs":{:.1f},"lastError":{},"updatedAt":"{}","database":{}{}}})",
     client::quoted(status.host), status.rows_per_second, oldest_age,
     fmt::join(queues, ","), held.entries().size(), rejected_rows,
-    status.select_ms, last_error, format_iso8601(now));
+    status.select_ms, last_error, format_iso8601(now),
+    client::quoted(status.database), unseen);
 }
 
 std::vector<std::string> status_warnings(const client::json_value& status,

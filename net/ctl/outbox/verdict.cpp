@@ -5,7 +5,10 @@
 namespace queen::ctl::outbox {
 
 verdict verdict_of(const client::response& response) {
-  // A proxy may respond with any body.
+  if (response.is_foreign)
+    return {response.status == 400 || response.status == 413
+              ? verdict::proxy_refusal
+              : verdict::failed};
   auto body = client::is_json(response.body) ? client::json_view{response.body}
                                              : client::json_view{};
   if (response.status == 200 && body["success"].is_true())
@@ -24,7 +27,7 @@ verdict verdict_of(const client::response& response) {
     return {verdict::scope_denied};
   if (response.status == 400 || response.status == 413 ||
       reason == "name_too_long" || reason == "too_large" ||
-      reason == "payload_too_large")
+      reason == "payload_too_large" || reason == "timer_horizon_exceeded")
     return {verdict::invalid};
   return {verdict::failed};
 }

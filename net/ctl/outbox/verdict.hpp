@@ -12,9 +12,10 @@ struct verdict {
     fenced, // the checkpoint has changed
     duplicate,
     queue_full,
-    scope_denied, // for a queue, or for the checkpoint
-    invalid,      // a row, the checkpoint, or the size of the request
-    failed        // anything else; the batch may have committed
+    scope_denied,  // for a queue, or for the checkpoint
+    invalid,       // a row, the checkpoint, or the size of the request
+    proxy_refusal, // a 400 or 413 that is not the broker's own
+    failed         // anything else; the batch may have committed
   };
   kind outcome = failed;
   int64_t version = 0; // of the committed checkpoint

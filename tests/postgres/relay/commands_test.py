@@ -1,6 +1,7 @@
 """The commands around the relay, and the messages for mistakes in its setup."""
 
 import json
+import re
 from unittest.mock import ANY
 
 import pytest
@@ -176,6 +177,7 @@ def test_status_exits_with_1_on_a_warning(outbox):
     assert status == {
         **dict.fromkeys(["host", "rowsPerSecond", "selectMs", "updatedAt"], ANY),
         "format": 1,
+        "database": f"127.0.0.1:{outbox.database.port}/{outbox.name}",
         "oldestAgeSeconds": 0,
         "heldQueues": [],
         "heldQueueCount": 0,
@@ -183,6 +185,7 @@ def test_status_exits_with_1_on_a_warning(outbox):
         "lastError": None,
     }
     relay.stop()
+    assert re.match(r"queenctl: \d{4}-\d\d-\d\dT[\d:.]+Z outbox ", relay.log())
     result = show()
     assert (result.returncode, json.loads(result.stdout)) == (0, outbox.status())
     for change, warning in [

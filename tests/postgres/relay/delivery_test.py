@@ -183,3 +183,14 @@ def test_the_relay_continues_on_another_node_of_a_secure_cluster(database, proce
     outbox.push([200])
     eventually(lambda: 200 in outbox.drained())
     assert outbox.published() == [*range(201)]
+
+
+def test_the_relay_takes_no_predicate_lock_behind_pgbouncer(outbox, database, pgbouncer):
+    outbox.push([1])
+    setting = "default_transaction_isolation = serializable"
+    database.execute(f"ALTER ROLE app IN DATABASE {database.name} SET {setting}")
+    with database.as_app().connect() as application:
+        application.execute("SELECT 1")  # Predicate locks stay while this transaction is open.
+        outbox.start(url=database.as_app().through(pgbouncer).url)
+        assert outbox.drained() == [1]
+        assert database.execute("SELECT 1 FROM pg_locks WHERE mode = 'SIReadLock'") == []

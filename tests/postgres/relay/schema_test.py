@@ -4,7 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from queen_testing.postgres import SCHEMA, Database, PgBouncer
+from queen_testing import eventually
+from queen_testing.postgres import GRANTS, SCHEMA, SCHEMA_0_9, Database, PgBouncer
 
 
 def test_the_script_changes_neither_an_existing_nor_a_newer_schema(database: Database) -> None:
@@ -62,3 +63,51 @@ def test_the_status_view_reports_rows_and_open_transactions(database: Database) 
         [(waiting, row_age, _, transaction_age)] = database.execute("TABLE queen.outbox_status")
     assert waiting == 1
     assert row_age.total_seconds() > 0 and transaction_age.total_seconds() > 0
+
+
+def test_enqueue_rejects_invalid_arguments(database: Database) -> None:
+    for arguments, message in {
+        "delay => '-1s'": "delay must not be negative",
+        "delay => '1s', transaction_id => 'a/b'": "must not contain",
+        "queue_options => '[]'": "must be a JSON object",
+        "queue_options => json_build_object('task', repeat('x', 4096))": "exceeds 4 KiB",
+    }.items():
+        with pytest.raises(psycopg.errors.InvalidParameterValue, match=message):
+            database.execute(f"SELECT queen.enqueue('q', '1', {arguments})")
+
+
+def test_the_script_restores_whatever_is_missing(database: Database) -> None:
+    objects = """SELECT id IS NOT NULL, array(
+        SELECT relname FROM pg_class WHERE relnamespace = 'queen'::regnamespace UNION ALL
+        SELECT proname FROM pg_proc WHERE pronamespace = 'queen'::regnamespace ORDER BY 1)
+        FROM queen.meta"""
+    complete = database.execute(objects)
+    for damage in [
+        "DELETE FROM queen.meta",
+        "DROP TABLE queen.inbox",
+        "DROP TABLE queen.outbox CASCADE",
+        "DROP FUNCTION queen.push",
+    ]:
+        database.execute(damage)
+        database.execute(SCHEMA)
+        assert database.execute(objects) == complete
+        database.execute("SELECT queen.push('orders', '1')")
+
+
+def test_an_upgrade_that_waits_blocks_no_push_and_keeps_privileges(database: Database) -> None:
+    database.execute(
+        f"""DROP SCHEMA queen CASCADE;
+        ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+        {SCHEMA_0_9} {GRANTS} GRANT EXECUTE ON FUNCTION queen.push TO app"""
+    )
+    app, push = database.as_app(), "SELECT queen.push('orders', '1')"
+    with ThreadPoolExecutor(1) as pool, app.connect() as slow:
+        slow.execute(push)
+        upgrade = pool.submit(database.execute, SCHEMA)
+        eventually(lambda: database.execute("SELECT 1 FROM pg_locks WHERE NOT granted"))
+        app.execute(push)
+        slow.commit()
+        upgrade.result()
+        slow.execute(push)
+        database.execute(SCHEMA)  # With nothing to change, it waits for no transaction.
+    assert database.value("SELECT count(*) FROM queen.outbox") == 3

@@ -120,17 +120,37 @@ def test_only_the_rows_at_fault_are_rejected(database, processes):
     ]
 
 
-@pytest.mark.parametrize("encoding, expected", [("LATIN1", ["é", 1]), ("SQL_ASCII", [1])])
+@pytest.mark.parametrize(
+    "encoding, expected",
+    [("LATIN1", [0, "\x81", 1]), ("SQL_ASCII", [0, 1]), ("WIN1252", [0, 1])],
+)
 def test_text_is_converted_to_utf8_or_rejected(postgres, broker, processes, encoding, expected):
     name = encoding.lower()
     postgres.admin.execute(f"CREATE DATABASE {name} TEMPLATE template0 ENCODING {encoding}")
     outbox = Outbox(processes, broker, Database(postgres.port, name))
     outbox.database.execute(SCHEMA + GRANTS)
-    outbox.database.execute("SELECT queen.push(%s, to_json(chr(233)))", name)
+    outbox.push([0])
+    outbox.database.execute("SELECT queen.push(%s, to_json(chr(129)))", name)
     outbox.push([1])
     outbox.start()
     assert outbox.drained() == expected
-    assert len(json.loads(outbox.rejected("list").stdout)) == 2 - len(expected)
+    assert len(json.loads(outbox.rejected("list").stdout)) == 3 - len(expected)
+
+
+def test_a_proxys_refusal_rejects_a_row_only_if_it_keeps_recurring(outbox):
+    page = b"<h1>No</h1>"
+    faults = [(400, page), (413, page), (400, {"error": "Bad Request"}), (401, page), (403, page)]
+
+    def refuse(pushes, forward):
+        payloads = [push["payload"] for push in pushes]
+        if "paid" in payloads and faults:
+            return faults.pop()
+        return (413, page) if "too large" in payloads else forward()
+
+    outbox.push(["created", "paid", "too large", "shipped"])
+    outbox.start("--batch=1", server=FaultProxy(outbox, refuse))
+    assert outbox.drained() == ["created", "paid", "shipped"]
+    assert outbox.database.execute("SELECT payload FROM queen.outbox_rejected") == [("too large",)]
 
 
 def test_no_row_is_rejected_while_every_transaction_is_refused(outbox):

@@ -21,6 +21,7 @@ from .processes import SOURCE, TOOLS, free_port
 from .waiting import DEADLINE_S, eventually
 
 SCHEMA = (SOURCE / "net/ctl/outbox/schema.sql").read_text()
+SCHEMA_0_9 = (SOURCE / "tests/postgres/9f6035b/schema.sql").read_text()
 PASSWORD = secrets.token_hex(12)
 # What an application, its relay and its inbox need together.
 GRANTS = """

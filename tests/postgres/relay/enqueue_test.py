@@ -1,0 +1,91 @@
+"""Rows with a delay or with their queue's options."""
+
+import json
+
+import pytest
+from outbox_fixture import FaultProxy, Outbox
+from queen_testing import Broker, eventually, token
+from queen_testing.postgres import GRANTS, SCHEMA, SCHEMA_0_9
+
+UNORDERED = """queue_options => '{"unordered":true}'"""
+
+
+def enqueue(outbox, arguments, queue=None, payload=1):
+    sql = f"SELECT queen.enqueue(%s, %s, {arguments})"
+    outbox.database.execute(sql, queue or outbox.name, json.dumps(payload))
+
+
+def is_unordered(outbox, queue):
+    return outbox.broker.api(f"resources/queues/{queue}")["options"]["unordered"]
+
+
+def test_delayed_rows_arrive_once_and_not_early(database, processes):
+    outbox = Outbox(processes, Broker(processes, QUEEN_CLOCK="manual"), database)
+    lost = []
+
+    def lose_first_response(pushes, forward):
+        response = forward()
+        return lost.append(response) if pushes and not lost else response
+
+    outbox.broker.push("known", [1], "Default", transactionId="t")
+    for payload in "text", "text":
+        enqueue(
+            outbox,
+            """headers => '{"a":"é"}', transaction_id => 't', delay => '1h'""",
+            payload=payload,
+        )
+    outbox.push([1], queue="known", transaction_id="t")
+    outbox.push(["now"])
+    enqueue(outbox, "delay => '2h'", payload=None)
+    enqueue(outbox, "delay => '100 days'")
+    database.execute(
+        "SELECT queen.enqueue('many', '1', delay => '0s') FROM generate_series(1, 300)"
+    )
+    outbox.start(server=FaultProxy(outbox, lose_first_response)).drain(database)
+    outbox.broker.advance(50 * 60_000)
+    eventually(lambda: len(outbox.published("many")) == 300)
+    assert outbox.published() == ["now"]
+    for expected in ["now", "text"], ["now", "text", None]:
+        outbox.broker.advance(50 * 60_000)
+        eventually(lambda: outbox.published() == expected)
+    record = outbox.broker.records(outbox.name, "Default")[1]
+    assert (record["transactionId"], record["headers"]) == ("t", {"a": "é"})
+    (row,) = json.loads(outbox.rejected("list").stdout)
+    assert row["error"].startswith("timer_horizon_exceeded")
+
+
+@pytest.mark.parametrize("settings", [{}, {"QUEEN_FORMAT_HOLD": "7"}], ids=["newest", "level 7"])
+def test_options_create_a_missing_queue_and_change_no_other(database, processes, settings):
+    outbox = Outbox(processes, Broker(processes, secure=True, **settings), database)
+    scope = {"queues": ["jobs", "bad", outbox.name], "kv": ["queen-outbox", "queen-locks"]}
+    relay = outbox.start("--token", token("read-write", queen=scope))
+    for queue in "bad", outbox.name:
+        enqueue(outbox, """queue_options => '{"retryBackoff":99}'""", queue)
+    for _ in range(2):
+        enqueue(outbox, UNORDERED)
+        enqueue(outbox, UNORDERED, "jobs")
+        relay.drain(database)
+        assert is_unordered(outbox, "jobs") and not is_unordered(outbox, outbox.name)
+        outbox.broker.request("DELETE", "/api/v1/resources/queues/jobs")
+    assert outbox.published() == [1] * 3
+    rejected = "SELECT queue, queue_options, split_part(error, ':', 1) FROM queen.outbox_rejected"
+    assert database.execute(rejected) == [("bad", {"retryBackoff": 99}, "bad_option")]
+    database.execute("""UPDATE queen.outbox_rejected SET queue_options = '{"unordered":true}'""")
+    outbox.rejected("retry", "--all")
+    relay.drain(database)
+    assert is_unordered(outbox, "bad")
+    enqueue(outbox, f"{UNORDERED}, delay => '1h'", "denied")
+    relay.wait_for_log('queue "denied": scope_denied')
+
+
+def test_a_relay_works_before_the_schema_is_upgraded_and_notices_the_upgrade(outbox, database):
+    database.execute(f"DROP SCHEMA queen CASCADE; {SCHEMA_0_9} {GRANTS}")
+    outbox.push([0], partition="p" * 5000)
+    outbox.push([1])
+    relay = outbox.start()
+    assert outbox.drained() == [1]
+    assert outbox.rejected("retry", "--all").returncode == 0
+    database.execute(SCHEMA)
+    enqueue(outbox, UNORDERED, f"{outbox.name}-jobs")
+    relay.drain(database)
+    assert is_unordered(outbox, f"{outbox.name}-jobs") and outbox.count("outbox_rejected") == 1
