@@ -36,25 +36,45 @@ class Scope:
         """Returns the first column of the first row."""
         return self.send("query", text=text)
 
-    def publish(self, queue, data, typed=False, **options):
+    def publish(self, queue, data, typed=False, definition=None, **options):
         """Pushes to the outbox. A `typed` queue accepts only integers."""
-        return self.send("publish", queue=queue, data=data, typed=typed, options=options)
+        return self.send(
+            "publish",
+            queue=queue,
+            data=data,
+            typed=typed,
+            definition=definition or {},
+            options=options,
+        )
 
     def inbox(self, function, **options):
         return self.send("inbox", callback=self.application.register(function), options=options)
+
+    def transaction(self, function):
+        self.send("transaction", callback=self.application.register(function), trace={})
+
+    def once(self, function, **options):
+        return self.send("once", callback=self.application.register(function), options=options)
 
     def push(self, queue, data):
         self.send("push", queue=queue, data=data)
 
 
 class Application(Driver):
-    def __init__(self, sdk):
+    def __init__(self, sdk, tree=None):
+        """`tree` has the SDKs of another release."""
         self.sdk = sdk
         if sdk == "typescript":
-            command = ["node", DRIVERS / "typescript.mjs", TYPESCRIPT_SDK]
+            command = [
+                "node",
+                DRIVERS / "typescript.mjs",
+                tree / "net/sdk/typescript" if tree else TYPESCRIPT_SDK,
+            ]
         else:
             command = [sys.executable, "-B", DRIVERS / "python.py", sdk]
-        super().__init__(command, {"PYTHONPATH": str(PYTHON_SDK)})
+        super().__init__(
+            command, {"PYTHONPATH": str(tree / "net/sdk/python" if tree else PYTHON_SDK)}
+        )
 
     def open(self, broker, database, **options):
         """`options` are those of the inbox."""

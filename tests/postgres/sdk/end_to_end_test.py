@@ -71,3 +71,39 @@ def test_only_a_committed_start_creates_a_run(app, open_application, broker, dat
     assert broker.records(f"wf.{queue}", "lost") == []
     assert broker.value(f"wf.{queue}", "lost") is None
     assert broker.options(f"wf.{queue}")["deliveryLimit"] == 5
+
+
+def test_a_first_push_creates_a_job_queue_and_can_schedule_a_job(
+    app, broker, database, relay, queue, out
+):
+    def publish(sql):
+        jobs = {"unordered": True}
+        sql.publish(queue, "later", definition=jobs, delay="1h", transactionId="t")
+        sql.publish(out, "now", definition=jobs)
+        sql.query(f"SELECT queen.push('{out}.plain', '1')::text")
+
+    app.transaction(publish)
+    relay.drain(database)
+    unordered = [broker.options(name)["unordered"] for name in (queue, out, f"{out}.plain")]
+    assert unordered == [True, True, False]
+    broker.advance(3_000_000)
+    assert broker.api(f"timers/{queue}/Default/t")["found"]
+    broker.advance(601_000)
+    assert eventually(lambda: broker.payloads(queue, "Default/t")) == ["later"]
+
+
+def test_a_row_that_reappears_after_the_dedup_window_applies_once(
+    app, broker, database, queue, out
+):
+    def apply(sql):
+        sql.query("INSERT INTO received VALUES (1)")
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    uid = database.value("SELECT queen.push(%s, '1', 'p')", queue)
+    restore = "INSERT INTO queen.outbox (uid, queue, partition, payload) VALUES (%s, %s, 'p', '1')"
+    database.execute(restore, uid, queue)
+    # An application has forwarded the id with another message.
+    broker.push(queue, [2], "other", transactionId=str(uid))
+    app.worker(queue, lambda step: step.push(out, step.inbox(apply)))
+    eventually(lambda: len(broker.payloads(out) + broker.payloads(out, "other")) == 3)
+    assert database.value("SELECT count(*) FROM received") == 2

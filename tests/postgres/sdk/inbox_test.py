@@ -325,3 +325,58 @@ def test_a_wrong_connection_string_is_reported_without_its_password(open_app, da
     error = outcome(open_app(wrong, connectTimeout="100ms").send, "check")
     assert error.code == "database_unavailable" and "connection string" in str(error)
     assert re.search(r":(\w+)@", wrong.url)[1] not in str(error)
+
+
+def test_a_business_key_applies_once_per_group(app, broker, database, queue, out):
+    def handler(step):
+        assert "255 bytes" in str(outcome(step.inbox, insert, key="k" * 256))
+        step.push(out, [step.inbox(insert, key=key) for key in ("é/(1)", 7)])
+
+    broker.push(queue, [2])
+    app.worker(queue, handler)
+    eventually(lambda: broker.payloads(out) == [[1, 2]] * 2)
+    assert keys(database) == ["g=%C3%A9%2F(1)/", "g=7/"]
+    app.worker(queue, handler, group="other")
+    eventually(lambda: broker.payloads(out)[2:] == [[3, 4]] * 2)
+
+
+def test_a_stored_key_is_renewed_by_each_attempt(handle, database):
+    def handler(step):
+        old = "INSERT INTO queen.inbox VALUES (%s, '7', now() - interval '167h')"
+        database.execute(old, step.send("key") + "/")
+        return step.inbox(insert)
+
+    assert handle(handler) == 7
+    assert database.value("SELECT now() - created_at < '1h' FROM queen.inbox")
+
+
+def test_the_inbox_takes_no_predicate_lock_on_its_table(handle, database):
+    with database.connect() as overlapping:  # Predicate locks stay while it is open.
+        overlapping.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT 1")
+        assert handle(lambda step: step.inbox(insert, isolation="serializable")) == 1
+        locked = "SELECT relation::regclass::text FROM pg_locks WHERE mode = 'SIReadLock'"
+        assert database.execute(locked) == [("queen.meta",)]
+
+
+def test_an_applications_transaction_can_be_rerun_but_not_repeated(
+    app, broker, database, queue, out, outputs
+):
+    def roll_back(sql):
+        sql.once(insert)
+        raise Throw("conflict")
+
+    def handler(step):
+        assert "conflict" in str(outcome(step.transaction, roll_back))
+        step.transaction(lambda sql: sql.push(out, sql.once(insert)))
+        for code, misuse in [
+            ("inbox_name_reused", lambda sql: sql.once(insert)),
+            ("staged_in_inbox", lambda sql: sql.once(lambda inner: inner.push(out, 0), name="b")),
+        ]:
+            assert outcome(step.transaction, misuse).code == code
+
+    database.execute("INSERT INTO queen.inbox VALUES ('old', '0', now() - interval '169h')")
+    app.worker(queue, handler)
+    assert outputs() == [2]
+    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
+    eventually(lambda: broker.payloads(out) == [2, 2])
+    assert applied(database) == [2] and len(keys(database)) == 1

@@ -4,7 +4,7 @@ import pytest
 from application import SDKS, outcome
 from harness.driver import Throw
 from queen_sdk.postgres import outbox
-from queen_testing.postgres import SCHEMA
+from queen_testing.postgres import GRANTS, SCHEMA, SCHEMA_0_9
 
 
 def rows(database):
@@ -97,3 +97,11 @@ def test_invalid_options_are_refused(app, broker, database):
         ({"retention": "1d"}, "retention"),
     ]:
         assert text in str(outcome(app.open, broker, database, **options))
+
+
+def test_only_a_delay_needs_the_upgraded_schema(app, database):
+    database.execute(f"DROP SCHEMA queen CASCADE; {SCHEMA_0_9} {GRANTS}")
+    app.send("check")
+    app.transaction(lambda sql: sql.publish("q", 1, definition={"unordered": True}))
+    error = outcome(app.transaction, lambda sql: sql.publish("q", 2, delay="1h"))
+    assert error.code == "database_schema_missing" and len(rows(database)) == 1

@@ -118,11 +118,11 @@ class Application:
     def workflow(self, name, callback):
         spawn(self.queen.workflow(define_workflow(name, callback)).worker().run)
 
-    async def transaction(self, callback, trace):
+    async def transaction(self, callback, trace, step=None):
         TRACE.set(trace)
         sql = await resolve(self.pool.getconn())
         try:
-            await call_back(callback, sql=sql)
+            await call_back(callback, step, sql)
             await resolve(sql.commit())
         finally:
             with contextlib.suppress(Exception):
@@ -136,6 +136,8 @@ def define_workflow(name, callback=None):
         async def function(step):
             return await call_back(callback, step, data=data, partition=ctx.id)
 
+        if isinstance(data, list):
+            return await ctx.call("child", workflow, data[0])
         return await ctx.run("only", function)
 
     return workflow
@@ -150,12 +152,12 @@ class Scope:
         row = await resolve(cursor.fetchone()) if cursor.description else None
         return row and next(iter(row.values()))
 
-    def publish(self, queue, data, typed, options):
-        target = queen_sdk.Queue(queue, schema=operator.index if typed else None)
+    def publish(self, queue, data, typed, definition, options):
+        target = queen_sdk.Queue(queue, schema=operator.index if typed else None, **definition)
         return outbox(self.sql, schema=app.schema).push(target, data, **snake_case(options))
 
     def start(self, name, run, data):
-        return define_workflow(name).within(outbox(self.sql)).start(run, data)
+        return define_workflow(name).within(self.step or outbox(self.sql)).start(run, data)
 
     def inbox(self, callback, options):
         def apply(sql):
@@ -163,6 +165,15 @@ class Scope:
             return finish(call_back(callback, self.step, sql))
 
         return app.inbox.transaction(self.step, apply, **options)
+
+    def once(self, callback, options):
+        def apply():
+            return finish(call_back(callback, self.step, self.sql))
+
+        return queen_sdk.postgres.TransactionInbox().once(self.step, self.sql, apply, **options)
+
+    def transaction(self, callback, trace):
+        return app.transaction(callback, trace, self.step)
 
     async def straggle(self, text):
         await resolve(self.last_inbox_sql.execute(text))

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 const require = createRequire(join(process.argv[2], 'package.json'))
 const { Pool } = require('pg')
 const { Queen, defineQueue, defineWorkflow } = require('queen-sdk')
-const { Inbox, outbox } = require('queen-sdk/postgres')
+const { Inbox, TransactionInbox, outbox } = require('queen-sdk/postgres')
 const { decode, encode } = require('./dist/support/json.js')
 const { context, propagation } = require('@opentelemetry/api')
 const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks')
@@ -60,16 +60,18 @@ const operations = {
   },
   workflow({ name, callback }) {
     const workflow = defineWorkflow(name, {}, (ctx, data) =>
-      ctx.run('only', (step) => callBack(callback, { step }, { data, partition: ctx.id })),
+      Array.isArray(data)
+        ? ctx.call('child', workflow, data[0])
+        : ctx.run('only', (step) => callBack(callback, { step }, { data, partition: ctx.id })),
     )
     void app.queen.workflow(workflow).worker().run()
   },
-  async transaction({ callback, trace }) {
+  async transaction({ callback, trace }, { step }) {
     const sql = (await app.pool.connect()).on('error', ignore)
     try {
       await sql.query('BEGIN')
       await context.with(propagation.extract(context.active(), trace), () =>
-        callBack(callback, { sql }),
+        callBack(callback, { step, sql }),
       )
       await sql.query('COMMIT')
     } catch (error) {
@@ -80,14 +82,16 @@ const operations = {
   },
 
   query: async ({ text }, { sql }) => (await sql.query({ text, rowMode: 'array' })).rows?.[0]?.[0],
-  publish: ({ queue, data, typed, options }, { sql }) =>
+  publish: ({ queue, data, typed, definition, options }, { sql }) =>
     outbox(sql, app.settings).push(
-      defineQueue(queue, typed ? { schema: integers } : {}),
+      defineQueue(queue, typed ? { schema: integers } : definition),
       data,
       options,
     ),
-  start: ({ name, run, data }, { sql }) =>
-    defineWorkflow(name, {}, ignore).within(outbox(sql)).start(run, data),
+  start: ({ name, run, data }, { step, sql }) =>
+    defineWorkflow(name, {}, ignore)
+      .within(step ?? outbox(sql))
+      .start(run, data),
   inbox({ callback, options }, scope) {
     const apply = (sql) => {
       scope.lastInboxSql = sql
@@ -95,6 +99,8 @@ const operations = {
     }
     return app.inbox.transaction(scope.step, apply, options)
   },
+  once: ({ callback, options }, { step, sql }) =>
+    new TransactionInbox().once(step, sql, () => callBack(callback, { step, sql }), options),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data }, { step }) => step.push(queue, data),
   mutate: (_, { step }) => step.state.push(1),
