@@ -130,6 +130,20 @@ def test_the_worker_of_the_readme_commits_its_step(broker, processes, readme_wor
     worker.close()
 
 
+def test_the_program_of_the_tracing_guide_prints_one_trace(broker, processes, tmp_path):
+    guide = (SOURCE / "docs/guides/tracing.md").read_text()
+    (tmp_path / "traced.mjs").write_text(re.search(r"```ts\n(.*?)```", guide, re.S)[1])
+    (tmp_path / "package.json").write_text("{}")
+    tools = json.loads((SOURCE / "net/sdk/typescript/package.json").read_text())["devDependencies"]
+    tracer = f"@opentelemetry/sdk-trace-node@{tools['@opentelemetry/sdk-trace-base']}"
+    run("npm", "install", "--prefer-offline", "--no-audit", NPM, tracer, cwd=tmp_path)
+    program = processes.start("node", tmp_path / "traced.mjs", QUEEN_URL=broker.url)
+    eventually(lambda: "process orders" in program.output.read_text())
+    program.close()
+    (trace,) = set(re.findall(r"traceId: '(\w+)'", program.output.read_text()))
+    assert trace in broker.pop("receipts")[0]["headers"]["traceparent"]
+
+
 def test_the_wheel_pushes_a_message(broker):
     code = f"import queen_sdk; queen_sdk.Queen('{broker.url}').queue('w').partition('p').push([1])"
     run(sys.executable, "-c", code, env={"PYTHONPATH": WHEEL})
