@@ -1,0 +1,51 @@
+package queen
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+)
+
+func TestAGroupIsEscapedAsInTheOtherSDKs(t *testing.T) {
+	if got, want := escape("a b+/é!'()*~%21"), "a%20b%2B%2F%C3%A9!'()*~%2521"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestAPlanEndsBeforeALimitOrAnOverflow(t *testing.T) {
+	unread := planner{func(keyID) (int64, bool) { return 0, false }, func(keyID) bool { return true }}
+	for _, c := range []struct{ keys, delta, want int64 }{{1, 1, 100}, {100, 1, 32}, {1, math.MaxInt64 / 3, 3}, {1, math.MaxInt64, 1}} {
+		var steps []*finishedStep
+		for i := range int64(100) {
+			step := &finishedStep{message: new(rawMessage), outcome: outcomeOf(nil)}
+			step.effects.addWrite(kvOp{Op: "incr", keyID: keyID{"ns", fmt.Sprint(i % c.keys)}, Delta: &c.delta})
+			steps = append(steps, step)
+		}
+		if got := len(unread.plan(steps).steps); got != int(c.want) {
+			t.Errorf("%+v: the plan has %d steps", c, got)
+		}
+	}
+}
+
+func TestCommitsWaitOnlyWhileOthersCanJoin(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct {
+		held, inFlight, active int
+		want                   time.Duration
+	}{{1, 0, 1, 0}, {1, 0, 2, handlerWait}, {1, 1, 2, maxGatherTime}, {32, 32, 64, 0}} {
+		g := gatherer{commits: make([]*commit, c.held), inFlight: c.inFlight, active: c.active, heldSince: now, changedAt: now}
+		if got := g.remainingWait(now); got != c.want {
+			t.Errorf("%+v: the wait is %v", c, got)
+		}
+	}
+}
+
+func TestRetriesAvoidANodeUntilItsRetryAfterHasPassed(t *testing.T) {
+	plan := retryPlan{notBefore: make([]time.Time, 2), maxFailures: 10, onFailure: outageBackoff}
+	for _, response := range []*Error{{Status: 503, retryAfter: time.Minute}, nil, nil} {
+		if again := plan.advance(response, time.Unix(1, 0), jitter); !again || plan.node != 1 {
+			t.Fatalf("after %d failures: again = %v, node = %d", plan.failures, again, plan.node)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+// Package bridge gives package postgres what it needs of package queen's unexported parts. Package
+// queen sets the functions. Their arguments are interfaces, because this package cannot import it.
+package bridge
+
+import (
+	"context"
+	"errors"
+)
+
+// ErrStagedInInbox rejects an effect that a redelivery would not reproduce.
+var ErrStagedInInbox = errors.New("queen: the function of an inbox transaction is skipped on a redelivery, " +
+	"so it must not use the step or change the state; return a result and stage from that")
+
+var (
+	// StepOf takes a *queen.Step.
+	StepOf func(step any) Step
+	// EnvelopeOf takes a queen.Tracer, which may be nil, and a []queen.MessageOption.
+	EnvelopeOf func(ctx context.Context, tracer, options any) (Envelope, error)
+)
+
+// Step is a handler's step, as the inbox sees it.
+type Step interface {
+	Context() context.Context
+	// CheckUsable fails after the handler has returned, and inside Frozen.
+	CheckUsable() error
+	// Keys returns the inbox keys of a transaction. The business key may be empty.
+	Keys(name, businessKey string) []string
+	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.
+	RecordUse(key, xid string) (previous string, used bool)
+	// Frozen runs code that must leave the step and its state as they are.
+	Frozen(code func() error) error
+}
+
+// An Envelope is the result of message options.
+type Envelope struct {
+	Partition, TransactionID string
+	Headers                  map[string]string
+	DelayMs                  *int64
+}

@@ -1,0 +1,20 @@
+package strictjson
+
+import "testing"
+
+func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
+	for _, c := range []struct{ name, stored, before, after, want string }{
+		{"undeclared", `{"a":1,"x":[]}`, `{"a":1}`, `{"a":2}`, `{"a":2,"x":[]}`},
+		{"omitted or deleted", `{"a":1,"x":1}`, `{"a":1}`, `{}`, `{"x":1}`},
+		{"other case", `{"a":1,"b":1}`, `{"A":1,"B":1}`, `{"A":2}`, `{"a":2}`},
+		{"keys of a map", `{"a": 1}`, `{"a":1}`, `{"A":2,"a":1}`, `{"A":2,"a":1}`},
+		{"unchanged object", `{"a":1,"o":{"x":1}}`, `{"a":1,"o":{}}`, `{"a":2,"o":{}}`, `{"a":2,"o":{"x":1}}`},
+		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
+		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
+	} {
+		got, err := Patch([]byte(c.stored), []byte(c.before), []byte(c.after))
+		if string(got) != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("%s: got %s, %v; want %s", c.name, got, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,196 @@
+// Package strictjson wraps encoding/json, and returns an error where that package would change a
+// value silently.
+package strictjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"unicode/utf8"
+)
+
+var errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte for binary data")
+
+// Marshal is like [json.Marshal], but rejects invalid UTF-8 and does not escape HTML.
+func Marshal(value any) (json.RawMessage, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return nil, err
+	}
+	text := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
+	// The encoder replaces invalid bytes with U+FFFD, so only such output needs the slow check.
+	replaced := bytes.Contains(text, []byte(`\ufffd`)) || bytes.Contains(text, []byte("\ufffd"))
+	if !utf8.Valid(text) || replaced && hasInvalidString(reflect.ValueOf(value), map[reference]bool{}) {
+		return nil, errNotUTF8
+	}
+	return text, nil
+}
+
+// CheckStrings returns an error if JSON cannot represent one of the strings.
+func CheckStrings(texts ...string) error {
+	for _, text := range texts {
+		if !utf8.ValidString(text) {
+			return fmt.Errorf("%.80q is not valid UTF-8", text)
+		}
+	}
+	return nil
+}
+
+// A reference identifies a pointer, map or slice. A type with its own encoding can hide a cycle.
+type reference struct {
+	typ     reflect.Type
+	address uintptr
+	length  int
+}
+
+func hasInvalidString(value reflect.Value, visited map[reference]bool) bool {
+	kind := value.Kind()
+	if kind == reflect.Pointer || kind == reflect.Map || kind == reflect.Slice {
+		ref := reference{typ: value.Type(), address: value.Pointer()}
+		if kind == reflect.Slice {
+			ref.length = value.Len()
+		}
+		if visited[ref] {
+			return false
+		}
+		visited[ref] = true
+	}
+	switch kind {
+	case reflect.String:
+		return !utf8.ValidString(value.String())
+	case reflect.Pointer, reflect.Interface:
+		return hasInvalidString(value.Elem(), visited)
+	case reflect.Map, reflect.Slice, reflect.Array:
+		if kind != reflect.Map && value.Type().Elem().Kind() == reflect.Uint8 {
+			return false
+		}
+		for key, element := range value.Seq2() {
+			if hasInvalidString(key, visited) || hasInvalidString(element, visited) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		for i := range value.NumField() {
+			field := value.Type().Field(i)
+			encoded := (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-"
+			if encoded && hasInvalidString(value.Field(i), visited) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
+// rejects null for a target that cannot be nil, and an integer that a float64 would round.
+func Unmarshal(text []byte, target any) error {
+	if err := decode(text, target); err != nil {
+		return err
+	}
+	if _, custom := target.(json.Unmarshaler); custom {
+		return nil
+	}
+	if string(text) == "null" {
+		switch typ := reflect.TypeOf(target).Elem(); typ.Kind() {
+		case reflect.Pointer, reflect.Interface, reflect.Map, reflect.Slice:
+		default:
+			if typ.Size() > 0 {
+				return fmt.Errorf("cannot unmarshal null into Go value of type %s", typ)
+			}
+		}
+	}
+	if !hasLongInteger(text) {
+		return nil
+	}
+	var sent, kept any
+	encoded, err := json.Marshal(target)
+	if err != nil || decode(text, &sent) != nil || decode(encoded, &kept) != nil {
+		return nil // A type that only decodes offers nothing to compare.
+	}
+	return compareIntegers("$", sent, kept)
+}
+
+func decode(text []byte, target any) error {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	return decoder.Decode(target)
+}
+
+// exactDigits is the number of decimal digits that a float64 always holds.
+const exactDigits = 15
+
+func hasLongInteger(text []byte) bool {
+	digits := 0
+	for _, c := range text {
+		if c < '0' || c > '9' {
+			digits = 0
+		} else if digits++; digits > exactDigits {
+			return true
+		}
+	}
+	return false
+}
+
+func compareIntegers(path string, sent, kept any) error {
+	switch sent := sent.(type) {
+	case json.Number:
+		kept, isNumber := kept.(json.Number)
+		if isNumber && sent != kept && len(sent) > exactDigits && !strings.ContainsAny(string(sent), ".eE") {
+			return fmt.Errorf("the integer %s at %s would become %s; declare it as int64 or json.Number", sent, path, kept)
+		}
+	case []any:
+		kept, _ := kept.([]any)
+		for i := range min(len(sent), len(kept)) {
+			if err := compareIntegers(fmt.Sprintf("%s[%d]", path, i), sent[i], kept[i]); err != nil {
+				return err
+			}
+		}
+	case map[string]any:
+		kept, _ := kept.(map[string]any)
+		for name, value := range kept {
+			name = Spelling(sent, name)
+			if err := compareIntegers(path+"."+name, sent[name], value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Spelling returns the member of object that decodes into a field with the given name, which
+// encoding/json matches regardless of case. Without such a member, it returns name.
+func Spelling[V any](object map[string]V, name string) string {
+	if _, exact := object[name]; !exact {
+		for member := range object {
+			if strings.EqualFold(member, name) {
+				return member
+			}
+		}
+	}
+	return name
+}
+
+// Depth returns how deeply the arrays and objects of valid JSON are nested.
+func Depth(text []byte) (deepest int) {
+	depth, inString := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '[' || c == '{':
+			depth++
+			deepest = max(deepest, depth)
+		case c == ']' || c == '}':
+			depth--
+		}
+	}
+	return deepest
+}

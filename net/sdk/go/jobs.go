@@ -1,0 +1,113 @@
+package queen
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+)
+
+// A JobStatus is the state of a message in an unordered queue.
+type JobStatus string
+
+// A job is retrying while its backoff lasts, and waiting after that.
+const (
+	JobScheduled JobStatus = "scheduled"
+	JobWaiting   JobStatus = "waiting"
+	JobRunning   JobStatus = "running"
+	JobRetrying  JobStatus = "retrying"
+	JobCompleted JobStatus = "completed"
+	JobDead      JobStatus = "dead"
+	JobCancelled JobStatus = "cancelled"
+	JobSkipped   JobStatus = "skipped"
+)
+
+// A Job is a message of an unordered queue. Its own progress summarizes that of its Groups.
+type Job struct {
+	Name      string            `json:"name"`
+	Partition string            `json:"partition"`
+	CreatedAt time.Time         `json:"createdAt"`
+	Headers   map[string]string `json:"headers"`
+	// Data is left for [Queue.Decode], because it may be why the job failed.
+	Data json.RawMessage `json:"data"`
+	JobProgress
+	Groups []JobProgress `json:"groups"`
+}
+
+// JobProgress is the state of a job in a consumer group.
+type JobProgress struct {
+	Group         string    `json:"consumerGroup,omitzero"`
+	Status        JobStatus `json:"status"`
+	Attempts      int       `json:"attempts"`
+	RetryCount    int       `json:"retryCount"`
+	Error         string    `json:"error,omitzero"`
+	Worker        string    `json:"worker,omitzero"`
+	NextAttemptAt time.Time `json:"nextAttemptAt,omitzero"`
+	FinishedAt    time.Time `json:"finishedAt,omitzero"`
+}
+
+// A JobQuery selects the jobs of [Queue.Jobs]. Zero fields select all.
+type JobQuery struct {
+	Group, Partition string
+	Status           JobStatus
+	// Limit is 100 by default, and at most 1,000.
+	Limit int
+	// After is the NextAfter of the previous page.
+	After string
+}
+
+// A JobPage may be short or empty; only the last one has no NextAfter.
+type JobPage struct {
+	Jobs   []Job             `json:"jobs"`
+	Counts map[JobStatus]int `json:"counts"`
+	// Approximate means that the broker has not counted every job.
+	Approximate bool   `json:"approximate"`
+	NextAfter   string `json:"nextAfter"`
+}
+
+// Job reads a job by the name that its push returned, or returns [ErrNotFound].
+func (q Queue[T]) Job(ctx context.Context, client *Client, name string) (Job, error) {
+	return fetch(ctx, client, &request{method: "GET", path: route("jobs", q.def.name, name)},
+		func(job *Job) bool { return job.Groups != nil })
+}
+
+// Jobs returns a page of jobs, with counts by status.
+func (q Queue[T]) Jobs(ctx context.Context, client *Client, query JobQuery) (JobPage, error) {
+	return fetch(ctx, client, &request{method: "GET", path: route("jobs", q.def.name), query: parameters{
+		"consumerGroup": query.Group, "partition": query.Partition, "status": string(query.Status),
+		"limit": query.Limit, "after": query.After,
+	}.withoutZeros()}, func(page *JobPage) bool { return page.Jobs != nil })
+}
+
+// CancelJob cancels a job for every group that has not finished it, so that a running step cannot
+// commit. If nothing changed, the status says how the job had ended. It can return [ErrNotFound].
+func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (status JobStatus, changed bool, err error) {
+	type cancellation struct {
+		Status  JobStatus
+		Changed bool
+		Groups  []JobProgress
+	}
+	result, err := fetch(ctx, client, &request{method: "DELETE", path: route("jobs", q.def.name, name), writes: true},
+		func(c *cancellation) bool { return c.Groups != nil })
+	return result.Status, result.Changed, err
+}
+
+// RetryJob ends a job's backoff, and reports whether it had one. An empty group means all groups.
+func (q Queue[T]) RetryJob(ctx context.Context, client *Client, group, name string) (bool, error) {
+	count, err := client.retryJobs(ctx, q.def.name, parameters{"consumerGroup": group, "names": []string{name}})
+	return count > 0, err
+}
+
+// RetryJobs ends the backoff of every job, and returns their number. An empty group means all groups.
+func (q Queue[T]) RetryJobs(ctx context.Context, client *Client, group string) (int, error) {
+	return client.retryJobs(ctx, q.def.name, parameters{"consumerGroup": group, "all": true})
+}
+
+func (c *Client) retryJobs(ctx context.Context, queue string, selection parameters) (int, error) {
+	result, err := fetch(ctx, c, &request{
+		method: "POST", path: route("jobs", queue, "retry"), body: selection.withoutZeros(), writes: true,
+	}, func(r *struct{ Retried *int }) bool { return r.Retried != nil })
+	if err != nil {
+		return 0, err
+	}
+	return *result.Retried, nil
+}

@@ -1,0 +1,161 @@
+package queen
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+)
+
+// PopOptions selects the messages of [Queue.Pop]. A zero field leaves the broker's default.
+type PopOptions struct {
+	Group string
+	// Partition restricts the pop to one partition.
+	Partition string
+	// Batch and Partitions limit the messages, and the partitions that they come from.
+	Batch, Partitions int
+	// Wait is how long to wait for a message.
+	Wait  time.Duration
+	Lease time.Duration
+	// Where is a filter expression.
+	Where string
+	// A new group starts at the oldest message, unless FromNew or FromTime is set.
+	FromNew  bool
+	FromTime time.Time
+}
+
+func (o PopOptions) subscription() parameters {
+	query := parameters{"consumerGroup": o.Group, "where": o.Where, "subscriptionFrom": formatTime(o.FromTime)}
+	if o.FromNew {
+		query["subscriptionMode"] = "new"
+	} else if o.FromTime.IsZero() {
+		query["subscriptionMode"] = "all"
+	}
+	return query.withoutZeros()
+}
+
+// Pop leases messages, which the caller must ack. Most programs use a [Worker] instead.
+//
+// The payloads are left for [Queue.Decode], because an ack also completes the earlier messages of
+// its partition: the caller must see a message that does not decode, and decide on it.
+func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) ([]Message[json.RawMessage], error) {
+	lease, leaseErr := toUnitsOrZero("PopOptions.Lease", options.Lease, time.Second)
+	wait, waitErr := toUnitsOrZero("PopOptions.Wait", options.Wait, time.Millisecond)
+	if err := cmp.Or(q.def.check(), leaseErr, waitErr); err != nil {
+		return nil, err
+	}
+	if err := client.createQueues(ctx, client, q.def); err != nil {
+		return nil, err
+	}
+	query := options.subscription()
+	query["batch"], query["partitions"], query["leaseSeconds"] = options.Batch, options.Partitions, lease
+	query["wait"], query["timeout"] = wait > 0, wait
+	pop := popRequest(q.def.name, query.withoutZeros(), min(options.Wait, Forever/2))
+	if options.Partition != "" {
+		pop.path += "/partition/" + escape(options.Partition)
+	}
+	leased, err := fetch(ctx, client, pop, hasMessages)
+	return leased.Messages, err
+}
+
+func popRequest(queue string, query parameters, wait time.Duration) *request {
+	return &request{method: "GET", path: route("pop", "queue", queue), query: query, wait: wait, leases: true, mayBeEmpty: true}
+}
+
+func hasMessages(b *batch) bool { return b.Messages != nil }
+
+type ackStatus string
+
+const (
+	ackCompleted  ackStatus = "completed"
+	ackFailed     ackStatus = "failed"
+	ackRetry      ackStatus = "retry"
+	ackDeadLetter ackStatus = "dlq"
+)
+
+type ackOp struct {
+	Type          string    `json:"type,omitempty"`
+	TransactionID string    `json:"transactionId"`
+	PartitionID   string    `json:"partitionId"`
+	LeaseID       string    `json:"leaseId"`
+	Group         string    `json:"consumerGroup"`
+	Status        ackStatus `json:"status"`
+	Error         string    `json:"error,omitempty"`
+	DelayMs       *int64    `json:"delayMs,omitempty"`
+}
+
+// An outcome decides the ack of a message.
+type outcome struct {
+	status ackStatus
+	err    error // nil for a success, and for a message that is handed back
+	delay  time.Duration
+	// queueDelays means that the broker applies the queue's delay, which delay only estimates.
+	queueDelays bool
+	final       bool // the ack will dead-letter the message
+}
+
+func outcomeOf(err error) outcome {
+	if err == nil {
+		return outcome{status: ackCompleted}
+	}
+	if _, ok := as[nonRetryable](err); ok {
+		return outcome{status: ackDeadLetter, err: err, final: true}
+	}
+	if later, ok := as[retryAfter](err); ok {
+		return outcome{status: ackRetry, err: err, delay: later.delay}
+	}
+	return outcome{status: ackFailed, err: err, queueDelays: true}
+}
+
+func (o outcome) ack(message *Delivery) ackOp {
+	ack := ackOp{
+		Type: "ack", TransactionID: message.TransactionID, PartitionID: message.PartitionID,
+		LeaseID: message.LeaseID, Group: message.Group, Status: o.status,
+	}
+	if o.err != nil {
+		ack.Error = describeError(o.err)
+	}
+	if !o.queueDelays && (o.status == ackFailed || o.status == ackRetry) {
+		ack.DelayMs = pointer(roundUp(o.delay, time.Millisecond))
+	}
+	return ack
+}
+
+// Ack settles a popped message, and completes the earlier ones of its partition. The result has the
+// meaning of a handler's: nil completes the message, [NonRetryable] dead-letters it, [RetryAfter]
+// delays it, and any other error spends a retry.
+func (c *Client) Ack(ctx context.Context, message Delivery, result error) error {
+	tx := c.NewTx(ctx)
+	tx.Ack(message, result)
+	return tx.Commit(ctx)
+}
+
+type renewal struct {
+	Success      *bool
+	PartitionIDs []string
+}
+
+func renewLease(ctx context.Context, via sender, id string, seconds int64, persistent bool) (renewal, error) {
+	return fetch(ctx, via, &request{
+		method: "POST", path: route("lease", id, "extend"), body: parameters{"seconds": seconds}, persistent: persistent,
+	}, func(r *renewal) bool { return r.Success != nil })
+}
+
+// Renew makes the lease of a message's pop last for the duration from now. It returns
+// [ErrLeaseLost] if the message is no longer leased.
+func (c *Client) Renew(ctx context.Context, message Delivery, lease time.Duration) error {
+	seconds, err := toUnits("the lease", lease, time.Second)
+	if err != nil {
+		return err
+	}
+	renewed, err := renewLease(ctx, c, message.LeaseID, seconds, false)
+	if err == nil && !renewed.covers(&message) {
+		return ErrLeaseLost
+	}
+	return err
+}
+
+func (r renewal) covers(message *Delivery) bool {
+	return *r.Success && slices.Contains(r.PartitionIDs, message.PartitionID)
+}

@@ -1,0 +1,149 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"queen"
+)
+
+const (
+	pruneInterval = time.Minute
+	pruneRows     = 1000
+)
+
+// InboxOptions configures [NewInbox]. A zero field has its default.
+type InboxOptions struct {
+	// Schema is "queen" by default.
+	Schema string
+	// Keep is how long a message is remembered, by default seven days. The shortest of a schema's
+	// inboxes applies.
+	Keep time.Duration
+	// IdleTimeout is how long the server waits for a transaction's next statement, by default 30 seconds.
+	IdleTimeout time.Duration
+	// ConnectTimeout is how long a transaction waits for a working connection, by default 10 seconds.
+	ConnectTimeout time.Duration
+	Logger         *slog.Logger
+}
+
+// An Inbox remembers which messages have been applied to a database. It is safe for concurrent use.
+type Inbox struct {
+	pool  pool
+	table inboxTable
+	log   *slog.Logger
+
+	mu                     sync.Mutex
+	outageStart, nextPrune time.Time
+}
+
+// NewInbox returns the inbox of a database. It runs no statement; see [Inbox.Check].
+func NewInbox(db *sql.DB, options InboxOptions) (*Inbox, error) {
+	for name, value := range map[string]time.Duration{
+		"Keep": options.Keep, "IdleTimeout": options.IdleTimeout, "ConnectTimeout": options.ConnectTimeout,
+	} {
+		if value != 0 && value < time.Millisecond {
+			return nil, fmt.Errorf("InboxOptions.%s is %v, but must be at least 1ms; write a duration such as 30*time.Second", name, value)
+		}
+	}
+	tables, err := newSchema(cmp.Or(options.Schema, "queen"), "and SELECT, INSERT, UPDATE and DELETE on inbox")
+	switch {
+	case err != nil:
+		return nil, err
+	case db == nil:
+		return nil, errors.New("the inbox's database is nil")
+	case options.IdleTimeout.Milliseconds() > math.MaxInt32:
+		return nil, errors.New("InboxOptions.IdleTimeout must be at most 24 days")
+	}
+	return &Inbox{
+		pool:  pool{db, cmp.Or(options.ConnectTimeout, 10*time.Second)},
+		table: inboxTable{tables, cmp.Or(options.Keep, 7*24*time.Hour), cmp.Or(options.IdleTimeout, 30*time.Second)},
+		log:   cmp.Or(options.Logger, slog.Default()),
+	}, nil
+}
+
+// Check returns an [*Error] unless the inbox can work. It changes nothing; call it at start.
+func (in *Inbox) Check(ctx context.Context) error {
+	passed := errors.New("roll back")
+	err := in.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, xid string) error {
+		_, err := in.table.once(ctx, tx, xid, []string{"check " + xid}, func() ([]byte, error) { return []byte("null"), nil })
+		if err == nil {
+			_, err = in.table.prune(ctx, tx, 0)
+		}
+		return cmp.Or(err, passed)
+	})
+	if err == passed {
+		return nil
+	}
+	return err
+}
+
+func (in *Inbox) run(ctx context.Context, isolation sql.IsolationLevel, work func(tx *sql.Tx, xid string) error) error {
+	return in.pool.run(ctx, isolation, func(tx *sql.Tx) error {
+		xid, err := in.table.prepare(ctx, tx)
+		if err != nil {
+			return err
+		}
+		return work(tx, xid)
+	})
+}
+
+// delayed wraps a RetryAfter and its cause.
+type delayed struct {
+	error
+	cause error
+}
+
+func (e delayed) Unwrap() []error { return []error{e.error, e.cause} }
+
+// retryLater turns a fault of the database into a wait as long as it has lasted, which doubles the delay.
+func (in *Inbox) retryLater(err error) error {
+	if !hasCode(err, "database_") {
+		return err
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.outageStart.IsZero() {
+		in.outageStart = time.Now()
+		in.log.Warn("queen: the inbox is waiting for its database", "error", err)
+	}
+	delay := min(30*time.Second, time.Since(in.outageStart))
+	delay = max(time.Second, delay-rand.N(delay/5+1)).Round(time.Millisecond)
+	return delayed{queen.RetryAfter(delay, err.Error()), err}
+}
+
+// recordSuccess ends an outage, and reports whether the caller must prune.
+func (in *Inbox) recordSuccess() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.outageStart = time.Time{}
+	if time.Now().Before(in.nextPrune) {
+		return false
+	}
+	in.nextPrune = time.Now().Add(pruneInterval)
+	return true
+}
+
+// prune deletes one batch of expired rows. After a full batch, the next is due at once.
+func (in *Inbox) prune(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pruneInterval)
+	defer cancel()
+	var deleted int
+	if err := in.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, _ string) (err error) {
+		deleted, err = in.table.prune(ctx, tx, pruneRows)
+		return err
+	}); err != nil {
+		in.log.Warn("queen: the inbox could not delete expired rows", "error", err)
+	} else if deleted == pruneRows {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.nextPrune = time.Time{}
+	}
+}

@@ -1,0 +1,67 @@
+// Package postgres connects SQL transactions to Queen, through database/sql with pgx or lib/pq.
+//
+// [Push] writes a message to the outbox, from which the relay publishes it after the commit.
+// [Transaction] applies a handler's SQL once, however often the handler runs. Both need the tables
+// that "queenctl postgres schema" creates.
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"queen"
+	"queen/internal/bridge"
+	"queen/internal/strictjson"
+)
+
+// An Outbox says where [Push] writes. Only Tx is required.
+type Outbox struct {
+	Tx Querier
+	// Schema is "queen" by default.
+	Schema string
+	// Serialize locks the partition until the transaction ends, so that messages follow commit order.
+	Serialize bool
+	Tracer    queen.Tracer
+}
+
+// Push inserts a message in the caller's transaction, and returns the row's uid. It never commits.
+func Push[T any](ctx context.Context, outbox Outbox, queue queen.Queue[T], data T, options ...queen.MessageOption) (string, error) {
+	if outbox.Tx == nil {
+		return "", errors.New("the outbox needs a transaction in Outbox.Tx")
+	}
+	tables, schemaErr := newSchema(cmp.Or(outbox.Schema, "queen"), "EXECUTE on push and INSERT on outbox")
+	payload, payloadErr := queue.Encode(data)
+	envelope, optionErr := bridge.EnvelopeOf(ctx, outbox.Tracer, options)
+	headers, headerErr := objectOrEmpty(envelope.Headers)
+	settings, settingErr := objectOrEmpty(queue.Settings())
+	if err := cmp.Or(schemaErr, payloadErr, optionErr, headerErr, settingErr); err != nil {
+		return "", err
+	}
+	// All parameters are text, because some drivers encode a value by the type that the server infers.
+	const message = `$1::text, $2::text::json, $3::text, nullif($4::text, '')::json, nullif($5::text, ''), $6::text::boolean`
+	arguments := []any{
+		queue.Name(), string(payload), envelope.Partition, headers, envelope.TransactionID,
+		strconv.FormatBool(outbox.Serialize), settings,
+	}
+	// The schema of 0.9.0 has only push, and ignores the setting.
+	call := `CASE WHEN version = %d AND set_config('queen.queue_options', $7::text, true) IS NOT NULL THEN %s.push(%s)::text END`
+	if envelope.DelayMs != nil {
+		call = `CASE version WHEN %d THEN %s.enqueue(%s, $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END`
+		arguments = append(arguments, strconv.FormatInt(*envelope.DelayMs, 10))
+	}
+	var uid sql.NullString
+	err := tables.scanVerified(ctx, outbox.Tx, fmt.Sprintf(call, schemaVersion, tables.identifier, message), arguments, &uid)
+	return uid.String, err
+}
+
+func objectOrEmpty[V any](members map[string]V) (string, error) {
+	if len(members) == 0 {
+		return "", nil
+	}
+	text, err := strictjson.Marshal(members)
+	return string(text), err
+}

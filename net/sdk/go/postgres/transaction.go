@@ -1,0 +1,166 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"queen"
+	"queen/internal/bridge"
+	"queen/internal/strictjson"
+)
+
+const maxReruns = 5
+
+// An Option configures [Transaction] and [Once].
+type Option func(*use) error
+
+// A use is one call of the inbox by a handler.
+type use struct {
+	name, businessKey string
+	isolation         sql.IsolationLevel
+	step              bridge.Step
+	keys              []string
+}
+
+// Name tells apart the transactions of one handler.
+func Name(name string) Option {
+	return func(u *use) error {
+		if u.name = name; len(name) > 200 {
+			return errors.New("the name of an inbox transaction must have at most 200 bytes")
+		}
+		return nil
+	}
+}
+
+// Key sets a business key, such as a payment's id. The SQL then applies once for each key and
+// consumer group, instead of once for each message.
+func Key(key string) Option {
+	return func(u *use) error {
+		if u.businessKey = key; key == "" || len(key) > 255 {
+			return errors.New("the key of an inbox transaction must have 1 to 255 bytes")
+		}
+		return nil
+	}
+}
+
+// Isolation sets the isolation level of [Transaction]. The default is that of the connection.
+func Isolation(level sql.IsolationLevel) Option {
+	return func(u *use) error {
+		switch u.isolation = level; level {
+		case sql.LevelDefault, sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable:
+			return nil
+		}
+		return fmt.Errorf("the isolation must be read committed, repeatable read or serializable, not %v", level)
+	}
+}
+
+// Transaction runs apply in an SQL transaction, and stores its result as JSON of up to 64 KiB. If
+// the step's message has been applied before, it returns the stored result instead. It repeats
+// apply up to five times after a serialization failure or a deadlock.
+//
+// While apply runs, the handler must not use the step or change its state, because a redelivery
+// skips apply. If the database is unavailable or set up wrongly, the error wraps [queen.RetryAfter].
+func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, apply func(tx *sql.Tx) (R, error), options ...Option) (R, error) {
+	var result, zero R
+	u, err := newUse(step, options)
+	if err != nil {
+		return zero, err
+	}
+	if _, used := u.step.RecordUse(u.keys[0], ""); used {
+		return zero, u.nameReused()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(u.step.Context(), cancel)()
+	for reruns := 0; ; reruns++ {
+		err = inbox.run(ctx, u.isolation, func(tx *sql.Tx, xid string) (err error) {
+			result, err = applyOnce(ctx, inbox, u, tx, xid, func() (R, error) { return apply(tx) })
+			return err
+		})
+		if reruns == maxReruns || !hasState(err, conflict) {
+			break
+		}
+		select {
+		case <-time.After(rand.N(10 * time.Millisecond << reruns)):
+		case <-ctx.Done():
+		}
+	}
+	if err != nil {
+		return zero, inbox.retryLater(err)
+	}
+	if inbox.recordSuccess() {
+		inbox.prune(ctx)
+	}
+	return result, nil
+}
+
+// Once is [Transaction] inside a transaction that the application or its ORM has opened. The handler
+// must roll that back after an error, and commit it before returning nil.
+func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier, apply func() (R, error), options ...Option) (R, error) {
+	var zero R
+	u, err := newUse(step, options)
+	if err != nil {
+		return zero, err
+	}
+	if u.isolation != sql.LevelDefault {
+		return zero, errors.New("postgres.Once cannot change the isolation of an open transaction")
+	}
+	xid, err := inbox.table.prepare(ctx, tx)
+	if err != nil {
+		return zero, inbox.retryLater(err)
+	}
+	if previous, used := u.step.RecordUse(u.keys[0], xid); used {
+		if isRerun, err := inbox.table.hasRolledBack(ctx, tx, previous); err != nil {
+			return zero, err
+		} else if !isRerun {
+			u.step.RecordUse(u.keys[0], previous)
+			return zero, u.nameReused()
+		}
+	}
+	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
+	if err == nil && inbox.recordSuccess() {
+		go inbox.prune(context.Background()) // The caller may hold the pool's last connection.
+	}
+	return result, inbox.retryLater(err)
+}
+
+func newUse(step *queen.Step, options []Option) (*use, error) {
+	if step == nil {
+		return nil, errors.New("the inbox needs the handler's step")
+	}
+	u := &use{step: bridge.StepOf(step)}
+	for _, option := range options {
+		if err := option(u); err != nil {
+			return nil, err
+		}
+	}
+	u.keys = u.step.Keys(u.name, u.businessKey)
+	return u, u.step.CheckUsable()
+}
+
+// nameReused rejects a second transaction with the same key, which would be skipped silently.
+func (u *use) nameReused() error {
+	return newError("inbox_name_reused", "this handler already has an inbox transaction named %q; give each its own Name", u.name)
+}
+
+// applyOnce always decodes the result, so that the first delivery gets the same value as later ones.
+func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid string, apply func() (R, error)) (result R, err error) {
+	stored, err := inbox.table.once(ctx, tx, xid, u.keys, func() (text []byte, err error) {
+		err = u.step.Frozen(func() error {
+			value, err := apply()
+			if err == nil {
+				text, err = strictjson.Marshal(&value)
+			}
+			return err
+		})
+		return text, err
+	})
+	if err == nil {
+		err = strictjson.Unmarshal(stored, &result)
+	}
+	return result, err
+}

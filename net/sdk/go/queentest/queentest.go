@@ -1,0 +1,173 @@
+// Package queentest runs a real broker on a manual clock, for tests of workers.
+//
+// It starts the program that the variable QUEEND names, or queend on the path. Its functions end
+// the test on an error, so call them from the test's goroutine.
+package queentest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"testing"
+	"time"
+
+	"queen"
+	"queen/internal/testhook"
+)
+
+const pollInterval = 5 * time.Millisecond
+
+// A Broker lives as long as its test. It observes every worker of this process that uses its URL.
+type Broker struct {
+	URL string
+	// Client is closed with the broker.
+	Client *queen.Client
+
+	t      testing.TB
+	config config
+	hooks  testhook.Hooks
+	admin  *queen.Client // works even if the test closes Client
+}
+
+// An Option configures [Start].
+type Option func(*config)
+
+type config struct {
+	scheme        string
+	environment   []string
+	clientOptions []queen.ClientOption
+	settleTimeout time.Duration
+}
+
+// Setting sets one of the broker's environment variables.
+func Setting(name, value string) Option {
+	return func(c *config) {
+		if c.environment = append(c.environment, name+"="+value); name == "QUEEN_TLS_CERT" {
+			c.scheme = "https"
+		}
+	}
+}
+
+// ClientOptions sets the options of all clients, such as the token that the settings require.
+func ClientOptions(options ...queen.ClientOption) Option {
+	return func(c *config) { c.clientOptions = append(c.clientOptions, options...) }
+}
+
+// SettleTimeout limits each wait for the workers. The default is ten seconds.
+func SettleTimeout(timeout time.Duration) Option {
+	return func(c *config) { c.settleTimeout = timeout }
+}
+
+// Start starts a broker with an empty temporary directory.
+func Start(t testing.TB, options ...Option) *Broker {
+	t.Helper()
+	b := &Broker{t: t, config: config{scheme: "http", environment: []string{"QUEEN_CLOCK=manual"}, settleTimeout: 10 * time.Second}}
+	for _, option := range options {
+		option(&b.config)
+	}
+	b.URL = b.config.scheme + "://127.0.0.1:" + startProcess(t, b.config.environment)
+	testhook.Brokers.Store(b.URL, &b.hooks)
+	t.Cleanup(func() { testhook.Brokers.Delete(b.URL) })
+	b.admin, b.Client = b.NewClient(), b.NewClient()
+	return b
+}
+
+// NewClient returns another client that is closed with the broker.
+func (b *Broker) NewClient(options ...queen.ClientOption) *queen.Client {
+	b.t.Helper()
+	client, err := queen.NewClient([]string{b.URL}, slices.Concat(b.config.clientOptions, options)...)
+	must(b.t, err)
+	b.t.Cleanup(func() { client.Close() })
+	return client
+}
+
+// Run runs a worker until the test ends or calls stop. It returns once the worker has subscribed.
+func (b *Broker) Run(worker *queen.Worker) (stop func()) {
+	b.t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := worker.Run(ctx); err != nil {
+			b.t.Errorf("queentest: the worker failed: %v", err)
+		}
+	}()
+	stop = func() {
+		cancel()
+		<-ended
+	}
+	b.t.Cleanup(stop)
+	for deadline := time.After(b.config.settleTimeout); worker.Health().State != "running"; {
+		select {
+		case <-ended:
+			b.t.Fatal("queentest: the worker has ended")
+		case <-deadline:
+			b.t.Fatal("queentest: the worker did not start")
+		case <-time.After(pollInterval):
+		}
+	}
+	return stop
+}
+
+// LoseNextLease makes a worker's next commit find its lease gone, so that its handlers run again.
+func (b *Broker) LoseNextLease() { b.hooks.LostLeases.Add(1) }
+
+// LoseNextAnswer lets the next commit or transaction reach the broker, and drops its response.
+func (b *Broker) LoseNextAnswer() { b.hooks.LostResponses.Add(1) }
+
+// Payloads returns the payloads that a queue stores, oldest first. It consumes nothing.
+func Payloads[T any](b *Broker, queue queen.Queue[T]) (payloads []T) {
+	b.t.Helper()
+	messages := list[queen.Message[json.RawMessage]](b, "messages?from=1970-01-01T00:00:00Z&queue="+url.QueryEscape(queue.Name()))
+	slices.SortFunc(messages, func(a, b queen.Message[json.RawMessage]) int {
+		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
+	for _, message := range messages {
+		payload, err := queue.Decode(message.Data)
+		must(b.t, err)
+		payloads = append(payloads, payload)
+	}
+	return payloads
+}
+
+// A DeadLetter is a message that a consumer group could not handle.
+type DeadLetter struct {
+	queen.Message[json.RawMessage]
+	Error string `json:"errorMessage"`
+}
+
+// DeadLetters returns a queue's dead letters, oldest first.
+func DeadLetters[T any](b *Broker, queue queen.Queue[T]) []DeadLetter {
+	b.t.Helper()
+	letters := list[DeadLetter](b, "dlq?queue="+url.QueryEscape(queue.Name()))
+	slices.Reverse(letters)
+	return letters
+}
+
+// Value returns the value of a key, such as a partition's state. The key must exist.
+func Value[T any](b *Broker, namespace, key string) (value T) {
+	b.t.Helper()
+	_, err := b.admin.Get(context.Background(), namespace, key, &value)
+	must(b.t, err)
+	return value
+}
+
+func list[R any](b *Broker, query string) (rows []R) {
+	b.t.Helper()
+	for {
+		var page struct{ Messages []R }
+		b.do("GET", fmt.Sprintf("%s&limit=1000&offset=%d", query, len(rows)), nil, &page)
+		if len(page.Messages) == 0 {
+			return rows
+		}
+		rows = append(rows, page.Messages...)
+	}
+}
+
+func (b *Broker) do(method, path string, body, result any) {
+	b.t.Helper()
+	must(b.t, b.admin.Do(context.Background(), method, "/api/v1/"+path, body, result))
+}

@@ -1,0 +1,114 @@
+package queen
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"queen/internal/strictjson"
+)
+
+// State describes a value for each partition: the key in Namespace that has the partition's name.
+//
+// Only a changed value is written. Top-level members that S does not declare are kept, so that other
+// languages and versions can share a row. Undeclared members of a nested object are lost when that
+// object changes; declare it as [json.RawMessage] to keep them.
+type State[S any] struct {
+	Namespace string
+	// Initial is the value of a partition without a row. Each step gets a copy, made through JSON.
+	Initial S
+	// Set either TTL, which restarts with each write, or Forever.
+	TTL     time.Duration
+	Forever bool
+	// Migrate, if set, converts each stored row before it is decoded. It also sees current rows.
+	Migrate func(stored json.RawMessage) (json.RawMessage, error)
+}
+
+// A stateBinding is a State that has been checked.
+type stateBinding[S any] struct {
+	initial json.RawMessage
+	expiry  expiry
+	migrate func(json.RawMessage) (json.RawMessage, error)
+}
+
+var namespacePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+
+func (s State[S]) bind() (*stateBinding[S], error) {
+	if !namespacePattern.MatchString(s.Namespace) {
+		return nil, fmt.Errorf("queen: State.Namespace is %q, but must match %s", s.Namespace, namespacePattern)
+	}
+	if s.Forever == (s.TTL != 0) {
+		return nil, errors.New("queen: State needs exactly one of TTL and Forever")
+	}
+	if s.Forever {
+		s.TTL = Forever
+	}
+	initial, err := strictjson.Marshal(&s.Initial)
+	if err != nil {
+		return nil, fmt.Errorf("queen: State.Initial: %w", err)
+	}
+	lifetime, err := toExpiry("State.TTL", s.TTL)
+	return &stateBinding[S]{initial, lifetime, s.Migrate}, err
+}
+
+// use calls code with the partition's state, and stages what it changed.
+func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) error) error {
+	stored, err := step.read(ctx, step.stateID)
+	if err != nil {
+		return err
+	}
+	invalid := func(err error) error { return fmt.Errorf("queen: the state %q: %w", step.stateID, err) }
+	row := stored
+	if stored == nil {
+		stored, row = b.initial, b.initial
+	} else if b.migrate != nil {
+		if row, err = b.migrate(bytes.Clone(stored)); err != nil {
+			return invalid(err)
+		}
+	}
+	var state S
+	if err := strictjson.Unmarshal(row, &state); err != nil {
+		return invalid(err)
+	}
+	before, err := strictjson.Marshal(&state)
+	if err != nil {
+		return invalid(err)
+	}
+	step.state = &state
+	step.explain = func(failure error) error { return b.explain(row, failure) }
+	if err := code(&state); err != nil {
+		return err
+	}
+	after, err := strictjson.Marshal(&state)
+	if err == nil && !bytes.Equal(before, after) {
+		row, err = strictjson.Patch(row, before, after)
+	}
+	if err != nil {
+		return invalid(err)
+	}
+	if bytes.Equal(row, stored) {
+		return nil
+	}
+	return step.stageState(kvOp{Op: "put", keyID: step.stateID, expiry: b.expiry, Value: row, Required: true})
+}
+
+// explain adds a hint to a failure on a row that an earlier version of the program wrote.
+func (b *stateBinding[S]) explain(row json.RawMessage, failure error) error {
+	var missing []string
+	members := strictjson.Members(row)
+	for name := range strictjson.Members(b.initial) {
+		if members[strictjson.Spelling(members, name)] == nil {
+			missing = append(missing, name)
+		}
+	}
+	if missing == nil || b.migrate != nil || outcomeOf(failure).status != ackFailed {
+		return failure
+	}
+	slices.Sort(missing)
+	return fmt.Errorf("%w (the stored state lacks %q of its initial value; migrate it with State.Migrate)", failure, missing)
+}
