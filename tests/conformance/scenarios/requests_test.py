@@ -57,7 +57,7 @@ def test_payments_with_once_share_their_requests(
     accounts = count // per_account
     broker.push_spread(queue, (payment(queue, out, n) for n in range(count)), partitions=accounts)
     started = time.monotonic()
-    worker = sdk.worker(queue, state=counter)
+    worker = sdk.worker(queue, state=counter, concurrency=32)
     eventually(lambda: len(worker.reported("committed")) == count, 5 * DEADLINE_S)
     # Finished steps commit after 50 ms at the latest, so a slow machine may add a commit and a
     # read that often.
