@@ -1,6 +1,7 @@
 """The Markdown sources of the manual, and their conversion for the site."""
 
 import json
+from itertools import product
 
 import dialect
 import http_reference
@@ -24,14 +25,20 @@ def test_the_index_lists_every_page():
     assert {page for page in all_pages() if page.startswith("docs/")} - listed == {INDEX}
 
 
-@pytest.mark.parametrize("guide", ["worker", "jobs", "scheduling", "flow-control", "idempotency"])
-@pytest.mark.parametrize("language", ["ts", "python"])
+GUIDES = "worker", "jobs", "scheduling", "flow-control", "idempotency"
+
+
+@pytest.mark.parametrize(
+    "guide, language", [*product(GUIDES, ["ts", "python"]), ("worker", "go"), ("jobs", "go")]
+)
 def test_a_guide_opens_with_an_excerpt_of_a_tested_example(guide, language):
     def without_layout(code):
         return "".join(code.split()).replace(",", "")
 
     page = f"docs/guides/{guide}.md"
-    examples = [path for _, path, _ in links(page, read(page)) if path.endswith((".ts", ".py"))]
+    examples = [
+        path for _, path, _ in links(page, read(page)) if path[-3:] in (".ts", ".py", ".go")
+    ]
     tested = without_layout("".join(map(read, examples)))
     excerpt = next(code for name, code in FENCE.findall(read(page)) if name == language)
     assert [part for part in excerpt.split("\n\n") if without_layout(part) not in tested] == []
