@@ -19,7 +19,8 @@ HERE = Path(__file__).resolve().parent
 
 
 def pytest_addoption(parser):
-    parser.addoption("--driver", choices=["typescript", "blocking", "asyncio", "cpp"])
+    parser.addoption("--driver", choices=["typescript", "blocking", "asyncio", "cpp", "go"])
+    parser.addoption("--go-driver", type=Path, help="the program built from drivers/go")
     parser.addoption("--checkout", default=HERE.parents[1], type=Path, help="has the SDKs")
     parser.addoption("--typescript-sdk", type=Path, help="a built package; default: the checkout's")
     parser.addoption("--cpp-driver", type=Path, help="the program conformance_driver")
@@ -62,8 +63,8 @@ def start_driver(pytestconfig, checkout, typescript_sdk):
             pytest.exit("choose an SDK with --driver", returncode=4)
         elif kind == "typescript":
             command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
-        elif kind == "cpp":
-            command = [pytestconfig.getoption("cpp_driver")]
+        elif kind in ("cpp", "go"):
+            command = [pytestconfig.getoption(f"{kind}_driver")]
         else:
             command = [sys.executable, HERE / "drivers/python.py", kind]
             command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []

@@ -8,6 +8,74 @@ import fnmatch
 
 # The same feature under another name: {name in this SDK: the common name or names}.
 SPELLINGS = {
+    "go": {
+        "client.delete": "kv.delete",
+        "client.get": "client.kv kv. get check",
+        "client.get_many": "kv.get_many",
+        "client.incr": "kv.incr",
+        "client.lock": "client. lock semaphore",
+        "client.new_tx": "client.transaction",
+        "client.put": "kv. put put_if_absent once",
+        "client.scan": "kv. get_prefix list_all",
+        "client.try_lock": "lock.acquire",
+        "client_option.httpheader": "client_option. headers host_header",
+        "client_option.request_attempts": "client_option.retry_attempts",
+        "client_option.request_backoff": "client_option.retry_delay_millis",
+        "client_option.request_timeout": "client_option.timeout_millis",
+        "client_option.throttled_attempts": "client_option.retry_429",
+        "client_option.token": "client_option.bearer_token",
+        "client_option.token_file": "client_option.bearer_token_file",
+        "client_option.token_func": "client_option.bearer_token",
+        "health.oldest_handler": "health.oldest_handler_millis",
+        "lock.done": "lock. signal on_lost",
+        "new.client": "client_option.urls",
+        "new.queue": "client.queue queue.config",
+        "new.stateful_worker": "worker_option.state",
+        "new.worker": "client.worker worker_option.group step. outside signal",
+        "new.workflow": "client.workflow",
+        "pop_option.batch": "queue.batch",
+        "pop_option.from_new": "queue.subscription_mode",
+        "pop_option.from_time": "queue.subscription_from",
+        "pop_option.group": "queue.group",
+        "pop_option.lease": "queue_option.lease_time",
+        "pop_option.partition": "queue.partition",
+        "pop_option.partitions": "queue.partitions",
+        "pop_option.wait": "queue. wait timeout_millis",
+        "pop_option.where": "queue.where",
+        "queue.cancel_job": "job.cancel",
+        "queue.cancel_timer": "timer.cancel",
+        "queue.clear_flow": "admin.clear_flow_policy",
+        "queue.configure": "queue.create",
+        "queue.flow": "admin.get_flow_policy",
+        "queue.job": "queue.job job.status",
+        "queue.push_batch": "queue.push",
+        "queue.retry_job": "job.retry",
+        "queue.schedule": "client.timer timer. schedule ensure key payload partition headers txn",
+        "queue.set_flow": "admin.set_flow_policy",
+        "queue.stage": "step.push transaction.queue",
+        "queue.stage_cancel_timer": "step.cancel",
+        "queue.stage_delayed": "step.push",
+        "queue.stage_timer": "step.schedule transaction.timer timer. delay delay_ms every cron",
+        "queue.timer": "timer.peek",
+        "queue_option.dedup_window": "queue_option.dedup_window_seconds",
+        "step.delete": "step_kv.delete",
+        "step.delete_state": "step.state",
+        "step.get": "step.kv step_kv.get",
+        "step.incr": "step_kv.incr",
+        "step.put": "step_kv.put",
+        "transaction.check": "transaction.kv",
+        "transaction.delete": "transaction.kv",
+        "transaction.incr": "transaction.kv",
+        "transaction.put": "transaction.kv",
+        "worker.run": "worker. run stop",
+        "worker_option.from_new": "worker_option.from",
+        "worker_option.from_time": "worker_option.from",
+        "worker_option.on_dead_letter_with_state": "worker_option.on_dead_letter",
+        "worker_option.queue_backoff": "worker_option.backoff",
+        "worker_option.retry_forever": "worker_option.retry",
+        "workflow.stage_signal": "workflow.signal",
+        "workflow.stage_start": "workflow.start",
+    },
     "typescript": {
         "client_option.url": "client_option.urls",
     },
@@ -88,6 +156,14 @@ SPELLINGS = {
 
 # Features of one SDK only: {reason: features}.
 ONLY_IN = {
+    "go": {
+        "It stands in for the routes and options that have no typed form in Go.": """
+            client.do queue_option.queue_setting""",
+        "A Go module cannot import OpenTelemetry only if it is installed.": """
+            client_option.tracing""",
+        "The other SDKs' definitions are plain data.": """
+            queue. decode encode name settings""",
+    },
     "typescript": {
         "JavaScript's numbers lose digits; the other languages keep integers exact.": """
             client_option.bigints""",
@@ -118,8 +194,35 @@ ONLY_IN = {
     },
 }
 
-# Features that the two other SDKs have: {reason: features}.
+# Features that other SDKs have: {reason: features}.
 LACKING_IN = {
+    "go": {
+        "It exists so that programs for this API keep running, and there are none in Go. "
+        "The worker is the consumer; `Pop` and `Ack` make a loop of one's own.": """
+            queue. consume auto_ack autopilot commit_on_delivery concurrency conflation each
+                idle_millis limit namespace pop_result renew_lease task""",
+        "A push returns only when it is durable, and concurrent pushes share requests.": """
+            queue. buffer flush_buffer buffer_option.*
+            client. flush_all_buffers get_buffer_stats""",
+        "A call returns its result or an error.": """
+            queue. on_duplicate on_error on_success""",
+        "Goroutines are not deterministic, so Go only starts, steers and awaits runs.": """
+            workflow.* workflow_*.*""",
+        "A `Lock` is one tenure, which renews itself and is passed to `Guard`.": """
+            client.locks locks.* lock. expires_at guard name owner valid_until""",
+        "The application turns signals into the context of `Run`.": """
+            client_option.handle_signals
+            client. disable_graceful_shutdown enable_graceful_shutdown""",
+        "`Client.Do` reaches this route.": """
+            admin.* client. admin delete_consumer_group update_consumer_group_timestamp
+            queue. dlq explain fetch timer.list""",
+        "`QueueSetting` sets it by its name in the HTTP API.": """
+            queue_option.*""",
+        "Failover is always on, and a client stays with a node until it fails.": """
+            client_option. enable_failover health_retry_after_millis load_balancing_strategy""",
+        "Each handler has a goroutine, so there is no event loop to block.": """
+            event.blocked""",
+    },
     "typescript": {},
     "python": {},
     "cpp": {
@@ -160,15 +263,18 @@ RUNTIME_LIMITS = {
     },
     "ensure at level 6": {
         "cpp": "Below format level 7 the C++ worker does not emulate `ensure`.",
+        "go": "The Go SDK needs format level 8.",
     },
     "queenctl work": dict.fromkeys(
-        ["typescript", "blocking", "asyncio"], "The command is built on the C++ worker."
+        ["typescript", "blocking", "asyncio", "go"], "The command is built on the C++ worker."
     ),
     "fork": {
+        "go": "Go cannot fork without executing a new program.",
         "typescript": "Node cannot fork without executing a new program.",
         "cpp": "The child of a multithreaded C++ program may only execute a new program.",
     },
     "client in a forked child": {
+        "go": "Go cannot fork without executing a new program.",
         "typescript": "Node cannot fork without executing a new program.",
         "cpp": "The child of a multithreaded C++ program may only execute a new program.",
         "asyncio": "An asyncio client belongs to one event loop, which a child cannot use.",

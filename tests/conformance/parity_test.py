@@ -6,7 +6,7 @@ import pytest
 from differences import LACKING_IN, ONLY_IN, SPELLINGS, features, find_reason
 from harness import surfaces
 
-SDKS = ["typescript", "python", "cpp"]
+SDKS = ["typescript", "python", "cpp", "go"]
 
 
 @pytest.fixture(scope="session")
@@ -15,6 +15,7 @@ def names(checkout, typescript_sdk):
         "typescript": surfaces.typescript(typescript_sdk),
         "python": surfaces.python(checkout),
         "cpp": surfaces.cpp(checkout),
+        "go": surfaces.go(checkout),
     }
 
 

@@ -54,6 +54,22 @@ CPP_AREAS = {
     "step": ["step"],
 }
 
+GO_AREAS = {
+    "client_option": "ClientOption",
+    "client": "Client",
+    "queue": "Queue",
+    "pop_option": "PopOptions",
+    "queue_option": "QueueOption",
+    "transaction": "Tx",
+    "lock": "Lock",
+    "worker_option": "WorkerOption",
+    "worker": "Worker",
+    "health": "Health",
+    "event": "EventKind",
+    "step": "Step",
+    "workflow": "Workflow",
+}
+
 
 def _qualified(areas):
     return {
@@ -139,3 +155,21 @@ def _cpp_members(text, name):
     declarations = (re.split("[@=]", declaration)[0] for declaration in body.split(";"))
     names = {words[-1] for each in declarations if len(words := re.findall(r"\w+", each)) > 1}
     return names - {name, "operator"}
+
+
+def go(checkout):
+    files = (checkout / "net/sdk/go").glob("*.go")
+    text = "".join(file.read_text() for file in files if not file.stem.endswith("_test"))
+    names = {area: _go_members(text, name) for area, name in GO_AREAS.items()}
+    return _qualified({**names, "new": re.findall(r"^func (?:New|Define)(\w+)", text, re.M)})
+
+
+def _go_members(text, name):
+    """The exported methods, fields and constants of a type, and the functions that return it."""
+    members = re.findall(rf"^func \(\w+ \*?{name}\b[^)]*\) ([A-Z]\w*)", text, re.M)
+    members += re.findall(rf"^func ([A-Z]\w*).*?\) {name} {{", text, re.M)
+    members += re.findall(rf' {name} = "(\w+)"', text)
+    for body in re.findall(rf"^type {name} struct {{$(.*?)^}}", text, re.S | re.M):
+        for fields in re.findall(r"^\t([A-Z]\w*(?:, \w+)*)", body, re.M):
+            members += fields.split(", ")
+    return members

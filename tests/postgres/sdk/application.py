@@ -16,7 +16,8 @@ PYTHON_SDK = SOURCE / "net/sdk/python"
 # The checkout, or a copy of it, in which the TypeScript SDK and its examples have been built.
 TYPESCRIPT_TREE = Path(os.environ.get("QUEEN_TYPESCRIPT_TREE", SOURCE))
 TYPESCRIPT_SDK = TYPESCRIPT_TREE / "net/sdk/typescript"
-SDKS = ["typescript", "blocking", "asyncio"]
+# ../../sdk/go selects "pgx pq", which are the Go SDK with each of its drivers.
+SDKS = os.environ.get("QUEEN_POSTGRES_SDKS", "typescript blocking asyncio").split()
 
 
 def outcome(function, *arguments, **options):
@@ -70,6 +71,8 @@ class Application(Driver):
                 DRIVERS / "typescript.mjs",
                 tree / "net/sdk/typescript" if tree else TYPESCRIPT_SDK,
             ]
+        elif sdk in ("pgx", "pq"):
+            command = [os.environ["QUEEN_GO_POSTGRES_DRIVER"], sdk]
         else:
             command = [sys.executable, "-B", DRIVERS / "python.py", sdk]
         super().__init__(

@@ -235,6 +235,7 @@ class PgBouncer:
             f"auth_file = {users}",
             "pool_mode = transaction",
             "server_login_retry = 1",
+            "ignore_startup_parameters = extra_float_digits",  # lib/pq sends it.
             # A client that relies on session state fails at once instead of occasionally.
             "server_reset_query_always = 1",
         ]

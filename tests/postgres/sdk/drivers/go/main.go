@@ -1,0 +1,229 @@
+// An application that the tests control; see ../../application.py. Its argument is pgx or pq.
+package main
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	_ "github.com/jackc/pgx/v4/stdlib"
+	_ "github.com/lib/pq"
+
+	"driver/protocol"
+	"queen"
+	"queen/postgres"
+)
+
+type raw = json.RawMessage
+
+type command struct {
+	protocol.Endpoint
+	Op, Database, Queue, Callback, Hook, Text string
+	Data, Value                               raw
+	Definition                                map[string]raw
+	Options                                   struct {
+		Schema, Group, Name, Isolation, TransactionID            string
+		Keep, IdleTimeout, ConnectTimeout, Lease, Backoff, Delay string
+		Partition, Key                                           raw
+		Headers                                                  map[string]string
+		Concurrency                                              int
+		Serialize                                                bool
+	}
+}
+
+type application struct {
+	db     *sql.DB
+	inbox  *postgres.Inbox
+	client *queen.Client
+	schema string
+}
+
+var current atomic.Pointer[application]
+
+// A scope is the handler or transaction in which a command runs.
+type scope struct {
+	*application
+	ctx        context.Context
+	step       *queen.Step
+	state      *[]int
+	tx, lastTx *sql.Tx
+	result     raw
+	err        error
+}
+
+func main() {
+	protocol.Serve(func(text []byte) (any, protocol.Object) {
+		return (&scope{application: current.Load(), ctx: context.Background()}).serve(text)
+	})
+}
+
+func duration(text string) time.Duration { return protocol.Must(time.ParseDuration(cmp.Or(text, "0"))) }
+
+// name converts a JSON string or number.
+func name(value raw) string {
+	if value[0] == '"' {
+		return *protocol.Decode[string](value)
+	}
+	return string(value)
+}
+
+func (s *scope) serve(text []byte) (any, protocol.Object) {
+	result, err := s.execute(protocol.Decode[command](text))
+	if err == nil {
+		return result, nil
+	}
+	s.err = err
+	failure := protocol.Object{"message": err.Error()}
+	var diagnosed *postgres.Error
+	var server interface{ SQLState() string }
+	switch {
+	case strings.HasPrefix(err.Error(), "retry after"):
+		failure["code"] = "retry_after"
+	case strings.Contains(err.Error(), "must not use the step"):
+		failure["code"] = "staged_in_inbox"
+	case errors.As(err, &diagnosed):
+		failure["code"] = diagnosed.Code
+	case errors.As(err, &server):
+		failure["code"] = strings.ToLower(server.SQLState())
+	}
+	return nil, failure
+}
+
+func (s *scope) call(callback string, tx *sql.Tx, args protocol.Object) (raw, error) {
+	inner := &scope{application: s.application, ctx: s.ctx, step: s.step, state: s.state, tx: tx}
+	s.lastTx = tx
+	if thrown := protocol.Call(callback, args, inner.serve); thrown != nil {
+		return nil, cmp.Or(inner.err, errors.New(thrown.Message))
+	}
+	return inner.result, nil
+}
+
+func (s *scope) execute(c *command) (any, error) {
+	apply := func(tx *sql.Tx) (raw, error) { return s.call(c.Callback, tx, protocol.Object{}) }
+	switch c.Op {
+	case "open":
+		return nil, open(c)
+	case "close":
+		go func() {
+			s.client.Close()
+			s.db.Close()
+		}()
+	case "check":
+		return nil, s.inbox.Check(s.ctx)
+	case "worker":
+		go s.newWorker(c).Run(s.ctx)
+	case "transaction":
+		tx, err := s.db.BeginTx(s.ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+		defer tx.Rollback()
+		if _, err := apply(tx); err != nil {
+			return nil, err
+		}
+		return nil, tx.Commit()
+	case "query":
+		return query(s.tx, c.Text)
+	case "straggle":
+		return query(s.lastTx, c.Text)
+	case "publish":
+		return s.publish(c)
+	case "inbox":
+		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
+	case "once":
+		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
+	case "push":
+		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data)
+	case "mutate":
+		*s.state = append(*s.state, 1)
+	case "key":
+		return s.step.Key(), nil
+	case "result":
+		s.result = c.Value
+	default:
+		return nil, errors.ErrUnsupported
+	}
+	return nil, nil
+}
+
+func open(c *command) (err error) {
+	// PgBouncer's transaction mode needs each driver to send a statement in one exchange.
+	driver, settings := "pgx", "?sslmode=disable&prefer_simple_protocol=true"
+	if os.Args[1] == "pq" {
+		driver, settings = "postgres", "?sslmode=disable&binary_parameters=yes"
+	}
+	app := &application{db: protocol.Must(sql.Open(driver, c.Database+settings)), client: protocol.Must(c.NewClient()), schema: c.Options.Schema}
+	app.db.SetMaxOpenConns(4)
+	app.db.SetMaxIdleConns(4)
+	app.inbox, err = postgres.NewInbox(app.db, postgres.InboxOptions{
+		Schema: app.schema, Keep: duration(c.Options.Keep),
+		IdleTimeout: duration(c.Options.IdleTimeout), ConnectTimeout: duration(c.Options.ConnectTimeout),
+	})
+	current.Store(app)
+	return err
+}
+
+func (a *application) newWorker(c *command) *queen.Worker {
+	run := func(ctx context.Context, callback string, m queen.Message[raw], step *queen.Step, state *[]int) error {
+		s := scope{application: a, ctx: ctx, step: step, state: state}
+		_, err := s.call(callback, nil, protocol.Object{"data": m.Data, "partition": m.Partition})
+		return err
+	}
+	options := []queen.WorkerOption{
+		queen.Concurrency(c.Options.Concurrency), queen.Lease(duration(c.Options.Lease)),
+		queen.Backoff(duration(c.Options.Backoff), time.Hour), queen.OnEvent(func(queen.Event) {}),
+	}
+	if c.Hook != "" {
+		options = append(options, queen.OnDeadLetterWithState(func(ctx context.Context, m queen.Message[raw], _ error, step *queen.Step, state *[]int) error {
+			return run(ctx, c.Hook, m, step, state)
+		}))
+	}
+	return queen.NewStatefulWorker(a.client, queen.DefineQueue[raw](c.Queue), c.Options.Group, queen.State[[]int]{Namespace: c.Queue, Forever: true},
+		func(ctx context.Context, m queen.Message[raw], step *queen.Step, state *[]int) error {
+			return run(ctx, c.Callback, m, step, state)
+		}, options...)
+}
+
+func query(tx *sql.Tx, text string) (value any, err error) {
+	if err = tx.QueryRow(text).Scan(&value); errors.Is(err, sql.ErrNoRows) {
+		return nil, nil
+	}
+	return value, err
+}
+
+func (s *scope) publish(c *command) (string, error) {
+	var settings []queen.QueueOption
+	for setting, value := range c.Definition {
+		settings = append(settings, queen.QueueSetting(setting, value))
+	}
+	options := []queen.MessageOption{queen.Headers(c.Options.Headers)}
+	if c.Options.Partition != nil {
+		options = append(options, queen.Partition(name(c.Options.Partition)))
+	}
+	if c.Options.TransactionID != "" {
+		options = append(options, queen.TransactionID(c.Options.TransactionID))
+	}
+	if c.Options.Delay != "" {
+		options = append(options, queen.Delay(duration(c.Options.Delay)))
+	}
+	outbox := postgres.Outbox{Tx: s.tx, Schema: s.schema, Serialize: c.Options.Serialize}
+	return postgres.Push(s.ctx, outbox, queen.DefineQueue[raw](c.Queue, settings...), c.Data, options...)
+}
+
+var levels = map[string]sql.IsolationLevel{
+	"repeatable read": sql.LevelRepeatableRead, "serializable": sql.LevelSerializable, "snapshot": sql.LevelSnapshot,
+}
+
+func inboxOptions(c *command) []postgres.Option {
+	options := []postgres.Option{postgres.Name(c.Options.Name), postgres.Isolation(levels[c.Options.Isolation])}
+	if c.Options.Key != nil {
+		options = append(options, postgres.Key(name(c.Options.Key)))
+	}
+	return options
+}
