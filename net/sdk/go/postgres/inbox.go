@@ -132,18 +132,16 @@ func (in *Inbox) recordSuccess() bool {
 }
 
 // prune deletes one batch of expired rows. After a full batch, the next is due at once.
-func (in *Inbox) prune(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pruneInterval)
-	defer cancel()
-	var deleted int
-	if err := in.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, _ string) (err error) {
-		deleted, err = in.table.prune(ctx, tx, pruneRows)
-		return err
-	}); err != nil {
-		in.log.Warn("queen: the inbox could not delete expired rows", "error", err)
-	} else if deleted == pruneRows {
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		in.nextPrune = time.Time{}
+func (in *Inbox) prune(ctx context.Context, tx Querier) error {
+	deleted, err := in.table.prune(ctx, tx, pruneRows)
+	if deleted == pruneRows {
+		in.pruneSoon()
 	}
+	return err
+}
+
+func (in *Inbox) pruneSoon() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.nextPrune = time.Time{}
 }

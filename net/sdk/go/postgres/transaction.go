@@ -93,7 +93,9 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 		return zero, inbox.retryLater(err)
 	}
 	if inbox.recordSuccess() {
-		inbox.prune(ctx)
+		if err := inbox.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, _ string) error { return inbox.prune(ctx, tx) }); err != nil {
+			inbox.log.Warn("queen: the inbox could not delete expired rows", "error", err)
+		}
 	}
 	return result, nil
 }
@@ -120,10 +122,11 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 			u.step.RecordUse(u.keys[0], previous)
 			return zero, u.nameReused()
 		}
+		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
 	if err == nil && inbox.recordSuccess() {
-		go inbox.prune(context.Background()) // The caller may hold the pool's last connection.
+		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.
 	}
 	return result, inbox.retryLater(err)
 }
