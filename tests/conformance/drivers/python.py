@@ -21,7 +21,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import queen_sdk as sdk
-from python_programs import Interpreter
+from python_programs import Interpreter, to_date
 
 BLOCKING = sys.argv[1] == "blocking"
 
@@ -312,8 +312,10 @@ def create_workflow_worker(command):
 
 
 async def call_workflow(command):
-    method = getattr(command.object("workflow"), command.method)
-    result = await done(method(*command.args, **(command.options or {})))
+    [name], options = snake_case({command.method: None}), snake_case(command.options or {})
+    if "at" in options:
+        options["at"] = to_date(options["at"])
+    result = await done(getattr(command.object("workflow"), name)(*command.args, **options))
     if not dataclasses.is_dataclass(result):
         return result
     fields = dataclasses.asdict(result)

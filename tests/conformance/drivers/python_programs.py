@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import uuid
+from datetime import datetime, timedelta, timezone
 
 import queen_sdk as sdk
 
@@ -13,6 +14,10 @@ def to_value(value):
     cycle = []
     cycle.append(cycle)
     return cycle
+
+
+def to_date(millis):
+    return datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=millis)
 
 
 def plain(value):
@@ -38,6 +43,41 @@ class Interpreter:
 
         return self._ctx.run(name, function, **options)
 
+    async def map(self, count, callback, options):
+        async def function(item, step):
+            arguments = {"id": self._ctx.id, "key": step.key, "seen": [], "item": item}
+            return await self._call_back(callback, arguments, step) if callback else item
+
+        results = await self._ctx.map("item", range(count), function, **options)
+        return [each.reason if isinstance(each, sdk.StepFailed) else each for each in results]
+
+    def until(self, name, millis):
+        return self._ctx.sleep_until(name, to_date(millis))
+
+    async def patched(self, name, program):
+        return await self.evaluate(program) if self._ctx.patched(name) else None
+
+    async def progress(self, value):
+        self._ctx.set_progress(value)
+
+    async def cancelled(self):
+        return self._ctx.cancelled
+
+    async def refuse(self, name):
+        (await self._ctx.receive(name)).reject("refused")
+
+    async def serve(self, limit):
+        count = self._input
+        while count < limit and not self._ctx.should_restart:
+            request = await self._ctx.receive("ask")
+            request.reply([request.value, count := count + 1])
+        return self._ctx.restart(count) if count < limit else count
+
+    async def branch(self, program, meanwhile):
+        task = asyncio.ensure_future(self.evaluate(program))
+        await self.evaluate(meanwhile)
+        return await task
+
     def sleep(self, name, duration):
         return self._ctx.sleep(name, duration)
 
@@ -45,7 +85,7 @@ class Interpreter:
         return self._ctx.receive(names, **options)
 
     def call(self, name, workflow, data=None):
-        return self._ctx.call(name, sdk.workflow(workflow)(self.value), data or self._input)
+        return self._ctx.call(name, sdk.declare_workflow(workflow), data or self._input)
 
     def race(self, *operations):
         return self._ctx.race([self.evaluate(each) for each in operations])

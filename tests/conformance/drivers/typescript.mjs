@@ -213,10 +213,10 @@ function createWorkflow({ client, workflowName, program, options }) {
 function createWorkflowWorker({ workflow, options, withoutResultLease }) {
   if (withoutResultLease) {
     const { prototype } = load('/dist/workflow/run.js').Run
-    const { finish } = prototype
-    prototype.finish = function (...args) {
+    const { save } = prototype
+    prototype.save = function (...args) {
       this.record.resultLease = null
-      finish.apply(this, args)
+      save.apply(this, args)
     }
   }
   return objects.get(workflow).runs.worker({ ...options, onEvent() {} })
@@ -268,7 +268,9 @@ const commands = {
   workflow: creates(createWorkflow),
   'workflow.worker': creates(createWorkflowWorker),
   'workflow.call': ({ workflow, method, args, options }) =>
-    objects.get(workflow).runs[method](...args, options),
+    objects
+      .get(workflow)
+      .runs[method](...args, options.at ? { ...options, at: new Date(options.at) } : options),
   'step.workflow'({ workflow, method, args }, step) {
     const calls = objects.get(workflow).definition.within(step)
     calls[method](...args)

@@ -9,7 +9,13 @@ function toValue(value) {
 }
 
 /** One replay. The forms that are operations return the SDK's own promises, as `ctx.race` needs. */
-export function interpret({ defineWorkflow, NonRetryable }, callBack, ctx, input, program) {
+export function interpret(
+  { declareWorkflow, NonRetryable, StepFailed },
+  callBack,
+  ctx,
+  input,
+  program,
+) {
   const seen = []
   const start = ([form, ...args]) => forms[form](...args)
   const evaluate = async (program) => (await start(program)) ?? null
@@ -20,9 +26,33 @@ export function interpret({ defineWorkflow, NonRetryable }, callBack, ctx, input
         callback ? callBack(callback, { ...args, key: step.key }, step).then(toValue) : name
       return ctx.run(name, fn, options)
     },
+    async map(count, callback, options) {
+      const fn = (item, step) =>
+        callback ? callBack(callback, { id: ctx.id, key: step.key, seen: [], item }, step) : item
+      const results = await ctx.map('item', Array(count).keys(), fn, options)
+      return results.map((each) => (each instanceof StepFailed ? each.reason : each))
+    },
+    until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
+    patched: (name, program) => (ctx.patched(name) ? evaluate(program) : null),
+    progress: (value) => ctx.setProgress(value),
+    cancelled: () => ctx.cancelled,
+    refuse: async (name) => (await ctx.receive(name)).reject('refused'),
+    async serve(limit) {
+      let count = input
+      while (count < limit && !ctx.shouldRestart) {
+        const request = await ctx.receive('ask')
+        request.reply([request.value, ++count])
+      }
+      return count < limit ? ctx.restart(count) : count
+    },
+    async branch(program, meanwhile) {
+      const promise = evaluate(program)
+      await evaluate(meanwhile)
+      return promise
+    },
     sleep: (name, duration) => ctx.sleep(name, duration),
     receive: (names, options) => ctx.receive(names, options),
-    call: (name, id, data = input) => ctx.call(name, defineWorkflow(id, {}, toValue), data),
+    call: (name, id, data = input) => ctx.call(name, declareWorkflow(id), data),
     async race(...operations) {
       const { index, value = null } = await ctx.race(operations.map(start))
       return { index, value }

@@ -7,7 +7,7 @@ from .waiting import DEADLINE_S, eventually
 HOUR_MS = 3600_000
 DAY_MS = 24 * HOUR_MS
 NOT_JSON = "<not JSON>"
-TOO_LARGE = "x" * (32 << 10)
+TOO_LARGE = "x" * (2 << 20)
 
 
 def run(name, function=None, **options):
@@ -47,10 +47,28 @@ def count_timers(broker, queue):
     return broker.api(f"timers/{queue}", mode="count")["count"]
 
 
+class Hanging:
+    """A function that waits until it is aborted."""
+
+    def __init__(self):
+        self.calls, self.reasons = [], []
+
+    def __call__(self, step):
+        self.calls.append(step.key)
+        self.reasons.append(step.aborted())
+
+    def wait_for_calls(self, count=1):
+        eventually(lambda: len(self.calls) == count)
+
+    def wait_for_reasons(self, count=1):
+        eventually(lambda: len(self.reasons) == count)
+        return self.reasons
+
+
 class FunctionStep(Step):
-    def __init__(self, call, id, key, seen):
+    def __init__(self, call, id, key, seen, item=None):
         super().__init__(call, key)
-        self.run_id, self.seen = id, seen
+        self.run_id, self.seen, self.item = id, seen, item
 
 
 class Workflow:
@@ -111,9 +129,29 @@ class Workflow:
         """As any HTTP client can."""
         self.broker.push(self.queue, messages, run_id)
 
+    def _permits(self, after):
+        watch = {"ns": f"{self.queue}.tasks", "prefix": "", "after": after, "timeoutMs": 0}
+        return self.broker.api("kv/watch", watch)
+
+    def is_idle(self):
+        """No message waits, and no task has existed since before that was checked."""
+        before = self._permits(0)
+        if any("value" in row for row in before["rows"]) or self.broker.waiting(
+            self.queue, "workflow"
+        ):
+            return False
+        return not self._permits(before["next"])["rows"]
+
+    def wait_for_tasks(self, count=1):
+        eventually(lambda: len(self.keys(".tasks")) == count)
+
+    def settle_turns(self):
+        """Unlike `settle`, it leaves tasks running."""
+        eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+
     def settle(self):
         try:
-            eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+            eventually(self.is_idle)
         except AssertionError as error:
             error.add_note(f"still pending: {self.broker.waiting(self.queue, 'workflow')}")
             raise

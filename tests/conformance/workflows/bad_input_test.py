@@ -65,13 +65,13 @@ def test_the_client_rejects_what_the_worker_would(deploy):
     flow = deploy(receive("go"), input=True, signals=["go"], work=None)
     for text, *call in [
         ("expects an object", "start", "r", 7),
-        ("limit is 32768", "start", "r", {"x": TOO_LARGE}),
+        ("limit is 2097152", "start", "r", {"x": TOO_LARGE}),
         ("1 to 200 bytes", "start", "é" * 101, {}),
         ("must not be", "start", "..", {}),
         ("1 to 200 bytes", "cancel", ""),
         ('unknown signal "og".* declares go', "signal", "r", "og", {}),
         ("expects an object", "signal", "r", "go", 7),
-        ("limit is 32768", "signal", "r", "go", {"x": TOO_LARGE}),
+        ("limit is 2097152", "signal", "r", "go", {"x": TOO_LARGE}),
     ]:
         with pytest.raises(SdkError, match=text):
             flow.call(*call)

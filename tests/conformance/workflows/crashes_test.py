@@ -1,8 +1,11 @@
 """Runs on the system clock, while workers and leaders are killed."""
 
 import re
+import signal
+import time
 import uuid
 
+from harness.driver import SdkError
 from harness.proxy import DROP, is_commit
 from harness.waiting import DEADLINE_S, FULL_SIZE, despite_elections, eventually
 from harness.workflows import Workflow, count_timers, receive, received, run, seq
@@ -83,7 +86,9 @@ class CrashTest:
         """Returns the values that a function was given although they never committed."""
 
         def leftovers(queue):
-            index = stored_keys(self._node, f"{queue}.index")
+            index = stored_keys(self._node, f"{queue}.index") + stored_keys(
+                self._node, f"{queue}.tasks"
+            )
             return count_timers(self._node, queue), self._node.dead_letters(queue), index
 
         for run_id in self._ids:
@@ -112,7 +117,7 @@ def test_runs_stay_exact_and_no_function_sees_an_uncommitted_value(connect, proc
 
 
 def test_that_check_fails_without_the_result_lease_rule(connect, processes, new_proxy):
-    test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True)
+    test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True, functions=0)
     test.crash_before_any_commit(new_proxy)
     test.start_workers()
     assert test.verify() != set()
@@ -135,3 +140,63 @@ def test_concurrent_executions_return_their_own_results_across_a_leader_change(
     leader.kill()
     gate.open()
     assert [reply.wait() for reply in replies] == [[n, None, f"r{n}"] for n in numbers]
+
+
+def test_tasks_commit_once_while_workers_freeze_and_die(connect, processes):
+    def function(step):
+        started.append(step.key)
+        time.sleep(0.3)  # The work that makes it a task.
+        step.push("out", [step.run_id, step.item], partition="p")
+        return step.item
+
+    def start_worker():
+        client = connect(*cluster.nodes, own_process=True)
+        program = ["map", items, function, {"concurrency": 4}]
+        return Workflow(client, None, "slow", program).work(lease="2s")
+
+    def wait_for_progress(share):
+        eventually(lambda: len(set(started)) >= share * runs * items)
+
+    runs, items, rounds = (8, 48, 6) if FULL_SIZE else (2, 12, 1)
+    cluster, started = Cluster(processes), []
+    node, flow = cluster.leader(), start_worker()
+    for run_id in range(runs):
+        flow.start(run_id)
+    for number in range(rounds):
+        wait_for_progress((number + 0.2) / rounds)
+        frozen = flow.driver
+        frozen.process.send_signal(signal.SIGSTOP)
+        flow = start_worker()
+        wait_for_progress((number + 0.6) / rounds)
+        frozen.process.send_signal(signal.SIGCONT)
+        wait_for_progress((number + 0.9) / rounds)
+        frozen.kill()
+        if number % 3 == 0:
+            cluster.kill_leader()
+    assert [flow.result(run_id) for run_id in range(runs)] == [list(range(items))] * runs
+    pushed = despite_elections(lambda: node.payloads("out", "p"))
+    assert sorted(pushed) == [[str(r), item] for r in range(runs) for item in range(items)]
+    despite_elections(lambda: not stored_keys(node, "wf.slow.tasks"))
+    despite_elections(lambda: count_timers(node, "wf.slow") == 0)
+
+
+def test_each_request_gets_its_own_reply_or_run_ended_across_a_leader_change(connect, processes):
+    def outcome(reply):
+        try:
+            return reply.wait()
+        except SdkError as error:
+            assert error.code.lower() == "run_ended"
+
+    total, limit = (1000, 900) if FULL_SIZE else (30, 24)
+    cluster = Cluster(processes)
+    client = connect(*cluster.nodes, own_process=True, retryDelayMs=2000)
+    flow = Workflow(client, None, "desk", ["serve", limit]).work(lease="3s")
+    flow.start(data=0)
+    # The padding makes the run restart.
+    values = [f"{number:{500 if FULL_SIZE else 20_000}}" for number in range(total)]
+    replies = [flow.begin("request", "r", "ask", value, timeout="10m") for value in values]
+    eventually(lambda: flow.call("status", "r")["status"] != "queued")
+    cluster.kill_leader()
+    answered = {value: each for value, each in zip(values, map(outcome, replies)) if each}
+    assert all(value == echo for value, (echo, _) in answered.items())
+    assert sorted(count for _, count in answered.values()) == list(range(1, limit + 1))

@@ -13,8 +13,18 @@ GOLDEN_START_MS = 1_800_000_000_000
 ID = "order-7"
 
 
+def without_details(part):
+    """These fields depend on the language or on timing. repair_test.py checks them."""
+    if isinstance(part, list):
+        return list(map(without_details, part))
+    if not isinstance(part, dict):
+        return part
+    details = {"name", "errorCode", "stack"} if "code" in part else {"mark", "ms", "origin"}
+    return {key: without_details(value) for key, value in part.items() if key not in details}
+
+
 def normalized(value, start_ms):
-    text = re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}", "<id>", json.dumps(value))
+    text = re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}", "<id>", json.dumps(without_details(value)))
     text = re.sub(r"\b\d{13}\b", lambda time: str(round((int(time[0]) - start_ms) / 1000)), text)
     return json.loads(text.replace("OSError: ", ""))  # Python names the class of an error.
 

@@ -82,7 +82,9 @@ def test_racing_functions_keep_their_winner_on_replay(deploy, new_gate):
     def branch(index):
         return run(f"f{index}", lambda step: gates[index].hold())
 
-    flow = deploy(seq(["race", *map(branch, range(3))], run("replay"), run("replay")))
+    flow = deploy(
+        seq(["race", *map(branch, range(3))], run("replay"), run("replay")), work={"functions": 0}
+    )
     for order in itertools.permutations(range(3)):
         gates = [new_gate() for _ in order]
         flow.start(run_id := str(order))
@@ -158,7 +160,9 @@ def assert_gone_after_retention(flow):
     flow.advance(7 * DAY_MS - HOUR_MS)
     assert not flow.start()
     flow.advance(2 * HOUR_MS)
-    assert [flow.keys(suffix) for suffix in ("", ".journal", ".index", ".cancel")] == [[]] * 4
+    assert [flow.keys(suffix) for suffix in ("", ".journal", ".index", ".cancel", ".values")] == [
+        []
+    ] * 5
     assert flow.timers() == 0
     eventually(lambda: not partitions())
 
@@ -189,11 +193,11 @@ def test_a_loop_with_restart_takes_any_number_of_signals_and_leaves_nothing(depl
     assert_gone_after_retention(flow)
 
 
-@pytest.mark.parametrize("total, padding", [(200, 0), (1, 9)], ids=["entries", "bytes"])
+@pytest.mark.parametrize("total, padding", [(200, 0), (1, 2)], ids=["entries", "bytes"])
 def test_carried_signals_do_not_make_a_loop_restart_forever(deploy, total, padding):
     flow = deploy(["last", receive("go"), run("load"), ["count", ["now"]]])
     flow.start(data=0)
-    backlog = [signal_message("other", "x" * 32_000)] * padding
+    backlog = [signal_message("other", "x" * 300_000)] * padding
     backlog += [signal_message("next", number) for number in range(total)]
     flow.push(*backlog, signal_message("stop"), signal_message("go"))
     assert flow.record()["uid"].endswith(".1")

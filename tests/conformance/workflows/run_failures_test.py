@@ -6,25 +6,7 @@ import pytest
 from harness.driver import SdkError, Throw, non_retryable
 from harness.proxy import is_commit, lose_response, on_first
 from harness.waiting import FULL_SIZE, eventually
-from harness.workflows import DAY_MS, HOUR_MS, raising, receive, run, seq, signal_message
-
-
-class Hanging:
-    """A function that waits until it is aborted."""
-
-    def __init__(self):
-        self.calls, self.reasons = [], []
-
-    def __call__(self, step):
-        self.calls.append(step.key)
-        self.reasons.append(step.aborted())
-
-    def wait_for_calls(self, count=1):
-        eventually(lambda: len(self.calls) == count)
-
-    def wait_for_reasons(self, count=1):
-        eventually(lambda: len(self.reasons) == count)
-        return self.reasons
+from harness.workflows import DAY_MS, HOUR_MS, Hanging, raising, receive, run, seq, signal_message
 
 
 @pytest.fixture
@@ -47,7 +29,7 @@ def wait_until_stalled(flow):
         waiting = flow.broker.waiting(flow.queue, "workflow")
         if any(row["state"] == "retry delay" for row in waiting):
             flow.broker.advance(60_000)
-        return not waiting
+        return flow.is_idle()
 
     eventually(is_idle)
     return flow.dead_letters()
@@ -68,7 +50,7 @@ def test_a_turn_runs_again_after_a_lost_lease_and_commits_once(deploy, broker, o
         return len(calls) == 2
 
     calls = []
-    flow = deploy(run("f", function, attempts=1), work={"concurrency": 1})
+    flow = deploy(run("f", function, attempts=1), work={"concurrency": 1, "functions": 0})
     flow.start()
     eventually(runs_again)
     assert flow.result() == 2
@@ -111,7 +93,7 @@ def test_a_hanging_function_times_out_and_the_code_compensates(deploy):
 
 @pytest.mark.parametrize(
     "bug, code",
-    [(["throw", "error"], "error"), (["hang"], "idle"), (["all", *[receive("s")] * 129], "error")],
+    [(["throw", "error"], "error"), (["hang"], "idle")],
 )
 def test_a_bug_blocks_the_run_until_a_retry_meets_corrected_code(deploy, broker, out, bug, code):
     first = run("f", lambda step: step.push(out, 1))
@@ -134,7 +116,8 @@ def test_a_turn_that_crashes_five_workers_stalls_until_it_is_resumed(deploy, con
     flow = deploy(run("f"), work=None)
     flow.start()
     for crashes in range(1, 6):
-        doomed = deploy(run("f", hanging), client=connect(broker, own_process=True))
+        client = connect(broker, own_process=True)
+        doomed = deploy(run("f", hanging), client=client, work={"functions": 0})
         hanging.wait_for_calls(crashes)
         doomed.driver.kill()
         broker.advance(HOUR_MS + 1)
@@ -152,16 +135,6 @@ def test_a_turn_that_the_broker_rejects_stalls_until_it_is_resumed(deploy, rejec
     rejected.key = "fresh"
     flow.call("resume", "r")
     assert (flow.result(), flow.dead_letters()) == (["a", None], [])
-
-
-def test_a_full_journal_fails_the_run(deploy):
-    flow = deploy(receive("never", timeout="1d"))
-    flow.start()
-    large = signal_message("s", "x" * 32_000)
-    flow.push(*[large] * 32)
-    assert flow.state() == ("running", None)
-    flow.push(large)
-    assert flow.state() == ("failed", "journal_full")
 
 
 def test_cancelling_aborts_a_running_function_and_discards_its_effects(deploy, broker, out):
@@ -236,7 +209,7 @@ def test_signals_cannot_fail_a_blocked_run(deploy):
     flow.start(data=0)
     flow.push(*[signal_message("s", "x" * 32_000)] * 33, signal_message("stop"))
     assert flow.state() == ("blocked", "error")
-    assert ["resume" in each["errorMessage"] for each in flow.dead_letters()] == [True] * 9
+    assert flow.dead_letters() == []
     flow.stop()
     flow = deploy(["restart", ["last", *[receive("s")] * 16, ["value", 1]]])
     flow.call("resume", "r")
@@ -276,3 +249,22 @@ def test_a_child_that_stalled_in_its_first_turn_can_be_stopped(
     assert child.state(child_id) == ("cancelled", code)
     child.call("resume", child_id)
     assert (child.state(child_id), child.dead_letters()) == (("cancelled", code), [])
+
+
+def test_a_branch_may_fail_before_its_first_operation_and_be_awaited_later(deploy):
+    flow = deploy(["catch", ["branch", ["throw", "non_retryable"], receive("go")]])
+    flow.start()
+    assert flow.state() == ("running", None)
+    flow.signal("go")
+    assert flow.result() == {"caught": "NonRetryable"}
+
+
+def test_a_task_whose_commit_is_rejected_stalls_like_a_turn(deploy, rejected, gate):
+    flow = deploy(run("f", lambda step: gate.hold() or rejected(step)))
+    flow.start()
+    flow.wait_for_tasks()
+    gate.open()
+    assert len(wait_until_stalled(flow)) == 1
+    rejected.key = "fresh"
+    flow.call("resume", "r")
+    assert flow.state() == ("completed", None)

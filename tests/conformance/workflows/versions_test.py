@@ -76,3 +76,29 @@ def test_a_run_below_the_oldest_version_is_blocked(deploy):
     assert incompatible(new) == {"r": "version_too_old"}
     new.signal("a")
     assert new.state() == ("blocked", "version_too_old")
+
+
+def test_a_loop_adopts_a_patch_from_its_next_iteration_on(deploy, broker):
+    def months(*steps):
+        return seq(*[["last", receive("month"), *steps]] * 3)
+
+    old = deploy(months(["value", None]))
+    old.start()
+    old.signal("month")
+    old.settle()
+    old.stop()
+    program = months(["patched", "tax", run("tax")])
+    new = deploy(program, version=2)
+    assert incompatible(new) == {}
+    new.signal("month")
+    assert new.record()["version"] == 1
+    assert (incompatible(new), incompatible(old)) == ({}, {"r": "version_too_new"})
+    new.signal("month")
+    assert new.result() == [None, "tax", "tax"]
+
+
+def test_a_new_or_restarted_run_has_every_patch(deploy):
+    flow = deploy(["restart", ["patched", "p", ["last", receive("go"), run("f")]]])
+    flow.signal("go")
+    flow.signal("go")
+    assert flow.execute() == ["f", "f"]

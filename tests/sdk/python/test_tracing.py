@@ -7,16 +7,21 @@ from types import SimpleNamespace
 import aiohttp
 import pytest
 
+from queen_sdk import workflow
+
 
 @pytest.fixture
 def telemetry(monkeypatch):
     current, spans = ContextVar("context", default={}), []
 
     class Span:
-        def __init__(self, name, context, kind, attributes, links=()):
+        def __init__(self, name, attributes, context=None, kind=None, links=()):
+            context = context or current.get()
             self.name, self.parent, self.attributes = name, context["traceparent"], attributes
             self.ended, self.links = False, links
             self.set_attribute = attributes.__setitem__
+            self.errors = []
+            self.set_status = self.record_exception = self.errors.append
             spans.append(self)
 
         def end(self):
@@ -28,6 +33,7 @@ def telemetry(monkeypatch):
 
     modules = {
         "context": SimpleNamespace(
+            get_current=current.get,
             attach=current.set,
             detach=current.reset,
             _SUPPRESS_INSTRUMENTATION_KEY="suppressed",
@@ -39,6 +45,8 @@ def telemetry(monkeypatch):
             INVALID_SPAN=SimpleNamespace(parent="no", name="parent"),
             Link=lambda origin: origin.name,
             get_current_span=current_span,
+            Status=lambda code, text: text,
+            StatusCode=SimpleNamespace(ERROR="error"),
             SpanKind=SimpleNamespace(CONSUMER="consumer"),
             set_span_in_context=lambda span, parent: {
                 **parent,
@@ -95,3 +103,21 @@ def test_one_trace_spans_a_push_a_step_and_a_timer(telemetry, broker, app):
     ]
     assert [(x.ended, x.attributes["queen.outcome"]) for x in spans] == [(True, "committed")] * 2
     assert {span.attributes["messaging.operation.name"] for span in spans} == {"process"}
+
+
+@pytest.mark.asyncio
+async def test_each_attempt_of_a_workflow_function_has_a_span(telemetry, broker):
+    @workflow("invoice")
+    async def invoice(ctx, _):
+        await ctx.run("charge", lambda step: 1 / 0, attempts=2)
+
+    current, spans = telemetry
+    current.set({"traceparent": "request"})
+    async with broker.async_client() as queen:
+        await queen.workflow(invoice).worker().start()
+        await queen.workflow(invoice).start("a", None)
+        await broker.advance_async("1s")
+    own = [span for span in spans if span.attributes.get("queen.workflow.run") == "a"]
+    assert [span.name for span in own] == ["run charge", "run charge", "failed wf.invoice"]
+    assert all(span.ended and "division by zero" in str(span.errors) for span in own)
+    assert own[0].parent == "request>process wf.invoice"

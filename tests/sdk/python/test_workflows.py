@@ -2,19 +2,23 @@
 
 import asyncio
 import itertools
+import math
 import threading
 from contextlib import closing, suppress
 
 import pytest
 
-from queen_sdk import Signal, StepFailed, workflow
+from queen_sdk import Signal, StepFailed, declare_workflow, workflow
+from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.replay import Replay
 
 
 def replay(code, *entries):
     """Returns the outcome and the open operations."""
     with closing(Replay(workflow("w")(code), "r", 1)) as run:
-        run.restore([{"at": 0, **entry} for entry in [{"start": True}, *entries]], [])
+        run.restore(
+            [{"at": 0, **entry} for entry in [{"start": True}, *entries]], new_record("running")
+        )
         return run.outcome, list(run.operations.open)
 
 
@@ -112,7 +116,7 @@ async def test_crashing_at_every_operation_finds_an_effect_that_is_not_idempoten
     counters = {}
     async with broker.async_client() as queen:
         runs = queen.workflow(careless)
-        await runs.worker().start()
+        await runs.worker(functions=0).start()  # A task would shift the commits' numbers.
         with pytest.raises(AssertionError, match="changed from 0 to 1") as failure:
             await broker.crash_at_every_operation(lambda run_id: runs.execute(run_id, None))
     assert failure.value.__notes__ == ["after a crash at commit 2"]
@@ -153,3 +157,72 @@ async def test_timed_out_plain_functions_hold_a_bounded_number_of_threads(broker
         while (await runs.status("r")).status != "completed":
             await runs.resume("r")
             await asyncio.sleep(0.05)
+
+
+def test_as_completed_over_an_iterator_blocks_only_if_its_order_matters():
+    def code_with(name_of):
+        async def code(ctx, _):
+            async def pay(person):
+                await ctx.run(name_of(person), print)
+
+            for each in asyncio.as_completed(map(pay, "ab")):
+                await each
+
+        return code
+
+    assert "use ctx.map" in replay(code_with(lambda _: "pay"))[0].error["message"]
+    assert replay(code_with(str))[0] is None
+
+
+@pytest.mark.asyncio
+async def test_a_function_that_cancels_its_own_task_spends_attempts(broker, caplog):
+    async def call_tool(step, tool):
+        calls.append(tool)
+        asyncio.current_task().cancel()
+        await asyncio.Future()
+
+    @workflow("agent")
+    async def agent(ctx, _):
+        await ctx.run("first", lambda step: None, attempts=math.inf)
+        await ctx.run("tool", call_tool, "search", attempts=3)
+
+    calls, run_id = [], "a\n\x1b[2Jforged"
+    async with broker.async_client() as queen:
+        await queen.workflow(agent).worker().start()
+        runs = queen.workflow(declare_workflow("agent"))
+        with pytest.raises(TypeError, match="only declared"):
+            runs.worker()
+        await runs.start(run_id, None)
+        await broker.advance_async("3s")
+        error = (await runs.status(run_id)).error
+    assert (calls, error["name"]) == (["search"] * 3, "CancelledError")
+    assert error["stack"].startswith("at call_tool")
+    assert [line.isprintable() for line in caplog.messages if "forged" in line] == [True] * 3
+
+
+@pytest.mark.asyncio
+async def test_a_compensation_waits_for_the_thread_of_a_plain_function(broker):
+    def charge(step):
+        charging.set()
+        release.wait(120)
+        events.append("charged")
+
+    @workflow("order")
+    async def order(ctx, _):
+        try:
+            await ctx.run("charge", charge)
+        finally:
+            await ctx.run("refund", lambda step: events.append("refunded"))
+
+    events, charging, release = [], threading.Event(), threading.Event()
+    async with broker.async_client() as queen, asyncio.timeout(60):
+        runs = queen.workflow(order)
+        await runs.worker().start()
+        await runs.start("r", None)
+        await asyncio.to_thread(charging.wait, 60)
+        await runs.cancel("r")
+        while not (events or (await queen.kv.get("wf.order", "r")).value.get("cancelling")):
+            await asyncio.sleep(0.01)
+        release.set()
+        await broker.settle_async()
+    assert events == ["charged", "refunded"]

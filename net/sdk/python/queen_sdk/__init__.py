@@ -26,10 +26,13 @@ from .worker.worker import Worker
 from .workflows.check import CheckReport, IncompatibleRun
 from .workflows.client import RunStatus, StartResult, WorkflowClient
 from .workflows.context import WorkflowContext
-from .workflows.definition import Workflow, workflow
-from .workflows.errors import Cancelled, ResultTimeout, RunFailed, StepFailed, Suspended
+from .workflows.definition import Workflow, declare_workflow, workflow
+from .workflows.errors import Cancelled, RequestRejected, ResultTimeout, RetryRefused, RunEnded
+from .workflows.errors import RunFailed, StepFailed, Suspended
 from .workflows.function_step import AsyncWorkflowStep, WorkflowStep
-from .workflows.operations import RaceResult, Signal
+from .workflows.operations import RaceResult
+from .workflows.repair import RefusedRun, RepairReport
+from .workflows.requests import Signal
 
 __all__ = [
     "AbortSignal",
@@ -72,9 +75,14 @@ __all__ = [
     "RaceResult",
     "Rate",
     "Renewal",
+    "RefusedRun",
+    "RepairReport",
+    "RequestRejected",
     "ResultTimeout",
     "Retry429",
     "RetryAfter",
+    "RetryRefused",
+    "RunEnded",
     "RunFailed",
     "RunStatus",
     "Signal",
@@ -91,5 +99,6 @@ __all__ = [
     "WorkflowClient",
     "WorkflowContext",
     "WorkflowStep",
+    "declare_workflow",
     "workflow",
 ]

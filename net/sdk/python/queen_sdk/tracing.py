@@ -118,6 +118,13 @@ class Tracing:
             self._api.propagate.inject(carrier)
         return merge_headers(carrier, headers or {}) or None
 
+    def workflow_span(self, name: str, attributes: dict[str, Any]) -> Span:
+        """Starts a child of the current span for a workflow's function, or its run's failure."""
+        if self._api is None:
+            return NO_SPAN
+        span = self._tracer.start_span(name, attributes=attributes)
+        return _RecordingSpan(self._api, span, self._api.context.get_current())
+
     def consumer_span(self, message: Message[Any]) -> Span:
         """Starts a span that continues the trace in the message's headers.
 

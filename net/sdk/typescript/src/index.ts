@@ -12,8 +12,16 @@ export {
   TransactionError,
 } from './errors.js'
 export { defineQueue } from './queue-definition.js'
-export { defineWorkflow } from './workflow/definition.js'
-export { Cancelled, ResultTimeout, RunFailed, StepFailed } from './workflow/errors.js'
+export { declareWorkflow, defineWorkflow } from './workflow/definition.js'
+export {
+  Cancelled,
+  RequestRejected,
+  ResultTimeout,
+  RetryRefused,
+  RunEnded,
+  RunFailed,
+  StepFailed,
+} from './workflow/errors.js'
 
 export type {
   Ackable,
@@ -70,8 +78,21 @@ export type {
 } from './worker/step.js'
 export type { Worker } from './worker/worker.js'
 export type { CheckReport } from './workflow/check.js'
-export type { ResultOptions, WorkflowClient, WorkflowWorkerOptions } from './workflow/client.js'
-export type { RunOptions, Signal, WorkflowContext, WorkflowStep } from './workflow/context.js'
+export type {
+  RequestOptions,
+  ResultOptions,
+  StartOptions,
+  WorkflowClient,
+  WorkflowWorkerOptions,
+} from './workflow/client.js'
+export type {
+  MapOptions,
+  Responder,
+  RunOptions,
+  Signal,
+  WorkflowContext,
+  WorkflowStep,
+} from './workflow/context.js'
 export type {
   PushTarget,
   SignalSchemas,
@@ -80,3 +101,5 @@ export type {
   WorkflowOptions,
 } from './workflow/definition.js'
 export type { PendingOperation, RunError, RunStatus } from './workflow/formats.js'
+export type { RepairOptions, RepairReport } from './workflow/repair.js'
+export type { ScheduleOptions } from './workflow/schedule.js'

@@ -104,3 +104,24 @@ export function startStepSpan(message: Message<unknown>): StepSpan | undefined {
     },
   }
 }
+
+/** Starts a child of the active span for a workflow's function, or for the failure of its code. */
+export function startWorkflowSpan(
+  name: string,
+  attributes: () => Record<string, string | number>,
+): StepSpan | undefined {
+  if (!api || !isRegistered()) return undefined
+  const span = api.trace.getTracer('queen-sdk').startSpan(name, { attributes: attributes() })
+  return {
+    run: (code) => api.context.with(api.trace.setSpan(api.context.active(), span), code),
+    end(outcome, error) {
+      span.setAttribute('queen.outcome', outcome)
+      if (error) {
+        span.recordException(error)
+        span.setAttribute('error.type', error.name)
+        span.setStatus({ code: api.SpanStatusCode.ERROR, message: describeError(error) })
+      }
+      span.end()
+    },
+  }
+}

@@ -3,17 +3,18 @@ import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
 import { defineWorkflow, NonRetryable } from 'queen-sdk'
-import { parseMessage } from '../dist/workflow/formats.js'
+import { isLarger, parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
-import { PageCache } from '../dist/workflow/page-cache.js'
+import { ReplayCache } from '../dist/workflow/replay-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
+import { ValueWriter } from '../dist/workflow/values.js'
 import { range } from './support/helpers.mjs'
 
 async function replay(code, entries, pending = {}) {
   const result = new Replay(defineWorkflow('w', {}, code), 'id', 1)
   await result.restore(
     [{ start: true }, ...entries].map((entry, at) => ({ at, ...entry })),
-    pending,
+    { pending },
   )
   return result
 }
@@ -80,14 +81,19 @@ test('a restart carries unconsumed signals and an undelivered cancellation', asy
   )
 })
 
-test('a journal marks its 200th entry and takes 1,000', () => {
-  const journal = new Journal([], [])
-  for (let at = 1; journal.fits({ at }); at++) journal.append({ at })
-  assert.equal(journal.entries.length, 1000)
-  assert.deepEqual(
-    journal.entries.filter((entry) => entry.shouldRestart),
-    [{ at: 200, shouldRestart: true }],
-  )
+test('a journal marks its 200th entry, takes 50,000, and 100 more after a cancellation', () => {
+  const journal = new Journal()
+  const marked = []
+  function fill() {
+    while (!journal.isFull) {
+      journal.append({})
+      if (journal.last.shouldRestart) marked.push(journal.length)
+    }
+    return journal.length
+  }
+  assert.deepEqual([fill(), marked], [50_000, [200]])
+  journal.append({ cancel: true })
+  assert.ok(fill() > 50_101)
 })
 
 test('pages are limited in bytes, not characters', () => {
@@ -98,12 +104,12 @@ test('pages are limited in bytes, not characters', () => {
   )
 })
 
-test('the page cache evicts the page that was used least recently', async () => {
-  const cache = new PageCache(8)
-  let reads = ''
-  const host = { read: (id) => ((reads += id), '[{}]'), committed: () => '[{}]' }
-  for (const id of 'abacab') await cache.load(id, host)
-  assert.equal(reads, 'abcb')
+test('the replay cache closes the code whose last turn is the oldest', () => {
+  const cache = new ReplayCache(64 << 10)
+  let closed = ''
+  const suspend = (uid) => ({ journal: new Journal(), replay: { close: () => (closed += uid) } })
+  for (const uid of 'abacab') cache.keep(uid, cache.take(uid) ?? suspend(uid))
+  assert.equal(closed, 'bc')
 })
 
 test('concurrent replays keep their order and context, whenever they start', async () => {
@@ -126,18 +132,22 @@ test('concurrent replays keep their order and context, whenever they start', asy
   assert.deepEqual(await Promise.all(range(9).map(start)), range(9))
 })
 
-test('a tail needs sealing from its 4,097th byte', () => {
-  for (const bytes of [4096, 4097]) {
-    const entry = { value: 'x'.repeat(bytes - '[{},{"value":""}]'.length) }
-    const appended = new Journal([], [{}])
-    appended.append(entry)
-    for (const journal of [appended, new Journal([], [{}, entry])])
-      assert.equal(journal.needsSealing, bytes > 4096)
+test('only a value of more than 32 KiB is stored in chunks', () => {
+  const store = (bytes) => new ValueWriter('ns').store('uid', { value: 'x'.repeat(bytes - 2) })
+  assert.deepEqual([store(32_768).stored, store(32_769).stored.chunks], [undefined, 1])
+})
+
+test('a branch that throws during a replay is handled, whatever else is open', async () => {
+  async function code(ctx) {
+    await ctx.sleep('a', '1s')
+    void Promise.reject(new TypeError('never awaited'))
+    await ctx.sleep('b', '1s')
   }
+  assert.equal((await replay(code, [{ op: 'sleep:a#1' }])).branchError.message, 'never awaited')
 })
 
 test('a stored number that JSON would turn into null is rejected', () => {
-  assert.throws(() => new Journal([], JSON.parse('[{"value":1e999}]')), /cannot be sent/)
+  assert.throws(() => new Journal().count(JSON.parse('{"value":1e999}')), /cannot be sent/)
 })
 
 test('a signal whose value cannot be stored is not retried', () => {
@@ -148,5 +158,5 @@ test('members of Object.prototype are not part of a message or a journal', (t) =
   Object.prototype.legacy = {}
   t.after(() => delete Object.prototype.legacy)
   assert.equal(parseMessage({ type: 'cancel' }).type, 'cancel')
-  assert.equal(new Journal([], [{ at: 1 }]).needsSealing, false)
+  assert.equal(isLarger([{ at: 1 }], 10), false)
 })

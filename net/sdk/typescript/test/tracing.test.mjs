@@ -13,7 +13,7 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base'
-import { NonRetryable } from 'queen-sdk'
+import { defineWorkflow, NonRetryable } from 'queen-sdk'
 import { testBroker } from './support/helpers.mjs'
 
 const exporter = new InMemorySpanExporter()
@@ -101,4 +101,36 @@ test('baggage that exceeds the header limit is left out, and a failed step names
     [attributes['messaging.operation.name'], attributes['error.type']],
     ['process', 'RangeError'],
   )
+})
+
+test('each attempt of a workflow function has a span, and so has the failure of its run', async (t) => {
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  exporter.reset()
+  function charge() {
+    trace.getActiveSpan().setAttribute('own', true)
+    throw new RangeError('down')
+  }
+  const code = (ctx) => ctx.run('charge', charge, { attempts: 2 })
+  const runs = broker.queen.workflow(defineWorkflow('invoice', {}, code))
+  void runs.worker().run()
+  await runs.start('a')
+  await broker.advance('1s')
+  const spans = exporter
+    .getFinishedSpans()
+    .filter(({ attributes }) => attributes['queen.workflow.run'] === 'a')
+  assert.deepEqual(
+    spans.map(({ name, attributes }) => [
+      name,
+      attributes['queen.workflow.attempt'],
+      attributes['error.type'],
+    ]),
+    [
+      ['run charge', 1, 'RangeError'],
+      ['run charge', 2, 'RangeError'],
+      ['failed wf.invoice', undefined, 'StepFailed'],
+    ],
+  )
+  assert.ok(spans[0].attributes.own && spans[0].parentSpanContext)
+  assert.match(spans[0].events[0].attributes['exception.stacktrace'], /charge/)
 })

@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   Cancelled,
+  declareWorkflow,
   defineWorkflow,
   NonRetryable,
   ResultTimeout,
@@ -134,7 +135,7 @@ test('failed attempts stage nothing and keep their key, and resume ends their ba
 test('a function that breaks a rule fails at once and stages nothing', async (t) => {
   const cases = [
     ['invalid_result', () => new Map()],
-    ['too_large', () => 'x'.repeat(32 << 10)],
+    ['too_large', () => 'x'.repeat(2 << 20)],
     ['too_large', (step) => range(41).forEach((key) => step.kv.put('n', `${key}`, 1, forever))],
     ['too_large', (step) => step.push('broken', 'x'.repeat(2 << 20))],
     ['non_retryable', (step) => step.kv.incr('n', 'k', 1, { max: 1, ...forever })],
@@ -179,7 +180,7 @@ test('children with large inputs start over several turns, and a failed one is r
   const runs = deploy(t, (ctx) =>
     Promise.all(
       range(34).map((index) =>
-        reasonOf(ctx.call('c', child.definition, [index, 'x'.repeat(32_700)])),
+        reasonOf(ctx.call('c', child.definition, [index, 'x'.repeat(80_000)])),
       ),
     ),
   )
@@ -218,7 +219,8 @@ test('faulty code blocks its run with the reason, until it is terminated', async
   const cases = [
     [/move I\/O and timers/, () => sleep(1)],
     [/did not request/, (ctx) => ctx.run(randomUUID(), () => 1).then(() => ctx.run('f', () => 1))],
-    [/limit is 128/, (ctx) => Promise.all(range(129).map(() => ctx.sleep('s', '1d')))],
+    [/at most 128/, (ctx) => ctx.map('m', [], () => 1, { concurrency: 129 })],
+    [/valid Date/, (ctx) => ctx.sleepUntil('s', new Date(NaN))],
     [/must be a duration/, (ctx) => ctx.sleep('s', 5)],
     [/ctx.race\(\) needs/, (ctx) => ctx.race([Promise.resolve()])],
     [/must write through its step/, () => queen.kv.put('n', 'k', 1, forever)],
@@ -241,7 +243,7 @@ test('schemas run on both sides, and a stricter one blocks open runs instead of 
   const input = z.string().transform(async (text) => new Date(text))
   const runs = deploy(t, code, { input, signals: { add: z.number() } })
   await assert.rejects(runs.start('a', 5), SchemaError)
-  await assert.rejects(runs.start('a', 'x'.repeat(40_000)), /limit is 32768/)
+  await assert.rejects(runs.start('a', 'x'.repeat(2 << 20)), /limit is 2097152/)
   await assert.rejects(runs.signal('a', 'add', 'one'), SchemaError)
   await assert.rejects(runs.signal('a', 'typo'), /unknown signal "typo"/)
   await pushRaw(runs, 'raw', [{ type: 'start', input: 5 }])
@@ -261,7 +263,7 @@ test('schemas run on both sides, and a stricter one blocks open runs instead of 
   assert.equal(await runs.result('a'), 2001)
 })
 
-test('a backlog of signals waits in the queue instead of filling the journal', async (t) => {
+test('a backlog of signals waits outside the journal', async (t) => {
   const count = 45
   const runs = define(
     async (ctx, next) => {
@@ -426,4 +428,45 @@ test('a slow step that reads the record of a busy run commits', async (t) => {
   await queen.queue('readers').push({ data: 1 })
   await runs.result('a', { timeout: '2m' })
   assert.equal(reader.health().committed, 1)
+})
+
+test('a declared workflow starts runs, but has no worker', async (t) => {
+  const { name } = deploy(t, async (_, input) => input + 1)
+  const declared = queen.workflow(declareWorkflow(name))
+  assert.equal(await declared.execute('a', 1), 2)
+  assert.throws(() => declared.worker(), /only declared/)
+  await assert.rejects(declared.check(), /only declared/)
+})
+
+test('errors keep their class, code and stack, and a run id forges no log line', async (t) => {
+  const lines = []
+  const client = broker.client({ logger: { warn: (text) => lines.push(text), error() {} } })
+  const id = 'a\n\x1b[2Jforged'
+  function callGateway() {
+    throw Object.assign(new RangeError(id), { code: 'EDOWN' })
+  }
+  const priceOfPlan = (bill) => bill.plan.price
+  async function code(ctx) {
+    const { failure } = await ctx.run('f', callGateway, { attempts: 1 }).catch((error) => error)
+    assert.deepEqual([failure.name, failure.errorCode], ['RangeError', 'EDOWN'])
+    priceOfPlan({})
+  }
+  const runs = deploy(t, code, { client })
+  await pushRaw(runs, id, [{ type: 'start' }, { type: 'start' }])
+  assert.match((await settled(runs, id)).error.stack, /^at priceOfPlan/)
+  const log = lines.join('\n')
+  assert.match(log, /callGateway[^]*priceOfPlan[^]*a start was ignored, because the run is blocked/)
+  assert.ok(!log.includes('\x1b') && log.split('\n').every((line) => /^(queen: | )/.test(line)))
+})
+
+test('the test broker waits for a task, and attempts can be unlimited', async (t) => {
+  let calls = 0
+  async function slow() {
+    if (++calls < 7) throw new Error('down')
+    await eventually(async () => (await keysOf(`${runs.ns}.tasks`)).length > 0)
+  }
+  const runs = deploy(t, (ctx) => ctx.run('f', slow, { attempts: Infinity }))
+  await runs.start('a')
+  await broker.advance('2m')
+  assert.deepEqual([(await runs.status('a')).status, calls], ['completed', 7])
 })

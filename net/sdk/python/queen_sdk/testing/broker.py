@@ -17,6 +17,7 @@ from ..queues import Queue, as_queue
 from ..runtime.blocking import run_to_end
 from ..worker.suspects import suspect_gate
 from ..worker.worker import Worker, running_workers
+from ..workflows.replay_cache import uncached_urls
 from .crashes import CrashPlan
 from .process import BrokerProcess
 from .proxy import FaultProxy
@@ -40,6 +41,7 @@ class Broker:
         self._process = BrokerProcess({"QUEEN_CLOCK": "manual", **(environment or {})})
         self._proxy = FaultProxy(self._process.port, self._inject_faults)
         self.url = self._proxy.url
+        uncached_urls.add(self.url)
         direct = f"http://127.0.0.1:{self._process.port}"
         self._admin = Queen(direct, retry_attempts=1, handle_signals=False)
         self._clients = [self._admin]
@@ -69,6 +71,7 @@ class Broker:
                 client.close()
         finally:
             suspect_gate.manual_clocks.discard(self)
+            uncached_urls.discard(self.url)
             self._proxy.close()
             self._process.remove()
 

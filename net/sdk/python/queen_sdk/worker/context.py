@@ -16,6 +16,7 @@ from ..transport.retry import COMMIT, RetryPolicy, is_refused, is_transient
 from ..transport.transport import Request
 from .events import EventKind, WorkerEvent, log_event
 from .expiry_history import ExpiryHistory
+from .extension import WorkerExtension
 from .failures import Attempt, FailurePolicy, FirstWaits
 from .health import Vitals
 from .options import WorkerOptions
@@ -35,6 +36,7 @@ class WorkerContext:
         self.runtime = session.runtime
         self.options = options
         self.handler = handler
+        self.extension: WorkerExtension | None = None
         # The stages of a shutdown: no new handler, no running handler, no request.
         self.stopping = AbortSignal()
         self.grace_over = AbortSignal()

@@ -27,6 +27,8 @@ class Put:
 
     value: bytes
     expiry: JsonObject
+    # An existing key stays as it is.
+    if_absent: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +93,8 @@ def collapse_writes(earlier: Write | None, later: Write) -> Write:
     """Returns the one write that has the effect of both."""
     if earlier is None:
         return later
+    if isinstance(later, Put) and later.if_absent:
+        return replace(later, if_absent=False) if isinstance(earlier, Delete) else earlier
     if not isinstance(later, Incr):
         if isinstance(earlier, Incr) and earlier.bounded:
             raise CannotCollapse("a step cannot overwrite a key after an incr with bounds")

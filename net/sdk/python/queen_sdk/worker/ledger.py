@@ -99,12 +99,12 @@ class Ledger:
         if seal or step.outcome.status != "completed" or step.effects.has_bounded_incr():
             self.seal()
         for key, write in step.effects.writes.items():
-            if isinstance(write, Put):
+            if isinstance(write, Put) and not write.if_absent:
                 self.values[key] = write.value
             elif isinstance(write, Delete):
                 self.values[key] = None
             else:
-                self.values.pop(key, None)  # Only the broker knows the sum.
+                self.values.pop(key, None)  # Only the broker knows the result.
 
     def seal(self) -> None:
         """Makes everything that has been recorded due."""

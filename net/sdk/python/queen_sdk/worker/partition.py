@@ -293,7 +293,8 @@ class PartitionRun:
         runner.postpone_timeout(now - attempted_at + pause)
         await self._context.runtime.sleep(pause, stopping)
         self._check_lease()
-        return True
+        extension = self._context.extension
+        return not (extension and extension.abandons_wait(runner.work.messages[0].partition))
 
     async def _recover(
         self, runner: Runner, batch: Batch, rejection: Rejection

@@ -113,7 +113,9 @@ def _kv_operations(effects: Effects, versions: Mapping[Key, int]) -> list[KvOp]:
         write = effects.writes.get(key)
         name = {"ns": key[0], "key": key[1]}
         expect = {"expect": versions[key], "required": True} if key in effects.reads else {}
-        if isinstance(write, Put):
+        if isinstance(write, Put) and write.if_absent and not expect:
+            writes.append(KvOp({"op": "putIfAbsent", **name, **write.expiry}, write.value))
+        elif isinstance(write, Put) and not (write.if_absent and versions[key]):
             writes.append(KvOp({"op": "put", **name, **write.expiry, **expect}, write.value))
         elif isinstance(write, Delete) and expect.get("expect") != 0:
             writes.append(KvOp({"op": "delete", **name, **expect}))
@@ -194,7 +196,7 @@ def transaction_body(plans: Sequence[Plan]) -> bytes:
         operations,
         [op.encode() for plan in plans for op in plan.kv],
         [timer for plan in plans for timer in plan.timers.values()],
-        [plan.lease_id for plan in plans],
+        [plan.lease_id for plan in plans if plan.acks],
     )
 
 

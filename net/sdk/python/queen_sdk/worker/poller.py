@@ -44,7 +44,7 @@ class Poller:
         self.deliveries: set[Event] = set()
         self._context = context
         self._setup = QueueSetup(context)
-        self._services = Services(
+        self.services = Services(
             Reader(context, self._busy_slots),
             Committer(context, self._next_pop, self._busy_slots),
             Claims(context),
@@ -152,7 +152,7 @@ class Poller:
     def _start(self, batch: LeasedBatch) -> None:
         context = self._context
         if batch.partitions:
-            delivery = Delivery(context, self._services, self.slots, batch, self._check_event_loop)
+            delivery = Delivery(context, self.services, self.slots, batch, self._check_event_loop)
             done = context.runtime.event()
             self.deliveries.add(done)
             context.runtime.spawn(self._deliver(delivery.run(), done))

@@ -85,13 +85,21 @@ class Runner:
         self.postpone_timeout(seconds)
         self._context.vitals.allow(self, seconds)
 
-    def is_committed(self, key: Key) -> bool:
-        """See `StepHost`. A closed runner may still hold the values of discarded steps."""
+    def adopt(self, key: Key, row: Row) -> bool:
+        """See `StepHost`."""
         with self.mutex:
-            return not (self._closed or self.ledger.has_uncommitted_write(key))
+            if self.ledger.has_uncommitted_write(key):
+                return False
+            self.ledger.remember(key, row)
+            return self.ledger.versions.get(key) == row.version
+
+    def is_settled(self) -> bool:
+        """See `StepHost`."""
+        with self.mutex:
+            return self._closed and not self.ledger.batches
 
     def waits_out_outage(self) -> bool:
-        """See `StepHost`."""
+        """Whether a read is in progress while the broker is unreachable."""
         return self._reads_in_flight > 0 and not self._context.vitals.connected
 
     def close(self) -> None:

@@ -24,7 +24,7 @@ from .context import WorkerContext
 from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, Write
 from .effects import collapse_timers, collapse_writes, incremented
 from .identity import OutputIds, origin_of
-from .ledger import UNREADABLE
+from .ledger import UNREADABLE, Row
 
 T = TypeVar("T")
 S = TypeVar("S")
@@ -35,17 +35,21 @@ def once_key(group: str, key: str) -> Key:
     return ONCE_NAMESPACE, quote(group, safe="!*'()") + "/" + key
 
 
-class StepHost(Protocol):
-    """What a partition's runner offers to its steps, and to the steps nested in them."""
+class KeySource(Protocol):
+    """Where a step's reads go."""
 
     async def read(self, key: Key, staging: "Staging") -> bytes | None:
         """Reads a key as earlier steps left it, without making the commit depend on it."""
 
-    def is_committed(self, key: Key) -> bool:
-        """Whether the value that `read` has returned is certainly durable."""
 
-    def waits_out_outage(self) -> bool:
-        """Whether a read is in progress while the broker is unreachable."""
+class StepHost(KeySource, Protocol):
+    """What a partition's runner offers to its steps, and to the steps nested in them."""
+
+    def adopt(self, key: Key, row: Row) -> bool:
+        """Takes over a key that was read elsewhere. False if the runner knows another version."""
+
+    def is_settled(self) -> bool:
+        """Whether no handler will start, and every step has committed or been discarded."""
 
     def extend_timeout(self, seconds: float) -> None:
         """Allows the running handler more time, in which it does not count as stuck."""
@@ -54,7 +58,7 @@ class StepHost(Protocol):
 class Staging:
     """The effects of a running handler, and its view of the keys."""
 
-    def __init__(self, signal: AbortSignal, host: StepHost) -> None:
+    def __init__(self, signal: AbortSignal, host: StepHost, keys: KeySource | None = None) -> None:
         self.effects = Effects()
         self.signal = signal
         self.running = True
@@ -66,6 +70,7 @@ class Staging:
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.host = host
+        self._keys = keys or host
         self._operations: list[Coro[Any]] = []
 
     def track(self, operation: Coro[Any]) -> Coro[Any]:
@@ -95,7 +100,7 @@ class Staging:
         write = self.effects.writes.get(key)
         value = None
         if write is None or isinstance(write, Incr):
-            value = await self.host.read(key, self)
+            value = await self._keys.read(key, self)
             self.effects.reads.add(key)
             if value == UNREADABLE:
                 raise PayloadError(f"the value of {'/'.join(key)} has no exact form in Python")
@@ -151,6 +156,9 @@ class StepKv(_StepBound[M]):
         """Stages a write."""
         write = Put(encode_plain(value), expiry_fields(ttl, forever=forever))
         self._staging.write(self._key(ns, key), write)
+
+    def _put_if_absent(self, ns: str, key: str, value: Any) -> None:
+        self._staging.write(self._key(ns, key), Put(encode_plain(value), {"forever": True}, True))
 
     def delete(self, ns: str, key: str) -> None:
         """Stages a removal."""

@@ -1,7 +1,7 @@
 """A worker's lifecycle: start, run and graceful stop."""
 
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,6 +10,7 @@ from ..errors import Aborted, QueenError
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, inside_handler
 from .context import WorkerContext
+from .extension import WorkerExtension
 from .health import WorkerHealth, WorkerState
 from .options import WorkerOptions
 from .poller import Poller
@@ -39,7 +40,7 @@ class Worker(SessionBound[M]):
         options: WorkerOptions,
         handler: Callable[..., Any],
         *,
-        before_polling: Callable[[WorkerContext], Awaitable[None]] | None = None,
+        extension: WorkerExtension | None = None,
     ) -> None:
         super().__init__(session)
         session.callbacks.check("handler", handler)
@@ -48,7 +49,7 @@ class Worker(SessionBound[M]):
         self.options = options
         self._context = WorkerContext(session, options, handler)
         self._poller = Poller(self._context)
-        self._before_polling = before_polling
+        self._context.extension = extension
         self._started = False
         self._stopped = self._runtime.event()
         forks.watch(self)
@@ -66,8 +67,9 @@ class Worker(SessionBound[M]):
     @property
     def status(self) -> WorkerStatus:
         """What the worker is doing now."""
-        slots = self._poller.slots
-        return WorkerStatus(self._poller.subscribed, slots.partitions(), slots.taken_total)
+        slots, extension = self._poller.slots, self._context.extension
+        busy = slots.partitions() + (extension.busy_partitions() if extension else [])
+        return WorkerStatus(self._poller.subscribed, busy, slots.taken_total)
 
     def health(self) -> WorkerHealth:
         """Whether polling works and the slots make progress. It does no I/O, on any thread."""
@@ -131,8 +133,8 @@ class Worker(SessionBound[M]):
     async def _live(self) -> None:
         try:
             try:
-                if self._before_polling:
-                    await self._before_polling(self._context)
+                if extension := self._context.extension:
+                    await extension.start(self._context, self._poller.services)
                 await self._poller.run()
             except Aborted:
                 pass  # It was stopped before its first poll.
@@ -147,6 +149,8 @@ class Worker(SessionBound[M]):
             # If this task was cancelled, the earlier stages have not happened yet.
             for stage in (self._context.stopping, self._context.grace_over, self._context.give_up):
                 stage.abort("shutdown")
+            if self._context.extension:
+                self._context.extension.close()
             running_workers.discard(self)
             self._session.activities.discard(self)
             self._context.contacted.set()
@@ -157,3 +161,5 @@ class Worker(SessionBound[M]):
         # A commit in flight may start another delivery.
         while (pending := list(self._poller.deliveries)) and time.monotonic() < deadline:
             await pending[0].wait(max(0, deadline - time.monotonic()))
+        if self._context.extension:
+            await self._context.extension.drain(max(0, deadline - time.monotonic()))

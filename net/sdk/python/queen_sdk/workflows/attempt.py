@@ -1,111 +1,173 @@
-"""One execution of a function, in a step that is nested in the turn's."""
+"""One execution of a function. It starts at once, and can outlive its turn."""
 
 import asyncio
 import inspect
+import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from ..abort import AbortSignal
 from ..errors import PayloadError
+from ..session import handler_running
 from ..worker.effects import Effects
-from ..worker.step import AsyncStep, Staging
+from ..worker.reader import Reader
+from ..worker.step import Staging
+from .dry_run import find_rejection
 from .errors import result_error, run_error
-from .formats import to_stored
+from .formats import Verdict, to_stored
+from .function_reads import FunctionReads
 from .function_step import FunctionStep
+from .hints import stops_functions
 from .operations import Function
+from .reads import Send
+from .reporter import Reporter
 from .run import Run
 from .threads import FunctionThreads
-from .verdicts import Ended, Verdict, find_violation, judge_error, spend_attempt
+from .verdicts import find_violation, judge_error, spend_attempt
 
-# The event loop holds tasks weakly, and an aborted function may outlive its turn.
+# The event loop holds tasks weakly, and an aborted function may outlive its attempt.
 _tasks: set[asyncio.Task[None]] = set()
 
 
 @dataclass(frozen=True, slots=True)
 class AttemptResult:
-    """An aborted attempt has no verdict, and its function stays ready."""
+    """How an attempt ended, and what commits with that."""
 
-    op: str
-    verdict: Verdict | None
-    effects: Effects
-    exception: BaseException | None
+    verdict: Verdict
+    effects: Effects = field(default_factory=Effects)
 
 
 class Attempt:
-    """Starts at once, and calls `on_end` once. It belongs to the worker's event loop."""
+    """Calls `on_end` once `result` is set. It belongs to the worker's event loop."""
 
     def __init__(
         self,
         run: Run,
         op: str,
         request: Function,
-        parent: AsyncStep[Any],
+        reader: Reader,
         threads: FunctionThreads,
-        on_end: Callable[[AttemptResult], None],
+        reporter: Reporter,
     ) -> None:
-        self._op = op
+        self.op = op
+        self.result: AttemptResult | None = None
+        self.on_end: Callable[[Attempt], object] | None = None
         self._request = request
         self._threads = threads
-        self._on_end = on_end
+        self._reporter = reporter
         self._failures = run.failures(op)
+        self._compensates = run.record["cancelled"]
         self._record_key = run.resources.records, run.id
-        self._context = parent._context
-        self._staging = Staging(AbortSignal(), parent._staging.host)
+        self._context = run.step._context
+        self.reads = FunctionReads(self._context, reader)
+        self._staging = Staging(AbortSignal(), run.step._staging.host, self.reads)
+        self._span = reporter.start_attempt(op, self._failures + 1)
+        self._started_at = time.monotonic()
+        self._is_on_thread = False
         step: FunctionStep[Any]
-        step = FunctionStep(self._context, self._staging, parent._message, f"{run.uid}:{op}")
+        step = FunctionStep(self._context, self._staging, run.step._message, f"{run.uid}:{op}")
+        step._run_origin = run.record.get("origin", "")
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(request.policy.timeout_ms / 1000, self._time_out)
         self._task = loop.create_task(self._execute(step))
         _tasks.add(self._task)
-        self._task.add_done_callback(_tasks.discard)
+        self._task.add_done_callback(self._on_return)
+
+    def is_stopped_by(self, hint: object) -> bool:
+        """Whether the hint aborts this attempt."""
+        return stops_functions(hint, self._compensates)
+
+    def on_hint(self, hint: object) -> None:
+        """After a `cancel` it waits for the code, which a compensation must not overtake."""
+        if hint == "terminate":
+            self.abort("cancelled")
+        elif self.is_stopped_by(hint) and not (self.result or self._staging.signal.aborted):
+            self._staging.signal.abort("cancelled")
+            self._timer.cancel()
+            grace = self._context.options.grace_seconds
+            self._timer = self._task.get_loop().call_later(grace, self.abort, "cancelled")
+            if not self._is_on_thread:
+                self._task.cancel()
 
     def abort(self, reason: str, verdict: Verdict | None = None) -> None:
         """Ends the attempt without waiting for its code. Does nothing after the end."""
-        if self._staging.running:
+        if not self.result:
             self._end(verdict)
             self._staging.signal.abort(reason)
             self._task.cancel()
 
+    async def enforce_limits(self, send: Send) -> AttemptResult:
+        """Turns the result into a failure if the broker would never accept its effects."""
+        assert self.result
+        if error := await find_rejection(send, self.result.effects):
+            self._reporter.warn(f"{self.op} failed", error)
+            self.result = AttemptResult({"error": error}, Effects(reads=self.result.effects.reads))
+        return self.result
+
     def _time_out(self) -> None:
         policy = self._request.policy
         error = run_error("timeout", f"the function timed out after {policy.timeout_ms} ms")
-        excused = self._staging.host.waits_out_outage()
+        excused = self.reads.waits_out_outage
         self.abort("timeout", None if excused else spend_attempt(error, self._failures, policy))
 
     async def _execute(self, step: FunctionStep[Any]) -> None:
-        function, session = self._request.function, self._context.session
+        handler_running.set(lambda: self._staging.running)
         try:
-            if inspect.iscoroutinefunction(function):
-                value = function(step)
-            else:
-                value = await self._threads.call(function, step)
-            if inspect.isawaitable(value):
-                value = await value
+            with self._span.activate():
+                value = await self._call(*self._request.before, step, *self._request.after)
             self._staging.check_awaited()
             self._end(self._judge_value(value))
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
         except BaseException as error:
-            if session.runtime.interrupts(error):
-                self._end(None)
-                raise
+            # This includes a library that cancels the task. If the event loop does so because it
+            # is closing, it also cancels whatever would commit this failure.
             self._end(judge_error(error, self._failures, self._request.policy), error)
 
-    def _judge_value(self, value: object) -> Ended:
-        decimals = self._context.session.decimals
+    async def _call(self, *arguments: Any) -> Any:
+        function = self._request.function
+        if inspect.iscoroutinefunction(function):
+            return await function(*arguments)
+        self._is_on_thread = True
+        value = await self._threads.call(function, *arguments)
+        self._is_on_thread = False
+        if inspect.iscoroutine(value) and self._staging.signal.aborted:
+            return value.close()
+        return await value if inspect.isawaitable(value) else value
+
+    def _on_return(self, task: asyncio.Task[None]) -> None:
+        _tasks.discard(task)
+        self._end(None)  # A task that is cancelled before its first step runs no code.
+
+    def _judge_value(self, value: object) -> Verdict:
         try:
-            return Ended(value=to_stored(value, "the function's result", decimals))
+            return {
+                "value": to_stored(value, "the function's result", self._context.session.decimals)
+            }
         except PayloadError as error:
-            return Ended(result_error(error))
+            return {"error": result_error(error)}
 
     def _end(self, verdict: Verdict | None, exception: BaseException | None = None) -> None:
-        if not self._staging.running:
+        if self.result:
             return
         self._staging.running = False
         self._timer.cancel()
         effects = self._staging.effects
-        if verdict is None or verdict.error:
+        if verdict is None or self._staging.signal.aborted:
+            verdict, effects = Verdict(discarded="aborted"), Effects()
+        elif "error" in verdict:
             # A failure that was decided on stale values must be rerun like a success.
             effects = Effects(reads=set(effects.reads))
-        if verdict and (violation := find_violation(effects, self._record_key)):
-            verdict, effects = Ended(violation), Effects()
-        self._on_end(AttemptResult(self._op, verdict, effects, exception))
+        if violation := find_violation(effects, self._record_key):
+            verdict, effects = Verdict(error=violation), Effects()
+        if elapsed_ms := int((time.monotonic() - self._started_at) * 1000):
+            verdict["ms"] = elapsed_ms
+        self.result = AttemptResult(verdict, effects)
+        if error := verdict.get("error"):
+            self._reporter.warn(f"{self.op} failed", error, exception)
+            self._span.end("failed", error["message"], exception)
+        else:
+            self._span.end(verdict.get("discarded", "completed"))
+        if self.on_end:
+            self.on_end(self)

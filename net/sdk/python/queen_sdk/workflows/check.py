@@ -5,15 +5,18 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ..client.kv import Kv
+from ..errors import QueenError
 from ..session import Session
 from .definition import Workflow
 from .errors import run_error
-from .formats import Entry, Record, RunError, is_open, needs_newer_worker
-from .journal import page_keys
+from .formats import Record, RunError, is_open, needs_newer_worker
+from .journal import load_entries
 from .outcomes import Blocked
+from .reads import value_reader
 from .replay import Replay
+from .values import with_values
 
-# Records and pages have at most 64 KiB each, so that a response stays within 2 MiB.
+# Records have at most 64 KiB each, so that a response stays within 2 MiB.
 _KEYS_PER_READ = 32
 
 
@@ -38,6 +41,8 @@ class Check:
     """One pass over a workflow's index. It executes no function and writes nothing."""
 
     def __init__(self, session: Session, workflow: Workflow[Any, Any]) -> None:
+        workflow._require_code()
+        self._read = value_reader(session.request)
         self._kv: Kv[Any] = Kv(session)
         self._decimals = session.decimals
         self._workflow = workflow
@@ -50,39 +55,25 @@ class Check:
         while True:
             page = await self._kv._read({**scan, "limit": _KEYS_PER_READ})
             ids = [row["key"].split("/", 2)[2] for row in page["rows"]]
-            for run_id, record in (await self._read(self._resources.records, ids)).items():
+            for run_id, record in zip(ids, await self._read(self._resources.records, ids)):
                 await self._check(run_id, record)
             if not page["truncated"]:
                 self._report.incompatible.sort(key=lambda run: run.id)
                 return self._report
             scan["after"] = page["nextAfter"]
 
-    async def _read(self, ns: str, keys: list[str]) -> dict[str, Any]:
-        values = {}
-        while keys:
-            result = await self._kv._read(
-                {"op": "getMany", "ns": ns, "keys": keys[:_KEYS_PER_READ]}
-            )
-            values.update({row["key"]: row["value"] for row in result["rows"]})
-            keys = [key for key in keys if key not in values and key not in result["missing"]]
-        return values
-
     async def _check(self, run_id: str, record: Record | None) -> None:
         if record is None or not is_open(record):
             return
         uid, version = record["uid"], record["version"]
         assert uid is not None and version is not None
-        keys = page_keys(uid, record["pages"])
-        pages = await self._read(self._resources.journal, keys)
-        error: RunError | None
-        if reason := needs_newer_worker(record, self._workflow.version):
-            error = run_error("version_too_new", reason)
-        elif len(pages) == len(keys):
-            entries = [entry for key in keys for entry in pages[key]] + record["tail"]
-            error = self._replay(run_id, version, entries, list(record["pending"]))
-        else:
+        try:
+            error = await self._replay(run_id, record, uid, version)
+        except QueenError as failure:
+            if failure.code != "journal_missing":
+                raise
             # A restart between the reads purges the pages, and gives the run another uid.
-            current = (await self._read(self._resources.records, [run_id])).get(run_id)
+            [current] = await self._read(self._resources.records, [run_id])
             if current is None or current["uid"] != uid:
                 return await self._check(run_id, current)
             error = run_error("error", "a journal page is missing")
@@ -91,9 +82,11 @@ class Check:
         if error:
             self._report.incompatible.append(IncompatibleRun(run_id, error))
 
-    def _replay(
-        self, run_id: str, version: int, entries: list[Entry], pending: list[str]
-    ) -> RunError | None:
+    async def _replay(self, run_id: str, record: Record, uid: str, version: int) -> RunError | None:
+        if reason := needs_newer_worker(record, self._workflow.version):
+            return run_error("version_too_new", reason)
+        entries = await load_entries(self._read, self._resources, record)
+        entries = await with_values(self._read, self._resources, uid, entries, self._decimals)
         with closing(Replay(self._workflow, run_id, version, self._decimals)) as replay:
-            replay.restore(entries, pending)
+            replay.restore(entries, record)
             return replay.outcome.error if isinstance(replay.outcome, Blocked) else None

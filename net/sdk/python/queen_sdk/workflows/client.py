@@ -2,14 +2,17 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any, Generic, cast
 
-from .. import wire
+from .. import codec, wire
 from ..client.push import Item
 from ..client.queue_builder import QueueBuilder
+from ..client.timers import Timer
 from ..client.transaction import Transaction
 from ..codec import JsonObject
 from ..durations import Duration, to_millis, to_whole_seconds
+from ..ids import uuid7
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound
 from ..worker.events import WorkerEvent
@@ -17,14 +20,17 @@ from ..worker.options import Backoff, State, WorkerOptions
 from ..worker.worker import Worker
 from .check import Check, CheckReport
 from .definition import In, Out, Workflow, to_run_id
-from .formats import GROUP, HINT_TTL, PendingOperation, RunError, Status, is_open, new_record
-from .hints import HintWatcher
-from .page_cache import PageCache
-from .reads import get_request
+from .engine import Engine
+from .formats import GROUP, MAX_ID_BYTES, PendingOperation, Record, RunError, Status, has_ended
+from .formats import is_text, queued_record, to_epoch_ms
+from .reads import get_request, value_reader
+from .repair import Repairer, RepairReport
+from .requests import await_reply
 from .result import ResultWaiter
-from .threads import FunctionThreads
+from .schedule import schedule_key
 from .timeouts import to_timeout_ms
-from .turn import MAX_FUNCTIONS, Turn, TurnContext
+from .turn import Turn
+from .values import load_value
 
 # For a turn's own work. The timeout of its longest function is added.
 _TURN_TIMEOUT_SECONDS = 60
@@ -49,6 +55,8 @@ class RunStatus:
     pending: dict[str, PendingOperation]
     value: Any
     error: RunError | None
+    # The latest value of `ctx.set_progress`.
+    progress: Any = None
 
 
 class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
@@ -60,6 +68,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         super().__init__(session)
         self._workflow = workflow
         self._resources = workflow._resources
+        self._repairer = Repairer(session, workflow._resources)
 
     def worker(
         self,
@@ -69,8 +78,16 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         lease: Duration = "30s",
         grace: Duration = "25s",
         on_event: Callable[[WorkerEvent], object] | None = None,
+        functions: int | None = None,
     ) -> Worker[M]:
-        """Creates a worker. `concurrency` counts the runs whose turn is in progress."""
+        """Creates a worker. `concurrency` counts the runs whose turn is in progress.
+
+        `functions` is how many functions may execute at once. By default that is 16 times
+        `concurrency`, in at most `concurrency` runs. With 0, each holds its run's lease to the end.
+        """
+        self._workflow._require_code()
+        if functions is not None and (type(functions) is not int or functions < 0):
+            raise ValueError("functions must be an integer of at least 0")
         if not self._runtime.awaits:
             raise TypeError("a workflow's worker needs AsyncQueen")
         options = WorkerOptions(
@@ -87,29 +104,67 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             where=None,
             on_event=on_event,
         )
-        threads = FunctionThreads(self._session, concurrency * MAX_FUNCTIONS)
-        shared = TurnContext(
-            self._workflow, HintWatcher(self._resources.hints), PageCache(), threads
-        )
+        engine = Engine(self._session, self._workflow, concurrency, functions)
         return Worker(
             self._session,
             options,
-            lambda message, step: Turn(shared, message, step).take(),
-            before_polling=shared.hints.start,
+            lambda message, step: Turn(engine, message, step).take(),
+            extension=engine,
         )
 
     @operation
-    async def start(self, id: wire.Partition, input: In) -> StartResult:
-        """Starts a run. Nothing changes while one with this id is open or retained."""
-        return StartResult(await self._start(to_run_id(id), input))
+    async def start(
+        self, id: wire.Partition, input: In, *, at: datetime | None = None, again: bool = False
+    ) -> StartResult:
+        """Starts a run, now or `at` a time. Nothing changes while its id is open or retained.
+
+        With `again`, it replaces a run that has ended.
+        """
+        at_ms = None if at is None else to_epoch_ms(at, "at")
+        return StartResult(await self._start(to_run_id(id), input, at_ms, again))
+
+    @operation
+    async def schedule(
+        self,
+        name: str,
+        input: In,
+        *,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        every: Duration | None = None,
+        overlap: bool = False,
+    ) -> None:
+        """Starts the run `<name>@<due time>` on a schedule. A repeated call keeps the next time.
+
+        Without `overlap`, a run is skipped while the previous one has not ended.
+        """
+        key = schedule_key(name)
+        timer: Timer[Any, JsonObject] = Timer(self._session, self._workflow._mailbox)
+        timer.key(key).partition(key)
+        timer.payload({"type": "schedule", "name": name, "input": input, "overlap": overlap})
+        if cron is not None and every is None:
+            timer.cron(cron, time_zone)
+        elif every is not None and cron is None and time_zone is None:
+            timer.every(every)
+        else:
+            raise ValueError("schedule() needs either every, or cron with an optional time_zone")
+        await self._runtime.call(timer.ensure)
+
+    @operation
+    async def unschedule(self, name: str) -> None:
+        """Removes a schedule. The runs that it has started continue."""
+        transaction: Transaction[Any] = Transaction(self._session)
+        transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
+        await self._commit(transaction.kv.delete(self._resources.schedules, name))
 
     @operation
     async def status(self, id: wire.Partition) -> RunStatus | None:
         """Returns None if the run does not exist."""
         if not (row := await self._read(to_run_id(id)))["found"]:
             return None
-        names = "status", "version", "pending", "value", "error"
-        return RunStatus(**{name: row["value"].get(name) for name in names})
+        names = "status", "version", "pending", "error", "progress"
+        fields = {name: row["value"].get(name) for name in names}
+        return RunStatus(value=await self._result_in(row["value"]), **fields)
 
     @operation
     async def result(self, id: wire.Partition, *, timeout: Duration = "30s") -> Out:
@@ -129,56 +184,103 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     ) -> None:
         """Sends a signal, also before the start. Repeating a `key` within an hour sends nothing."""
         message = {"type": "signal", "name": name, "value": value}
-        item = Item(message, to_run_id(id), None if key is None else wire.to_name(key, "key"))
-        queue: QueueBuilder[Any, Any] = QueueBuilder(self._session, {}, self._workflow._mailbox)
-        await self._runtime.call(queue.push, item)
+        await self._signal(id, message, None if key is None else wire.to_name(key, "key"))
+
+    @operation
+    async def request(
+        self,
+        id: wire.Partition,
+        name: str,
+        value: Any = None,
+        *,
+        key: str | None = None,
+        timeout: Duration = "30s",
+    ) -> Any:
+        """Sends a signal and returns the reply. Repeating a `key` within an hour gets the same one.
+
+        Raises `RequestRejected`, `RunEnded` or `ResultTimeout`.
+        """
+        timeout_ms = to_timeout_ms(timeout)
+        if not is_text(key := uuid7() if key is None else wire.to_name(key, "key")):
+            raise ValueError(f"key must be text of 1 to {MAX_ID_BYTES} bytes")
+        message = {"type": "signal", "name": name, "value": value, "replyTo": key}
+        await self._signal(id, message, key)
+        return await await_reply(self._session, self._resources, to_run_id(id), key, timeout_ms)
 
     @operation
     async def cancel(self, id: wire.Partition) -> None:
-        """Makes the run's open operations raise `Cancelled`, once. Its code can then compensate."""
-        await self._stop(to_run_id(id), "cancel")
+        """Aborts the run's functions, and then makes its open operations raise `Cancelled`."""
+        kv = self._push(run_id := to_run_id(id), {"type": "cancel"}).kv
+        await self._commit(kv.put_if_absent(self._resources.hints, run_id, "cancel", forever=True))
 
     @operation
     async def terminate(self, id: wire.Partition) -> None:
         """Ends the run without calling its code, and cancels its children."""
-        await self._stop(to_run_id(id), "terminate")
+        kv = self._push(run_id := to_run_id(id), {"type": "terminate"}).kv
+        await self._commit(kv.put(self._resources.hints, run_id, "terminate", forever=True))
 
     @operation
     async def resume(self, id: wire.Partition) -> None:
-        """Replays the run's dead letters, and retries a blocked run or failed functions now."""
-        run_id, queue = to_run_id(id), self._resources.queue.name
-        letters = {"queue": queue, "partition": run_id, "consumerGroup": GROUP, "limit": 10_000}
-        await self._session.write(wire.path("dlq", "replay"), letters)
-        if (row := await self._read(run_id))["found"] and is_open(row["value"]):
-            await self._commit(self._push(run_id, {"type": "retry", "uid": row["value"]["uid"]}))
+        """Replays the run's dead letters, restores its timers, and retries what has failed now."""
+        await self._repairer.resume(to_run_id(id))
+
+    @operation
+    async def retry(self, id: wire.Partition) -> None:
+        """Reopens a failed run at its failed function, with new attempts. Raises `RetryRefused`."""
+        await self._repairer.retry(to_run_id(id))
+
+    @operation
+    async def resume_all(
+        self, *, error: str = "", dry_run: bool = False, limit: int = 100, after: str | None = None
+    ) -> RepairReport:
+        """`resume` for a page of blocked runs whose error has this code or contains this text."""
+        return await self._repairer.repair_all("blocked", error, dry_run, limit, after)
+
+    @operation
+    async def retry_all(
+        self, *, error: str = "", dry_run: bool = False, limit: int = 100, after: str | None = None
+    ) -> RepairReport:
+        """`retry` for a page of the failed runs whose error has this code or contains this text."""
+        return await self._repairer.repair_all("failed", error, dry_run, limit, after)
 
     @operation
     async def check(self) -> CheckReport:
         """Replays every open run against this code. It executes no function and writes nothing."""
         return await Check(self._session, self._workflow).run()
 
-    async def _start(self, run_id: str, input: In) -> bool:
-        record, version = new_record("unstarted"), 0
+    async def _start(
+        self, run_id: str, input: In, at: int | None = None, again: bool = False
+    ) -> bool:
+        message = {**codec.present({"type": "start", "at": at}), "input": input}
+        size = len(self._workflow._mailbox.input.encode(input, self._session.decimals))
+        previous: Record | None = None
+        version = 0
         # A record that holds early signals is taken over.
-        while record["status"] == "unstarted":
-            record["status"] = "queued"
-            transaction = self._push(run_id, {"type": "start", "input": input}).kv.put(
+        while not previous or previous["status"] == "unstarted" or (again and has_ended(previous)):
+            record = queued_record(size, at, previous)
+            transaction = self._push(run_id, message).kv.put(
                 self._resources.records, run_id, record, forever=True, expect=version, required=True
             )
+            if "again" in record:
+                transaction.kv.delete(self._resources.index, f"failed/{run_id}")
+                transaction.kv.delete(self._resources.hints, run_id)
             if await self._commit(transaction):
                 return True
             row = await self._read(run_id)
-            record = row["value"] if row["found"] else new_record("unstarted")
-            version = row["version"] if row["found"] else 0
+            previous, version = (row["value"], row["version"]) if row["found"] else (None, 0)
         return False
 
     async def _result(self, run_id: str, timeout_ms: int) -> Out:
         waiter = ResultWaiter(self._session, self._resources.records, run_id, timeout_ms)
-        return cast(Out, await waiter.wait())
+        return cast(Out, await self._result_in(await waiter.wait()))
 
-    async def _stop(self, run_id: str, kind: str) -> None:
-        transaction = self._push(run_id, {"type": kind})
-        await self._commit(transaction.kv.put(self._resources.hints, run_id, kind, ttl=HINT_TTL))
+    async def _result_in(self, record: Record) -> Any:
+        read, decimals = value_reader(self._session.request), self._session.decimals
+        return await load_value(read, self._resources, record["uid"] or "", record, decimals)
+
+    async def _signal(self, run_id: wire.Partition, message: JsonObject, key: str | None) -> None:
+        queue: QueueBuilder[Any, Any] = QueueBuilder(self._session, {}, self._workflow._mailbox)
+        await self._runtime.call(queue.push, Item(message, to_run_id(run_id), key))
 
     def _push(self, run_id: str, message: JsonObject) -> Transaction[Any]:
         transaction: Transaction[Any] = Transaction(self._session)

@@ -1,10 +1,13 @@
 """The `ctx` argument of a workflow."""
 
+import asyncio
 import functools
 import inspect
+import itertools
+import math
 from asyncio import Future
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from .. import codec
@@ -13,27 +16,42 @@ from ..errors import PayloadError
 from ..round_trip import encode_plain
 from ..worker.options import Backoff
 from .definition import In, Out, Workflow
-from .formats import check_value
+from .errors import StepFailed
+from .formats import MAX_NAME_BYTES, MAX_PENDING, check_value, is_text, to_epoch_ms, to_stored
+from .formats import truncated
 from .function_step import FunctionStep
-from .operations import AttemptPolicy, Call, Function, RaceResult, Receive, Signal, Sleep
+from .operations import AttemptPolicy, Call, Function, RaceResult, Receive, Sleep
 from .outcomes import Restart
+from .requests import Signal
 from .timeouts import to_timeout_ms
 
 if TYPE_CHECKING:
     from .replay import Replay
 
 T = TypeVar("T")
+Item = TypeVar("Item")
+
+_MAX_PROGRESS_BYTES = 4 << 10
 
 
 @functools.lru_cache(maxsize=256, typed=True)  # Every replay passes the same options again.
-def _to_policy(attempts: int, backoff: Backoff | Duration, timeout: Duration) -> AttemptPolicy:
+def _to_policy(attempts: float, backoff: Backoff | Duration, timeout: Duration) -> AttemptPolicy:
     timeout_ms = to_timeout_ms(timeout)
-    if type(attempts) is not int or attempts < 1 or timeout_ms < 1:
-        raise ValueError("attempts must be a positive integer, and timeout greater than zero")
+    if (type(attempts) is not int and attempts != math.inf) or attempts < 1 or timeout_ms < 1:
+        raise ValueError("attempts must be a positive integer or math.inf, and timeout above zero")
     if not isinstance(backoff, Backoff):
         longest = max(backoff, Backoff.max, key=lambda delay: to_millis(delay, "backoff"))
         backoff = Backoff(backoff, longest)
     return AttemptPolicy(attempts, backoff, timeout_ms)
+
+
+def _to_delay_ms(duration: Duration, option: str) -> int:
+    """A duration that was computed from a date is negative once that date has passed."""
+    if isinstance(duration, str) and duration.startswith("-"):
+        duration = timedelta(milliseconds=-to_millis(duration[1:], option))
+    if isinstance(duration, timedelta):
+        duration = max(duration, timedelta(0))
+    return to_millis(duration, option)
 
 
 class WorkflowContext:
@@ -53,6 +71,11 @@ class WorkflowContext:
         """Whether the journal has reached 200 entries or 256 KiB, so a loop should `restart`."""
         return self._replay.should_restart
 
+    @property
+    def cancelled(self) -> bool:
+        """Whether the run has been cancelled, for code that may have caught the `Cancelled`."""
+        return self._replay.cancelled
+
     def now(self) -> datetime:
         """The broker's time of the latest event, which is the same on every replay."""
         return datetime.fromtimestamp(self._replay.now_ms / 1000, timezone.utc)
@@ -63,7 +86,7 @@ class WorkflowContext:
         name: str,
         function: Callable[[FunctionStep[Any]], Awaitable[T]],
         *,
-        attempts: int = ...,
+        attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
     ) -> Future[T]:
@@ -75,7 +98,35 @@ class WorkflowContext:
         name: str,
         function: Callable[[FunctionStep[Any]], T],
         *,
-        attempts: int = ...,
+        attempts: float = ...,
+        backoff: Backoff | Duration = ...,
+        timeout: Duration = ...,
+    ) -> Future[T]:
+        ...
+
+    @overload
+    def run(
+        self,
+        name: str,
+        function: Callable[..., Awaitable[T]],
+        argument: Any,
+        /,
+        *arguments: Any,
+        attempts: float = ...,
+        backoff: Backoff | Duration = ...,
+        timeout: Duration = ...,
+    ) -> Future[T]:
+        ...
+
+    @overload
+    def run(
+        self,
+        name: str,
+        function: Callable[..., T],
+        argument: Any,
+        /,
+        *arguments: Any,
+        attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
     ) -> Future[T]:
@@ -84,13 +135,13 @@ class WorkflowContext:
     def run(
         self,
         name: str,
-        function: Callable[[FunctionStep[Any]], Any],
-        *,
-        attempts: int = 5,
+        function: Callable[..., Any],
+        *arguments: Any,
+        attempts: float = 5,
         backoff: Backoff | Duration = "1s",
         timeout: Duration = "5m",
     ) -> Future[Any]:
-        """Executes `function(step)`, a plain one on a thread, and records its result as JSON.
+        """Executes `function(step, *arguments)`, a plain one on a thread, and records its result.
 
         It may execute more than once; its result and what it stages commit once. Raises
         `StepFailed` after `NonRetryable` or the last attempt.
@@ -100,11 +151,66 @@ class WorkflowContext:
                 function.close()
             raise TypeError("ctx.run() needs a name and a function, such as `lambda step: ...`")
         policy = _to_policy(attempts, backoff, timeout)
-        return self._replay.request(name, Function(function, policy))
+        return self._replay.request(name, Function(function, policy, after=arguments))
+
+    def map(
+        self,
+        name: str,
+        items: Iterable[Item],
+        function: Callable[[Item, FunctionStep[Any]], Any],
+        *,
+        concurrency: int = 16,
+        attempts: float = 5,
+        backoff: Backoff | Duration = "1s",
+        timeout: Duration = "5m",
+    ) -> Future[list[Any]]:
+        """Executes `function(item, step)` for each item. Returns their values or `StepFailed`."""
+        if not callable(function) or isinstance(items, (set, frozenset)):
+            raise TypeError("ctx.map() needs a name, items in a stable order and a function")
+        if type(concurrency) is not int or not 1 <= concurrency <= MAX_PENDING:
+            raise ValueError(f"concurrency must be a positive integer of at most {MAX_PENDING}")
+        policy, results = _to_policy(attempts, backoff, timeout), list[Any](items)
+        # An operation is requested when this generator reaches its item.
+        operations = (
+            (index, self._replay.request(name, Function(function, policy, before=(item,))))
+            for index, item in enumerate(results)
+        )
+
+        async def work(first: tuple[int, Future[Any]]) -> None:
+            for index, operation in itertools.chain([first], operations):
+                try:
+                    results[index] = await operation
+                except StepFailed as error:
+                    results[index] = error
+
+        async def collect(firsts: list[tuple[int, Future[Any]]]) -> list[Any]:
+            await asyncio.gather(*(work(first) for first in firsts))
+            return results
+
+        return asyncio.ensure_future(collect(list(itertools.islice(operations, concurrency))))
 
     def sleep(self, name: str, duration: Duration) -> Future[None]:
-        """Waits without occupying a worker."""
-        return self._replay.request(name, Sleep(to_millis(duration, "the length of a sleep")))
+        """Waits until `duration` after `ctx.now()`, without occupying a worker."""
+        until = self._replay.now_ms + _to_delay_ms(duration, "the length of a sleep")
+        return self._replay.request(name, Sleep(until))
+
+    def sleep_until(self, name: str, date: datetime) -> Future[None]:
+        """Waits until a date. One that has passed ends the sleep at once."""
+        return self._replay.request(name, Sleep(to_epoch_ms(date, "the end of a sleep")))
+
+    def set_progress(self, progress: Any) -> None:
+        """Publishes up to 4 KiB for `status`. It adds nothing to the journal."""
+        stored = to_stored(progress, "the progress", self._replay.decimals, _MAX_PROGRESS_BYTES)
+        self._replay.set_progress(stored)
+
+    def patched(self, name: str) -> bool:
+        """False where the run has passed this point without the patch, and True from then on.
+
+        Raise the workflow's `version` too.
+        """
+        if not is_text(name, MAX_NAME_BYTES):
+            raise ValueError(f"the name of a patch must be text of 1 to {MAX_NAME_BYTES} bytes")
+        return self._replay.patched(name)
 
     @overload
     def receive(self, names: str | Sequence[str]) -> Future[Signal]:
@@ -125,8 +231,9 @@ class WorkflowContext:
         signals = [names] if isinstance(names, str) else list(names)
         for name in signals:
             self._replay.workflow._mailbox.check_signal(name)
-        delay_ms = None if timeout is None else to_millis(timeout, "timeout")
-        return self._replay.request("|".join(signals), Receive(signals, delay_ms))
+        until = None if timeout is None else self._replay.now_ms + _to_delay_ms(timeout, "timeout")
+        joined = truncated("|".join(signals), MAX_NAME_BYTES)
+        return self._replay.request(joined, Receive(signals, until))
 
     def call(self, name: str, workflow: Workflow[In, Out], input: In) -> Future[Out]:
         """Starts a child and returns its result. Raises `StepFailed` if it does not complete."""

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeAlias, TypeVar
 from .. import wire
 from ..durations import Duration, to_whole_seconds
 from ..queues import Queue
-from .formats import HINT_TTL, MAX_ID_BYTES, Resources, is_text, is_workflow_name
+from ..worker.step import StepKv
+from .formats import MAX_ID_BYTES, Resources, is_text, is_workflow_name
 from .mailbox import Mailbox, Schema
 
 if TYPE_CHECKING:
@@ -26,6 +27,10 @@ def to_run_id(value: wire.Partition) -> str:
     if not is_text(run_id := wire.to_name(value, "a run id")):
         raise ValueError(f"a run id must be text of 1 to {MAX_ID_BYTES} bytes without NUL")
     return run_id
+
+
+async def _missing_code(ctx: "WorkflowContext", input: Any) -> Any:
+    """Stands for the code of a workflow that is only declared."""
 
 
 class PushTarget(Protocol[R_co]):
@@ -60,6 +65,10 @@ class Workflow(Generic[In, Out]):
     def __repr__(self) -> str:
         return f"Workflow({self.name!r}, version={self.version})"
 
+    def _require_code(self) -> None:
+        if self._code is _missing_code:
+            raise TypeError("this workflow is only declared; worker() and check() need @workflow")
+
     def within(self, target: PushTarget[R]) -> "StagedCalls[In, R]":
         """Stages calls in a step or an outbox, so that they commit with it."""
         return StagedCalls(self, target)
@@ -85,8 +94,11 @@ class StagedCalls(Generic[In, R]):
 
     def cancel(self, id: wire.Partition) -> R:
         """Cancels a run. It aborts running functions only if the target has `kv`."""
-        if (kv := getattr(self._target, "kv", None)) is not None:
-            kv.put(self._workflow._resources.hints, to_run_id(id), "cancel", ttl=HINT_TTL)
+        kv, hints = getattr(self._target, "kv", None), self._workflow._resources.hints
+        if isinstance(kv, StepKv):  # A cancellation must not replace a termination.
+            kv._put_if_absent(hints, to_run_id(id), "cancel")
+        elif kv is not None:
+            kv.put(hints, to_run_id(id), "cancel", forever=True)
         return self._push(id, type="cancel")
 
 
@@ -114,3 +126,10 @@ def workflow(
     seconds = to_whole_seconds(retention, "retention")
     mailbox = Mailbox(Resources(name).queue.name, input, signals)
     return lambda code: Workflow(name, code, version, oldest_version, seconds, mailbox)
+
+
+def declare_workflow(
+    name: str, *, input: Schema = None, signals: Mapping[str, Schema] | None = None
+) -> Workflow[Any, Any]:
+    """Describes a workflow whose code is in another program, for clients and parents."""
+    return workflow(name, input=input, signals=signals)(_missing_code)

@@ -1,7 +1,11 @@
 """The exceptions of workflows, and their stored form."""
 
+import traceback
+
 from ..errors import NonRetryable, PayloadError, QueenError, RetryAfter, describe_error
-from .formats import MAX_ERROR_BYTES, RunError
+from .formats import MAX_ERROR_BYTES, MAX_NAME_BYTES, RunError, quoted, truncated
+
+_MAX_FRAMES = 6
 
 
 class StepFailed(QueenError):
@@ -11,6 +15,8 @@ class StepFailed(QueenError):
         super().__init__(f"{op} failed: {error['message']}", "step_failed")
         self.op = op
         self.reason = error["code"]
+        # With the `name`, `errorCode` and `stack` of a function's exception.
+        self.failure = error.copy()
 
 
 class Cancelled(QueenError):
@@ -31,7 +37,7 @@ class RunFailed(QueenError):
     """Raised by `result` for a failed run. `reason` is its error's code."""
 
     def __init__(self, run_id: str, error: RunError) -> None:
-        super().__init__(f'run "{run_id}" failed: {error["message"]}', "run_failed")
+        super().__init__(f"run {quoted(run_id)} failed: {error['message']}", "run_failed")
         self.reason = error["code"]
 
 
@@ -40,6 +46,28 @@ class ResultTimeout(QueenError):
 
     def __init__(self, message: str) -> None:
         super().__init__(message, "result_timeout")
+
+
+class RunEnded(QueenError):
+    """Raised by `request` if the run has ended without a reply, or restarted after receiving it."""
+
+    def __init__(self, run_id: str) -> None:
+        super().__init__(f"run {quoted(run_id)} ended without a reply", "run_ended")
+
+
+class RequestRejected(QueenError):
+    """Raised by `request` with the message that the code passed to `reject`."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, "request_rejected")
+
+
+class RetryRefused(QueenError):
+    """Raised by `retry` for a run that cannot continue from its failed function."""
+
+    def __init__(self, run_id: str, reason: str) -> None:
+        super().__init__(f"run {quoted(run_id)} cannot be retried: {reason}", "retry_refused")
+        self.reason = reason
 
 
 class Suspended(BaseException):
@@ -51,8 +79,24 @@ def run_error(code: str, reason: BaseException | str) -> RunError:
     if isinstance(reason, BaseException):
         self_explanatory = isinstance(reason, (QueenError, NonRetryable, RetryAfter))
         reason = describe_error(reason, with_type=not self_explanatory)
-    message = reason.encode(errors="replace")[:MAX_ERROR_BYTES].decode(errors="ignore")
-    return {"code": code, "message": message}
+    return {"code": code, "message": truncated(reason, MAX_ERROR_BYTES)}
+
+
+def detailed_error(code: str, exception: BaseException) -> RunError:
+    """Like `run_error`, with the class, code and location of an application's exception."""
+    error = run_error(code, exception)
+    error["name"] = truncated(type(exception).__name__, MAX_NAME_BYTES)
+    own = getattr(exception, "code", None) or getattr(exception, "errno", None)
+    if isinstance(own, (str, int)):
+        error["errorCode"] = truncated(str(own), MAX_NAME_BYTES)
+    frames = [
+        f"at {frame.f_code.co_name} ({frame.f_code.co_filename}:{line})"
+        for frame, line in traceback.walk_tb(exception.__traceback__)
+        if frame.f_globals.get("__package__") != __package__
+    ]
+    if frames:
+        error["stack"] = truncated("\n".join(reversed(frames[-_MAX_FRAMES:])), MAX_ERROR_BYTES)
+    return error
 
 
 def result_error(error: PayloadError) -> RunError:

@@ -1,6 +1,8 @@
 """The records, journal entries and resources that all SDKs and tools share."""
 
+import json
 import re
+from datetime import datetime, timedelta, timezone
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
 from .. import codec
@@ -8,12 +10,17 @@ from ..errors import PayloadError
 from ..queues import Queue
 from ..round_trip import encode_plain
 
-RECORD_FORMAT = 1
+# A record has this format only while it uses a feature that format 1 lacks.
+RECORD_FORMAT = 2
 GROUP = "workflow"
-HINT_TTL = "1h"
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
 MAX_DEPTH = 100
-MAX_VALUE_BYTES = 32 << 10
+MAX_VALUE_BYTES = 2 << 20
+# A larger value is stored in chunks.
+MAX_INLINE_BYTES = 32 << 10
+# An input that waits in a timer must fit its payload.
+MAX_TIMED_INPUT_BYTES = 1_000_000
+MAX_PENDING = 128
 MAX_ID_BYTES = 200
 MAX_NAME_BYTES = 100
 MAX_ERROR_BYTES = 1024
@@ -24,6 +31,7 @@ QUEUE_OPTIONS: dict[str, Any] = {
     "idle_partition_seconds": 3600,
 }
 
+_EPOCH = datetime.fromtimestamp(0, timezone.utc)
 _TEXT = re.compile(r"[^\0\ud800-\udfff]+")
 _WORKFLOW_NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,47}")
 
@@ -38,6 +46,53 @@ class RunError(TypedDict):
     code: str
     message: str
     op: NotRequired[str]
+    # The exception's class, its own `code` or `errno`, and the innermost frames.
+    name: NotRequired[str]
+    errorCode: NotRequired[str]
+    stack: NotRequired[str]
+
+
+class FailedAttempt(TypedDict):
+    """An attempt that failed at `at`, after `ms` milliseconds."""
+
+    at: int
+    ms: NotRequired[int]
+    error: RunError
+
+
+class Verdict(TypedDict, total=False):
+    """How an attempt ended. With `delayMs`, the function is retried."""
+
+    value: Any
+    error: RunError
+    failures: int
+    delayMs: int
+    ms: int
+    # Nothing counts, and the function executes again.
+    discarded: Literal["aborted", "rejected"]
+
+
+class StoredValue(TypedDict):
+    """Where the chunks of a large value are."""
+
+    ref: str
+    chunks: int
+    bytes: int
+
+
+class BacklogRange(TypedDict):
+    """The numbers of the signals with one name that wait outside the journal, without `end`."""
+
+    name: str
+    first: int
+    end: int
+
+
+class Backlog(TypedDict):
+    """`arrivals` numbers the waiting signals of all names."""
+
+    arrivals: int
+    ranges: list[BacklogRange]
 
 
 class PendingOperation(TypedDict):
@@ -48,6 +103,15 @@ class PendingOperation(TypedDict):
     failures: NotRequired[int]
     error: NotRequired[RunError]
     child: NotRequired[str]
+    attempts: NotRequired[list[FailedAttempt]]
+    # Present while the function executes outside a turn.
+    task: NotRequired[str]
+    # The code no longer waits for the task, but it has committed, and its result follows.
+    reported: NotRequired[bool]
+    # How often the worker of that task has disappeared.
+    crashes: NotRequired[int]
+    # The function must execute within a turn.
+    held: NotRequired[bool]
 
 
 class Parent(TypedDict):
@@ -57,10 +121,12 @@ class Parent(TypedDict):
     id: str
     uid: str
     op: str
+    # The parent's uid with its origin in place of the message id.
+    origin: NotRequired[str]
 
 
 class Entry(TypedDict, total=False):
-    """An event in a journal. It has `at`, and one of `start`, `signal`, `cancel` and `op`."""
+    """An event. It has `at`, and one of `start`, `signal`, `cancel`, `retry` and `op`."""
 
     at: int
     start: bool
@@ -72,6 +138,14 @@ class Entry(TypedDict, total=False):
     value: Any
     error: RunError
     shouldRestart: bool
+    stored: StoredValue
+    replyTo: str
+    # The functions whose earlier failure no longer counts.
+    retry: list[str]
+    ms: int
+    attempts: list[FailedAttempt]
+    # Random, so that it identifies the journal up to this entry.
+    mark: str
 
 
 class Record(TypedDict):
@@ -92,6 +166,27 @@ class Record(TypedDict):
     endedAt: int | None
     retries: NotRequired[int]
     value: NotRequired[Any]
+    stored: NotRequired[StoredValue]
+    progress: NotRequired[Any]
+    # What the start shares with its repeats after a restore. See docs/api/identity.md.
+    origin: NotRequired[str]
+    # The run needs format 2 for the rest of its life.
+    extended: NotRequired[bool]
+    # A cancellation waits for tasks and children.
+    cancelling: NotRequired[bool]
+    backlog: NotRequired[Backlog]
+    # Each patch's name, with the position of the entry from which it applies.
+    patches: NotRequired[list[list[Any]]]
+    # The lowest version of code that knows the patches.
+    patchVersion: NotRequired[int]
+    # The number of the code's replies that are stored.
+    replied: NotRequired[int]
+    # Why a failed run cannot be retried.
+    noRetry: NotRequired[str]
+    # When a queued run starts.
+    startAt: NotRequired[int]
+    # This queued record has replaced that of an ended run.
+    again: NotRequired[bool]
 
 
 class Resources:
@@ -102,13 +197,17 @@ class Resources:
         self.journal = f"wf.{workflow}.journal"
         self.index = f"wf.{workflow}.index"
         self.hints = f"wf.{workflow}.cancel"
+        self.tasks = f"wf.{workflow}.tasks"
+        self.values = f"wf.{workflow}.values"
+        self.replies = f"wf.{workflow}.replies"
+        self.schedules = f"wf.{workflow}.schedules"
         self.queue: Queue[Any] = Queue(self.records, **QUEUE_OPTIONS)
 
 
 def new_record(status: Status) -> Record:
     """The record of a run before its first turn."""
     return Record(
-        format=RECORD_FORMAT,
+        format=1,
         uid=None,
         status=status,
         version=None,
@@ -122,6 +221,19 @@ def new_record(status: Status) -> Record:
         startedAt=None,
         endedAt=None,
     )
+
+
+def queued_record(input_bytes: int, at: int | None, previous: Record | None) -> Record:
+    """The record that accompanies a start. `previous` holds early signals, or an ended run."""
+    record = previous.copy() if previous and not has_ended(previous) else new_record("queued")
+    record["status"] = "queued"
+    if previous and has_ended(previous):
+        record["again"] = True
+    if at is not None:
+        record["startAt"] = at
+    if at is not None or "again" in record or input_bytes > MAX_INLINE_BYTES:
+        record["format"] = RECORD_FORMAT
+    return record
 
 
 def is_open(record: Record) -> bool:
@@ -138,9 +250,27 @@ def needs_newer_worker(record: Record, version: int) -> str | None:
     """Why code of this version must leave the run to another worker, if it must."""
     if record["format"] > RECORD_FORMAT:
         return f"the run has record format {record['format']}, which needs a newer SDK"
-    if has_ended(record) or (record["version"] or 0) <= version:
+    needed = record.get("patchVersion") or record["version"] or 0
+    if has_ended(record) or needed <= version:
         return None
-    return f"the run has version {record['version']}, but this code has version {version}"
+    return f"the run has version {needed}, but this code has version {version}"
+
+
+def to_epoch_ms(time: datetime, subject: str = "a time") -> int:
+    """Milliseconds since 1970, and 0 for an earlier time."""
+    if not isinstance(time, datetime) or time.tzinfo is None:
+        raise ValueError(f"{subject} must be a datetime with a time zone")
+    return max(0, (time - _EPOCH) // timedelta(milliseconds=1))
+
+
+def quoted(name: str) -> str:
+    """For a name in an error message or a log line."""
+    return json.dumps(name, ensure_ascii=False)
+
+
+def truncated(text: str, max_bytes: int) -> str:
+    """The longest prefix that fits, without unpaired surrogates."""
+    return text.encode(errors="replace")[:max_bytes].decode(errors="ignore")
 
 
 def byte_size(value: object) -> int:
@@ -161,22 +291,22 @@ def is_too_deep(encoded: bytes, envelope: int = 0) -> bool:
     return False
 
 
-def check_value(encoded: bytes, subject: str) -> bytes:
+def check_value(encoded: bytes, subject: str, max_bytes: int = MAX_VALUE_BYTES) -> bytes:
     """Returns an input, signal or result if a journal can hold it."""
     if is_too_deep(encoded):
         raise PayloadError(f"{subject} is nested more than {MAX_DEPTH} levels deep", "too_large")
-    if len(encoded) > MAX_VALUE_BYTES:
+    if len(encoded) > max_bytes:
         raise PayloadError(
-            f"{subject} has {len(encoded)} bytes, but the limit is {MAX_VALUE_BYTES}; "
+            f"{subject} has {len(encoded)} bytes, but the limit is {max_bytes}; "
             "store it elsewhere and pass a reference",
             "too_large",
         )
     return encoded
 
 
-def to_stored(value: object, subject: str, decimals: bool) -> Any:
+def to_stored(value: object, subject: str, decimals: bool, max_bytes: int = MAX_VALUE_BYTES) -> Any:
     """A copy of the value as a replay will see it. Raises `PayloadError`."""
-    return codec.decode(check_value(encode_plain(value), subject), decimals)
+    return codec.decode(check_value(encode_plain(value), subject, max_bytes), decimals)
 
 
 def is_text(value: object, max_bytes: int = MAX_ID_BYTES) -> bool:

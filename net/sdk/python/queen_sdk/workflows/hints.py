@@ -1,11 +1,10 @@
 """Follows a workflow's cancellation hints.
 
-A `cancel` message waits behind the functions that hold the run's lease, so only its hint can abort
-them.
+A `cancel` or `terminate` message waits behind the run's other messages, and may go to another
+worker, so only its hint can stop functions at once.
 """
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 
 from .. import codec
 from ..abort import AbortSignal
@@ -14,29 +13,23 @@ from ..worker.context import WorkerContext
 from .reads import LONG_POLL_SECONDS, watch_request
 
 
+def stops_functions(hint: object, cancelled: bool) -> bool:
+    """A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`."""
+    return hint == "terminate" or (hint == "cancel" and not cancelled)
+
+
 class HintWatcher:
     """Belongs to the worker's event loop."""
 
-    def __init__(self, ns: str) -> None:
+    def __init__(self, ns: str, on_hint: Callable[[str, str], None]) -> None:
         self._ns = ns
         self._hints: dict[str, str] = {}
-        self._listeners: dict[str, Callable[[str], None]] = {}
+        self._on_hint = on_hint
         self._after = 0
 
     def get(self, run_id: str) -> str | None:
         """The run's hint, which may be out of date."""
         return self._hints.get(run_id)
-
-    @contextmanager
-    def listening(self, run_id: str, listener: Callable[[str], None]) -> Iterator[None]:
-        """Reports the run's new hints during the block."""
-        self._listeners[run_id] = listener
-        try:
-            yield
-        finally:
-            # After a lost lease, the run's next turn can begin before this one has ended.
-            if self._listeners.get(run_id) is listener:
-                del self._listeners[run_id]
 
     async def start(self, context: WorkerContext) -> None:
         """Reads the stored hints, and then follows them until the worker's last function ends."""
@@ -60,7 +53,6 @@ class HintWatcher:
         for row in changes["rows"]:
             if row.get("value") in ("cancel", "terminate"):
                 self._hints[row["key"]] = row["value"]
-                if listener := self._listeners.get(row["key"]):
-                    listener(row["value"])
+                self._on_hint(row["key"], row["value"])
             else:
                 self._hints.pop(row["key"], None)

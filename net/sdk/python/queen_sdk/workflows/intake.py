@@ -1,13 +1,16 @@
 """What a message does to a run before any workflow code is called. No I/O."""
 
 from enum import Enum, auto
-from typing import TypeAlias
+from typing import Any, TypeAlias, cast
 
 from .. import codec
 from ..codec import JsonObject
 from ..errors import NonRetryable, PayloadError
+from ..message import Message
+from ..worker.identity import digest, origin_of
 from .errors import Cancelled, run_error
-from .formats import MAX_VALUE_BYTES, Entry, RunError, byte_size, check_value, has_ended, is_open
+from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
+from .formats import byte_size, check_value, has_ended, is_open
 from .outcomes import Ending
 from .run import Run
 
@@ -24,90 +27,134 @@ class Next(Enum):
 Intake: TypeAlias = Next | Entry
 
 
-def take_in(run: Run, message: JsonObject, message_id: str) -> Intake:
-    """Applies a validated message."""
+def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object) -> Intake:
+    """Applies a validated message. `hint` is the run's stored hint, if the turn has read it."""
     kind, record = message["type"], run.record
-    if kind == "purge":
-        return _purge(run, message)
     if has_ended(record):
         return Next.NOTHING
     if kind == "start":
-        return Next.NOTHING if is_open(record) else _start(run, message, message_id)
+        if record["uid"] or record.get("startAt") not in (None, message.get("at")):
+            return Next.NOTHING
+        record.update({"status": "queued", "parent": message.get("parent")})
+        if parent := record["parent"]:
+            record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])
+        elif origin := origin_of(envelope):
+            record.setdefault("origin", origin)
+    if hint == "terminate" and record["status"] != "unstarted":
+        return _terminate(run)
+    if kind == "start":
+        original = envelope.replay_of
+        return _start(run, message, original["messageId"] if original else envelope.id)
     if kind == "signal":
-        return _signal(run, Entry(at=run.at, signal=message["name"], value=message.get("value")))
-    if kind == "cancel" and is_open(record):
-        return Next.REPLAY if record["cancelled"] else Entry(at=run.at, cancel=True)
-    if kind == "cancel":
-        return _stop(run, run_error("cancelled", Cancelled()))
-    if kind == "terminate":
-        return _stop(run, run_error("terminated", "the run was terminated"))
-    if message["uid"] != record["uid"]:
-        return Next.NOTHING
-    if kind == "retry":
-        return _retry(run, message.get("op"))
-    return Next.REPLAY if kind == "continue" else _complete(run, message)
-
-
-def _purge(run: Run, message: JsonObject) -> Intake:
-    # A run's pages stay for as long as it is open, whoever sent this.
-    if is_open(run.record) and message["uid"] == run.uid:
-        return Next.NOTHING
-    if message.get("remainingMs"):
-        run.schedule(message, message["remainingMs"])
-    else:
-        run.purge(message["uid"], message["pages"])
-    return Next.NOTHING
+        return _signal(run, message)
+    if kind in ("cancel", "terminate"):
+        # Replacing a run deletes its hint, so this message was meant for the previous run.
+        if record["status"] == "unstarted" or ("again" in record and not hint):
+            return Next.NOTHING
+        return _cancel(run) if kind == "cancel" else _terminate(run)
+    return _take_internal(run, message, hint) if message["uid"] == record["uid"] else Next.NOTHING
 
 
 def _start(run: Run, message: JsonObject, uid: str) -> Intake:
-    run.record["parent"] = message.get("parent")
+    at = message.get("at") or 0
     try:
-        check_value(codec.encode(message.get("input")), "the input")
+        max_bytes = MAX_TIMED_INPUT_BYTES if at else MAX_VALUE_BYTES
+        check_value(codec.encode(message.get("input")), "the input", max_bytes)
     except PayloadError as error:
         run.start(uid, None, run.record["tail"])
         run.end(Ending("failed", run_error("invalid_input", error)))
+        return Next.SAVE
+    if at > run.now():
+        run.postpone_start(message)
         return Next.SAVE
     run.start(uid, message.get("input"), run.record["tail"])
     return Next.REPLAY
 
 
-def _signal(run: Run, entry: Entry) -> Intake:
+def _signal(run: Run, message: JsonObject) -> Intake:
+    entry = Entry(at=run.at, signal=message["name"], value=message.get("value"))
+    if message.get("replyTo"):
+        entry["replyTo"], run.record["extended"] = message["replyTo"], True
     if is_open(run.record):
         return entry
     run.record["tail"].append(entry)
-    if byte_size(run.record["tail"]) > MAX_VALUE_BYTES:
+    if byte_size(run.record["tail"]) > MAX_INLINE_BYTES:
         raise NonRetryable(
-            f"a run that has not started holds at most {MAX_VALUE_BYTES} bytes of signals; "
+            f"a run that has not started holds at most {MAX_INLINE_BYTES} bytes of signals; "
             "start it, then resume it"
         )
     return Next.SAVE
 
 
-def _stop(run: Run, error: RunError) -> Intake:
-    if run.record["status"] == "unstarted":
-        return Next.NOTHING
-    run.end(Ending("cancelled", error))
-    return Next.SAVE
-
-
-def _retry(run: Run, op: str | None) -> Intake:
-    if op:
-        run.end_backoff(op)
-    elif run.record["status"] == "running":
-        for each in run.pending:
-            run.end_backoff(each)
+def _cancel(run: Run) -> Intake:
+    if not is_open(run.record):
+        run.end(Ending("cancelled", run_error("cancelled", Cancelled())))
+        return Next.SAVE
+    if not (run.record["cancelled"] or "cancelling" in run.record):
+        run.begin_cancelling()
     return Next.REPLAY
 
 
-def _complete(run: Run, message: JsonObject) -> Intake:
-    op = message["op"]
-    if op not in run.pending or op.startswith("run:"):
+def _terminate(run: Run) -> Intake:
+    ending = Ending("cancelled", run_error("terminated", "the run was terminated"))
+    run.step._staging.redeliver = not run.end(ending)
+    return Next.SAVE
+
+
+def _take_internal(run: Run, message: JsonObject, hint: object) -> Intake:
+    kind, op = message["type"], message.get("op")
+    if kind == "continue":
+        return Next.REPLAY
+    if not op:
+        return _resume(run, hint)
+    if kind != "timer" and message.get("task"):
+        if op not in run.pending or message["task"] != run.pending[op].get("task"):
+            return Next.NOTHING
+        if kind == "result":
+            return _end_task(run, op, cast(Verdict, message))
+        run.recover_task(op)
+    elif kind == "retry":
+        run.end_backoff(op)
+    elif op not in run.pending or op.startswith("run:"):
         return Next.NOTHING
+    elif "child" in run.pending[op] and "cancelling" in run.record:
+        run.release_child(op)
+    else:
+        return _complete(run, op, message)
+    return Next.REPLAY
+
+
+def _resume(run: Run, hint: object) -> Intake:
+    """Requests every message again that the run waits for, since any may have been purged."""
+    if hint == "cancel":
+        run.send({"type": "cancel"})
+    for op, operation in run.pending.items():
+        if run.record["status"] == "running":
+            run.end_backoff(op)
+        run.restore_timer(op)
+        if "child" in operation:
+            run.send_to_child(op, operation["child"], {"type": "retry", "uid": run.uid})
+    run.budget.spend(timers=len(run.pending))
+    return Next.REPLAY
+
+
+def _end_task(run: Run, op: str, verdict: Verdict) -> Intake:
+    del run.pending[op]["task"]
+    run.pending[op].pop("reported", None)
+    if verdict.get("discarded") == "rejected":
+        run.pending[op]["held"] = True
+    # During a cancellation only a success counts, because its effects have committed.
+    if verdict.get("discarded") or (verdict.get("error") and "cancelling" in run.record):
+        return Next.REPLAY
+    return run.settle(op, verdict, run.at) or Next.REPLAY
+
+
+def _complete(run: Run, op: str, message: JsonObject) -> Intake:
     if message["type"] == "result":
         if message.get("error"):
             return Entry(at=run.at, op=op, error=message["error"])
         return Entry(at=run.at, op=op, value=message.get("value"))
     if not message.get("remainingMs"):
         return Entry(at=run.at, op=op)
-    run.schedule(message, message["remainingMs"])
+    run.restore_timer(op)
     return Next.NOTHING

@@ -1,21 +1,41 @@
 """A run's journal: immutable pages, followed by the tail in its record."""
 
+import math
 from collections.abc import Sequence
 
-from .. import codec
-from .formats import Entry, byte_size
+from ..errors import QueenError
+from .formats import Entry, Record, Resources, byte_size
+from .reads import ReadValues
 
-MAX_ENTRIES = 1000
-_MAX_BYTES = 1 << 20
+MAX_ENTRIES = 50_000
+MAX_TAIL_BYTES = 4 << 10
+_MAX_BYTES = 64 << 20
+# A full journal still takes this many entries after a cancellation.
+_COMPENSATION_ENTRIES = 100
+# An SDK that only knows format 1 fails a run not far beyond these.
+_FORMAT_ONE_ENTRIES = 750
+_FORMAT_ONE_BYTES = 768 << 10
 _RESTART_ENTRIES = 200
 _RESTART_BYTES = 256 << 10
-_MAX_TAIL_BYTES = 4 << 10
 _MAX_PAGE_BYTES = 60 << 10
+# Keeps a response below the broker's 4 MiB.
+_PAGES_PER_READ = 64
 
 
-def page_keys(uid: str, pages: int) -> list[str]:
-    """The keys of a run's pages, in order."""
-    return [f"{uid}/{number}" for number in range(pages)]
+async def load_entries(
+    read: ReadValues, resources: Resources, record: Record, first_page: int = 0
+) -> list[Entry]:
+    """The entries of the pages from `first_page` on, and of the tail."""
+    entries: list[Entry] = []
+    for first in range(first_page, record["pages"], _PAGES_PER_READ):
+        numbers = range(first, min(record["pages"], first + _PAGES_PER_READ))
+        keys = [f"{record['uid']}/{number}" for number in numbers]
+        for key, page in zip(keys, await read(resources.journal, keys)):
+            if not isinstance(page, list):
+                text = f"journal page {resources.journal}/{key} is missing"
+                raise QueenError(text, "journal_missing")
+            entries += page
+    return entries + record["tail"]
 
 
 def paginate(entries: Sequence[Entry]) -> list[list[Entry]]:
@@ -33,51 +53,46 @@ def paginate(entries: Sequence[Entry]) -> list[list[Entry]]:
 
 
 class Journal:
-    """All entries with their size. It appends to `tail` in place."""
+    """The size of a run's journal, including the values that are stored in chunks."""
 
-    def __init__(
-        self, tail: list[Entry], pages: Sequence[bytes] = (), decimals: bool = False
-    ) -> None:
-        self.entries: list[Entry] = [e for page in pages for e in codec.decode(page, decimals)]
-        self.entries += tail
-        self._tail = tail
-        self._sealed_bytes = sum(map(len, pages))
-        self._bytes = self._sealed_bytes + byte_size(tail)
-
-    @property
-    def needs_sealing(self) -> bool:
-        """Whether the tail must move into pages."""
-        return self._bytes - self._sealed_bytes > _MAX_TAIL_BYTES
+    def __init__(self) -> None:
+        self.length = self.bytes = 0
+        self.last = Entry(at=0)
+        # What a restart began with. It must not call for the next restart.
+        self._carried_entries = self._carried_bytes = 0
+        self._advised_restart = False
+        self._cancelled_at = -math.inf
 
     @property
-    def free_entries(self) -> int:
-        """How many entries may still be appended. It is negative beyond either limit."""
-        return -1 if self._bytes > _MAX_BYTES else MAX_ENTRIES - len(self.entries)
+    def is_full(self) -> bool:
+        """Whether the run must block."""
+        reached = self.length >= MAX_ENTRIES or self.bytes >= _MAX_BYTES
+        return reached and self.length > self._cancelled_at + _COMPENSATION_ENTRIES
 
     @property
-    def is_nearly_full(self) -> bool:
-        """Whether it has reached three quarters of either limit."""
-        return len(self.entries) >= 0.75 * MAX_ENTRIES or self._bytes >= 0.75 * _MAX_BYTES
+    def exceeds_format_one(self) -> bool:
+        """Whether an older SDK must leave the run alone."""
+        return self.length >= _FORMAT_ONE_ENTRIES or self.bytes >= _FORMAT_ONE_BYTES
 
-    def fits(self, entry: Entry) -> bool:
-        """Whether the journal would stay within its limits."""
-        return self.free_entries > 0 and self._bytes + byte_size(entry) < _MAX_BYTES
+    def count(self, entry: Entry) -> None:
+        """Counts an entry that is stored."""
+        self.last = entry
+        self.length += 1
+        self.bytes += byte_size(entry) + 1 + (entry["stored"]["bytes"] if "stored" in entry else 0)
+        if "start" in entry and ("carried" in entry or "stored" in entry):
+            self._carried_entries = 1 + entry.get("carried", 0)
+        if self.length <= self._carried_entries:
+            self._carried_bytes = self.bytes
+        if "cancel" in entry:
+            self._cancelled_at = self.length
+        self._advised_restart |= "shouldRestart" in entry
 
     def append(self, entry: Entry) -> None:
-        """Stores the `shouldRestart` mark, because another SDK may count bytes differently."""
-        self.entries.append(entry)
-        self._tail.append(entry)
-        self._bytes += byte_size(entry) + 1
-        is_long = len(self.entries) >= _RESTART_ENTRIES or self._bytes >= _RESTART_BYTES
-        if is_long and not any("shouldRestart" in each for each in self.entries):
-            if self._outgrew_carried():
-                entry["shouldRestart"] = True
-
-    def _outgrew_carried(self) -> bool:
-        """Carried entries must not call for a restart, or the code might never consume them."""
-        if not (carried := self.entries[0].get("carried")):
-            return True
-        own = self.entries[1 + carried :]
-        max_entries = min(_RESTART_ENTRIES, MAX_ENTRIES - len(self.entries))
-        max_bytes = min(_RESTART_BYTES, _MAX_BYTES - self._bytes)
-        return len(own) >= max_entries or byte_size(own) >= max_bytes
+        """Counts a new entry. It stores `shouldRestart`, because SDKs count bytes differently."""
+        self.count(entry)
+        is_long = (
+            self.length - self._carried_entries >= _RESTART_ENTRIES
+            or self.bytes - self._carried_bytes >= _RESTART_BYTES
+        )
+        if is_long and not self._advised_restart:
+            entry["shouldRestart"] = self._advised_restart = True

@@ -2,13 +2,16 @@
 
 import asyncio
 import contextvars
+import itertools
 import logging
 import sys
+import zlib
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn, cast
 
+from .as_completed import CompletionOrder
 from .errors import Cancelled, StepFailed, Suspended
 
 # Only code that spins on `asyncio.sleep(0)` needs this many callbacks for one journal entry.
@@ -20,10 +23,33 @@ async def _await(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
 
 
+class OrderedFuture(asyncio.Future[Any]):
+    """asyncio iterates sets of futures, whose order would otherwise follow memory addresses."""
+
+    def __init__(self, loop: "ReplayLoop") -> None:
+        self._number = next(loop.numbers)
+        super().__init__(loop=loop.as_asyncio)
+
+    def __hash__(self) -> int:
+        return self._number
+
+
+class _OrderedTask(asyncio.Task[Any]):
+    def __init__(self, coroutine: Any, loop: "ReplayLoop", **options: Any) -> None:
+        self._number = next(loop.numbers)
+        super().__init__(coroutine, loop=loop.as_asyncio, **options)
+
+    def __hash__(self) -> int:
+        return self._number
+
+
 class ReplayLoop:
     """The part of a loop that tasks and futures need. It runs inside its owner's call."""
 
-    def __init__(self) -> None:
+    def __init__(self, run_id: str) -> None:
+        # asyncio keeps all tasks of the process in one set, so runs must not share their hashes.
+        self.numbers = itertools.count(zlib.crc32(run_id.encode()) << 20)
+        self.completion_order = CompletionOrder()
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
         self._ready: deque[asyncio.Handle] = deque()
         self._tasks: list[asyncio.Task[Any]] = []
@@ -56,12 +82,14 @@ class ReplayLoop:
         return handle
 
     def create_future(self) -> asyncio.Future[Any]:
-        return asyncio.Future(loop=self.as_asyncio)
+        return OrderedFuture(self)
 
     def create_task(self, awaitable: Awaitable[Any], **options: Any) -> asyncio.Task[Any]:
         """Also accepts an operation, which is a future."""
+        if self._tasks:
+            awaitable = self.completion_order.choose(awaitable)
         coroutine = awaitable if asyncio.iscoroutine(awaitable) else _await(awaitable)
-        self._tasks.append(asyncio.Task(coroutine, loop=self.as_asyncio, **options))
+        self._tasks.append(_OrderedTask(coroutine, self, **options))
         return self._tasks[-1]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:

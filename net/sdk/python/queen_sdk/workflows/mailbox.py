@@ -6,7 +6,8 @@ from typing import Any, TypeAlias
 from .. import codec
 from ..codec import JsonObject
 from ..queues import Queue
-from .formats import MAX_NAME_BYTES, QUEUE_OPTIONS, check_value, is_signal_name
+from .formats import MAX_NAME_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, QUEUE_OPTIONS
+from .formats import check_value, is_signal_name, quoted
 
 Schema: TypeAlias = Callable[..., Any] | None
 
@@ -31,14 +32,14 @@ class Mailbox(Queue[JsonObject]):
             )
         if not self._accepts_any_signal and name not in self._signals:
             declared = ", ".join(self._signals) or "none"
-            raise ValueError(f'unknown signal "{name}"; the workflow declares {declared}')
+            raise ValueError(f"unknown signal {quoted(name)}; the workflow declares {declared}")
 
     def signal(self, name: str) -> Queue[Any]:
         """The type of a signal's value. A journal may hold signals that are no longer declared."""
         return self._signals.get(name, self._untyped)
 
     def encode(self, data: JsonObject, decimals: bool = False) -> bytes:
-        if data["type"] == "start":
+        if data["type"] in ("start", "schedule"):
             field, schema, subject = "input", self.input, "the input"
         elif data["type"] == "signal":
             self.check_signal(data["name"])
@@ -46,5 +47,7 @@ class Mailbox(Queue[JsonObject]):
         else:
             return codec.encode(data)
         envelope = dict(data)
-        value = check_value(schema.encode(envelope.pop(field), decimals), subject)
+        is_timed = "at" in data or data["type"] == "schedule"
+        max_bytes = MAX_TIMED_INPUT_BYTES if is_timed else MAX_VALUE_BYTES
+        value = check_value(schema.encode(envelope.pop(field), decimals), subject, max_bytes)
         return codec.encode_with(envelope, field, value)

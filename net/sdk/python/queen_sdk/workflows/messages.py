@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 
 from ..codec import JsonObject, encode
 from ..errors import NonRetryable, PayloadError
-from .formats import MAX_ERROR_BYTES, MAX_VALUE_BYTES, is_too_deep
+from .formats import MAX_ERROR_BYTES, MAX_NAME_BYTES, MAX_VALUE_BYTES, is_too_deep
 from .formats import is_signal_name, is_text, is_workflow_name
 from .journal import MAX_ENTRIES
 
@@ -31,26 +31,37 @@ def _optional(check: _Check) -> _Check:
 def _object(**checks: _Check) -> _Check:
     return lambda value: (
         isinstance(value, dict)
-        and _fits(value, 8 * MAX_ERROR_BYTES)
+        and _fits(value, 16 * MAX_ERROR_BYTES)
         and all(check(value.get(name)) for name, check in checks.items())
     )
 
 
-_is_parent = _object(workflow=is_workflow_name, id=is_text, uid=is_text, op=is_text)
+_is_parent = _object(
+    workflow=is_workflow_name, id=is_text, uid=is_text, op=is_text, origin=_optional(is_text)
+)
 _is_error = _object(code=is_text, message=lambda text: isinstance(text, str))
 
 _FIELDS: dict[str, dict[str, _Check]] = {
-    "start": {"parent": _optional(_is_parent)},
-    "signal": {"name": is_signal_name, "value": _fits},
+    "start": {"parent": _optional(_is_parent), "at": _optional(_is_count)},
+    "schedule": {"name": lambda name: is_text(name, MAX_NAME_BYTES)},
+    "signal": {"name": is_signal_name, "value": _fits, "replyTo": _optional(is_text)},
     "cancel": {},
     "terminate": {},
     "continue": {"uid": is_text},
-    "retry": {"uid": is_text, "op": _optional(is_text)},
+    "retry": {"uid": is_text, "op": _optional(is_text), "task": _optional(is_text)},
     "timer": {"uid": is_text, "op": is_text, "remainingMs": _optional(_is_count)},
-    "result": {"uid": is_text, "op": is_text, "value": _fits, "error": _optional(_is_error)},
+    "result": {
+        "uid": is_text,
+        "op": is_text,
+        "value": _fits,
+        "error": _optional(_is_error),
+        "task": _optional(is_text),
+        **dict.fromkeys(("failures", "delayMs", "ms"), _optional(_is_count)),
+    },
     "purge": {
         "uid": is_text,
         "pages": lambda pages: _is_count(pages, MAX_ENTRIES),
+        "values": _optional(is_text),
         "remainingMs": _optional(_is_count),
     },
 }

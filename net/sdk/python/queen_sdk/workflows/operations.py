@@ -4,21 +4,14 @@ import asyncio
 import bisect
 import itertools
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeAlias
 
 from ..worker.options import Backoff
 from .errors import Cancelled, LostRace
-from .formats import MAX_NAME_BYTES, Entry, is_text
-
-
-@dataclass(frozen=True)
-class Signal:
-    """What `ctx.receive` returns."""
-
-    name: str
-    value: Any
+from .formats import MAX_NAME_BYTES, MAX_PENDING, Entry, is_text
+from .loop import OrderedFuture, ReplayLoop
 
 
 @dataclass(frozen=True)
@@ -33,7 +26,7 @@ class RaceResult:
 class AttemptPolicy:
     """The options of `ctx.run`."""
 
-    attempts: int
+    attempts: float
     backoff: Backoff
     timeout_ms: int
 
@@ -45,6 +38,9 @@ class Function:
     kind: ClassVar[str] = "run"
     function: Callable[..., Any]
     policy: AttemptPolicy
+    # The arguments before and after the step.
+    before: tuple[Any, ...] = ()
+    after: tuple[Any, ...] = ()
 
 
 @dataclass(slots=True)
@@ -52,7 +48,7 @@ class Sleep:
     """A request of `ctx.sleep`."""
 
     kind: ClassVar[str] = "sleep"
-    delay_ms: int
+    until: int
 
 
 @dataclass(slots=True)
@@ -61,7 +57,7 @@ class Receive:
 
     kind: ClassVar[str] = "receive"
     signals: Sequence[str]
-    delay_ms: int | None
+    until: int | None
 
 
 @dataclass(slots=True)
@@ -80,11 +76,11 @@ OperationRequest: TypeAlias = Function | Sleep | Receive | Call
 class _Arrival:
     position: int
     entry: Entry
-    # The output of the signal's schema.
+    # What `receive` returns.
     value: Any
 
 
-class _Operation(asyncio.Future[Any]):
+class _Operation(OrderedFuture):
     id: str
     # The table's open operations.
     open: dict[str, OperationRequest]
@@ -108,7 +104,7 @@ def _settle(future: asyncio.Future[Any], value: Any, error: BaseException | None
 class OperationTable:
     """Completes futures, and leaves it to its owner to run their loop."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: ReplayLoop) -> None:
         # By id, in the order of their requests.
         self.open: dict[str, OperationRequest] = {}
         self._loop = loop
@@ -122,6 +118,17 @@ class OperationTable:
         """In the order of their arrival."""
         return [arrival.entry for arrival in self._signals]
 
+    @property
+    def active(self) -> Iterator[tuple[str, OperationRequest]]:
+        """The open operations that may begin. Later ones wait until these have ended."""
+        return itertools.islice(self.open.items(), MAX_PENDING)
+
+    @property
+    def awaited_signals(self) -> set[str]:
+        """The names that an open `receive` waits for."""
+        receives = (each for each in self.open.values() if isinstance(each, Receive))
+        return {name for receive in receives for name in receive.signals}
+
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""
         return op in self._all
@@ -134,7 +141,7 @@ class OperationTable:
             )
         prefix = request.kind + ":" + name
         occurrence = self._occurrences[prefix] = self._occurrences.get(prefix, 0) + 1
-        operation = _Operation(loop=self._loop)
+        operation = _Operation(self._loop)
         operation.id, operation.open = f"{prefix}#{occurrence}", self.open
         self._all[operation.id], self.open[operation.id] = operation, request
         return operation
@@ -165,9 +172,9 @@ class OperationTable:
             for name in request.signals if isinstance(request, Receive) else ():
                 receivers.setdefault(name, op)
         for index, arrival in enumerate(self._signals if receivers else ()):
-            if receiver := receivers.get(name := arrival.entry["signal"]):
+            if receiver := receivers.get(arrival.entry["signal"]):
                 self._all[receiver].consumed = self._signals.pop(index)
-                self.end(receiver, Signal(name, arrival.value))
+                self.end(receiver, arrival.value)
                 return True
         return False
 

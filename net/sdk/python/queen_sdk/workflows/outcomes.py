@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
 from ..errors import NonRetryable, PayloadError
-from .errors import Cancelled, LostRace, StepFailed, result_error, run_error
+from .errors import Cancelled, LostRace, StepFailed, detailed_error, result_error, run_error
 from .formats import RunError, to_stored
 
 
@@ -52,9 +52,10 @@ def outcome_of_error(error: BaseException) -> RunOutcome:
     if isinstance(error, Cancelled) and not isinstance(error, LostRace):
         return Ending("cancelled", run_error("cancelled", error))
     if isinstance(error, NonRetryable):
-        return Ending("failed", run_error("non_retryable", error))
+        return Ending("failed", detailed_error("non_retryable", error))
     if isinstance(error, StepFailed):
-        stored = run_error("step_failed", error)
+        stored = error.failure.copy()
+        stored["code"], stored["message"] = "step_failed", run_error("", error)["message"]
         stored["op"] = error.op
         return Ending("failed", stored)
-    return Blocked(run_error("error", error))
+    return Blocked(detailed_error("error", error))

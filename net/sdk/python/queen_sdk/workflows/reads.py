@@ -1,6 +1,6 @@
 """The requests that read and watch a workflow's keys."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, TypeAlias
 
 from .. import codec, wire
@@ -8,14 +8,36 @@ from ..transport.transport import Request
 
 LONG_POLL_SECONDS = 30
 
-# Sends a request that writes nothing on behalf of a turn, and decodes the response.
+# Sends a request that is safe to repeat on behalf of a turn, and decodes the response.
 Send: TypeAlias = Callable[[Request], Awaitable[Any]]
+# Returns the values of keys in a namespace, with None for an absent one.
+ReadValues: TypeAlias = Callable[[str, Sequence[str]], Awaitable[list[Any]]]
+
+
+def kv_request(*operations: codec.JsonObject) -> Request:
+    """For operations that are safe to repeat."""
+    body = codec.encode({"operations": operations})
+    return Request("POST", wire.path("kv"), body, expects=b'"results"')
+
+
+def value_reader(send: Send) -> ReadValues:
+    """For a client."""
+
+    async def read(ns: str, keys: Sequence[str]) -> list[Any]:
+        values: dict[str, Any] = {}
+        while unread := [key for key in keys if key not in values]:
+            response = await send(kv_request({"op": "getMany", "ns": ns, "keys": unread}))
+            [result] = response["results"]
+            values.update(dict.fromkeys(result["missing"]))
+            values.update({row["key"]: row["value"] for row in result["rows"]})
+        return [values[key] for key in keys]
+
+    return read
 
 
 def get_request(ns: str, key: str) -> Request:
     """Reads one key."""
-    body = codec.encode({"operations": [{"op": "get", "ns": ns, "key": key}]})
-    return Request("POST", wire.path("kv"), body, expects=b'"results"')
+    return kv_request({"op": "get", "ns": ns, "key": key})
 
 
 def watch_request(ns: str, after: int, wait_seconds: float, **target: str) -> Request:

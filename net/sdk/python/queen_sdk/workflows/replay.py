@@ -1,7 +1,7 @@
 """One call of a workflow's code, driven by journal entries."""
 
 import asyncio
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from .. import codec
@@ -10,15 +10,26 @@ from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
 from .errors import StepFailed, Suspended, run_error
-from .formats import Entry
+from .formats import Entry, Record, quoted
 from .loop import ReplayLoop
-from .operations import OperationRequest, OperationTable
+from .operations import Call, OperationRequest, OperationTable
 from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
+from .requests import Requests, require_workflow_code
 
-_MAX_PENDING = 128
+_MAX_PATCHES = 50
 # A loop with a bare `except` would catch `Suspended` forever, and hang the worker.
 _MAX_SUSPENSIONS = 1000
 _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O into ctx.run"
+
+
+def _without_retried(entries: Sequence[Entry]) -> Sequence[Entry]:
+    """Omits the failures that a later `retry` entry has dropped. Entries keep their positions."""
+    retried = {op: index for index, entry in enumerate(entries) for op in entry.get("retry", ())}
+    kept = list(entries)
+    for index, entry in enumerate(entries if retried else ()):
+        if index < retried.get(entry.get("op", ""), 0):
+            kept[index] = Entry(at=entry["at"], shouldRestart=entry.get("shouldRestart", False))
+    return kept
 
 
 class Replay:
@@ -27,10 +38,23 @@ class Replay:
     def __init__(
         self, workflow: Workflow[Any, Any], run_id: str, version: int, decimals: bool = False
     ) -> None:
-        self._loop = ReplayLoop()
+        self._loop = ReplayLoop(run_id)
         self.workflow = workflow
         self.decimals = decimals
-        self.operations = OperationTable(self._loop.as_asyncio)
+        self.operations = OperationTable(self._loop)
+        self.requests = Requests(decimals)
+        # By name, the position of the entry from which each patch applies.
+        self.patches: dict[str, int] = {}
+        # The latest progress, if the code has set one.
+        self.progress: tuple[Any, ...] = ()
+        self.cancelled = False
+        # The functions that have failed since the code last requested an operation.
+        self.latest_failures: list[str] = []
+        self._failed_beside_child = False
+        # Of the entry that was delivered last.
+        self._position = -1
+        # Nothing has followed from the entries at this position and later.
+        self._first_new = 0
         self.now_ms = 0
         self.should_restart = False
         # What the code raised, for its traceback.
@@ -46,25 +70,36 @@ class Replay:
     @property
     def outcome(self) -> RunOutcome | None:
         """None while the code waits for its operations."""
-        count = len(self.operations.open)
-        if self._outcome or 0 < count <= _MAX_PENDING:
+        if self._outcome or self.operations.open:
             return self._outcome
-        if count == 0:
-            return Blocked(run_error("idle", _STRAY_AWAIT))
-        text = f"{count} operations are pending, but the limit is {_MAX_PENDING}"
-        return Blocked(run_error("error", f"{text}; start them in batches"))
+        return Blocked(run_error("idle", _STRAY_AWAIT))
 
     @property
     def carried_entries(self) -> list[Entry]:
         """What a restart must keep."""
         return self.operations.unconsumed_signals + self._missed
 
-    def restore(self, entries: Sequence[Entry], pending: Collection[str]) -> None:
-        """Brings the code to the state of a stored run."""
+    def retry_obstacle(self, op: str) -> str | None:
+        """Why the run could not continue if the failure of `op` were dropped."""
+        if not op.startswith("run:"):
+            return "the operation that failed is a child"
+        if op not in self.latest_failures:
+            return "its code went on after the failure, and may have compensated"
+        return "it had an open child when it failed" if self._failed_beside_child else None
+
+    def restore(self, entries: Sequence[Entry], record: Record) -> None:
+        """Brings the code to the state of a stored run. It has not seen `entries` yet."""
         if self._version < (oldest := self.workflow.oldest_version):
             text = f"the run has version {self._version}, but oldest_version is {oldest}"
             return self._block("version_too_old", text)
-        self.deliver(entries, is_new=not pending and not any("op" in entry for entry in entries))
+        pending = record["pending"]
+        last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
+        is_retried = bool(entries) and "retry" in entries[-1]
+        has_acted = pending or record["cancelled"] or "cancelling" in record or is_retried
+        self._first_new = self._position + 1 + (len(entries) if has_acted else last_result)
+        self.patches = {name: position for name, position in record.get("patches", ())}
+        if entries:
+            self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
         for op in pending:
             self._expect_requested(op)
 
@@ -92,9 +127,29 @@ class Replay:
             if self._suspensions <= _MAX_SUSPENSIONS:
                 raise Suspended
             return self._loop.create_future()
-        if not replaying.get():
-            raise TypeError(f"ctx.{request.kind}() cannot be called inside a function of ctx.run")
+        require_workflow_code(f"ctx.{request.kind}()")
+        if ambiguity := self._loop.completion_order.find_ambiguity(request.kind, name):
+            self._block("error", ambiguity)
+        if not self._outcome and self.latest_failures:
+            self.latest_failures, self._failed_beside_child = [], False
         return self.operations.add(name, request)
+
+    def set_progress(self, progress: Any) -> None:
+        """See `WorkflowContext`."""
+        require_workflow_code("ctx.set_progress()")
+        self.progress = (progress,)
+
+    def patched(self, name: str) -> bool:
+        """See `WorkflowContext`."""
+        require_workflow_code("ctx.patched()")
+        if name in self.patches:
+            return self.patches[name] <= self._position
+        if self._position < self._first_new:
+            return False
+        if len(self.patches) >= _MAX_PATCHES:
+            raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
+        self.patches[name] = self._position
+        return True
 
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
@@ -110,11 +165,16 @@ class Replay:
         return self.workflow._mailbox.input.parse(value) if "start" in entry else value
 
     def _apply(self, entry: Entry, value: Any) -> None:
-        self.should_restart |= "shouldRestart" in entry
+        self.should_restart |= entry.get("shouldRestart", False)
+        self._position += 1
         if op := entry.get("op"):
             self._expect_requested(op)
+            if "error" in entry and op.startswith("run:"):
+                self.latest_failures.append(op)
+                active = self.operations.active
+                self._failed_beside_child |= any(isinstance(each, Call) for _, each in active)
         elif "signal" in entry:
-            self.operations.add_signal(entry, value)
+            self.operations.add_signal(entry, self.requests.to_signal(entry, value))
         elif "cancel" in entry and self._outcome:
             self._missed.append(entry)
         if self._outcome or (op and op not in self.operations.open):
@@ -124,6 +184,7 @@ class Replay:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
         elif "cancel" in entry:
+            self.cancelled = True
             self.operations.cancel_all()
         elif "start" in entry:
             self._loop.create_task(self._call(value))
@@ -149,7 +210,7 @@ class Replay:
 
     def _expect_requested(self, op: str) -> None:
         if not self.operations.was_requested(op):
-            self._block("mismatch", f'the code did not request "{op}"')
+            self._block("mismatch", f"the code did not request {quoted(op)}")
 
     def _block(self, code: str, reason: BaseException | str) -> None:
         """The first reason stays, because later ones follow from it."""

@@ -9,7 +9,7 @@ from ..session import Session
 from ..transport.retry import SINGLE_ATTEMPT, is_transient
 from ..transport.transport import Request
 from .errors import Cancelled, ResultTimeout, RunFailed
-from .formats import Record, has_ended
+from .formats import Record, has_ended, quoted
 from .reads import LONG_POLL_SECONDS, get_request, watch_request
 
 # How long a request may outlast the timeout, so that even a timeout of 0 reads the record.
@@ -27,9 +27,9 @@ def _describe(record: Record | None) -> str:
     return f"it waits for {op}" if op else f"it is {record['status']}"
 
 
-def _value_of(run_id: str, record: Record) -> Any:
+def _completed(run_id: str, record: Record) -> Record:
     if record["error"] is None:
-        return record.get("value")
+        return record
     if record["status"] == "cancelled":
         raise Cancelled(record["error"]["message"])
     raise RunFailed(run_id, record["error"])
@@ -51,8 +51,8 @@ class ResultWaiter:
     def _seconds_left(self) -> float:
         return max(0, self._started_at + self._timeout_ms / 1000 - time.monotonic())
 
-    async def wait(self) -> Any:
-        """Returns the run's value, or raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
+    async def wait(self) -> Record:
+        """Returns the completed record, or raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
         while True:
             try:
                 await self._refresh()
@@ -62,10 +62,10 @@ class ResultWaiter:
                     raise
                 state, pause = f"the broker did not respond: {error}", _OUTAGE_PAUSE_SECONDS
             if self._record and has_ended(self._record):
-                return _value_of(self._run_id, self._record)
+                return _completed(self._run_id, self._record)
             if not self._seconds_left:
                 raise ResultTimeout(
-                    f'run "{self._run_id}" has no result after {self._timeout_ms} ms: {state}'
+                    f"run {quoted(self._run_id)} has no result after {self._timeout_ms} ms: {state}"
                 )
             if pause:
                 await self._session.runtime.sleep(min(pause, self._seconds_left))

@@ -1,36 +1,48 @@
 """The transitions of a run's record, with the messages, timers and keys that they stage."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+import secrets
+from collections.abc import Container, Sequence
+from typing import Any, cast
 
-from ..codec import JsonObject
+from ..codec import JsonObject, present
+from ..durations import expiry_fields
 from ..transport.retry import backoff_ms
-from ..worker.effects import MAX_KV_OPERATIONS
-from ..worker.step import BaseStep
+from ..worker.step import AsyncStep
+from .broker_clock import Now
+from .budget import Budget
 from .definition import Workflow
-from .formats import HINT_TTL, Entry, Parent, PendingOperation, Record, Resources, RunError
-from .formats import byte_size, has_ended, is_open
-from .journal import Journal, page_keys, paginate
-from .operations import Call, Function, OperationRequest
+from .formats import RECORD_FORMAT, BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
+from .formats import RunError, Verdict, byte_size, has_ended, is_open
+from .journal import MAX_TAIL_BYTES, Journal, paginate
+from .operations import Call, Function, OperationRequest, OperationTable
 from .outcomes import Ending
-from .verdicts import Retry
+from .requests import reply_key
+from .values import ValueWriter
 
 _TIMER_HORIZON_MS = 90 * 86_400_000
-_PAGES_PER_PURGE = 50
 _MAX_RECORD_BYTES = 60 << 10
-# The record, its index rows and its hint.
-_OWN_KV_OPERATIONS = 6
-# With the functions' share and the pages, the children's inputs must fit one transaction.
-_CHILD_BYTES_PER_TURN = 1 << 20
+_REPLY_TTL = "1h"
+_KEPT_ATTEMPTS = 10
+_KEPT_ATTEMPT_BYTES = 12 << 10
+# Then the function stays in its turn, where the worker isolates and dead-letters what crashes it.
+_MAX_TASK_CRASHES = 3
+# What an SDK of any version carries over a restart fits this many pages.
+_MAX_CARRIED_PAGES = 36
 
 
-def _index_keys(run_id: str, record: Record) -> dict[str, RunError | None]:
-    keys: dict[str, RunError | None] = {}
+def _index_keys(run_id: str, record: Record) -> dict[str, JsonObject | None]:
+    keys: dict[str, JsonObject | None] = {}
     if is_open(record):
         keys[f"open/{record['version']}/{run_id}"] = None
-    if record["status"] in ("blocked", "failed"):
-        keys[f"{record['status']}/{run_id}"] = record["error"]
+    if record["status"] in ("blocked", "failed") and (error := record["error"]):
+        summary = present({name: error.get(name) for name in ("code", "message", "op")})
+        keys[f"{record['status']}/{run_id}"] = summary
     return keys
+
+
+def _remove(fields: object, *names: str) -> None:
+    for name in names:
+        cast(JsonObject, fields).pop(name, None)
 
 
 class Run:
@@ -42,19 +54,24 @@ class Run:
         run_id: str,
         record: Record,
         at: int,
-        step: BaseStep[Any],
+        step: AsyncStep[Any],
     ) -> None:
         self.id = run_id
         self.record = record
         self.pending = record["pending"]
         self.at = at
+        self.step = step
         self.resources = workflow._resources
-        # None until the pages are loaded.
-        self.journal: Journal | None = None
+        self.budget = Budget()
+        self.values = ValueWriter(self.resources.values)
+        # Empty until it is loaded.
+        self.journal = Journal()
+        self.clock: Now | None = None
         self._workflow = workflow
-        self._step = step
+        self._options = step._context.options
         self._indexed = _index_keys(run_id, record)
         self._child_hints: list[tuple[str, str]] = []
+        self._appended = False
 
     @property
     def uid(self) -> str:
@@ -63,92 +80,211 @@ class Run:
         return self.record["uid"]
 
     @property
-    def lifetime(self) -> dict[str, Any]:
-        """The expiry options of the record and its index rows."""
-        expires = has_ended(self.record) or self.record["status"] == "unstarted"
-        return {"ttl": f"{self._workflow._retention_seconds}s"} if expires else {"forever": True}
+    def first_uid(self) -> str:
+        """The uid before any restart."""
+        return self.uid.partition(".")[0]
+
+    @property
+    def backlog(self) -> list[BacklogRange]:
+        """The signals that wait outside the journal."""
+        return self.record["backlog"]["ranges"] if "backlog" in self.record else []
 
     @property
     def has_ready_function(self) -> bool:
-        """Whether a pending function is not in a backoff."""
-        return any(op.startswith("run:") and not self.has_timer(op) for op in self.pending)
+        """Whether a pending function can start."""
+        return any(map(self.is_ready, self.pending))
 
-    def has_timer(self, op: str) -> bool:
-        """Whether the operation waits for a sleep, a timeout or a backoff."""
-        return op in self.pending and "until" in self.pending[op]
+    @property
+    def has_task(self) -> bool:
+        """Whether a function executes outside a turn."""
+        return any("task" in each for each in self.pending.values())
+
+    def now(self) -> int:
+        """The broker's time."""
+        return max(self.at, self.clock()) if self.clock else self.at
+
+    def is_ready(self, op: str) -> bool:
+        """Whether the operation is a function that is neither in a backoff nor executing."""
+        operation = self.pending.get(op, ())
+        return op.startswith("run:") and "until" not in operation and "task" not in operation
 
     def failures(self, op: str) -> int:
         """The attempts that a function has spent."""
         return self.pending[op].get("failures", 0) if op in self.pending else 0
 
-    def abandons_child(self, requests: Mapping[str, OperationRequest]) -> bool:
-        """Whether `wait_for` would cancel a child."""
-        return any("child" in each and op not in requests for op, each in self.pending.items())
+    def has_outside_work(self, apart_from: Container[str] = ()) -> bool:
+        """Whether a task or a child is at work."""
+        others = (each for op, each in self.pending.items() if op not in apart_from)
+        return any(
+            "child" in each or ("task" in each and "reported" not in each) for each in others
+        )
 
     def start(self, uid: str, input: Any, carried: Sequence[Entry]) -> None:
         """Begins a journal with the input, followed by the carried entries."""
-        record = self.record
-        first = Entry(at=self.at, start=True, value=input)
+        record, at = self.record, max(self.at, self.journal.last["at"])
+        first = Entry(at=at, start=True, value=input)
         if is_open(record) and carried:
             first["carried"] = len(carried)
         record.update({"uid": uid, "status": "running", "version": self._workflow.version})
         record.update({"pages": 0, "tail": [], "cancelled": False})
-        record["startedAt"] = record["startedAt"] or self.at
-        self.journal = Journal(record["tail"])
+        _remove(record, "patches", "patchVersion", "replied", "startAt", "again")
+        record["startedAt"] = record["startedAt"] or at
+        self.journal = Journal()
         self.append(first)
         for entry in carried:
-            entry["at"] = self.at
-            entry.pop("shouldRestart", None)
+            entry["at"] = at
+            _remove(entry, "shouldRestart", "mark")
             self.append(entry)
 
+    def postpone_start(self, message: JsonObject) -> None:
+        """Has a timer deliver the start again, at its time or at the broker's horizon."""
+        self.record.update({"status": "queued", "startAt": message["at"]})
+        self._set_timer(f"start:{self.id}", message, message["at"] - self.now())
+
     def restart(self, input: Any, carried: Sequence[Entry]) -> None:
-        """Abandons the pending operations and the journal, and starts under the next uid."""
+        """Does no more than fits the turn. The next turn's replay then asks for it again."""
+        pages = min(1 + len(carried), _MAX_CARRIED_PAGES)
+        if not (self._abandon_except() and self.budget.try_spend(pages)):
+            return
+        if purge := self._purge_message(f"{self.uid}/" if "extended" in self.record else None):
+            self.send(purge)
         first, _, restarts = self.uid.partition(".")
-        self.wait_for({})
-        if self.record["pages"]:
-            self._send({"type": "purge", "uid": self.uid, "pages": self.record["pages"]})
         self.start(f"{first}.{int(restarts or 0) + 1}", input, carried)
 
-    def append(self, entry: Entry) -> None:
-        """Journals an event."""
-        assert self.journal is not None
-        self.journal.append(entry)
+    def reopen(self) -> None:
+        """Takes up a failed run that a client has queued again."""
+        self.record["status"] = "running"
+        self._cancel_timer("purge")
+
+    def store(self, entry: Entry, owner: str) -> Entry:
+        """Replaces a large `value` with `stored`, in a copy."""
+        if stored := self.values.store(owner, entry.get("value")):
+            entry = entry.copy()
+            del entry["value"]
+            entry["stored"], self.record["extended"] = stored, True
+        return entry
+
+    def append(self, entry: Entry) -> Entry:
+        """Journals an event, and returns it as the code must receive it."""
+        # A message can be older than the result before it, and `ctx.now()` must not go back.
+        entry["at"] = max(entry["at"], self.journal.last["at"])
+        self.journal.append(stored := self.store(entry, self.uid))
+        self.record["tail"].append(stored)
+        self._appended = True
+        if "shouldRestart" in stored:
+            entry["shouldRestart"] = True
         if "op" in entry:
             self.pending.pop(entry["op"], None)
         self.record["cancelled"] |= "cancel" in entry
+        if "retry" in entry or "replyTo" in entry or self.journal.exceeds_format_one:
+            self.record["extended"] = True
+        return entry
 
-    def wait_for(self, requests: Mapping[str, OperationRequest]) -> bool:
-        """Makes these the pending operations. Returns False if some must begin in the next turn."""
-        self._unblock()
-        for op in [op for op in self.pending if op not in requests]:
-            self._abandon(op)
-        child_bytes = 0
-        for op, request in requests.items():
-            if op in self.pending:
-                continue
-            if isinstance(request, Call):
-                child_bytes += byte_size(request.input)
-                if child_bytes > _CHILD_BYTES_PER_TURN:
-                    continue
-            self.pending[op] = self._begin(op, request)
-        return child_bytes <= _CHILD_BYTES_PER_TURN
+    def mark_journal(self) -> bool:
+        """Returns whether the last entry has a mark. Only an entry of this turn can get one."""
+        if self._appended:
+            self.journal.last["mark"] = secrets.token_hex(6)
+        return "mark" in self.journal.last
+
+    def wait_for(self, operations: OperationTable) -> bool:
+        """Makes the active operations the pending ones. False if that needs another turn."""
+        return self._abandon_except(operations.open) and all(
+            op in self.pending or self._begin(op, request) for op, request in operations.active
+        )
 
     def request_turn(self) -> None:
         """Stages a `continue`."""
-        self._send({"type": "continue", "uid": self.uid})
+        self.send({"type": "continue", "uid": self.uid})
 
-    def back_off(self, op: str, retry: Retry) -> None:
-        """Schedules a function's next attempt."""
-        self.pending.setdefault(op, {"since": self.at}).update(
-            {"until": self.at + retry.delay_ms, "failures": retry.failures, "error": retry.error}
-        )
-        self.schedule({"type": "retry", "uid": self.uid, "op": op}, retry.delay_ms)
+    def settle(self, op: str, verdict: Verdict, at: int) -> Entry | None:
+        """Applies the end of an attempt. Returns its entry, unless the function executes again."""
+        attempts = self.pending[op].get("attempts", []) if op in self.pending else []
+        ended = present({"at": at, "ms": verdict.get("ms"), "error": verdict.get("error")})
+        if "error" not in ended or verdict.get("delayMs") is None:
+            entry = cast(Entry, {**ended, "op": op})
+            if "error" not in ended and "value" in verdict:
+                entry["value"] = verdict["value"]
+            if attempts:
+                entry["attempts"] = attempts
+            return entry
+        attempts = [*attempts, cast(FailedAttempt, ended)][-_KEPT_ATTEMPTS:]
+        while byte_size(attempts) > _KEPT_ATTEMPT_BYTES:
+            del attempts[0]
+        operation = self.pending.setdefault(op, {"since": self.at})
+        operation.update({"until": at + verdict["delayMs"], "failures": verdict["failures"]})
+        operation.update({"error": verdict["error"], "attempts": attempts})
+        self.restore_timer(op)
+        return None
 
     def end_backoff(self, op: str) -> None:
         """Makes a function ready."""
-        if op.startswith("run:") and self.has_timer(op):
+        if op.startswith("run:") and "until" in self.pending.get(op, ()):
             del self.pending[op]["until"]
             self._cancel_timer(op)
+
+    def begin_task(self, op: str, token: str) -> None:
+        """Stages a task's permit and watchdog."""
+        self.pending.setdefault(op, {"since": self.at})["task"] = token
+        self.step.kv.put(self.resources.tasks, f"{self.uid}:{op}", token, forever=True)
+        self.budget.spend(1)
+        self.restore_timer(op)
+
+    def recover_task(self, op: str) -> None:
+        """Makes a function ready whose worker has disappeared."""
+        operation = self.pending[op]
+        self._revoke_permit(op)
+        del operation["task"]
+        operation["crashes"] = operation.get("crashes", 0) + 1
+        if operation["crashes"] >= _MAX_TASK_CRASHES:
+            operation["held"] = True
+
+    def drop_task(self, op: str, has_permit: bool) -> None:
+        """Gives a task up, after its permit has been read."""
+        if has_permit:
+            self._revoke_permit(op)
+            del self.pending[op]
+        else:
+            self.pending[op]["reported"] = True
+
+    def restore_timer(self, op: str) -> None:
+        """Sets the timer that a pending operation needs, if any."""
+        operation = self.pending[op]
+        message = {"type": "retry" if op.startswith("run:") else "timer", "uid": self.uid, "op": op}
+        if "task" in operation:
+            self.schedule(
+                {**message, "task": operation["task"]}, self._options.lease_seconds * 1000
+            )
+        elif "until" in operation and (delay_ms := operation["until"] - self.now()) > 0:
+            self.schedule(message, delay_ms)
+        elif "until" in operation:
+            self._cancel_timer(op)
+            self.send(message)
+
+    def begin_cancelling(self) -> None:
+        """Asks tasks and children to stop. A child gets the worker's grace period."""
+        self.record["cancelling"] = True
+        if self.has_task:
+            self.step.kv._put_if_absent(self.resources.hints, self.id, "cancel")
+        for op, operation in self.pending.items():
+            if "child" in operation:
+                self._cancel_child(op, operation["child"])
+                operation["until"] = self.now() + round(self._options.grace_seconds * 1000)
+                self.restore_timer(op)
+
+    def release_child(self, op: str) -> None:
+        """Stops waiting for a child that has been cancelled."""
+        self._cancel_timer(op)
+        del self.pending[op]
+
+    def reply(self, replies: Sequence[tuple[str, JsonObject]]) -> bool:
+        """Stores the replies that are new. Returns False if that needs another turn."""
+        for reply_to, reply in replies[self.record.get("replied", 0) :]:
+            if not self.budget.try_spend(1, byte_size(reply)):
+                return False
+            key = reply_key(self.id, reply_to)
+            self.step.kv.put(self.resources.replies, key, reply, ttl=_REPLY_TTL)
+            self.record["replied"] = self.record.get("replied", 0) + 1
+        return True
 
     def block(self, error: RunError, was_retry: bool) -> None:
         """Other messages than a retry leave the next retry alone, so they cannot postpone it."""
@@ -159,90 +295,146 @@ class Run:
             delay_ms = backoff_ms(10_000, 3_600_000, record["retries"] + 1, 0)
             self.schedule({"type": "retry", "uid": self.uid}, delay_ms)
 
-    def end(self, ending: Ending) -> None:
-        """Cancels the pending operations, and reports to the parent."""
-        self.wait_for({})
-        self.record.update({"status": ending.status, "error": ending.error, "endedAt": self.at})
-        result: JsonObject = {}
-        if ending.error:
-            result["error"] = {"code": ending.error["code"], "message": ending.error["message"]}
+    def end(self, ending: Ending) -> bool:
+        """Returns False, and leaves the run open, if that needs another turn."""
+        record = self.record
+        if not self._abandon_except():
+            return False
+        if record["parent"] and not self.budget.try_spend(size=byte_size(ending.value)):
+            return False
+        if "startAt" in record:
+            self.step.cancel(self.resources.queue, f"start:{self.id}")
+        _remove(record, "cancelling", "startAt", "again")
+        record.update({"status": ending.status, "error": ending.error, "endedAt": self.now()})
+        if not ending.error:
+            cast(JsonObject, record).update(self.store(Entry(value=ending.value), self.uid))
+        self.report_to_parent(ending.value)
+        return True
+
+    def report_to_parent(self, value: object) -> None:
+        """Sends the result of a child that has ended."""
+        if not (parent := self.record["parent"]):
+            return
+        message: JsonObject = {"type": "result", "uid": parent["uid"], "op": parent["op"]}
+        if error := self.record["error"]:
+            message["error"] = {"code": error["code"], "message": error["message"]}
         else:
-            result["value"] = self.record["value"] = ending.value
-        if parent := self.record["parent"]:
-            message = {"type": "result", "uid": parent["uid"], "op": parent["op"], **result}
-            self._step.push(Resources(parent["workflow"]).queue, message, partition=parent["id"])
+            message["value"] = value
+        self.step.push(Resources(parent["workflow"]).queue, message, partition=parent["id"])
 
     def schedule(self, message: JsonObject, delay_ms: int) -> None:
         """Beyond the broker's horizon, the message carries the rest of the delay."""
         payload = {**message, "remainingMs": delay_ms - _TIMER_HORIZON_MS}
         if delay_ms <= _TIMER_HORIZON_MS:
             del payload["remainingMs"]
-        key = f"{message['uid']}:{message.get('op', message['type'])}"
-        delay = f"{min(delay_ms, _TIMER_HORIZON_MS)}ms"
-        self._step.schedule(self.resources.queue, key, payload, delay=delay)
+        self._set_timer(f"{message['uid']}:{message.get('op', message['type'])}", payload, delay_ms)
 
-    def purge(self, uid: str, pages: int) -> None:
-        """Deletes as many pages as one transaction can, and requests the rest."""
-        for key in page_keys(uid, pages)[-_PAGES_PER_PURGE:]:
-            self._step.kv.delete(self.resources.journal, key)
-        if pages > _PAGES_PER_PURGE:
-            self._send({"type": "purge", "uid": uid, "pages": pages - _PAGES_PER_PURGE})
+    def send(self, message: JsonObject) -> None:
+        """Stages a message to this run."""
+        self.step.push(self.resources.queue, message)
 
-    def finish(self, kv_operations: int) -> None:
-        """Stages the keys that follow from the record. The functions have used `kv_operations`."""
-        record, sealed = self.record, self._seal()
-        if has_ended(record) and record["pages"]:
-            purge = {"type": "purge", "uid": self.uid, "pages": record["pages"]}
-            self.schedule(purge, self._workflow._retention_seconds * 1000)
-        self._update_index()
-        # A child without a hint is still cancelled, once its running functions have ended.
-        spare = max(0, MAX_KV_OPERATIONS - _OWN_KV_OPERATIONS - kv_operations - sealed)
-        for ns, child_id in self._child_hints[:spare]:
-            self._step.kv.put(ns, child_id, "cancel", ttl=HINT_TTL)
-        for operation in self.pending.values():
-            if "error" in operation:
-                if byte_size(record) <= _MAX_RECORD_BYTES:
-                    break
-                del operation["error"]
+    def send_to_child(self, op: str, workflow: str, message: JsonObject) -> None:
+        """Stages a message to the run of a `call`."""
+        self.step.push(Resources(workflow).queue, message, partition=f"{self.uid}:{op}")
 
-    def _seal(self) -> int:
-        if not (self.journal and self.journal.needs_sealing):
-            return 0
+    def save(self) -> None:
+        """Stages the record and the keys that follow from it."""
+        record, retention = self.record, self._workflow._retention_seconds
+        self._seal()
+        may_have_values = "extended" in record or bool(self.backlog)
+        if may_have_values or record.keys() & {"cancelling", "again", "startAt"} or self.has_task:
+            record["format"] = RECORD_FORMAT
+        elif record["status"] != "queued":  # A queued record keeps the format that its start needs.
+            record["format"] = 1
+        if has_ended(record) and record["uid"]:
+            if purge := self._purge_message(self.first_uid if may_have_values else None):
+                self.schedule(purge, retention * 1000)
+        expires = has_ended(record) or record["status"] == "unstarted"
+        lifetime: JsonObject = {"ttl": f"{retention}s"} if expires else {"forever": True}
+        self._update_index(lifetime)
+        # A child without a hint is still cancelled by its message.
+        for ns, child_id in self._child_hints:
+            if self.budget.try_spend(1):
+                self.step.kv._put_if_absent(ns, child_id, "cancel")
+        self._trim_failures()
+        self.step.state, self.step._staging.state_expiry = record, expiry_fields(**lifetime)
+
+    def _purge_message(self, values: str | None) -> JsonObject | None:
+        pages = self.record["pages"]
+        message = {"type": "purge", "uid": self.uid, "pages": pages, "values": values}
+        return present(message) if pages or values else None
+
+    def _trim_failures(self) -> None:
+        """Drops the details of failed attempts if the record has no room for them."""
+        failing = [cast(JsonObject, each) for each in self.pending.values() if "error" in each]
+        excess = byte_size(self.record) - _MAX_RECORD_BYTES if failing else 0
+        for detail in "attempts", "error":
+            for operation in failing:
+                if excess > 0 and detail in operation:
+                    excess -= byte_size(operation.pop(detail))
+
+    def _seal(self) -> None:
+        may_be_large = self._appended and self.journal.bytes >= MAX_TAIL_BYTES
+        if not may_be_large or byte_size(self.record["tail"]) <= MAX_TAIL_BYTES:
+            return
         pages = paginate(self.record["tail"])
         for number, page in enumerate(pages, self.record["pages"]):
-            self._step.kv.put(self.resources.journal, f"{self.uid}/{number}", page, forever=True)
+            self.step.kv.put(self.resources.journal, f"{self.uid}/{number}", page, forever=True)
         self.record.update({"tail": [], "pages": self.record["pages"] + len(pages)})
-        return len(pages)
 
-    def _update_index(self) -> None:
+    def _update_index(self, lifetime: JsonObject) -> None:
         keys = _index_keys(self.id, self.record)
         for key in self._indexed.keys() - keys.keys():
-            self._step.kv.delete(self.resources.index, key)
+            self.step.kv.delete(self.resources.index, key)
         for key, error in keys.items():
             if (key, error) not in self._indexed.items():
                 started: JsonObject = {"startedAt": self.record["startedAt"]}
                 row = {"at": self.at, "error": error} if error else started
-                self._step.kv.put(self.resources.index, key, row, **self.lifetime)
+                self.step.kv.put(self.resources.index, key, row, **lifetime)
 
-    def _begin(self, op: str, request: OperationRequest) -> PendingOperation:
+    def _begin(self, op: str, request: OperationRequest) -> bool:
+        """Returns False if the operation does not fit the turn."""
+        since = self.journal.last["at"]
         if isinstance(request, Call):
+            if not self.budget.try_spend(size=byte_size(request.input)):
+                return False
             parent = Parent(workflow=self._workflow.name, id=self.id, uid=self.uid, op=op)
+            if "origin" in self.record:
+                parent["origin"] = self.record["origin"] + self.uid.removeprefix(self.first_uid)
             start = {"type": "start", "input": request.input, "parent": parent}
-            self._step.push(Resources(request.workflow).queue, start, partition=f"{self.uid}:{op}")
-            return {"since": self.at, "child": request.workflow}
-        if isinstance(request, Function) or request.delay_ms is None:
-            return {"since": self.at}
-        self.schedule({"type": "timer", "uid": self.uid, "op": op}, request.delay_ms)
-        return {"since": self.at, "until": self.at + request.delay_ms}
+            self.send_to_child(op, request.workflow, start)
+            self.pending[op] = {"since": since, "child": request.workflow}
+        elif isinstance(request, Function) or request.until is None:
+            self.pending[op] = {"since": since}
+        elif self.budget.try_spend(timers=1):
+            self.pending[op] = {"since": since, "until": request.until}
+            self.restore_timer(op)
+        return op in self.pending
 
-    def _abandon(self, op: str) -> None:
-        operation = self.pending.pop(op)
-        if "until" in operation:
-            self._cancel_timer(op)
-        if "child" in operation:
-            child, child_id = Resources(operation["child"]), f"{self.uid}:{op}"
-            self._step.push(child.queue, {"type": "cancel"}, partition=child_id)
-            self._child_hints.append((child.hints, child_id))
+    def _abandon_except(self, kept: Container[str] = ()) -> bool:
+        """Returns False if some operations are left for the next turn."""
+        self._unblock()
+        for op in [op for op in self.pending if op not in kept]:
+            if kept and "task" in self.pending[op]:  # While the code runs, it needs `drop_task`.
+                continue
+            if not self.budget.try_spend("task" in self.pending[op], timers=1):
+                return False
+            operation = self.pending.pop(op)
+            if "task" in operation:
+                self._revoke_permit(op)
+            if "until" in operation:
+                self._cancel_timer(op)
+            if "child" in operation:
+                self._cancel_child(op, operation["child"])
+        return True
+
+    def _revoke_permit(self, op: str) -> None:
+        self.step.kv.delete(self.resources.tasks, f"{self.uid}:{op}")
+        self._cancel_timer(op)
+
+    def _cancel_child(self, op: str, workflow: str) -> None:
+        self.send_to_child(op, workflow, {"type": "cancel"})
+        self._child_hints.append((Resources(workflow).hints, f"{self.uid}:{op}"))
 
     def _unblock(self) -> None:
         if self.record["status"] == "blocked":
@@ -250,8 +442,9 @@ class Run:
             self.record.pop("retries", None)
             self._cancel_timer("retry")
 
-    def _cancel_timer(self, suffix: str) -> None:
-        self._step.cancel(self.resources.queue, f"{self.uid}:{suffix}")
+    def _set_timer(self, key: str, payload: JsonObject, delay_ms: int) -> None:
+        delay = f"{max(0, min(delay_ms, _TIMER_HORIZON_MS))}ms"
+        self.step.schedule(self.resources.queue, key, payload, delay=delay)
 
-    def _send(self, message: JsonObject) -> None:
-        self._step.push(self.resources.queue, message)
+    def _cancel_timer(self, suffix: str) -> None:
+        self.step.cancel(self.resources.queue, f"{self.uid}:{suffix}")

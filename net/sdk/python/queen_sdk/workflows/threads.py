@@ -19,7 +19,7 @@ class FunctionThreads:
         self._limit = limit
         self._free = threading.BoundedSemaphore(limit)
 
-    async def call(self, function: Callable[..., Any], step: object) -> Any:
+    async def call(self, function: Callable[..., Any], *arguments: object) -> Any:
         """Unlike in asyncio's executor, a hanging call does not hold up the exit."""
         if not self._free.acquire(blocking=False):
             raise RetryAfter(
@@ -35,7 +35,7 @@ class FunctionThreads:
         async def run() -> None:
             if ended.set_running_or_notify_cancel():
                 try:
-                    ended.set_result((context.run(function, step), None))
+                    ended.set_result((context.run(function, *arguments), None))
                 except BaseException as error:
                     ended.set_result((None, error))
 

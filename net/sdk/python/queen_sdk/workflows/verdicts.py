@@ -1,55 +1,36 @@
 """Decides what an attempt of a function means for its operation, and what may commit with it."""
 
-from dataclasses import dataclass
-from typing import Any, TypeAlias
-
 from ..errors import NonRetryable, PayloadError, RetryAfter
 from ..worker.effects import CannotCollapse, Effects, Key, Put
-from .errors import run_error
-from .formats import MAX_DEPTH, RunError, is_too_deep
+from .errors import detailed_error, run_error
+from .formats import MAX_DEPTH, RunError, Verdict, is_too_deep
 from .operations import AttemptPolicy
 
-
-@dataclass(frozen=True, slots=True)
-class Ended:
-    """The operation gets its journal entry."""
-
-    error: RunError | None = None
-    value: Any = None
-
-
-@dataclass(frozen=True, slots=True)
-class Retry:
-    """The function runs again after a delay."""
-
-    error: RunError
-    failures: int
-    delay_ms: int
-
-
-Verdict: TypeAlias = Ended | Retry
+MAX_FUNCTION_KV = 40
 
 
 def spend_attempt(error: RunError, earlier_failures: int, policy: AttemptPolicy) -> Verdict:
     """For an ordinary failure or a timeout."""
     if (failures := earlier_failures + 1) >= policy.attempts:
-        return Ended(error)
-    return Retry(error, failures, policy.backoff.delay_ms(failures, 0))
+        return Verdict(error=error)
+    return Verdict(error=error, failures=failures, delayMs=policy.backoff.delay_ms(failures, 0))
 
 
 def judge_error(error: BaseException, earlier_failures: int, policy: AttemptPolicy) -> Verdict:
     """For a function that has raised."""
     if isinstance(error, RetryAfter):
-        return Retry(run_error("retry_after", error), earlier_failures, error.delay_ms)
+        return Verdict(
+            error=run_error("retry_after", error), failures=earlier_failures, delayMs=error.delay_ms
+        )
     if isinstance(error, (NonRetryable, PayloadError)):
-        return Ended(run_error("non_retryable", error))
-    return spend_attempt(run_error("error", error), earlier_failures, policy)
+        return Verdict(error=detailed_error("non_retryable", error))
+    return spend_attempt(detailed_error("error", error), earlier_failures, policy)
 
 
-def _exceeded_budget(effects: Effects) -> str | None:
+def exceeded_budget(effects: Effects, max_kv: int = MAX_FUNCTION_KV) -> str | None:
     """The rest of a transaction is reserved for the run's record, pages, timers and children."""
     for unit, used, limit in (
-        ("KV operations", effects.kv_operations(), 40),
+        ("KV operations", effects.kv_operations(), max_kv),
         ("timers", len(effects.timers), 100),
         ("bytes", effects.size_bytes(), 2 << 20),
     ):
@@ -74,7 +55,7 @@ def find_violation(effects: Effects, record_key: Key) -> RunError | None:
     if _has_deep_value(effects):
         text = f"the function staged a value that is nested more than {MAX_DEPTH} levels deep"
         return run_error("too_large", text)
-    exceeded = _exceeded_budget(effects)
+    exceeded = exceeded_budget(effects)
     return run_error("too_large", exceeded) if exceeded else None
 
 
@@ -83,7 +64,6 @@ def combine(earlier: Effects, later: Effects) -> Effects | None:
     if not later.reads.isdisjoint(earlier.writes):
         return None
     try:
-        combined = earlier.then(later)
+        return earlier.then(later)
     except CannotCollapse:
         return None
-    return None if _exceeded_budget(combined) else combined

@@ -13,6 +13,10 @@ export class InFlight<K, V = K> {
     return this.#entries.size
   }
 
+  get oldestKey(): K | undefined {
+    return this.#entries.keys().next().value
+  }
+
   get(key: K): V | undefined {
     return this.#entries.get(key)
   }

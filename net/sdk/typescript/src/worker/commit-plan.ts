@@ -100,6 +100,9 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
         'forever' in write.expiry && write.expiry.forever === true
           ? '"forever":true'
           : membersOf(write.expiry)
+      if (write.ifAbsent && expect) return check()
+      if (write.ifAbsent && expect === undefined)
+        return [kvOperation(id, 'putIfAbsent', `${expiry},"value":${write.json}`)]
       return [kvOperation(id, 'put', `${expiry},${condition},"value":${write.json}`, write.json)]
     }
     case 'delete':

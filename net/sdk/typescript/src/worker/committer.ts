@@ -162,7 +162,9 @@ export class Committer {
       return { entries, parts, guards, key: uuidV7(), repeated: false }
     })
     await this.session.transport.probe?.beforeCommit(
-      transactions.flat().map(({ part }) => part.steps[0]!.message),
+      transactions
+        .flat()
+        .flatMap(({ part }) => (part.acks.length > 0 ? part.steps[0]!.message : [])),
     )
     const verdicts = await this.#sendSteps(attempts, slotsFreed, signal)
     await Promise.all(

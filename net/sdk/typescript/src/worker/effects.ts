@@ -8,7 +8,7 @@ import { decode, encode } from '../support/json.js'
 type Numeric = number | bigint
 
 export type Write =
-  | { op: 'put'; json: string; expiry: WireExpiry }
+  | { op: 'put'; json: string; expiry: WireExpiry; ifAbsent?: boolean }
   | { op: 'delete' }
   | { op: 'incr'; delta: Numeric; expiry: WireExpiry; min?: Numeric; max?: Numeric }
 
@@ -80,6 +80,7 @@ function add(a: Numeric, b: Numeric): Numeric {
 
 /** The JSON text of a key after `write`. Undefined means absent. Throws where the broker would reject an `incr`. */
 export function applyWrite(json: string | undefined, write: Write): string | undefined {
+  if (write.op === 'put' && write.ifAbsent) return json ?? write.json
   if (write.op !== 'incr') return write.op === 'put' ? write.json : undefined
   const current = json === undefined ? 0 : decode(json, true)
   if (typeof current !== 'number' && typeof current !== 'bigint')
@@ -95,6 +96,8 @@ export function collapseWrites(first: Write | undefined, second: Write): Write {
   if (!first) return second
   if (isBounded(first))
     throw new TypeError('a kv.incr() with bounds must be the last write to its key in a step')
+  if (second.op === 'put' && second.ifAbsent)
+    return first.op === 'delete' ? { ...second, ifAbsent: false } : first
   if (second.op !== 'incr') return second
   if (first.op === 'incr')
     return { ...second, delta: add(first.delta, second.delta), expiry: first.expiry }

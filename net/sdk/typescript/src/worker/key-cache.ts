@@ -23,6 +23,12 @@ export class KeyCache extends Map<KeyId, StoredKey> {
     return turn ? turn.then(() => this.#fetch(id)) : this.#fetch(id)
   }
 
+  /** See `StepHost`. */
+  adopt(id: KeyId, stored: StoredKey): boolean {
+    if (!this.has(id)) this.set(id, stored)
+    return this.get(id)!.version === stored.version
+  }
+
   /** Fails the loads in progress and all later ones. */
   close(): void {
     this.#closed = true

@@ -35,6 +35,8 @@ export interface RunContext extends RunnerContext {
   emit(event: WorkerEvent): void
   /** The run keeps its slot for an unknown time, so no leased partition should wait for it. */
   onStalled(): void
+  /** Whether the partition's step must stop waiting for a full queue. */
+  abandonsWait?: (partition: string) => boolean
 }
 
 const lingerMillis = 50
@@ -84,7 +86,7 @@ export class PartitionRun {
       context,
       messages[0]!.partition,
       (id) => this.#read(id),
-      (id) => this.#stored.get(id)?.json,
+      (id, stored) => this.#stored.adopt(id, stored),
       this.#cancelled,
       markRunning,
     )
@@ -297,7 +299,9 @@ export class PartitionRun {
     // Steps before the one that pushes there can commit, and no later handler starts.
     this.#singly = true
     if (steps.length > 1) return
-    if (this.#cancelled.aborted) return this.#replace(handBack(message))
+    const abandons =
+      this.#reportedFull === message && this.context.abandonsWait?.(message.partition)
+    if (this.#cancelled.aborted || abandons) return this.#replace(handBack(message))
     if (this.#reportedFull !== message) this.context.emit({ type: 'queueFull', message, queue })
     this.#reportedFull = message
   }

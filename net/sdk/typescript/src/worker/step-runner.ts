@@ -20,6 +20,7 @@ import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
 import { describeMissingMembers } from './state-migration.js'
+import type { RunContext } from './partition-run.js'
 import type { StepHost } from './step-host.js'
 import { type CancelReason, type Handler, StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
@@ -50,10 +51,10 @@ export class StepRunner {
   #executions: Execution[] = []
 
   constructor(
-    private readonly context: RunnerContext,
+    private readonly context: RunContext,
     partition: string,
     private readonly keys: (id: KeyId) => StoredKey | Promise<StoredKey>,
-    committed: StepHost['committed'],
+    adopt: StepHost['adopt'],
     /** Aborts when the run is cancelled. */
     private readonly cancelled: LazyAbort,
     /** Tells the lease keeper whether a handler is running. */
@@ -66,7 +67,9 @@ export class StepRunner {
         const stored = keys(id)
         return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
       },
-      committed,
+      adopt,
+      cancelled,
+      worker: context,
       timeouts: context.timeouts,
       owners: context.owners,
       hadOutageSince: context.hadOutageSince,

@@ -334,6 +334,12 @@ export class StagedStep implements Step<unknown> {
     return nested
   }
 
+  /** Stages a key without an expiry, unless it exists at the commit. */
+  putIfAbsent(ns: string, key: string, value: unknown): void {
+    const expiry = { forever: true } as const
+    this.#write(keyId(ns, key), { op: 'put', json: encode(value), expiry, ifAbsent: true })
+  }
+
   absorb(effects: Effects): void {
     this.#assertRunning()
     absorbEffects(this.#effects, effects)

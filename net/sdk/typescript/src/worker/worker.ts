@@ -51,9 +51,19 @@ export interface Companion {
   run(session: Session, signal: AbortSignal): Promise<void>
 }
 
+/** Work that handlers have left running. A stopping worker gives it the grace period too. */
+export interface BackgroundWork {
+  busyWith(): string[]
+  drained(): Promise<unknown>
+  /** The grace period is over. */
+  shutDown(): void
+}
+
 /** What the SDK's own handlers add to a worker. */
 export interface WorkerExtension {
   companions: Companion[]
+  background: BackgroundWork
+  abandonsWait: RunContext['abandonsWait']
   /** Whether a write of the key needs no claim check. */
   isUnclaimed: (id: KeyId) => boolean
   /** How long a commit may wait for the one in flight. */
@@ -130,6 +140,7 @@ export class Worker {
       reader: new Reader(session, halted),
       // The batch that came with the commit reaches the slots later in this tick.
       onStalled: () => setImmediate(() => this.#slots.dismiss()),
+      abandonsWait: extension?.abandonsWait,
       refreshOptions: () => this.#refreshOptions(),
       hadOutageSince: (time) => session.hadOutageSince(time),
       committer: new Committer(
@@ -410,9 +421,14 @@ export class Worker {
     this.#slots.open()
     for (const run of this.#runs.values()) run.stop()
     const drained = new AbortController()
-    void this.#poller.drained().then(() => drained.abort())
+    const background = this.extension?.background
+    void this.#poller
+      .drained()
+      .then(() => background?.drained())
+      .then(() => drained.abort())
     await sleep(this.#settings.graceMillis, drained.signal)
     for (const run of this.#runs.values()) run.shutDown()
+    background?.shutDown()
     await sleep(handBackMillis, drained.signal)
     this.#halted.abort(new Error('the worker stopped'))
     await this.#poller.drained()
@@ -446,7 +462,10 @@ export class Worker {
       batches: () => this.#batches,
       busyWith: () =>
         this.#poller.subscribed
-          ? this.#runs.values().map((run) => `partition "${run.messages[0]!.partition}"`)
+          ? this.#runs
+              .values()
+              .map((run) => `partition "${run.messages[0]!.partition}"`)
+              .concat(this.extension?.background.busyWith() ?? [])
           : ['starting'],
       stop: () => this.stop(),
     }

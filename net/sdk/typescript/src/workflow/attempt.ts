@@ -1,5 +1,6 @@
-import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
+import { NonRetryable, QueenError, RetryAfter, SchemaError, toError } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
+import type { StepSpan } from '../tracing.js'
 import {
   type Effects,
   isBounded,
@@ -10,96 +11,158 @@ import {
 } from '../worker/effects.js'
 import { Execution, type ExecutionResult } from '../worker/execution.js'
 import { OutageWatch } from '../worker/outage-watch.js'
-import type { StagedStep } from '../worker/step.js'
+import type { AbortReason, StagedStep } from '../worker/step.js'
+import type { StoredKey } from '../worker/stored-key.js'
 import type { AttemptPolicy } from './context.js'
-import { toResultError, toRunError } from './errors.js'
-import { type RunError, toStored } from './formats.js'
+import { findRejection } from './dry-run.js'
+import { toDetailedError, toResultError, toRunError } from './errors.js'
+import { type RunError, toStored, type Verdict } from './formats.js'
+import { stopsFunctions } from './hints.js'
 import type { FunctionRequest } from './operations.js'
+import { readKey, type Send } from './reads.js'
+import type { Reporter } from './reporter.js'
+import type { Run } from './run.js'
 import { exceededBudget } from './shared-effects.js'
 
-export interface Backoff {
-  kind: 'retry'
-  error: RunError
-  failures: number
-  delayMillis: number
-}
-
-export type Verdict = Backoff | { kind: 'ended'; value?: unknown; error?: RunError }
-
-export interface Judgement {
+/** How an attempt ended, and what commits with that. */
+export interface AttemptResult {
   verdict: Verdict
   effects: Effects
 }
 
+export const discarded = (reason: Verdict['discarded']): AttemptResult => ({
+  verdict: { discarded: reason },
+  effects: noEffects(),
+})
+
 /** `failures` counts the earlier attempts. */
-export function judgeError(thrown: unknown, failures: number, policy: AttemptPolicy): Verdict {
+function verdictOfError(thrown: unknown, failures: number, policy: AttemptPolicy): Verdict {
   if (thrown instanceof RetryAfter)
-    return {
-      kind: 'retry',
-      error: toRunError('retry_after', thrown),
-      failures,
-      delayMillis: thrown.delayMillis,
-    }
+    return { error: toRunError('retry_after', thrown), failures, delayMs: thrown.delayMillis }
   if (thrown instanceof NonRetryable || thrown instanceof SchemaError)
-    return { kind: 'ended', error: toRunError('non_retryable', thrown) }
+    return { error: toDetailedError('non_retryable', thrown) }
   const error =
     thrown instanceof QueenError && thrown.code === 'HANDLER_TIMEOUT'
       ? toRunError('timeout', `the function timed out after ${policy.timeoutMillis} ms`)
-      : toRunError('error', thrown)
-  if (++failures >= policy.attempts) return { kind: 'ended', error }
+      : toDetailedError('error', thrown)
+  if (++failures >= policy.attempts) return { error }
   return {
-    kind: 'retry',
     error,
     failures,
-    delayMillis: backoffMillis(policy.initialMillis, policy.maxMillis, failures, 0),
+    delayMs: backoffMillis(policy.initialMillis, policy.maxMillis, failures, 0),
   }
 }
 
-/** One execution of a function, in a step that is nested in the turn's. It starts at once. */
+/** One execution of a function. It starts at once, and can outlive its turn. */
 export class Attempt {
-  readonly reads = new Set<KeyId>()
-  readonly execution: Execution
-  #returned: Verdict = { kind: 'ended' }
+  /** What the function has read, for the commit's version checks. */
+  readonly reads = new Map<KeyId, StoredKey>()
+  result?: AttemptResult
+  /** Called once `result` is set, and never before the constructor has returned. */
+  onEnd?: (attempt: Attempt) => void
+  readonly #parent: StagedStep
+  readonly #execution: Execution
+  readonly #span?: StepSpan
+  readonly #failures: number
+  readonly #compensates: boolean
+  #returned: Verdict = {}
+  #grace?: NodeJS.Timeout
 
   constructor(
     readonly op: string,
     private readonly request: FunctionRequest,
-    uid: string,
-    private readonly parent: StagedStep,
+    run: Run,
+    private readonly reporter: Reporter,
   ) {
-    const { host } = parent
-    const { read, metOutage } = new OutageWatch(host.read, host.hadOutageSince)
-    const step = parent.nest(`${uid}:${op}`, (id) => {
-      this.reads.add(id)
-      return read(id)
-    })
+    this.#parent = run.step
+    this.#failures = run.record.pending[op]?.failures ?? 0
+    this.#compensates = run.record.cancelled
+    const { host } = run.step
+    const { read, metOutage } = new OutageWatch((id) => this.#read(id), host.hadOutageSince)
+    const step = run.step.nest(`${run.uid}:${op}`, read)
+    const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)
-    this.execution = new Execution(
-      code,
+    this.#execution = new Execution(
+      span ? () => span.run(code) : code,
       step,
       request.policy.timeoutMillis,
       host.owners,
       metOutage,
       (result) => this.#keep(result),
     )
+    void this.#execution.result.then((result) => this.#onSettled(result))
   }
 
-  /** What an execution that was not cancelled means for the run, and what commits with that. */
-  judge({ effects, failure }: ExecutionResult, failures: number): Judgement {
-    const error = !isEmpty(effects) && this.#violation(effects)
-    if (error) return { verdict: { kind: 'ended', error }, effects: noEffects() }
-    const verdict = failure
-      ? judgeError(failure.error, failures, this.request.policy)
-      : this.#returned
-    return { verdict, effects: verdict.error ? readsOnly(effects) : effects }
+  isStoppedBy(hint: unknown): boolean {
+    return stopsFunctions(hint, this.#compensates)
+  }
+
+  onHint(hint: unknown): void {
+    if (hint === 'terminate') this.abort('cancelled')
+    else if (this.isStoppedBy(hint)) this.#execution.cancel('cancelled')
+  }
+
+  /** Ends the attempt without waiting for its code. Does nothing after the end. */
+  abort(reason: AbortReason): void {
+    this.#execution.cancel(reason)
+    this.#end(discarded('aborted'))
+  }
+
+  /** Turns the result into a failure if the broker would never accept its effects. */
+  async enforceLimits(send: Send): Promise<void> {
+    const { verdict, effects } = this.result!
+    const error = await findRejection(send, effects)
+    if (!error) return
+    this.reporter.warn(`${this.op} failed`, error)
+    this.result = { verdict: { error, ms: verdict.ms }, effects: readsOnly(effects) }
+  }
+
+  async #read(id: KeyId): Promise<string | undefined> {
+    const stored = this.reads.get(id) ?? (await readKey(this.#parent.host.worker.reader, id))
+    // The first of two concurrent reads wins, so that the function sees one value.
+    if (!this.reads.has(id) && !this.result) this.reads.set(id, stored)
+    return (this.reads.get(id) ?? stored).json
   }
 
   #keep(result: unknown): void {
     try {
-      this.#returned = { kind: 'ended', value: toStored(result, "the function's result") }
+      this.#returned = { value: toStored(result, "the function's result") }
     } catch (error) {
-      this.#returned = { kind: 'ended', error: toResultError(error) }
+      this.#returned = { error: toResultError(error) }
     }
+  }
+
+  #onSettled({ effects, failure, cancelled }: ExecutionResult): void {
+    if (this.result) return
+    if (cancelled === 'cancelled') return this.#awaitReturn()
+    if (cancelled) return this.#end(discarded('aborted'))
+    const error = !isEmpty(effects) && this.#violation(effects)
+    if (error) return this.#end({ verdict: { error }, effects: noEffects() })
+    const verdict = failure
+      ? verdictOfError(failure.error, this.#failures, this.request.policy)
+      : this.#returned
+    verdict.ms = Math.floor(performance.now() - this.#execution.startedAt) || undefined
+    this.#end({ verdict, effects: verdict.error ? readsOnly(effects) : effects }, failure?.error)
+  }
+
+  /** A compensation must not overtake a call that could not be interrupted. */
+  #awaitReturn(): void {
+    const end = () => this.#end(discarded('aborted'))
+    this.#grace = setTimeout(end, this.#parent.host.worker.settings.graceMillis)
+    void this.#execution.returned.then(end)
+  }
+
+  #end(result: AttemptResult, exception?: unknown): void {
+    if (this.result) return
+    this.result = result
+    clearTimeout(this.#grace)
+    const { error, discarded } = result.verdict
+    if (error) this.reporter.warn(`${this.op} failed`, error, exception)
+    this.#span?.end(
+      discarded ?? (error ? 'failed' : 'completed'),
+      error && toError(exception ?? error.message),
+    )
+    this.onEnd?.(this)
   }
 
   #violation(effects: Effects): RunError | undefined {
@@ -109,7 +172,7 @@ export class Attempt {
           'non_retryable',
           'a workflow function cannot use kv.incr() with bounds; read the key and test it',
         )
-      if (write && id === this.parent.stateId)
+      if (write && id === this.#parent.stateId)
         return toRunError('non_retryable', "a workflow function cannot write its run's record")
     }
     const exceeded = exceededBudget(effects, this.reads)

@@ -1,12 +1,12 @@
 import { Kv } from '../client/kv.js'
-import { handlerScope } from '../handler-scope.js'
+import { QueenError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import type { Workflow } from './definition.js'
-import { type Entry, isOpen, type RunError, type RunRecord } from './formats.js'
-import { pageKeys } from './journal.js'
-import { readRow } from './reads.js'
+import { type Entry, isOpen, needsNewerWorker, type RunError, type RunRecord } from './formats.js'
+import { loadEntries } from './journal.js'
+import { valueReader } from './reads.js'
 import { Replay } from './replay.js'
-import { needsNewerWorker } from './turn.js'
+import { withValues } from './values.js'
 
 /** What `check()` found. */
 export interface CheckReport {
@@ -32,16 +32,18 @@ async function loadOpenRun(
   { resources }: Workflow,
   id: string,
 ): Promise<StoredRun | undefined> {
+  const read = valueReader(transport, exact)
   // A restart between the reads purges the pages, and gives the run another uid.
   for (let incompleteUid; ;) {
-    const record = (await readRow<RunRecord>(transport, resources.records, id, exact))?.value
+    const record = (await read(resources.records, id)) as RunRecord | undefined
     if (!record || !isOpen(record)) return undefined
     if (record.uid === incompleteUid) return { record }
-    const pages = []
-    for (const key of pageKeys(record.uid!, record.pages))
-      pages.push(await readRow<Entry[]>(transport, resources.journal, key, exact))
-    if (pages.every((page) => page !== undefined))
-      return { record, entries: [...pages.flatMap(({ value }) => value), ...record.tail] }
+    try {
+      const entries = await loadEntries(read, resources, record)
+      return { record, entries: await withValues(read, resources, record.uid!, entries) }
+    } catch (error) {
+      if (!(error instanceof QueenError && error.code === 'JOURNAL_MISSING')) throw error
+    }
     incompleteUid = record.uid
   }
 }
@@ -51,13 +53,11 @@ async function findError(
   id: string,
   { record, entries }: StoredRun,
 ): Promise<RunError | undefined> {
-  const message = needsNewerWorker(record, workflow)
+  const message = needsNewerWorker(record, workflow.version)
   if (message) return { code: 'version_too_new', message }
   if (!entries) return { code: 'error', message: 'a journal page is missing' }
   const replay = new Replay(workflow, id, record.version!)
-  // As on a worker, the code cannot write through a client.
-  const scope = { call: { running: true, owners: [] }, allowsWrites: false }
-  await handlerScope.run(scope, () => replay.restore(entries, record.pending))
+  await replay.restore(entries, record)
   replay.close()
   const { outcome } = replay
   return outcome.status === 'blocked' ? outcome.error : undefined
@@ -65,6 +65,7 @@ async function findError(
 
 /** Replays every open run against the local code. */
 export async function checkRuns(transport: Transport, workflow: Workflow): Promise<CheckReport> {
+  workflow.assertHasCode()
   const report: CheckReport = { checked: 0, byVersion: {}, incompatible: [] }
   const rows = new Kv(transport).listAll(workflow.resources.index, 'open/', { keysOnly: true })
   const checkRest = async () => {

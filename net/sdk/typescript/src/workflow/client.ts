@@ -2,40 +2,68 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { ClientContext } from '../client/context.js'
 import type { Name } from '../client/message.js'
 import { QueueBuilder } from '../client/queue-builder.js'
+import { TimerBuilder } from '../client/timer.js'
 import { Transaction } from '../client/transaction.js'
 import { assertOutsideHandler } from '../handler-scope.js'
-import { route } from '../http/path.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toTimerMillis } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
-import { rejectUnknown, toName } from '../support/options.js'
+import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
+import { uuidV7 } from '../support/uuid.js'
 import type { WorkerOptions } from '../worker/options.js'
 import type { Handler, StagedStep } from '../worker/step.js'
 import type { Worker, WorkerExtension } from '../worker/worker.js'
+import { BrokerClock } from './broker-clock.js'
 import { type CheckReport, checkRuns } from './check.js'
 import { ClaimWatcher } from './claim-watcher.js'
 import { type SignalSchemas, toRunId, Workflow } from './definition.js'
 import {
-  type Hint,
-  hintExpiry,
-  isOpen,
+  forever,
+  isId,
+  limits,
+  type MessageOf,
   type RunMessage,
   type RunRecord,
   type RunStatus,
   toStored,
+  toTime,
   workflowGroup,
 } from './formats.js'
+import { FunctionPool } from './function-pool.js'
 import { HintWatcher } from './hints.js'
-import { PageCache } from './page-cache.js'
 import { readRow } from './reads.js'
+import { Repairer, type RepairOptions, type RepairReport } from './repair.js'
+import { ReplayCache } from './replay-cache.js'
+import { awaitReply } from './requests.js'
 import { ResultWaiter } from './result.js'
+import { scheduleKey, type ScheduleOptions } from './schedule.js'
 import { Starter } from './starter.js'
 import { Turn } from './turn.js'
 
 const workerOptionNames = ['concurrency', 'batch', 'lease', 'grace', 'onEvent'] as const
 
 /** Options of a workflow's worker. `concurrency` counts the runs whose turn is in progress. */
-export type WorkflowWorkerOptions = Pick<WorkerOptions, (typeof workerOptionNames)[number]>
+export type WorkflowWorkerOptions = Pick<WorkerOptions, (typeof workerOptionNames)[number]> & {
+  /**
+   * How many functions may execute at once. By default that is 16 × `concurrency`, in at most
+   * `concurrency` runs. With 0, every function holds its run's lease until it ends.
+   */
+  functions?: number
+}
+
+/** Options of `start`. */
+export interface StartOptions {
+  /** The run stays `queued` until then. */
+  at?: Date
+  /** Replaces a run with this id that has ended. */
+  again?: boolean
+}
+
+/** Options of `request`. */
+export interface RequestOptions extends ResultOptions {
+  /** A repeat with the same key within an hour sends nothing, and gets the same reply. */
+  key?: Name
+}
 
 /** Options of `result` and `execute`. */
 export interface ResultOptions {
@@ -54,6 +82,7 @@ type CreateWorker = (
 const turnTimeout = '6m'
 /** A commit creates its runs' next messages, so small batches would otherwise stay small. */
 const gatherMillis = 20
+const defaultConcurrency = 32
 
 function toTimeout(options: ResultOptions, call: string): number {
   rejectUnknown(options, ['timeout'], call)
@@ -68,6 +97,7 @@ export class WorkflowClient<
 > {
   readonly #starter: Starter
   readonly #results: ResultWaiter
+  readonly #repairer: Repairer
 
   /** @internal */
   constructor(
@@ -78,34 +108,39 @@ export class WorkflowClient<
     if (!(workflow instanceof Workflow))
       throw new TypeError('workflow() needs the result of defineWorkflow()')
     this.#starter = new Starter(context, workflow.resources)
-    this.#results = new ResultWaiter(context.transport, workflow.resources.records)
+    this.#results = new ResultWaiter(context.transport, workflow.resources)
+    this.#repairer = new Repairer(context, workflow.resources)
   }
 
   /** Creates a worker that executes the runs. Start it with `run()`. */
   worker(options: WorkflowWorkerOptions = {}): Worker {
-    rejectUnknown(options, workerOptionNames, "a workflow's worker()")
+    rejectUnknown(options, [...workerOptionNames, 'functions'], "a workflow's worker()")
     const { workflow } = this
+    workflow.assertHasCode()
+    const { functions, concurrency = defaultConcurrency, ...others } = options
+    if (functions !== undefined) integerAtLeast(0, functions, 'functions')
+    const { transport } = this.context
     const { queue, records, hints } = workflow.resources
+    const pool = new FunctionPool(concurrency, functions)
     const shared = {
       workflow,
-      hints: new HintWatcher(hints),
-      pages: new PageCache(),
-      transport: this.context.transport,
+      transport,
+      pool,
+      hints: new HintWatcher(hints, (id, hint) => pool.onHint(id, hint)),
+      // Under the test broker every turn replays, which exposes code that is not deterministic.
+      replays: new ReplayCache(transport.probe ? 0 : undefined),
+      clock: new BrokerClock(transport),
     }
     const claims = new ClaimWatcher(records)
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(
       queue,
-      {
-        ...options,
-        concurrency: options.concurrency ?? 32,
-        group: workflowGroup,
-        state,
-        timeout: turnTimeout,
-      },
+      { ...others, concurrency, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
       {
         companions: [shared.hints, claims],
+        background: pool,
+        abandonsWait: (id) => shared.hints.get(id) === 'terminate',
         isUnclaimed: claims.isUnclaimed,
         chainsSteps: true,
         gatherMillis,
@@ -114,20 +149,60 @@ export class WorkflowClient<
   }
 
   /** `started` is false, and nothing changes, while a run with this id is open or retained. */
-  async start(id: Name, input: Input): Promise<{ started: boolean }> {
+  start(id: Name, input: Input): Promise<{ started: boolean }>
+  start(id: Name, input: Input, options: StartOptions): Promise<{ started: boolean }>
+  async start(id: Name, input: Input, options: StartOptions = {}): Promise<{ started: boolean }> {
+    rejectUnknown(options, ['at', 'again'], 'start()')
     const key = toRunId(id)
-    const message: RunMessage = { type: 'start', input: toStored(input, 'the input') }
+    const at = options.at === undefined ? undefined : toTime(options.at, 'at')
+    const maxBytes = at === undefined ? limits.valueBytes : limits.timedInputBytes
+    const message: MessageOf<'start'> = {
+      type: 'start',
+      input: toStored(input, 'the input', maxBytes),
+      at,
+    }
     assertOutsideHandler()
     await validate(this.workflow.mailbox, copyDecoded(message))
-    return { started: await this.#starter.start(key, message) }
+    return { started: await this.#starter.start(key, message, options.again === true) }
+  }
+
+  /** Starts the run `<name>@<due time>` on a schedule. Repeating the call keeps the next due time. */
+  async schedule(name: string, input: Input, options: ScheduleOptions): Promise<void> {
+    rejectUnknown(options ?? {}, ['cron', 'timeZone', 'every', 'overlap'], 'schedule()')
+    const { cron, timeZone, every, overlap } = options ?? {}
+    if (cron === undefined ? every === undefined || timeZone !== undefined : every !== undefined)
+      throw new TypeError('schedule() needs either every, or cron with an optional timeZone')
+    const key = scheduleKey(name)
+    const stored = toStored(input, 'the input', limits.timedInputBytes)
+    const timer = new TimerBuilder(
+      this.context.transport,
+      this.context.queues,
+      this.workflow.mailbox,
+    )
+      .key(key)
+      .partition(key)
+      .payload({ type: 'schedule', name, input: stored, overlap })
+    await (cron === undefined ? timer.every(every!) : timer.cron(cron, timeZone)).ensure()
+  }
+
+  /** Removes a schedule. The runs that it has started continue. */
+  async unschedule(name: string): Promise<void> {
+    const { queue, schedules } = this.workflow.resources
+    await new Transaction(this.context)
+      .timer(queue)
+      .key(scheduleKey(name))
+      .cancel()
+      .kv.delete(schedules, name)
+      .commit()
   }
 
   /** Resolves with undefined if the run does not exist. */
   async status(id: Name): Promise<RunStatus<Output> | undefined> {
     const row = await this.#read(toRunId(id))
     if (!row) return undefined
-    const { status, version, pending, value, error } = row.value
-    return { status, version, pending, value: value as Output, error }
+    const { status, version, pending, error, progress } = row.value
+    const value = (await this.#results.resultIn(row.value)) as Output
+    return { status, version, pending, value, error, ...(progress !== undefined && { progress }) }
   }
 
   /** Waits for the run's value. Throws `RunFailed`, `Cancelled` or `ResultTimeout`. */
@@ -151,35 +226,63 @@ export class WorkflowClient<
   ): Promise<void> {
     rejectUnknown(options, ['key'], 'signal()')
     const transactionId = options.key === undefined ? undefined : toName(options.key, 'key')
-    const calls = this.workflow.within({
-      push: (queue, data, { partition }) =>
-        new QueueBuilder(this.context, queue).push({ data, partition, transactionId }),
-    })
-    await calls.signal(id, name, value)
+    await this.#signal(id, name, value, transactionId)
   }
 
-  /** Makes the run's open operations throw `Cancelled`, once. Its code can then compensate. */
-  cancel(id: Name): Promise<void> {
-    return this.#stop(id, 'cancel')
+  /** Sends a signal and waits for the code's reply. Throws `RequestRejected`, `RunEnded` or `ResultTimeout`. */
+  async request<N extends keyof Signals & string>(
+    id: Name,
+    name: N,
+    value?: StandardSchemaV1.InferInput<Signals[N]>,
+    { key = uuidV7(), ...options }: RequestOptions = {},
+  ): Promise<unknown> {
+    const timeoutMillis = toTimeout(options, 'request()')
+    const replyTo = toName(key, 'key')
+    if (!isId(replyTo)) throw new RangeError(`key must be text of 1 to ${limits.idBytes} bytes`)
+    await this.#signal(id, name, value, replyTo, replyTo)
+    return awaitReply(
+      this.context.transport,
+      this.workflow.resources,
+      toRunId(id),
+      replyTo,
+      timeoutMillis,
+    )
+  }
+
+  /** Aborts the run's functions, and then makes its open operations throw `Cancelled`, once. */
+  async cancel(id: Name): Promise<void> {
+    const key = toRunId(id)
+    await this.#push(key, { type: 'cancel' })
+      .kv.putIfAbsent(this.workflow.resources.hints, key, 'cancel', forever)
+      .commit()
   }
 
   /** Ends the run without calling its code, and cancels its children. */
-  terminate(id: Name): Promise<void> {
-    return this.#stop(id, 'terminate')
+  async terminate(id: Name): Promise<void> {
+    const key = toRunId(id)
+    await this.#push(key, { type: 'terminate' })
+      .kv.put(this.workflow.resources.hints, key, 'terminate', forever)
+      .commit()
   }
 
-  /** Replays the run's dead letters, and retries a blocked run or failed functions now. */
+  /** Replays the run's dead letters, restores its timers, and retries blocked code or failing functions now. */
   async resume(id: Name): Promise<void> {
-    const partition = toRunId(id)
-    const { queue } = this.workflow.resources
-    await this.context.transport.write({
-      method: 'POST',
-      path: route`/dlq/replay`,
-      body: { queue: queue.name, partition, consumerGroup: workflowGroup, limit: 10_000 },
-    })
-    const record = (await this.#read(partition))?.value
-    if (record && isOpen(record))
-      await this.#push(partition, { type: 'retry', uid: record.uid! }).commit()
+    await this.#repairer.resume(toRunId(id))
+  }
+
+  /** Reopens a failed run at the function that failed, with new attempts. Throws `RetryRefused`. */
+  async retry(id: Name): Promise<void> {
+    await this.#repairer.retry(toRunId(id))
+  }
+
+  /** `resume` for one page of the blocked runs. */
+  resumeAll(options: RepairOptions = {}): Promise<RepairReport> {
+    return this.#repairer.repairAll('blocked', options)
+  }
+
+  /** `retry` for one page of the failed runs. */
+  retryAll(options: RepairOptions = {}): Promise<RepairReport> {
+    return this.#repairer.repairAll('failed', options)
   }
 
   /** Replays every open run against this code. It executes no function and writes nothing. */
@@ -187,11 +290,22 @@ export class WorkflowClient<
     return checkRuns(this.context.transport, this.workflow)
   }
 
-  async #stop(id: Name, type: Hint): Promise<void> {
-    const key = toRunId(id)
-    await this.#push(key, { type })
-      .kv.put(this.workflow.resources.hints, key, type, hintExpiry)
-      .commit()
+  async #signal(
+    id: Name,
+    name: string,
+    value: unknown,
+    transactionId?: string,
+    replyTo?: string,
+  ): Promise<void> {
+    const calls = this.workflow.within({
+      push: (queue, data, { partition }) =>
+        new QueueBuilder(this.context, queue).push({
+          data: { ...(data as object), replyTo },
+          partition,
+          transactionId,
+        }),
+    })
+    await calls.signal(id, name, value)
   }
 
   #push(partition: string, data: RunMessage): Transaction {

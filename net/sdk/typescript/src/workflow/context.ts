@@ -1,10 +1,12 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { integerAtLeast, rejectUnknown, toList } from '../support/options.js'
+import { truncateBytes } from '../support/text.js'
 import { toBackoff } from '../worker/options.js'
 import type { Step } from '../worker/step.js'
 import { type SignalSchemas, Workflow } from './definition.js'
-import { toStored } from './formats.js'
+import { StepFailed } from './errors.js'
+import { isOperationName, limits, toStored, toTime } from './formats.js'
 import type { Replay } from './replay.js'
 
 /** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
@@ -12,12 +14,26 @@ export type WorkflowStep = Omit<Step, 'state' | 'once'>
 
 /** Options of `ctx.run`. */
 export interface RunOptions {
-  /** Default 5. */
+  /** Default 5. `Infinity` retries without end. */
   attempts?: number
   /** The delay after a failure, which doubles up to `max`. Default `'1s'` to `'5m'`. */
   backoff?: Duration | { initial?: Duration; max?: Duration }
   /** Per attempt. Default `'5m'`. */
   timeout?: Duration
+}
+
+/** Options of `ctx.map`. */
+export interface MapOptions extends RunOptions {
+  /** How many items are in progress at once, including those in a backoff. Default 16, at most 128. */
+  concurrency?: number
+}
+
+/** Answers the caller of `request()`. Only the first call counts, and none does for a plain signal. */
+export interface Responder {
+  /** The value has at most 32 KiB. */
+  reply(value?: unknown): void
+  /** The caller gets `RequestRejected`. */
+  reject(message: string): void
 }
 
 /** A received signal. */
@@ -36,7 +52,10 @@ function toPolicy(options: RunOptions): AttemptPolicy {
   rejectUnknown(options, ['attempts', 'backoff', 'timeout'], 'ctx.run()')
   const { initialMillis, maxMillis } = toBackoff(options, {})
   return {
-    attempts: integerAtLeast(1, options.attempts ?? 5, 'attempts'),
+    attempts:
+      options.attempts === Infinity
+        ? Infinity
+        : integerAtLeast(1, options.attempts ?? 5, 'attempts'),
     initialMillis,
     maxMillis,
     timeoutMillis: integerAtLeast(
@@ -54,8 +73,12 @@ export class Restart {
   constructor(readonly input: unknown) {}
 }
 
-const toDelay = (duration: Duration, option: string) =>
-  integerAtLeast(0, toMillis(duration, option), `${option} in milliseconds`)
+/** A duration that was computed from a date is negative once that date has passed. */
+function toDelay(duration: Duration, option: string): number {
+  const isPast = typeof duration === 'string' && duration.startsWith('-')
+  const millis = toMillis(isPast ? duration.slice(1) : duration, option)
+  return isPast ? 0 : integerAtLeast(0, millis, `${option} in milliseconds`)
+}
 
 /** The durable operations of a run. Each is identified by its kind, name and occurrence. */
 export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
@@ -77,6 +100,11 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     return this.#replay.shouldRestart
   }
 
+  /** Whether the run has been cancelled, for code that may have caught the `Cancelled`. */
+  get cancelled(): boolean {
+    return this.#replay.cancelled
+  }
+
   /** The broker's time of the latest event, which is the same on every replay. */
   now(): Date {
     return new Date(this.#replay.now)
@@ -95,15 +123,66 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     })
   }
 
-  /** Waits without occupying a worker. */
+  /** Executes `fn` for each item, and resolves with each one's value or `StepFailed`, in order. */
+  async map<I, T>(
+    name: string,
+    items: Iterable<I>,
+    fn: (item: I, step: WorkflowStep) => T,
+    { concurrency = 16, ...options }: MapOptions = {},
+  ): Promise<(Awaited<T> | StepFailed)[]> {
+    if (typeof fn !== 'function')
+      throw new TypeError('ctx.map() needs a name, items and a function')
+    if (integerAtLeast(1, concurrency, 'concurrency') > limits.pending)
+      throw new RangeError(`concurrency must be at most ${limits.pending}`)
+    const policy = toPolicy(options)
+    const remaining = [...items].entries()
+    const results: (Awaited<T> | StepFailed)[] = []
+    const work = async () => {
+      for (const [index, item] of remaining) {
+        try {
+          const call = (step: WorkflowStep) => fn(item, step)
+          results[index] = await this.#replay.request<T>(name, { kind: 'run', fn: call, policy })
+        } catch (error) {
+          if (!(error instanceof StepFailed)) throw error
+          results[index] = error
+        }
+      }
+    }
+    await Promise.all(Array.from({ length: concurrency }, work))
+    return results
+  }
+
+  /** Waits until `duration` after `ctx.now()`, without occupying a worker. */
   sleep(name: string, duration: Duration): Promise<void> {
-    return this.#replay.request(name, {
-      kind: 'sleep',
-      delayMillis: toDelay(duration, 'the length of a sleep'),
-    })
+    const until = this.#replay.now + toDelay(duration, 'the length of a sleep')
+    return this.#replay.request(name, { kind: 'sleep', until })
+  }
+
+  /** Waits until a date. One that has passed ends the sleep at once. */
+  sleepUntil(name: string, date: Date): Promise<void> {
+    return this.#replay.request(name, { kind: 'sleep', until: toTime(date, 'the end of a sleep') })
+  }
+
+  /** Publishes up to 4 KiB for `status()`. It adds nothing to the journal. */
+  setProgress(progress: unknown): void {
+    this.#replay.setProgress(toStored(progress, 'the progress', limits.progressBytes))
+  }
+
+  /** False where the run has passed this point without the patch, and true from then on. Raise `version` too. */
+  patched(name: string): boolean {
+    if (!isOperationName(name))
+      throw new TypeError(`the name of a patch must be text of 1 to ${limits.nameBytes} bytes`)
+    return this.#replay.patched(name)
   }
 
   /** Consumes the oldest signal with one of these names. Resolves with undefined at the timeout. */
+  receive<N extends keyof Signals & string>(
+    names: N | readonly N[],
+  ): Promise<Signal<Signals, N> & Responder>
+  receive<N extends keyof Signals & string>(
+    names: N | readonly N[],
+    options: { timeout?: Duration },
+  ): Promise<(Signal<Signals, N> & Responder) | undefined>
   receive<N extends keyof Signals & string>(names: N | readonly N[]): Promise<Signal<Signals, N>>
   receive<N extends keyof Signals & string>(
     names: N | readonly N[],
@@ -116,9 +195,10 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     rejectUnknown(options, ['timeout'], 'ctx.receive()')
     const signals = [...toList(names)]
     for (const name of signals) this.#replay.workflow.assertSignal(name)
-    const delayMillis =
-      options.timeout === undefined ? undefined : toDelay(options.timeout, 'timeout')
-    return this.#replay.request(signals.join('|'), { kind: 'receive', signals, delayMillis })
+    const { timeout } = options
+    const until = timeout === undefined ? undefined : this.#replay.now + toDelay(timeout, 'timeout')
+    const name = truncateBytes(signals.join('|'), limits.nameBytes)
+    return this.#replay.request(name, { kind: 'receive', signals, until })
   }
 
   /** Starts a child run and resolves with its result. Throws `StepFailed` if it fails or is cancelled. */

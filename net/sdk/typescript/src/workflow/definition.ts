@@ -4,10 +4,10 @@ import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toSeconds } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
-import type { StepKv } from '../worker/step.js'
+import { StagedStep, type StepKv } from '../worker/step.js'
 import type { WorkflowContext } from './context.js'
 import {
-  hintExpiry,
+  forever,
   isId,
   isSignalName,
   isWorkflowName,
@@ -58,6 +58,10 @@ export function toRunId(id: Name): string {
   if (!isId(text))
     throw new RangeError(`a run id must be text of 1 to ${limits.idBytes} bytes without NUL`)
   return text
+}
+
+function missingCode(): never {
+  throw new TypeError('this workflow is only declared; worker() and check() need defineWorkflow()')
 }
 
 /** A workflow's code and settings. Create one with `defineWorkflow`. */
@@ -130,10 +134,18 @@ export class Workflow<
         return push(id, { type: 'signal', name, value: toStored(value, `signal "${name}"`) })
       },
       cancel: (id) => {
-        target.kv?.put(this.resources.hints, toRunId(id), 'cancel', hintExpiry)
+        const { hints } = this.resources
+        // A cancellation must not replace a termination.
+        if (target instanceof StagedStep) target.putIfAbsent(hints, toRunId(id), 'cancel')
+        else target.kv?.put(hints, toRunId(id), 'cancel', forever)
         return push(id, { type: 'cancel' })
       },
     }
+  }
+
+  /** @internal */
+  assertHasCode(): void {
+    if (this.code === missingCode) missingCode()
   }
 
   /** @internal */
@@ -144,7 +156,7 @@ export class Workflow<
       )
     if (this.#signals && !this.#signals.has(name))
       throw new TypeError(
-        `unknown signal "${name}"; workflow "${this.name}" declares ${[...this.#signals.keys()].join(', ') || 'none'}`,
+        `unknown signal ${JSON.stringify(name)}; workflow "${this.name}" declares ${[...this.#signals.keys()].join(', ') || 'none'}`,
       )
   }
 
@@ -157,7 +169,8 @@ export class Workflow<
 
   #validateMessage(message: RunMessage) {
     const valid = { value: message }
-    if (message.type === 'start') return this.#input?.['~standard'].validate(message.input) ?? valid
+    if (message.type === 'start' || message.type === 'schedule')
+      return this.#input?.['~standard'].validate(message.input) ?? valid
     if (message.type !== 'signal') return valid
     return this.#signals?.get(message.name)?.['~standard'].validate(message.value) ?? valid
   }
@@ -178,4 +191,17 @@ export function defineWorkflow<
   code: (ctx: WorkflowContext<Signals>, input: Parsed) => Promise<Output>,
 ): Workflow<Input, Output, Signals> {
   return new Workflow(name, options, code as Workflow['code'])
+}
+
+/** Describes a workflow whose code is in another program, for clients and parents. */
+export function declareWorkflow<
+  Input = unknown,
+  Output = unknown,
+  Signals extends SignalSchemas = SignalSchemas,
+>(
+  name: string,
+  options: Pick<WorkflowOptions<unknown, Input, Signals>, 'input' | 'signals'> = {},
+): Workflow<Input, Output, Signals> {
+  rejectUnknown(options, ['input', 'signals'], 'declareWorkflow()')
+  return new Workflow(name, options, missingCode)
 }

@@ -1,4 +1,6 @@
+import { types } from 'node:util'
 import { describeError, QueenError } from '../errors.js'
+import { stackFrames } from '../support/stack.js'
 import { truncateBytes } from '../support/text.js'
 import { limits, type RunError, TooLarge } from './formats.js'
 
@@ -6,6 +8,8 @@ import { limits, type RunError, TooLarge } from './formats.js'
 export class StepFailed extends QueenError {
   /** The code of the recorded error, such as `timeout` or `non_retryable`. */
   readonly reason: string
+  /** The recorded error, with the `name`, `errorCode` and `stack` of a function's exception. */
+  readonly failure: RunError
 
   constructor(
     /** The id of the operation. */
@@ -14,6 +18,7 @@ export class StepFailed extends QueenError {
   ) {
     super(`${op} failed: ${error.message}`, 'STEP_FAILED')
     this.reason = error.code
+    this.failure = { ...error }
   }
 }
 
@@ -39,7 +44,7 @@ export class RunFailed extends QueenError {
   readonly reason: string
 
   constructor(id: string, error: RunError) {
-    super(`run "${id}" failed: ${error.message}`, 'RUN_FAILED')
+    super(`run ${JSON.stringify(id)} failed: ${error.message}`, 'RUN_FAILED')
     this.reason = error.code
   }
 }
@@ -51,11 +56,58 @@ export class ResultTimeout extends QueenError {
   }
 }
 
+/** Thrown by `request()` if the run has ended without a reply, or restarted after receiving it. */
+export class RunEnded extends QueenError {
+  constructor(id: string) {
+    super(`run ${JSON.stringify(id)} ended without a reply`, 'RUN_ENDED')
+  }
+}
+
+/** Thrown by `request()` with the message that the code passed to `reject`. */
+export class RequestRejected extends QueenError {
+  constructor(message: string) {
+    super(message, 'REQUEST_REJECTED')
+  }
+}
+
+/** Thrown by `retry()` for a run that cannot continue from its failed function. */
+export class RetryRefused extends QueenError {
+  constructor(
+    id: string,
+    readonly reason: string,
+  ) {
+    super(`run ${JSON.stringify(id)} cannot be retried: ${reason}`, 'RETRY_REFUSED')
+  }
+}
+
+const maxFrames = 6
+/** The SDK's frames below a function or the code, up to the next cause. */
+const callerFrames = /^.*workflow[\\/](attempt|replay)\.js:.*\n?( +at .*\n?)*/gm
+
+/** The broker rejects unpaired surrogates. */
+const toStoredText = (text: string, maxBytes: number): string =>
+  truncateBytes(text, maxBytes).replace(/\p{Cs}/gu, '\ufffd')
+
 export const toRunError = (code: string, thrown: unknown): RunError => ({
   code,
-  // The broker rejects unpaired surrogates.
-  message: truncateBytes(describeError(thrown), limits.errorBytes).replace(/\p{Cs}/gu, '\ufffd'),
+  message: toStoredText(describeError(thrown), limits.errorBytes),
 })
+
+/** Like `toRunError`, with the class, code and location of an application's exception. */
+export function toDetailedError(code: string, thrown: unknown): RunError {
+  const error = toRunError(code, thrown)
+  if (!(thrown instanceof Error || types.isNativeError(thrown))) return error
+  const name = thrown.name === 'Error' ? thrown.constructor.name : thrown.name
+  error.name = toStoredText(String(name), limits.nameBytes)
+  const { code: own } = thrown as { code?: unknown }
+  if (typeof own === 'string' || typeof own === 'number')
+    error.errorCode = toStoredText(String(own), limits.nameBytes)
+  const frames = (stackFrames(thrown).replace(callerFrames, '') || stackFrames(thrown)).match(
+    /\S.*/g,
+  )
+  if (frames) error.stack = toStoredText(frames.slice(0, maxFrames).join('\n'), limits.errorBytes)
+  return error
+}
 
 /** For a result that `toStored` rejected. */
 export const toResultError = (thrown: unknown): RunError =>

@@ -1,10 +1,16 @@
 // The stored formats of workflows, which all SDKs and tools share. See docs/api/workflows.md.
+import { types } from 'node:util'
 import { NonRetryable } from '../errors.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { copyDecoded, decode, encode } from '../support/json.js'
+import { copyDecoded, decode, encode, maxEncodedBytes } from '../support/json.js'
 
 export const limits = {
-  valueBytes: 32 << 10,
+  valueBytes: 2 << 20,
+  /** A larger value is stored in chunks. */
+  inlineBytes: 32 << 10,
+  /** An input that waits in a timer must fit its payload. */
+  timedInputBytes: 1_000_000,
+  progressBytes: 4 << 10,
   /** Leaves room for envelopes in the parsers of the broker and of every SDK. */
   depth: 100,
   idBytes: 200,
@@ -14,13 +20,17 @@ export const limits = {
   pageBytes: 60 << 10,
   recordBytes: 60 << 10,
   pending: 128,
-  journal: { entries: 1000, bytes: 1 << 20 },
+  patches: 50,
+  journal: { entries: 50_000, bytes: 64 << 20 },
+  /** An SDK that only knows format 1 fails a run not far beyond this. */
+  formatOneJournal: { entries: 750, bytes: 768 << 10 },
   restart: { entries: 200, bytes: 256 << 10 },
 }
 
-export const recordFormat = 1
+/** A record has this format only while it uses a feature that format 1 lacks. */
+export const recordFormat = 2
 export const workflowGroup = 'workflow'
-export const hintExpiry = { ttlSeconds: 3600 }
+export const forever = { forever: true } as const
 
 /** Why an operation or a run failed, or why a run is blocked. */
 export interface RunError {
@@ -28,6 +38,19 @@ export interface RunError {
   message: string
   /** For `step_failed`: the id of the operation. */
   op?: string
+  /** The class of the exception. */
+  name?: string
+  /** The exception's own `code`, such as `ECONNRESET`. */
+  errorCode?: string
+  /** The innermost frames. */
+  stack?: string
+}
+
+/** An attempt that failed at `at`, after `ms` milliseconds. */
+export interface FailedAttempt {
+  at: number
+  ms?: number
+  error: RunError
 }
 
 /** An operation that has not ended. Times are milliseconds since 1970. */
@@ -39,6 +62,16 @@ export interface PendingOperation {
   error?: RunError
   /** The workflow of a child. */
   child?: string
+  /** The latest failed attempts of a function. */
+  attempts?: FailedAttempt[]
+  /** Present while the function executes outside a turn. */
+  task?: string
+  /** The code no longer waits for the task, but it has committed, and its result follows. */
+  reported?: true
+  /** How often the worker of that task has disappeared. */
+  crashes?: number
+  /** The function must execute within a turn. */
+  held?: true
 }
 
 /** What `status()` returns. */
@@ -49,6 +82,8 @@ export interface RunStatus<Output = unknown> {
   pending: Record<string, PendingOperation>
   value?: Output
   error: RunError | null
+  /** The latest value of `ctx.setProgress`. */
+  progress?: unknown
 }
 
 export interface Parent {
@@ -56,22 +91,45 @@ export interface Parent {
   id: string
   uid: string
   op: string
+  /** The parent's uid with its origin in place of the message id. */
+  origin?: string
 }
 
-export interface Entry {
+/** A value, or where its chunks are. */
+export interface ValueHolder {
+  value?: unknown
+  stored?: { ref: string; chunks: number; bytes: number }
+}
+
+export interface Entry extends ValueHolder {
   at: number
   start?: true
   /** With `start`: the number of entries that a restart has carried over. */
   carried?: number
   signal?: string
+  replyTo?: string
   cancel?: true
+  /** The functions whose earlier failure no longer counts. */
+  retry?: string[]
   op?: string
-  value?: unknown
   error?: RunError
+  ms?: number
+  attempts?: FailedAttempt[]
   shouldRestart?: true
+  /** Random, so that it identifies the journal up to this entry. */
+  mark?: string
 }
 
-export interface RunRecord extends RunStatus {
+/** The numbers of the signals with one name that wait outside the journal, without `end`. */
+export interface BacklogRange {
+  name: string
+  first: number
+  end: number
+}
+
+export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
+
+export interface RunRecord extends RunStatus, ValueHolder {
   format: number
   uid: string | null
   parent: Parent | null
@@ -82,20 +140,53 @@ export interface RunRecord extends RunStatus {
   retries?: number
   startedAt: number | null
   endedAt: number | null
+  /** What the start shares with its repeats after a restore. See docs/api/identity.md. */
+  origin?: string
+  /** The run needs format 2 for the rest of its life. */
+  extended?: true
+  /** A cancellation waits for tasks and children. */
+  cancelling?: true
+  backlog?: { arrivals: number; ranges: BacklogRange[] }
+  /** Each patch, with the position of the entry from which it applies. */
+  patches?: [name: string, position: number][]
+  /** The lowest version of code that knows the patches. */
+  patchVersion?: number
+  /** The number of the code's replies that are stored. */
+  replied?: number
+  /** Why a failed run cannot be retried. */
+  noRetry?: string
+  /** When a queued run starts. */
+  startAt?: number
+  /** This queued record has replaced that of an ended run. */
+  again?: true
+}
+
+/** How an attempt ended. With `delayMs`, the function is retried. */
+export interface Verdict {
+  value?: unknown
+  error?: RunError
+  failures?: number
+  delayMs?: number
+  ms?: number
+  /** Nothing counts, and the function executes again. */
+  discarded?: 'aborted' | 'rejected'
 }
 
 export type Hint = 'cancel' | 'terminate'
 
 export type RunMessage =
-  | { type: 'start'; input?: unknown; parent?: Parent | null }
-  | { type: 'signal'; name: string; value?: unknown }
+  | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number }
+  | { type: 'schedule'; name: string; input?: unknown; overlap?: boolean }
+  | { type: 'signal'; name: string; value?: unknown; replyTo?: string }
   | { type: 'cancel' }
   | { type: 'terminate' }
   | { type: 'continue'; uid: string }
-  | { type: 'retry'; uid: string; op?: string }
+  | { type: 'retry'; uid: string; op?: string; task?: string }
   | { type: 'timer'; uid: string; op: string; remainingMs?: number }
-  | { type: 'result'; uid: string; op: string; value?: unknown; error?: RunError }
-  | { type: 'purge'; uid: string; pages: number; remainingMs?: number }
+  | ({ type: 'result'; uid: string; op: string; task?: string } & Verdict)
+  | { type: 'purge'; uid: string; pages: number; values?: string; remainingMs?: number }
+
+export type MessageOf<T extends RunMessage['type']> = Extract<RunMessage, { type: T }>
 
 /** The queue and the KV namespaces of one workflow. */
 export interface Resources {
@@ -104,6 +195,10 @@ export interface Resources {
   journal: string
   index: string
   hints: string
+  tasks: string
+  values: string
+  replies: string
+  schedules: string
 }
 
 export const resourcesOf = (workflow: string): Resources => ({
@@ -120,10 +215,14 @@ export const resourcesOf = (workflow: string): Resources => ({
   journal: `wf.${workflow}.journal`,
   index: `wf.${workflow}.index`,
   hints: `wf.${workflow}.cancel`,
+  tasks: `wf.${workflow}.tasks`,
+  values: `wf.${workflow}.values`,
+  replies: `wf.${workflow}.replies`,
+  schedules: `wf.${workflow}.schedules`,
 })
 
 export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
-  format: recordFormat,
+  format: 1,
   uid: null,
   status,
   version: null,
@@ -138,12 +237,24 @@ export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
   endedAt: null,
 })
 
+/** The record that accompanies a start. `previous` holds early signals, or a run that has ended. */
+export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRecord): RunRecord {
+  const record = { ...newRecord('queued'), startAt: at }
+  if (previous && hasEnded(previous)) record.again = true
+  else if (previous) Object.assign(record, previous, { status: 'queued' })
+  if (at !== undefined || record.again || isLarger(input, limits.inlineBytes))
+    record.format = recordFormat
+  return record
+}
+
 /** A copy that a turn may change. It shares the entries, which never change. */
-export const copyRecord = (record: RunRecord): RunRecord => ({
-  ...record,
-  pending: copyDecoded(record.pending) as RunRecord['pending'],
-  tail: record.tail.slice(),
-})
+export function copyRecord(record: RunRecord): RunRecord {
+  const copy = { ...record }
+  copy.pending = copyDecoded(record.pending) as RunRecord['pending']
+  copy.tail = record.tail.slice()
+  if (record.backlog) copy.backlog = copyDecoded(record.backlog) as RunRecord['backlog']
+  return copy
+}
 
 export const isOpen = ({ status }: Pick<RunStatus, 'status'>): boolean =>
   status === 'running' || status === 'blocked'
@@ -151,22 +262,40 @@ export const isOpen = ({ status }: Pick<RunStatus, 'status'>): boolean =>
 export const hasEnded = ({ status }: RunStatus): boolean =>
   status === 'completed' || status === 'failed' || status === 'cancelled'
 
+/** Why code of this version must leave the run to another worker, if it must. */
+export function needsNewerWorker(record: RunRecord, version: number): string | undefined {
+  if (record.format > recordFormat)
+    return `the run has record format ${record.format}, which needs a newer SDK`
+  const needed = record.patchVersion ?? record.version ?? 0
+  if (hasEnded(record) || needed <= version) return undefined
+  return `the run has version ${needed}, but this code has version ${version}`
+}
+
 export const byteSize = (value: unknown): number =>
   value === undefined ? 0 : Buffer.byteLength(encode(value))
+
+/** Encodes the value only if it is near the limit. */
+export const isLarger = (value: unknown, bytes: number): boolean =>
+  maxEncodedBytes(value) > bytes && byteSize(value) > bytes
+
+export function toTime(date: Date, subject: string): number {
+  if (types.isDate(date) && Number.isFinite(date.getTime())) return Math.max(0, date.getTime())
+  throw new TypeError(`${subject} must be a valid Date`)
+}
 
 export class TooLarge extends RangeError {}
 
 /** A copy of `value` as replay will see it. Throws if it is not JSON or is too large. */
-export function toStored(value: unknown, subject: string): unknown {
+export function toStored(value: unknown, subject: string, maxBytes = limits.valueBytes): unknown {
   if (value === undefined || value === null || typeof value === 'boolean') return value
   if (Number.isSafeInteger(value)) return value || 0 // JSON has no -0.
   const json = encode(value)
   if (isTooDeep(json))
     throw new TooLarge(`${subject} is nested more than ${limits.depth} levels deep`)
   const bytes = Buffer.byteLength(json)
-  if (bytes <= limits.valueBytes) return decode(json, true)
+  if (bytes <= maxBytes) return decode(json, true)
   throw new TooLarge(
-    `${subject} has ${bytes} bytes, but the limit is ${limits.valueBytes}; store it elsewhere and pass a reference`,
+    `${subject} has ${bytes} bytes, but the limit is ${maxBytes}; store it elsewhere and pass a reference`,
   )
 }
 
@@ -216,24 +345,44 @@ const optional =
 const hasFields =
   (checks: Record<string, Check>): Check =>
   (value) =>
-    byteSize(value) <= 8 * limits.errorBytes &&
+    byteSize(value) <= 16 * limits.errorBytes &&
     Object.entries(checks).every(([name, check]) => check((value as Fields)[name]))
 const isError = hasFields({ code: isId, message: (text) => typeof text === 'string' })
 
 const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
   start: {
-    parent: optional(hasFields({ workflow: isWorkflowName, id: isId, uid: isId, op: isId })),
+    parent: optional(
+      hasFields({
+        workflow: isWorkflowName,
+        id: isId,
+        uid: isId,
+        op: isId,
+        origin: optional(isId),
+      }),
+    ),
+    at: optional(isCount),
   },
-  signal: { name: isSignalName, value: fits },
+  schedule: { name: isOperationName },
+  signal: { name: isSignalName, value: fits, replyTo: optional(isId) },
   cancel: {},
   terminate: {},
   continue: { uid: isId },
-  retry: { uid: isId, op: optional(isId) },
+  retry: { uid: isId, op: optional(isId), task: optional(isId) },
   timer: { uid: isId, op: isId, remainingMs: optional(isCount) },
-  result: { uid: isId, op: isId, value: fits, error: optional(isError) },
+  result: {
+    uid: isId,
+    op: isId,
+    value: fits,
+    error: optional(isError),
+    task: optional(isId),
+    failures: optional(isCount),
+    delayMs: optional(isCount),
+    ms: optional(isCount),
+  },
   purge: {
     uid: isId,
     pages: (pages) => isCount(pages) && (pages as number) <= limits.journal.entries,
+    values: optional(isId),
     remainingMs: optional(isCount),
   },
 }

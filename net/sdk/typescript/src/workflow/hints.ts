@@ -1,30 +1,28 @@
-import { InFlight } from '../support/in-flight.js'
 import type { Session } from '../worker/session.js'
 import type { Companion } from '../worker/worker.js'
 import type { Hint } from './formats.js'
 import { type Changes, longPollMillis, watchRequest } from './reads.js'
 
+/** A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`. */
+export const stopsFunctions = (hint: unknown, cancelled: boolean): boolean =>
+  hint === 'terminate' || (hint === 'cancel' && !cancelled)
+
 /**
- * Follows a workflow's cancellation hints. A `cancel` message waits behind the functions that hold
- * the run's lease, so only its hint can abort them.
+ * Follows a workflow's cancellation hints. A `cancel` or `terminate` message waits behind the run's
+ * other messages, and may go to another worker, so only its hint can stop functions at once.
  */
 export class HintWatcher implements Companion {
   readonly #hints = new Map<string, Hint>()
-  readonly #listeners = new InFlight<string, (hint: Hint) => void>()
   #after = 0
 
-  constructor(private readonly ns: string) {}
+  constructor(
+    private readonly ns: string,
+    private readonly onHint: (id: string, hint: Hint) => void,
+  ) {}
 
   /** May be out of date. */
   get(id: string): Hint | undefined {
     return this.#hints.get(id)
-  }
-
-  /** Reports a run's new hints until the returned function is called. */
-  listen(id: string, listener: (hint: Hint) => void): () => void {
-    this.#listeners.set(id, listener)
-    // After a lost lease, the run's next turn can begin before this one has ended.
-    return () => this.#listeners.get(id) === listener && this.#listeners.delete(id)
   }
 
   prepare(session: Session, signal: AbortSignal): Promise<void> {
@@ -43,7 +41,7 @@ export class HintWatcher implements Companion {
     for (const { key, value } of rows) {
       if (value === 'cancel' || value === 'terminate') {
         this.#hints.set(key, value)
-        this.#listeners.get(key)?.(value)
+        this.onHint(key, value)
       } else this.#hints.delete(key)
     }
   }

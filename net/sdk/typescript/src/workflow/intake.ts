@@ -1,5 +1,7 @@
 // What a message does to a run before any workflow code is called. No I/O.
+import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
+import { digest, originOf } from '../worker/identity.js'
 import { Cancelled, toRunError } from './errors.js'
 import {
   byteSize,
@@ -7,6 +9,7 @@ import {
   hasEnded,
   isOpen,
   limits,
+  type MessageOf,
   type RunMessage,
   toStored,
 } from './formats.js'
@@ -14,7 +17,7 @@ import type { Run } from './run.js'
 
 export type Intake =
   /** The record is unchanged. */
-  | { next: 'nothing' }
+  | { next: 'nothing'; warning?: string }
   /** The record has changed, and no code runs. */
   | { next: 'save' }
   | { next: 'replay'; entry?: Entry }
@@ -23,80 +26,140 @@ const nothing: Intake = { next: 'nothing' }
 const save: Intake = { next: 'save' }
 const replay = (entry?: Entry): Intake => ({ next: 'replay', entry })
 
-export function takeIn(run: Run, message: RunMessage, messageId: string): Intake {
-  if (message.type === 'purge') {
-    // A run's pages stay for as long as it is open, whoever sent this.
-    if (isOpen(run.record) && message.uid === run.uid) return nothing
-    if (message.remainingMs) run.schedule(message, message.remainingMs)
-    else run.purge(message.uid, message.pages)
-    return nothing
+/** `hint` is the run's stored hint, if the turn has read it. */
+export function takeIn(
+  run: Run,
+  message: Exclude<RunMessage, MessageOf<'purge' | 'schedule'>>,
+  envelope: Message,
+  hint: unknown,
+): Intake {
+  const { record } = run
+  if (message.type === 'start') {
+    const isExpected = record.startAt === undefined || record.startAt === message.at
+    if (record.uid || hasEnded(record) || !isExpected)
+      return {
+        next: 'nothing',
+        warning: `a start was ignored, because the run is ${record.status}`,
+      }
+    const { parent = null } = message
+    Object.assign(record, { status: 'queued', parent })
+    record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
   }
-  if (hasEnded(run.record)) return nothing
+  if (hasEnded(record)) return nothing
+  if (hint === 'terminate' && record.status !== 'unstarted') return terminate(run)
+  // Replacing a run deletes its hint, so this message was meant for the previous run.
+  const isStale = record.status === 'unstarted' || (record.again && !hint)
   switch (message.type) {
     case 'start':
-      return isOpen(run.record) ? nothing : start(run, message, messageId)
-    case 'signal':
-      return signal(run, { at: run.at, signal: message.name, value: message.value })
+      return start(run, message, envelope.replayOf?.messageId ?? envelope.id)
+    case 'signal': {
+      const { name, value, replyTo } = message
+      return signal(run, { at: run.at, signal: name, value, replyTo: replyTo ?? undefined })
+    }
     case 'cancel':
-      if (isOpen(run.record))
-        return replay(run.record.cancelled ? undefined : { at: run.at, cancel: true })
-      return stop(run, 'cancelled', new Cancelled())
+      return isStale ? nothing : cancel(run)
     case 'terminate':
-      return stop(run, 'terminated', 'the run was terminated')
+      return isStale ? nothing : terminate(run)
     default:
-      return message.uid === run.record.uid ? takeInternal(run, message) : nothing
+      return message.uid === record.uid ? takeInternal(run, message, hint) : nothing
   }
 }
 
-function start(
-  run: Run,
-  { input, parent = null }: RunMessage & { type: 'start' },
-  uid: string,
-): Intake {
+function start(run: Run, message: MessageOf<'start'>, uid: string): Intake {
+  const { input, at } = message
   const early = run.record.tail
   try {
-    toStored(input, 'the input')
+    toStored(input, 'the input', at ? limits.timedInputBytes : limits.valueBytes)
   } catch (error) {
-    run.start(uid, undefined, parent, early)
+    run.start(uid, undefined, early)
     run.end({ status: 'failed', error: toRunError('invalid_input', error) })
     return save
   }
-  run.start(uid, input, parent, early)
+  if (at && at > run.now()) {
+    run.postponeStart(message, at)
+    return save
+  }
+  run.start(uid, input, early)
   return replay()
 }
 
 function signal({ record }: Run, entry: Entry): Intake {
   if (isOpen(record)) return replay(entry)
   record.tail.push(entry)
-  if (byteSize(record.tail) <= limits.valueBytes) return save
+  if (entry.replyTo) record.extended = true
+  if (byteSize(record.tail) <= limits.inlineBytes) return save
   throw new NonRetryable(
-    `a run that has not started holds at most ${limits.valueBytes} bytes of signals; start it, then resume it`,
+    `a run that has not started holds at most ${limits.inlineBytes} bytes of signals; start it, then resume it`,
   )
 }
 
-function stop(run: Run, code: string, reason: unknown): Intake {
-  if (run.record.status === 'unstarted') return nothing
-  run.end({ status: 'cancelled', error: toRunError(code, reason) })
+function cancel(run: Run): Intake {
+  const { record } = run
+  if (!isOpen(record)) {
+    run.end({ status: 'cancelled', error: toRunError('cancelled', new Cancelled()) })
+    return save
+  }
+  if (!record.cancelled && !record.cancelling) run.beginCancelling()
+  return replay()
+}
+
+function terminate(run: Run): Intake {
+  const error = toRunError('terminated', 'the run was terminated')
+  run.step.redeliver = !run.end({ status: 'cancelled', error })
   return save
 }
 
 function takeInternal(
   run: Run,
-  message: RunMessage & { type: 'continue' | 'retry' | 'timer' | 'result' },
+  message: MessageOf<'continue' | 'retry' | 'timer' | 'result'>,
+  hint: unknown,
 ): Intake {
-  const { at, record } = run
   if (message.type === 'continue') return replay()
-  if (message.type === 'retry') {
-    if (message.op) run.endBackoff(message.op)
-    else if (record.status === 'running')
-      for (const op of Object.keys(record.pending)) run.endBackoff(op)
+  const { op } = message
+  if (!op) return resume(run, hint)
+  const operation = run.pending(op)
+  if (message.type !== 'timer' && message.task) {
+    if (message.task !== operation?.task) return nothing
+    if (message.type === 'result') return endTask(run, message)
+    run.recoverTask(op)
     return replay()
   }
-  const { op } = message
-  if (!run.isPending(op) || op.startsWith('run:')) return nothing
+  if (message.type === 'retry') {
+    run.endBackoff(op)
+    return replay()
+  }
+  if (!operation || op.startsWith('run:')) return nothing
+  if (operation.child && run.record.cancelling) {
+    run.releaseChild(op)
+    return replay()
+  }
+  const { at } = run
   if (message.type === 'result')
     return replay({ at, op, value: message.value, error: message.error ?? undefined })
   if (!message.remainingMs) return replay({ at, op })
-  run.schedule(message, message.remainingMs)
+  run.restoreTimer(op)
   return nothing
+}
+
+/** Requests every message again that the run waits for, because any of them may have been purged. */
+function resume(run: Run, hint: unknown): Intake {
+  const { uid, record } = run
+  if (hint === 'cancel') run.send({ type: 'cancel' })
+  for (const [op, { child }] of Object.entries(record.pending)) {
+    if (record.status === 'running') run.endBackoff(op)
+    run.restoreTimer(op)
+    if (child) run.send({ type: 'retry', uid }, child, `${uid}:${op}`)
+  }
+  run.budget.spend(0, 0, Object.keys(record.pending).length)
+  return replay()
+}
+
+function endTask(run: Run, message: MessageOf<'result'>): Intake {
+  const operation = run.pending(message.op)!
+  delete operation.task
+  delete operation.reported
+  if (message.discarded === 'rejected') operation.held = true
+  // During a cancellation only a success counts, because its effects have committed.
+  if (message.discarded || (message.error && run.record.cancelling)) return replay()
+  return replay(run.settle(message.op, message, run.at))
 }

@@ -1,14 +1,14 @@
-import { maxEncodedBytes } from '../support/json.js'
-import { byteSize, type Entry, limits } from './formats.js'
+import { QueenError } from '../errors.js'
+import { byteSize, type Entry, limits, type Resources, type RunRecord } from './formats.js'
+import type { ReadValue } from './reads.js'
 
-/** Entries, and their size as a JSON array. */
-export interface Page {
-  entries: readonly Entry[]
-  bytes: number
-}
+/** Keeps a response below the broker's 4 MiB. */
+const pagesPerRead = 64
+/** A full journal still takes this many entries after a cancellation. */
+const compensationEntries = 100
 
-export const pageKeys = (uid: string, pages: number): string[] =>
-  Array.from({ length: pages }, (_, index) => `${uid}/${index}`)
+export const pageKeys = (uid: string, first: number, end: number): string[] =>
+  Array.from({ length: end - first }, (_, index) => `${uid}/${first + index}`)
 
 /** Cuts entries into as few pages as their order allows. */
 export function paginate(entries: readonly Entry[]): Entry[][] {
@@ -26,83 +26,68 @@ export function paginate(entries: readonly Entry[]): Entry[][] {
   return pages
 }
 
-/** A run's sealed pages and its tail, with their size. */
+/** The entries of the pages from `firstPage` on, and of the tail. */
+export async function loadEntries(
+  read: ReadValue,
+  resources: Resources,
+  { uid, pages, tail }: RunRecord,
+  firstPage = 0,
+): Promise<Entry[]> {
+  const load = async (key: string) => {
+    const page = await read(resources.journal, key)
+    if (Array.isArray(page)) return page as Entry[]
+    throw new QueenError(`journal page "${resources.journal}/${key}" is missing`, 'JOURNAL_MISSING')
+  }
+  const loaded: Entry[][] = []
+  for (let first = firstPage; first < pages; first += pagesPerRead)
+    loaded.push(
+      ...(await Promise.all(
+        pageKeys(uid!, first, Math.min(pages, first + pagesPerRead)).map(load),
+      )),
+    )
+  return [...loaded.flat(), ...tail]
+}
+
+/** The size of a run's journal, including the values that are stored in chunks. */
 export class Journal {
-  readonly entries: Entry[] = []
-  readonly #sealedBytes: number = 0
-  /** Only an upper bound while the whole journal is below the smallest limit. */
-  #tailBytes: number
-  #isExact = false
+  length = 0
+  bytes = 0
+  last?: Entry
+  /** What a restart began with. It must not call for the next restart. */
+  readonly #carried = { entries: 0, bytes: 0 }
+  #advisedRestart = false
+  #cancelledAt = -Infinity
 
-  /** Appends to `tail` in place. */
-  constructor(
-    pages: readonly Page[],
-    private readonly tail: Entry[],
-  ) {
-    for (const { entries, bytes } of pages) {
-      this.entries.push(...entries)
-      this.#sealedBytes += bytes
-    }
-    this.entries.push(...tail)
-    this.#tailBytes = maxEncodedBytes(tail)
-    this.#measureIfLarge()
+  get isFull(): boolean {
+    return this.#reaches(limits.journal) && this.length > this.#cancelledAt + compensationEntries
   }
 
-  get needsSealing(): boolean {
-    return this.#tailBytes > limits.tailBytes
+  get exceedsFormatOne(): boolean {
+    return this.#reaches(limits.formatOneJournal)
   }
 
-  /** The number of entries that may still be appended. It is negative beyond either limit. */
-  get freeEntries(): number {
-    return this.#bytes > limits.journal.bytes ? -1 : limits.journal.entries - this.entries.length
+  /** Counts an entry that is stored. */
+  count(entry: Entry): void {
+    this.last = entry
+    this.length++
+    this.bytes += byteSize(entry) + 1 + (entry.stored?.bytes ?? 0)
+    if (entry.start && (entry.carried || entry.stored))
+      this.#carried.entries = 1 + (entry.carried ?? 0)
+    if (this.length <= this.#carried.entries) this.#carried.bytes = this.bytes
+    if (entry.cancel) this.#cancelledAt = this.length
+    this.#advisedRestart ||= entry.shouldRestart ?? false
   }
 
-  /** Whether it has reached three quarters of either limit. */
-  get isNearlyFull(): boolean {
-    const { entries, bytes } = limits.journal
-    return this.entries.length >= 0.75 * entries || this.#bytes >= 0.75 * bytes
-  }
-
-  get #bytes(): number {
-    return this.#sealedBytes + this.#tailBytes
-  }
-
-  fits(entry: Entry): boolean {
-    return this.freeEntries > 0 && this.#bytes + byteSize(entry) < limits.journal.bytes
-  }
-
+  /** Counts a new entry. `shouldRestart` is stored in it, because SDKs count bytes differently. */
   append(entry: Entry): void {
-    this.entries.push(entry)
-    this.tail.push(entry)
-    this.#tailBytes += (this.#isExact ? byteSize(entry) : maxEncodedBytes(entry)) + 1
-    this.#measureIfLarge()
+    this.count(entry)
     const isLong =
-      this.entries.length >= limits.restart.entries || this.#bytes >= limits.restart.bytes
-    // The mark is stored, because another SDK may count the bytes differently.
-    if (
-      isLong &&
-      !this.entries.some(({ shouldRestart }) => shouldRestart) &&
-      this.#outgrewCarried()
-    )
-      entry.shouldRestart = true
+      this.length - this.#carried.entries >= limits.restart.entries ||
+      this.bytes - this.#carried.bytes >= limits.restart.bytes
+    if (isLong && !this.#advisedRestart) entry.shouldRestart = this.#advisedRestart = true
   }
 
-  #measureIfLarge(): void {
-    if (this.#isExact || this.#bytes <= limits.tailBytes) return
-    this.#tailBytes = byteSize(this.tail)
-    this.#isExact = true
-  }
-
-  /** Carried entries must not call for the next restart, or the code might never consume them. */
-  #outgrewCarried(): boolean {
-    const { carried } = this.entries[0]!
-    if (!carried) return true
-    const outgrew = (unit: 'entries' | 'bytes', total: number, own: number) =>
-      own >= Math.min(limits.restart[unit], limits.journal[unit] - total)
-    const own = this.entries.slice(1 + carried)
-    return (
-      outgrew('entries', this.entries.length, own.length) ||
-      outgrew('bytes', this.#bytes, byteSize(own))
-    )
+  #reaches({ entries, bytes }: { entries: number; bytes: number }): boolean {
+    return this.length >= entries || this.bytes >= bytes
   }
 }

@@ -10,13 +10,13 @@ export interface FunctionRequest {
 
 export type OperationRequest =
   | FunctionRequest
-  | { kind: 'sleep'; delayMillis: number }
-  | { kind: 'receive'; signals: string[]; delayMillis?: number }
+  | { kind: 'sleep'; until: number }
+  | { kind: 'receive'; signals: string[]; until?: number }
   | { kind: 'call'; workflow: string; input: unknown }
 
 interface ArrivedSignal {
   entry: Entry
-  /** The output of its schema. */
+  /** What `receive` resolves with. */
   value: unknown
   position: number
 }
@@ -54,6 +54,20 @@ export class OperationTable {
 
   get unconsumedSignals(): Entry[] {
     return this.#signals.map(({ entry }) => entry)
+  }
+
+  /** The open operations that may begin. Later ones wait until these have ended. */
+  get active(): Iterable<{ id: string; request: OperationRequest }> {
+    if (this.open.size <= limits.pending) return this.open.values()
+    const operations = this.open.values()
+    return Array.from({ length: limits.pending }, () => operations.next().value!)
+  }
+
+  get awaitedSignals(): Set<string> {
+    const names = new Set<string>()
+    for (const { request } of this.open.values())
+      if (request.kind === 'receive') for (const name of request.signals) names.add(name)
+    return names
   }
 
   wasRequested(id: string): boolean {
@@ -109,7 +123,7 @@ export class OperationTable {
     const signal = this.#signals.splice(index, 1)[0]!
     const receiver = receivers.get(signal.entry.signal)!
     receiver.consumed = signal
-    this.end(receiver.id, { name: signal.entry.signal, value: signal.value })
+    this.end(receiver.id, signal.value)
     return true
   }
 

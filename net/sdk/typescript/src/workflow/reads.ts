@@ -3,8 +3,23 @@ import { isTransient } from '../errors.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
+import { type KeyId, keyId } from '../worker/effects.js'
+import { Reader } from '../worker/reader.js'
+import type { StoredKey } from '../worker/stored-key.js'
 
-/** Sends a request that writes nothing, on behalf of a turn. */
+/** Resolves with a key's value, or with undefined if it is absent. */
+export type ReadValue = (ns: string, key: string) => Promise<unknown>
+
+export const readKey = (reader: Reader, id: KeyId): Promise<StoredKey> =>
+  new Promise((resolve, reject) => reader.read({ id, resolve, reject }))
+
+/** For a client. The reads of one tick share a request. */
+export function valueReader(transport: Transport, options: Partial<Request> = {}): ReadValue {
+  const reader = new Reader({ send: (request) => transport.send({ ...request, ...options }) })
+  return async (ns, key) => (await readKey(reader, keyId(ns, key))).value
+}
+
+/** Sends a request that is safe to repeat, on behalf of a turn. */
 export type Send = <T>(request: Request) => Promise<T>
 
 const outageMillis = 1000
@@ -17,7 +32,7 @@ export async function sendUntilAborted<T>(
 ): Promise<T> {
   for (;;) {
     try {
-      return await transport.send<T>({ ...request, signal })
+      return await transport.send<T>({ ...request, signal, untraced: true })
     } catch (error) {
       if (signal.aborted || !isTransient(error)) throw error
       await sleep(outageMillis, signal)

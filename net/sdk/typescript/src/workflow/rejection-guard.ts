@@ -1,8 +1,9 @@
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
+import { InFlight } from '../support/in-flight.js'
 
 /** The promises that have settled, by the scope of the replay that is guarded. */
-const guarded = new Map<unknown, Promise<unknown>[]>()
+const guarded = new InFlight<unknown, Promise<unknown>[]>()
 let stopHook: (() => void) | undefined
 
 /**

@@ -1,13 +1,22 @@
 import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
+import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
 import { Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
-import { Cancelled, LostRace, StepFailed, toResultError, toRunError } from './errors.js'
+import {
+  Cancelled,
+  LostRace,
+  StepFailed,
+  toDetailedError,
+  toResultError,
+  toRunError,
+} from './errors.js'
 import { type Entry, limits, type RunError, type RunRecord, toStored } from './formats.js'
 import { whenIdle } from './idle.js'
 import { type OperationRequest, OperationTable } from './operations.js'
 import { guardRejections } from './rejection-guard.js'
+import { Requests } from './requests.js'
 
 export type Ending =
   | { status: 'completed'; value: unknown; error?: undefined }
@@ -21,7 +30,7 @@ export type Outcome =
 
 const blocked = (code: string, reason: unknown): Outcome => ({
   status: 'blocked',
-  error: toRunError(code, reason),
+  error: toDetailedError(code, reason),
 })
 
 const strayAwait =
@@ -46,23 +55,56 @@ function outcomeOfError(error: unknown): Outcome {
   if (error instanceof Cancelled && !(error instanceof LostRace))
     return { status: 'cancelled', error: toRunError('cancelled', error) }
   if (error instanceof NonRetryable)
-    return { status: 'failed', error: toRunError('non_retryable', error) }
+    return { status: 'failed', error: toDetailedError('non_retryable', error) }
   if (error instanceof StepFailed)
-    return { status: 'failed', error: { ...toRunError('step_failed', error), op: error.op } }
+    return {
+      status: 'failed',
+      error: { ...error.failure, ...toRunError('step_failed', error), op: error.op },
+    }
   return blocked('error', error)
 }
+
+/** Omits the failures that a later `retry` entry has dropped. The other entries keep their positions. */
+function withoutRetried(entries: readonly Entry[]): readonly Entry[] {
+  if (!entries.some(({ retry }) => retry)) return entries
+  const retried = new Map<string | undefined, number>()
+  entries.forEach(({ retry }, position) => retry?.forEach((op) => retried.set(op, position)))
+  return entries.map((entry, position) =>
+    position < (retried.get(entry.op) ?? 0)
+      ? { at: entry.at, shouldRestart: entry.shouldRestart }
+      : entry,
+  )
+}
+
+type StoredRun = Pick<RunRecord, 'pending'> & Partial<RunRecord>
 
 /** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
 export class Replay {
   readonly operations = new OperationTable()
+  readonly requests = new Requests(() => this.#assertInCode('reply() or reject()'))
+  /** By name, the position of the entry from which each patch applies. */
+  patches?: Map<string, number>
+  progress: unknown
+  cancelled = false
+  /** What the code threw. */
+  exception: unknown
+  /** The functions that have failed since the code last requested an operation. */
+  latestFailures: string[] = []
+  #failedBesideChild = false
+  /** Of the entry that was delivered last. */
+  #position = -1
+  /** Nothing has followed from the entries at this position and later. */
+  #firstNew = 0
+  /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
+  readonly #handler = { call: { running: true, owners: [] }, allowsWrites: false }
   now = 0
   shouldRestart = false
   /** An unexpected error of a concurrent branch, which the code may never await. */
-  branchError?: RunError
+  branchError?: unknown
   /** A cancellation that arrived after the code had ended. */
   #missedCancel?: Entry
   #outcome?: Outcome
-  #scope?: AsyncResource
+  readonly #scope = handlerScope.run(this.#handler, () => new AsyncResource('QueenReplay'))
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
 
   constructor(
@@ -73,13 +115,15 @@ export class Replay {
 
   get outcome(): Outcome {
     if (this.#outcome) return this.#outcome
-    const { size } = this.operations.open
-    if (size === 0) return blocked('idle', strayAwait)
-    if (size <= limits.pending) return { status: 'running' }
-    return blocked(
-      'error',
-      `${size} operations are pending, but the limit is ${limits.pending}; start them in batches`,
-    )
+    return this.operations.open.size === 0 ? blocked('idle', strayAwait) : { status: 'running' }
+  }
+
+  /** Why the run could not continue if the failure of `op` were dropped. */
+  retryObstacle(op: string): string | undefined {
+    if (!op.startsWith('run:')) return 'the operation that failed is a child'
+    if (!this.latestFailures.includes(op))
+      return 'its code went on after the failure, and may have compensated'
+    return this.#failedBesideChild ? 'it had an open child when it failed' : undefined
   }
 
   /** What a restart must keep. */
@@ -90,36 +134,73 @@ export class Replay {
     ]
   }
 
-  /** Brings the code to the state of a stored run. */
-  restore(entries: readonly Entry[], pending: RunRecord['pending']): Promise<void> {
+  /** Brings the code to the state of a stored run. `entries` are those that it has not seen yet. */
+  restore(
+    entries: readonly Entry[],
+    { pending, patches, cancelled, cancelling }: StoredRun,
+  ): Promise<void> {
+    const expected = Object.keys(pending)
+    const hasActed = expected.length > 0 || cancelled || cancelling || entries.at(-1)?.retry
+    this.#firstNew =
+      this.#position + 1 + (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
+    this.patches = patches && new Map(patches)
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
       this.#block(
         'version_too_old',
         `the run has version ${this.version}, but oldestVersion is ${oldestVersion}`,
       )
-    return this.deliver(entries, Object.keys(pending))
+    return this.deliver(withoutRetried(entries), expected)
   }
 
   /** Lets the code run until it is idle after each entry. By then it must have requested `expected`. */
   deliver(entries: readonly Entry[], expected: string[] = []): Promise<void> {
-    return this.#outcome?.status === 'blocked'
-      ? Promise.resolve()
-      : this.#parse(entries, [], expected)
+    if (this.#outcome?.status === 'blocked') return Promise.resolve()
+    if (entries.length > 0) return this.#parse(entries, [], expected)
+    for (const id of expected) this.#expectRequested(id)
+    return Promise.resolve()
   }
 
   request<T>(name: string, request: OperationRequest): Promise<T> {
-    if (this.#phase === 'closed') return new Promise(() => undefined)
-    if (this.#phase === 'paused')
-      throw new TypeError(
-        `ctx.${request.kind}() cannot be called inside a function of ctx.run, or after other I/O`,
-      )
+    this.#assertInCode(`ctx.${request.kind}()`)
+    if (this.#phase !== 'delivering') {
+      this.#block('idle', strayAwait)
+      return new Promise(() => undefined)
+    }
+    if (!this.#outcome && this.latestFailures.length > 0) {
+      this.latestFailures = []
+      this.#failedBesideChild = false
+    }
     return this.operations.add(name, request) as Promise<T>
+  }
+
+  setProgress(progress: unknown): void {
+    this.#assertInCode('ctx.setProgress()')
+    this.progress = progress
+  }
+
+  patched(name: string): boolean {
+    this.#assertInCode('ctx.patched()')
+    const position = this.patches?.get(name)
+    if (position !== undefined) return position <= this.#position
+    if (this.#position < this.#firstNew) return false
+    if ((this.patches ??= new Map()).size >= limits.patches)
+      throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
+    this.patches.set(name, this.#position)
+    return true
   }
 
   /** Abandons the suspended code. */
   close(): void {
     this.#phase = 'closed'
+    this.#handler.call.running = false
+  }
+
+  #assertInCode(subject: string): void {
+    if (handlerScope.getStore() !== this.#handler)
+      throw new TypeError(
+        `${subject} cannot be called inside a function of ctx.run, or after other I/O`,
+      )
   }
 
   /** Completes `values`, and then drives the code. It waits only for asynchronous schemas. */
@@ -153,11 +234,7 @@ export class Replay {
     return new Promise((done, fail) => {
       let next = 0
       let releaseGuard: (() => void) | undefined
-      const scope = (this.#scope ??= new AsyncResource('QueenReplay'))
       const advance = () => {
-        // Sequential code has no branch that could fail unobserved, and is spared the cost.
-        if (this.operations.open.size > 1)
-          releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
         if (this.#outcome || !this.operations.matchSignal()) {
           if (next === entries.length) {
             this.#phase = 'paused'
@@ -165,13 +242,14 @@ export class Replay {
             for (const id of expected) this.#expectRequested(id)
             return done()
           }
+          releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
           this.#apply(entries[next]!, values[next++])
         }
         whenIdle(resume)
       }
       const resume = () => {
         try {
-          scope.runInAsyncScope(advance)
+          this.#scope.runInAsyncScope(advance)
         } catch (error) {
           releaseGuard?.()
           fail(toError(error))
@@ -184,28 +262,36 @@ export class Replay {
 
   #noteRejection(error: unknown): void {
     if (error instanceof Cancelled) return
-    const outcome = outcomeOfError(error)
-    if (outcome.status === 'blocked') this.branchError = outcome.error
+    if (outcomeOfError(error).status === 'blocked') this.branchError = error
   }
 
   #apply(entry: Entry, value: unknown): void {
     const { op, error } = entry
     this.shouldRestart ||= entry.shouldRestart ?? false
+    this.#position++
     if (op) this.#expectRequested(op)
-    if (entry.signal) this.operations.addSignal(entry, value)
+    if (error && op?.startsWith('run:')) this.#noteFailure(op)
+    if (entry.signal) this.operations.addSignal(entry, this.requests.toSignal(entry, value))
     if (entry.cancel && this.#outcome) this.#missedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at
+    this.cancelled ||= entry.cancel ?? false
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.operations.cancelAll()
     else if (entry.start) this.#call(value)
+  }
+
+  #noteFailure(op: string): void {
+    this.latestFailures.push(op)
+    for (const { request } of this.operations.active)
+      this.#failedBesideChild ||= request.kind === 'call'
   }
 
   #call(input: unknown): void {
     const end = (outcome: Outcome) => {
       this.#outcome ??= this.#phase === 'delivering' ? outcome : blocked('idle', strayAwait)
     }
-    const fail = (error: unknown) => end(outcomeOfError(error))
+    const fail = (error: unknown) => end(outcomeOfError((this.exception = error)))
     try {
       const returned = this.workflow.code(new WorkflowContext(this, this.id, this.version), input)
       Promise.resolve(returned).then((value) => end(outcomeOfValue(value)), fail)
@@ -216,7 +302,7 @@ export class Replay {
 
   #expectRequested(id: string): void {
     if (!this.operations.wasRequested(id))
-      this.#block('mismatch', `the code did not request "${id}"`)
+      this.#block('mismatch', `the code did not request ${JSON.stringify(id)}`)
   }
 
   /** The first reason stays, because later ones follow from it. */

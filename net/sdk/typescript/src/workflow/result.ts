@@ -4,10 +4,10 @@ import { LazyAbort, sleep } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
 import { Reader } from '../worker/reader.js'
-import type { StoredKey } from '../worker/stored-key.js'
 import { Cancelled, ResultTimeout, RunFailed } from './errors.js'
-import { hasEnded, type RunRecord } from './formats.js'
-import { type Changes, longPollMillis, watchRequest } from './reads.js'
+import { hasEnded, type Resources, type RunRecord } from './formats.js'
+import { type Changes, longPollMillis, readKey, readRow, watchRequest } from './reads.js'
+import { loadValue } from './values.js'
 
 /** How long a request may outlast the timeout, so that even a timeout of 0 reads the record. */
 const graceMillis = 2000
@@ -34,7 +34,7 @@ export class ResultWaiter {
 
   constructor(
     private readonly transport: Transport,
-    private readonly ns: string,
+    private readonly resources: Resources,
   ) {
     this.#reader = new Reader(transport)
   }
@@ -42,7 +42,9 @@ export class ResultWaiter {
   /** Outlasts outages until the timeout. */
   async result(id: string, timeoutMillis: number): Promise<unknown> {
     const timedOut = (reason: string) =>
-      new ResultTimeout(`run "${id}" has no result after ${timeoutMillis} ms: ${reason}`)
+      new ResultTimeout(
+        `run ${JSON.stringify(id)} has no result after ${timeoutMillis} ms: ${reason}`,
+      )
     const abort = new LazyAbort()
     let timer: NodeJS.Timeout
     this.#waiters++
@@ -57,10 +59,19 @@ export class ResultWaiter {
       clearTimeout(timer)
       abort.abort()
     })
-    if (record?.status === 'completed') return copyDecoded(record.value)
+    if (record?.status === 'completed') return this.resultIn(record)
     if (record?.status === 'failed') throw new RunFailed(id, record.error!)
     if (record?.status === 'cancelled') throw new Cancelled(record.error!.message)
     throw timedOut(describe(record))
+  }
+
+  /** The result in a record, or a promise of it. */
+  resultIn(record: RunRecord): unknown {
+    if (!record.stored) return copyDecoded(record.value)
+    const { transport, resources } = this
+    // Unlike `getMany`, these reads need only the read-only role.
+    const read = async (ns: string, key: string) => (await readRow(transport, ns, key))?.value
+    return loadValue(read, resources, record.uid!, record, transport.settings.bigints)
   }
 
   /** Resolves with the record's last state when the run has ended or the time is up. */
@@ -103,14 +114,15 @@ export class ResultWaiter {
     signal: AbortSignal,
   ): Promise<Changes<RunRecord>> {
     const waitMillis = Math.max(0, Math.min(longPollMillis, Math.ceil(leftMillis)))
-    return this.transport.send({ ...watchRequest({ ns: this.ns, key }, after, waitMillis), signal })
+    return this.transport.send({
+      ...watchRequest({ ns: this.resources.records, key }, after, waitMillis),
+      signal,
+    })
   }
 
   async #read(key: string): Promise<Changes<RunRecord>> {
     const reader = this.transport.tokenVariesByCaller ? new Reader(this.transport) : this.#reader
-    const { value, version } = await new Promise<StoredKey>((resolve, reject) =>
-      reader.read({ id: keyId(this.ns, key), resolve, reject }),
-    )
+    const { value, version } = await readKey(reader, keyId(this.resources.records, key))
     return { rows: [{ key, value: value as RunRecord | undefined }], next: version }
   }
 

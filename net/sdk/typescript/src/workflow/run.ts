@@ -1,51 +1,56 @@
-import type { WireExpiry } from '../client/kv-operations.js'
+import { randomUUID } from 'node:crypto'
 import { backoffMillis } from '../http/retry.js'
-import type { Step } from '../worker/step.js'
-import type { Backoff } from './attempt.js'
+import { encodeAccepted } from '../support/json.js'
+import type { StagedStep } from '../worker/step.js'
+import type { Now } from './broker-clock.js'
+import { Budget } from './budget.js'
 import type { Workflow } from './definition.js'
 import {
   byteSize,
   type Entry,
+  forever,
   hasEnded,
-  hintExpiry,
+  isLarger,
   isOpen,
   limits,
-  type Parent,
+  type MessageOf,
+  type PendingOperation,
+  recordFormat,
+  type Reply,
+  type Resources,
   resourcesOf,
   type RunError,
   type RunMessage,
   type RunRecord,
+  type ValueHolder,
+  type Verdict,
 } from './formats.js'
-import { Journal, pageKeys, paginate } from './journal.js'
-import type { OperationRequest } from './operations.js'
+import { Journal, paginate } from './journal.js'
+import type { OperationRequest, OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
+import { replyKey } from './requests.js'
+import { type Indexed, updateIndex } from './run-index.js'
+import { ValueWriter } from './values.js'
 
 const horizonMillis = 90 * 86_400_000
-const pagesPerPurge = 50
-const maxKvOperations = 64
-/** The record, its index rows and its hint. */
-const ownKvOperations = 6
-/** With the functions' share and the pages, the children's inputs must fit one transaction. */
-const childBytesPerTurn = 1 << 20
-const forever: WireExpiry = { forever: true }
-
-type Indexed = Pick<RunRecord, 'status' | 'version' | 'error'>
-
-/** The index keys of a record. A row is rewritten when its value here changes. */
-function indexKeys(id: string, record: Indexed): Map<string, string> {
-  const { status, version, error } = record
-  const keys = new Map<string, string>()
-  if (isOpen(record)) keys.set(`open/${version}/${id}`, '')
-  if (status === 'blocked' || status === 'failed') keys.set(`${status}/${id}`, error!.message)
-  return keys
-}
+const replyExpiry = { ttlSeconds: 3600 }
+const keptAttempts = { count: 10, bytes: 12 << 10 }
+/** Then the function stays in its turn, where the worker isolates and dead-letters what crashes it. */
+const maxTaskCrashes = 3
+/** What an SDK of any version carries over a restart fits this many pages. */
+const maxCarriedPages = 36
 
 /** The transitions of a run's record, each with the messages, timers and keys that it stages. No I/O. */
 export class Run {
-  /** Absent until the pages are loaded. */
+  readonly resources: Resources
+  readonly budget = new Budget()
+  readonly values: ValueWriter
+  /** Absent until it is loaded. */
   journal?: Journal
+  clock?: Now
   readonly #indexed: Indexed
   readonly #cancelledChildren: { ns: string; id: string }[] = []
+  #appended = false
 
   /** Changes `record` in place. `at` is the time of the turn's message. */
   constructor(
@@ -53,8 +58,10 @@ export class Run {
     readonly id: string,
     readonly record: RunRecord,
     readonly at: number,
-    private readonly step: Pick<Step, 'push' | 'schedule' | 'cancel' | 'kv'>,
+    readonly step: StagedStep,
   ) {
+    this.resources = workflow.resources
+    this.values = new ValueWriter(workflow.resources.values)
     this.#indexed = { status: record.status, version: record.version, error: record.error }
   }
 
@@ -62,98 +69,216 @@ export class Run {
     return this.record.uid!
   }
 
-  get expiry(): WireExpiry {
-    const expires = hasEnded(this.record) || this.record.status === 'unstarted'
-    return expires ? { ttlSeconds: this.workflow.retentionSeconds } : forever
+  /** The uid before any restart. */
+  get firstUid(): string {
+    return this.uid.split('.')[0]!
   }
 
   get hasReadyFunction(): boolean {
-    const { pending } = this.record
-    return Object.keys(pending).some((op) => op.startsWith('run:') && !this.hasTimer(op))
+    return Object.keys(this.record.pending).some((op) => this.isReady(op))
   }
 
-  isPending(op: string): boolean {
-    return Object.hasOwn(this.record.pending, op)
+  get hasTask(): boolean {
+    return Object.values(this.record.pending).some(({ task }) => task)
   }
 
-  hasTimer(op: string): boolean {
-    return this.record.pending[op]?.until !== undefined
+  /** The broker's time. */
+  now(): number {
+    return Math.max(this.at, this.clock?.() ?? 0)
   }
 
-  /** Whether a pending child is missing from the `open` operations. */
-  abandonsChild(open: ReadonlyMap<string, unknown>): boolean {
-    return Object.entries(this.record.pending).some(([op, { child }]) => child && !open.has(op))
+  pending(op: string): PendingOperation | undefined {
+    return Object.hasOwn(this.record.pending, op) ? this.record.pending[op] : undefined
+  }
+
+  /** Whether the operation is a function that is neither in a backoff nor executing. */
+  isReady(op: string): boolean {
+    const operation = this.record.pending[op]
+    return op.startsWith('run:') && operation?.until === undefined && !operation?.task
+  }
+
+  /** Whether a task or a child is at work, apart from the `open` operations. */
+  hasOutsideWork(open?: ReadonlyMap<string, unknown>): boolean {
+    return Object.entries(this.record.pending).some(
+      ([op, { child, task, reported }]) => (child ?? task) && !reported && !open?.has(op),
+    )
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
-  start(uid: string, input: unknown, parent: Parent | null, carried: Entry[]): void {
-    const { record, at } = this
+  start(uid: string, input: unknown, carried: Entry[]): void {
+    const { record } = this
+    const at = Math.max(this.at, this.journal?.last?.at ?? 0)
     const first: Entry = { at, start: true, value: input }
     if (isOpen(record) && carried.length > 0) first.carried = carried.length
-    const cancelled = carried.some(({ cancel }) => cancel)
-    Object.assign(record, {
-      uid,
-      parent,
-      cancelled,
-      status: 'running',
-      version: this.workflow.version,
-      pages: 0,
-      tail: [],
-    })
+    const { version } = this.workflow
+    Object.assign(record, { uid, cancelled: false, status: 'running', version, pages: 0, tail: [] })
+    record.patches =
+      record.patchVersion =
+      record.replied =
+      record.startAt =
+      record.again =
+        undefined
     record.startedAt ??= at
-    this.journal = new Journal([], record.tail)
-    this.journal.append(first)
-    for (const entry of carried) this.journal.append({ ...entry, at, shouldRestart: undefined })
+    this.journal = new Journal()
+    this.append(first)
+    for (const entry of carried)
+      this.append({ ...entry, at, shouldRestart: undefined, mark: undefined })
   }
 
+  /** Has a timer deliver the start again, at its time or at the broker's horizon. */
+  postponeStart(message: MessageOf<'start'>, startAt: number): void {
+    Object.assign(this.record, { status: 'queued', startAt })
+    this.#setTimer(`start:${this.id}`, message, startAt - this.now())
+  }
+
+  /** Does nothing more than fits the turn. The next turn's replay then asks for it again. */
   restart(input: unknown, carried: Entry[]): void {
-    const { pages, parent } = this.record
-    const [first, restarts = 0] = this.uid.split('.')
-    this.waitFor(new Map())
-    if (pages > 0) this.#send({ type: 'purge', uid: this.uid, pages })
-    this.start(`${first}.${Number(restarts) + 1}`, input, parent, carried)
+    if (
+      !this.#abandonExcept() ||
+      !this.budget.trySpend(Math.min(1 + carried.length, maxCarriedPages))
+    )
+      return
+    const { uid } = this
+    const { pages, extended } = this.record
+    if (pages > 0 || extended)
+      this.send({ type: 'purge', uid, pages, values: extended && `${uid}/` })
+    this.start(`${this.firstUid}.${Number(uid.split('.')[1] ?? 0) + 1}`, input, carried)
   }
 
-  append(entry: Entry): void {
-    this.journal!.append(entry)
-    if (entry.op) delete this.record.pending[entry.op]
-    if (entry.cancel) this.record.cancelled = true
+  /** Takes up a failed run that a client has queued again. */
+  reopen(): void {
+    this.record.status = 'running'
+    this.#cancelTimer('purge')
   }
 
-  /** Makes `open` the pending operations. Returns false if some children must start in the next turn. */
-  waitFor(open: ReadonlyMap<string, { request: OperationRequest }>): boolean {
-    this.#unblock()
-    for (const op of Object.keys(this.record.pending)) if (!open.has(op)) this.#abandon(op)
-    let childBytes = 0
-    for (const [op, { request }] of open) {
-      if (this.isPending(op)) continue
-      if (request.kind === 'call' && (childBytes += byteSize(request.input)) > childBytesPerTurn)
-        continue
-      this.#begin(op, request)
-    }
-    return childBytes <= childBytesPerTurn
+  store<T extends ValueHolder>(holder: T, owner = this.uid): T {
+    const stored = this.values.store(owner, holder)
+    if (stored.stored) this.record.extended = true
+    return stored
+  }
+
+  /** Returns the entry as the code must receive it. */
+  append(entry: Entry): Entry {
+    const { record } = this
+    const journal = this.journal!
+    // A message can be older than the result before it, and `ctx.now()` must not go back.
+    entry.at = Math.max(entry.at, journal.last?.at ?? 0)
+    const stored = this.store(entry)
+    journal.append(stored)
+    record.tail.push(stored)
+    this.#appended = true
+    if (entry.op) delete record.pending[entry.op]
+    if (entry.cancel) record.cancelled = true
+    if (entry.retry || entry.replyTo || journal.exceedsFormatOne) record.extended = true
+    return stored === entry ? entry : { ...entry, shouldRestart: stored.shouldRestart }
+  }
+
+  /** Returns whether the last entry has a mark. Only an entry of this turn can still get one. */
+  markJournal(): boolean {
+    if (this.#appended) this.journal!.last!.mark = randomUUID().slice(-12)
+    return this.journal!.last!.mark !== undefined
+  }
+
+  /** Makes the active operations the pending ones. Returns false if that needs another turn. */
+  waitFor(operations: OperationTable): boolean {
+    if (!this.#abandonExcept(operations.open)) return false
+    for (const { id, request } of operations.active)
+      if (!this.pending(id) && !this.#begin(id, request)) return false
+    return true
   }
 
   continue(): void {
-    this.#send({ type: 'continue', uid: this.uid })
+    this.send({ type: 'continue', uid: this.uid })
   }
 
-  backOff(op: string, { failures, error, delayMillis }: Backoff): void {
-    const { pending } = this.record
-    pending[op] = {
-      since: pending[op]?.since ?? this.at,
-      until: this.at + delayMillis,
-      failures,
-      error,
-    }
-    this.schedule({ type: 'retry', uid: this.uid, op }, delayMillis)
+  /** Applies the end of an attempt. Returns the entry to append, unless the function executes again. */
+  settle(
+    op: string,
+    { value, error, failures, delayMs, ms }: Verdict,
+    at: number,
+  ): Entry | undefined {
+    const earlier = this.record.pending[op]
+    if (!error || typeof delayMs !== 'number')
+      return { at, op, value, error, ms, attempts: earlier?.attempts }
+    const attempts = [...(earlier?.attempts ?? []), { at, ms, error }].slice(-keptAttempts.count)
+    while (isLarger(attempts, keptAttempts.bytes)) attempts.shift()
+    const until = at + delayMs
+    this.record.pending[op] = { since: this.at, ...earlier, until, failures, error, attempts }
+    this.#sendAt({ type: 'retry', uid: this.uid, op }, until)
+    return undefined
   }
 
   /** Makes a function ready. */
   endBackoff(op: string): void {
-    if (!op.startsWith('run:') || !this.hasTimer(op)) return
+    if (!op.startsWith('run:') || this.pending(op)?.until === undefined) return
     delete this.record.pending[op]!.until
     this.#cancelTimer(op)
+  }
+
+  beginTask(op: string, token: string): void {
+    this.record.pending[op] = { since: this.at, ...this.record.pending[op], task: token }
+    this.step.kv.put(this.resources.tasks, `${this.uid}:${op}`, token, forever)
+    this.budget.spend(1)
+    this.restoreTimer(op)
+  }
+
+  /** Makes a function ready whose worker has disappeared. */
+  recoverTask(op: string): void {
+    const operation = this.record.pending[op]!
+    this.#revokePermit(op)
+    delete operation.task
+    operation.crashes = (operation.crashes ?? 0) + 1
+    if (operation.crashes >= maxTaskCrashes) operation.held = true
+  }
+
+  /** Gives a task up, after its permit has been read. */
+  dropTask(op: string, hasPermit: boolean): void {
+    if (hasPermit) {
+      this.#revokePermit(op)
+      delete this.record.pending[op]
+    } else this.record.pending[op]!.reported = true
+  }
+
+  /** Sets the timer that a pending operation needs, if any. */
+  restoreTimer(op: string): void {
+    const { uid } = this
+    const { task, until } = this.record.pending[op]!
+    if (task)
+      this.schedule(
+        { type: 'retry', uid, op, task },
+        this.step.host.worker.settings.leaseSeconds * 1000,
+      )
+    else if (until !== undefined)
+      this.#sendAt({ type: op.startsWith('run:') ? 'retry' : 'timer', uid, op }, until)
+  }
+
+  /** Asks tasks and children to stop. A child gets the worker's grace period. */
+  beginCancelling(): void {
+    this.record.cancelling = true
+    if (this.hasTask) this.step.putIfAbsent(this.resources.hints, this.id, 'cancel')
+    for (const [op, operation] of Object.entries(this.record.pending)) {
+      if (!operation.child) continue
+      this.#cancelChild(op, operation.child)
+      operation.until = this.now() + this.step.host.worker.settings.graceMillis
+      this.restoreTimer(op)
+    }
+  }
+
+  /** Stops waiting for a child that has been cancelled. */
+  releaseChild(op: string): void {
+    this.#cancelTimer(op)
+    delete this.record.pending[op]
+  }
+
+  /** Stores the replies that are new. Returns false if that needs another turn. */
+  reply(replies: readonly [string, Reply][]): boolean {
+    const { record } = this
+    for (const [replyTo, reply] of replies.slice(record.replied ?? 0)) {
+      if (!this.budget.trySpend(1, byteSize(reply))) return false
+      this.step.kv.put(this.resources.replies, replyKey(this.id, replyTo), reply, replyExpiry)
+      record.replied = (record.replied ?? 0) + 1
+    }
+    return true
   }
 
   /** Other messages than a retry leave the next retry as it is, so that they cannot postpone it. */
@@ -169,116 +294,143 @@ export class Run {
     )
   }
 
-  end({ status, value, error }: Ending): void {
-    this.waitFor(new Map())
-    Object.assign(this.record, { status, value, error: error ?? null, endedAt: this.at })
-    if (!this.record.parent) return
-    const { workflow, id, uid, op } = this.record.parent
-    this.#send(
-      {
-        type: 'result',
-        uid,
-        op,
-        value,
-        error: error && { code: error.code, message: error.message },
-      },
-      workflow,
-      id,
-    )
+  /** Returns false, and leaves the run open, if that needs another turn. */
+  end({ status, value, error }: Ending): boolean {
+    const { record } = this
+    if (!this.#abandonExcept()) return false
+    if (record.parent && !this.budget.trySpend(0, byteSize(value))) return false
+    if (record.startAt !== undefined)
+      this.step.cancel(this.resources.queue.name, `start:${this.id}`)
+    record.cancelling = record.startAt = record.again = undefined
+    Object.assign(record, this.store({ value }), {
+      status,
+      error: error ?? null,
+      endedAt: this.now(),
+    })
+    this.reportToParent(value)
+    return true
+  }
+
+  reportToParent(value: unknown): void {
+    const { parent, error } = this.record
+    if (!parent) return
+    const { workflow, id, uid, op } = parent
+    const outcome = error ? { error: { code: error.code, message: error.message } } : { value }
+    this.send({ type: 'result', uid, op, ...outcome }, workflow, id)
   }
 
   /** Beyond the broker's horizon, the message carries the rest of the delay. */
   schedule(message: RunMessage & { uid: string; op?: string }, delayMillis: number): void {
     const remainingMs = delayMillis > horizonMillis ? delayMillis - horizonMillis : undefined
-    this.step.schedule(
-      this.workflow.resources.queue.name,
+    this.#setTimer(
       `${message.uid}:${message.op ?? message.type}`,
       { ...message, remainingMs },
-      { delay: `${Math.min(delayMillis, horizonMillis)}ms` },
+      delayMillis,
     )
   }
 
-  purge(uid: string, pages: number): void {
-    for (const key of pageKeys(uid, pages).slice(-pagesPerPurge))
-      this.step.kv.delete(this.workflow.resources.journal, key)
-    if (pages > pagesPerPurge) this.#send({ type: 'purge', uid, pages: pages - pagesPerPurge })
+  send(message: RunMessage, workflow?: string, partition = this.id): void {
+    this.step.push(workflow ? resourcesOf(workflow).queue : this.resources.queue.name, message, {
+      partition,
+    })
   }
 
-  /** Stages the keys that follow from the record. The turn's functions have used `kvOperations`. */
-  finish(kvOperations: number): void {
+  /** Stages the record and the keys that follow from it. */
+  save(): void {
     const { record } = this
-    const sealed = this.#seal()
-    if (hasEnded(record) && record.pages > 0)
+    const { retentionSeconds } = this.workflow
+    this.#seal()
+    const mayHaveValues = record.extended || record.backlog?.ranges.length
+    const isWaiting = record.cancelling || record.again || record.startAt !== undefined
+    // A queued record keeps the format that its start needs.
+    if (mayHaveValues || isWaiting || this.hasTask) record.format = recordFormat
+    else if (record.status !== 'queued') record.format = 1
+    if (hasEnded(record) && record.uid && (record.pages > 0 || mayHaveValues)) {
+      const values = mayHaveValues ? this.firstUid : undefined
       this.schedule(
-        { type: 'purge', uid: this.uid, pages: record.pages },
-        this.workflow.retentionSeconds * 1000,
+        { type: 'purge', uid: this.uid, pages: record.pages, values },
+        retentionSeconds * 1000,
       )
-    this.#updateIndex()
-    // A child without a hint is still cancelled, once its running functions have ended.
-    const spare = Math.max(0, maxKvOperations - ownKvOperations - kvOperations - sealed)
-    for (const { ns, id } of this.#cancelledChildren.slice(0, spare))
-      this.step.kv.put(ns, id, 'cancel', hintExpiry)
-    for (const operation of Object.values(record.pending)) {
-      if (!operation.error) continue
-      if (byteSize(record) <= limits.recordBytes) break
-      delete operation.error
     }
+    const expires = hasEnded(record) || record.status === 'unstarted'
+    const expiry = expires ? { ttlSeconds: retentionSeconds } : forever
+    updateIndex(this, this.#indexed, expiry)
+    // A child without a hint is still cancelled by its message.
+    for (const { ns, id } of this.#cancelledChildren)
+      if (this.budget.trySpend(1)) this.step.putIfAbsent(ns, id, 'cancel')
+    this.step.replaceState(this.#encodeRecord(), expiry)
   }
 
-  /** Returns the number of new pages. */
-  #seal(): number {
-    if (!this.journal?.needsSealing) return 0
-    const pages = paginate(this.record.tail)
-    for (const page of pages)
-      this.step.kv.put(
-        this.workflow.resources.journal,
-        `${this.uid}/${this.record.pages++}`,
-        page,
-        forever,
-      )
-    this.record.tail = []
-    return pages.length
+  /** Drops the details of failed attempts if the record has no room for them. */
+  #encodeRecord(): string {
+    const json = encodeAccepted(this.record)
+    if (3 * json.length <= limits.recordBytes) return json
+    let excess = Buffer.byteLength(json) - limits.recordBytes
+    if (excess <= 0) return json
+    for (const detail of ['attempts', 'error'] as const)
+      for (const operation of Object.values(this.record.pending)) {
+        if (excess <= 0) break
+        excess -= byteSize(operation[detail])
+        delete operation[detail]
+      }
+    return encodeAccepted(this.record)
   }
 
-  #updateIndex(): void {
-    const { index } = this.workflow.resources
-    const { status, version, startedAt, error } = this.record
-    const before = this.#indexed
-    if (status === before.status && version === before.version && error === before.error) return
-    const stored = indexKeys(this.id, before)
-    const keys = indexKeys(this.id, this.record)
-    for (const key of stored.keys()) if (!keys.has(key)) this.step.kv.delete(index, key)
-    for (const [key, summary] of keys)
-      if (stored.get(key) !== summary)
-        this.step.kv.put(
-          index,
-          key,
-          key.startsWith('open/') ? { startedAt } : { at: this.at, error },
-          this.expiry,
-        )
+  #seal(): void {
+    const { record } = this
+    if (
+      !this.#appended ||
+      this.journal!.bytes < limits.tailBytes ||
+      !isLarger(record.tail, limits.tailBytes)
+    )
+      return
+    for (const page of paginate(record.tail))
+      this.step.kv.put(this.resources.journal, `${this.uid}/${record.pages++}`, page, forever)
+    record.tail = []
   }
 
-  #begin(op: string, request: OperationRequest): void {
-    const { id, uid, at: since } = this
+  /** Returns false if the operation does not fit the turn. */
+  #begin(op: string, request: OperationRequest): boolean {
+    const { id, uid } = this
     const { pending } = this.record
+    const since = this.journal!.last!.at
     if (request.kind === 'call') {
+      if (!this.budget.trySpend(0, byteSize(request.input))) return false
       pending[op] = { since, child: request.workflow }
-      const parent = { workflow: this.workflow.name, id, uid, op }
-      this.#send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
-    } else if (request.kind !== 'run' && request.delayMillis !== undefined) {
-      pending[op] = { since, until: since + request.delayMillis }
-      this.schedule({ type: 'timer', uid, op }, request.delayMillis)
+      const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
+      const parent = { workflow: this.workflow.name, id, uid, op, origin }
+      this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
+    } else if (request.kind !== 'run' && request.until !== undefined) {
+      if (!this.budget.trySpend(0, 0, 1)) return false
+      pending[op] = { since, until: request.until }
+      this.restoreTimer(op)
     } else pending[op] = { since }
+    return true
   }
 
-  #abandon(op: string): void {
-    const { child } = this.record.pending[op]!
-    if (this.hasTimer(op)) this.#cancelTimer(op)
-    delete this.record.pending[op]
-    if (!child) return
+  /** Returns false if some are left for the next turn. While the code runs, tasks need `dropTask`. */
+  #abandonExcept(open?: ReadonlyMap<string, unknown>): boolean {
+    this.#unblock()
+    for (const [op, { child, task, until }] of Object.entries(this.record.pending)) {
+      if (open && (open.has(op) || task)) continue
+      if (!this.budget.trySpend(task ? 1 : 0, 0, 1)) return false
+      if (task) this.#revokePermit(op)
+      if (until !== undefined) this.#cancelTimer(op)
+      if (child) this.#cancelChild(op, child)
+      delete this.record.pending[op]
+    }
+    return true
+  }
+
+  #revokePermit(op: string): void {
+    this.step.kv.delete(this.resources.tasks, `${this.uid}:${op}`)
+    this.#cancelTimer(op)
+  }
+
+  #cancelChild(op: string, workflow: string): void {
     const id = `${this.uid}:${op}`
-    this.#send({ type: 'cancel' }, child, id)
-    this.#cancelledChildren.push({ ns: resourcesOf(child).hints, id })
+    this.send({ type: 'cancel' }, workflow, id)
+    this.#cancelledChildren.push({ ns: resourcesOf(workflow).hints, id })
   }
 
   #unblock(): void {
@@ -287,15 +439,19 @@ export class Run {
     this.#cancelTimer('retry')
   }
 
-  #cancelTimer(suffix: string): void {
-    this.step.cancel(this.workflow.resources.queue.name, `${this.uid}:${suffix}`)
+  #sendAt(message: MessageOf<'timer' | 'retry'> & { op: string }, time: number): void {
+    const delayMillis = time - this.now()
+    if (delayMillis > 0) return this.schedule(message, delayMillis)
+    this.#cancelTimer(message.op)
+    this.send(message)
   }
 
-  #send(message: RunMessage, workflow?: string, partition = this.id): void {
-    this.step.push(
-      workflow ? resourcesOf(workflow).queue : this.workflow.resources.queue.name,
-      message,
-      { partition },
-    )
+  #setTimer(key: string, payload: object, delayMillis: number): void {
+    const delay = `${Math.max(0, Math.min(delayMillis, horizonMillis))}ms`
+    this.step.schedule(this.resources.queue.name, key, payload, { delay })
+  }
+
+  #cancelTimer(suffix: string): void {
+    this.step.cancel(this.resources.queue.name, `${this.uid}:${suffix}`)
   }
 }

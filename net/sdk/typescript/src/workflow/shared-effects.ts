@@ -6,8 +6,9 @@ import { isTooDeep, limits } from './formats.js'
 const budget = { 'KV operations': 40, timers: 100, bytes: 2 << 20 }
 
 type Usage = typeof budget
+type Reads = ReadonlyMap<KeyId, unknown>
 
-function usageOf({ keys, guards, timers, pushes }: Effects, reads: ReadonlySet<KeyId>): Usage {
+function usageOf({ keys, guards, timers, pushes }: Effects, reads: Reads): Usage {
   let operations = keys.size + guards.length
   let bytes = 0
   for (const [id, write] of keys) {
@@ -28,7 +29,7 @@ const hasDeepValue = ({ pushes, keys, timers }: Effects): boolean =>
   [...timers.values()].some(({ json = '' }) => isTooDeep(json))
 
 /** Describes the limit that one function exceeds on its own. */
-export function exceededBudget(effects: Effects, reads: ReadonlySet<KeyId>): string | undefined {
+export function exceededBudget(effects: Effects, reads: Reads): string | undefined {
   if (hasDeepValue(effects))
     return `the function staged a value that is nested more than ${limits.depth} levels deep`
   const usage = usageOf(effects, reads)
@@ -41,18 +42,24 @@ export class SharedEffects {
   readonly effects = noEffects()
   readonly #usage: Usage = { 'KV operations': 0, timers: 0, bytes: 0 }
 
-  get kvOperations(): number {
-    return this.#usage['KV operations']
+  /** What the functions take of the turn's transaction. */
+  get usage(): { kv: number; bytes: number } {
+    return { kv: this.#usage['KV operations'], bytes: this.#usage.bytes }
   }
 
-  /** Returns false, and adds nothing, if the function must run again in the next turn. */
-  add(effects: Effects, reads: ReadonlySet<KeyId>): boolean {
-    for (const [id, write] of effects.keys) {
+  /** Whether a function must execute again, because it has not seen an earlier one's write. */
+  conflictsWith(effects: Effects, reads: Reads): boolean {
+    return [...effects.keys].some(([id, write]) => {
       const earlier = this.effects.keys.get(id)
-      if (earlier && (reads.has(id) || (earlier.op === 'put' && write?.op === 'incr'))) return false
-    }
+      return earlier && (reads.has(id) || (earlier.op === 'put' && write?.op === 'incr'))
+    })
+  }
+
+  /** Adds nothing, and returns false, if all effects together would exceed `maxKv` or the budget. */
+  add(effects: Effects, reads: Reads, maxKv: number): boolean {
     const usage = usageOf(effects, reads)
-    if (units.some((unit) => this.#usage[unit] + usage[unit] > budget[unit])) return false
+    const max = { ...budget, 'KV operations': maxKv }
+    if (units.some((unit) => this.#usage[unit] + usage[unit] > max[unit])) return false
     for (const unit of units) this.#usage[unit] += usage[unit]
     absorbEffects(this.effects, effects)
     return true

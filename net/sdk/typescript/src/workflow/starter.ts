@@ -3,8 +3,18 @@ import type { ClientContext } from '../client/context.js'
 import type { KvRow } from '../client/kv.js'
 import { Transaction } from '../client/transaction.js'
 import { isRejection, TransactionError } from '../errors.js'
-import { newRecord, type Resources, type RunMessage, type RunRecord } from './formats.js'
+import {
+  hasEnded,
+  isLarger,
+  limits,
+  type MessageOf,
+  queuedRecord,
+  type Resources,
+  type RunRecord,
+} from './formats.js'
 import { readRow } from './reads.js'
+
+type Start = MessageOf<'start'>
 
 interface SharedStart {
   ids: Set<string>
@@ -25,19 +35,19 @@ export class Starter {
     private readonly resources: Resources,
   ) {}
 
-  /** Resolves with false if the run exists. */
-  async start(id: string, message: RunMessage): Promise<boolean> {
+  /** Resolves with false if the run exists. With `again`, one that has ended is replaced. */
+  async start(id: string, message: Start, again: boolean): Promise<boolean> {
     const { transport } = this.context
-    if (await this.#join(id, message)) return true
+    if (!isLarger(message.input, limits.inlineBytes) && (await this.#join(id, message))) return true
     for (;;) {
       const row = await readRow<RunRecord>(transport, this.resources.records, id, { bigints: true })
-      if (row && row.value.status !== 'unstarted') return false
+      if (row && row.value.status !== 'unstarted' && !(again && hasEnded(row.value))) return false
       if ((await this.#stage(new Transaction(this.context), id, message, row).commit()).success)
         return true
     }
   }
 
-  #join(id: string, message: RunMessage): Promise<boolean> {
+  #join(id: string, message: Start): Promise<boolean> {
     let shared = this.context.transport.tokenVariesByCaller ? undefined : this.#shared
     if (!shared || shared.ids.has(id) || shared.ids.size === maxStarts) {
       const transaction = new Transaction(this.context)
@@ -63,20 +73,21 @@ export class Starter {
     }
   }
 
-  /** `unstarted` is a record that holds early signals. */
+  /** `previous` holds early signals, or a run that has ended. */
   #stage(
     transaction: Transaction,
     id: string,
-    data: RunMessage,
-    unstarted?: KvRow<RunRecord>,
+    data: Start,
+    previous?: KvRow<RunRecord>,
   ): Transaction {
-    const { queue, records } = this.resources
-    const record = unstarted ? { ...unstarted.value, status: 'queued' } : newRecord('queued')
+    const { queue, records, index, hints } = this.resources
+    const record = queuedRecord(data, previous?.value)
     transaction.kv.put(records, id, record, {
       forever: true,
-      expect: unstarted?.version ?? 0,
+      expect: previous?.version ?? 0,
       required: true,
     })
+    if (record.again) transaction.kv.delete(index, `failed/${id}`).kv.delete(hints, id)
     return transaction.queue(queue).push({ data, partition: id })
   }
 }

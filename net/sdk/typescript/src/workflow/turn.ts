@@ -1,127 +1,162 @@
 import type { Message } from '../client/message.js'
 import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
-import { encodeAccepted } from '../support/json.js'
-import { isEmpty, keyId, readsOnly } from '../worker/effects.js'
-import type { ExecutionResult } from '../worker/execution.js'
-import type { AbortReason, StagedStep } from '../worker/step.js'
-import { Attempt, type Judgement } from './attempt.js'
-import { defaultPolicy } from './context.js'
+import { decode } from '../support/json.js'
+import { keyId } from '../worker/effects.js'
+import type { StagedStep } from '../worker/step.js'
+import type { BrokerClock } from './broker-clock.js'
 import { findDeadStart } from './dead-start.js'
 import type { Workflow } from './definition.js'
-import { findRejection } from './dry-run.js'
-import { toRunError } from './errors.js'
 import {
-  byteSize,
   copyRecord,
-  type Entry,
   hasEnded,
   isId,
   limits,
+  type MessageOf,
+  needsNewerWorker,
   newRecord,
   parseMessage,
   recordFormat,
   type RunMessage,
   type RunRecord,
 } from './formats.js'
-import type { HintWatcher } from './hints.js'
+import type { FunctionPool } from './function-pool.js'
+import { type HintWatcher, stopsFunctions } from './hints.js'
 import { takeIn } from './intake.js'
-import { Journal, pageKeys } from './journal.js'
-import type { FunctionRequest } from './operations.js'
-import type { PageCache } from './page-cache.js'
-import { type Send, sendUntilAborted } from './reads.js'
-import { Replay } from './replay.js'
+import { Progression, type TurnPlan } from './progression.js'
+import { purge } from './purge.js'
+import { type ReadValue, type Send, sendUntilAborted } from './reads.js'
+import type { ReplayCache } from './replay-cache.js'
+import { Reporter } from './reporter.js'
 import { Run } from './run.js'
-import { SharedEffects } from './shared-effects.js'
+import { startScheduled } from './schedule.js'
+import { loadValue } from './values.js'
 
 /** What the turns of one worker share. */
 export interface TurnContext {
   workflow: Workflow
   hints: HintWatcher
-  pages: PageCache
+  replays: ReplayCache
+  pool: FunctionPool
+  clock: BrokerClock
   transport: Transport
 }
 
-type Ready = [op: string, request: FunctionRequest][]
-
-const maxFunctions = 16
-/** Beyond this, further signals stay in the queue while the run has functions to execute. */
-const maxUnconsumed = { entries: 100, bytes: 128 << 10 }
-/** The signals that a restart carries over can need the rest of the transaction for their pages. */
-const maxKvBeforeRestart = 20
-
-/** Why this worker must leave a run to a newer one, if it must. */
-export function needsNewerWorker(record: RunRecord, { version }: Workflow): string | undefined {
-  if (record.format > recordFormat)
-    return `the run has record format ${record.format}, which needs a newer SDK`
-  if (hasEnded(record) || (record.version ?? 0) <= version) return undefined
-  return `the run has version ${record.version}, but this code has version ${version}`
-}
-
-/** Handles one message of a run in one step: replays the code, executes its functions and stages the result. */
+/** Handles one message of a run in one step, whose state is the run's record. */
 export class Turn {
-  readonly #payload: RunMessage
   readonly #run: Run
-  /** Absent until a function has read or staged something. */
-  #shared?: SharedEffects
+  readonly #reporter: Reporter
   readonly #send: Send = (request) =>
     sendUntilAborted(this.context.transport, request, this.step.signal)
-  /** Another message of the run is known to follow, so it needs no `continue`. */
-  #hasSuccessor: boolean
+  /** Sees the writes of earlier turns, and does not make the commit depend on the key. */
+  readonly #read: ReadValue = async (ns, key) => {
+    const json = await this.step.host.read(keyId(ns, key))
+    return json === undefined ? undefined : decode(json, true)
+  }
 
   constructor(
     private readonly context: TurnContext,
     private readonly message: Message,
     private readonly step: StagedStep,
   ) {
+    const { workflow, transport } = context
     const { partition: id, createdAt } = message
     const { value = newRecord('unstarted') } = step.storedState!
     const record = value as RunRecord
     if (!isId(id)) throw new NonRetryable(`a run id has at most ${limits.idBytes} bytes`)
     if (typeof record?.format !== 'number')
-      throw new NonRetryable(`the key "${step.stateId}" is not a workflow record`)
-    const reason = needsNewerWorker(record, context.workflow)
-    if (reason) throw new RetryAfter('1s', reason)
-    this.#payload = parseMessage(message.data)
-    this.#run = new Run(context.workflow, id, copyRecord(record), Date.parse(createdAt), step)
-    // The turns before a `cancel` may have counted on it, and staged no `continue`.
-    this.#hasSuccessor =
-      this.#payload.type !== 'cancel' &&
-      this.#followsResults &&
-      record.status === 'running' &&
-      this.#run.hasReadyFunction
+      throw new NonRetryable(`the key ${JSON.stringify(step.stateId)} is not a workflow record`)
+    if (record.format > recordFormat)
+      throw new RetryAfter('1s', needsNewerWorker(record, workflow.version))
+    this.#run = new Run(workflow, id, copyRecord(record), Date.parse(createdAt), step)
+    this.#reporter = new Reporter(transport.log, workflow.name, id)
   }
 
-  /** The worker batches a lease's steps, so results of this lease may be uncommitted. No function may see them. */
-  get #followsResults(): boolean {
-    return this.#run.record.resultLease === this.message.leaseId
-  }
-
-  take(): Promise<void> | void {
-    const prepared = this.#prepare()
-    return prepared ? prepared.then(() => this.#takeIn()) : this.#takeIn()
-  }
-
-  #prepare(): Promise<void> | undefined {
-    const { id, record } = this.#run
-    const payload = this.#payload
-    if (payload.type === 'signal' && !hasEnded(record)) return this.#validateSignal(payload)
-    if (payload.type !== 'cancel' && payload.type !== 'terminate') return undefined
-    this.step.kv.delete(this.context.workflow.resources.hints, id)
-    return record.status === 'unstarted' ? this.#queueIfStalled() : undefined
-  }
-
-  #takeIn(): Promise<void> | void {
-    const { replayOf, id } = this.message
-    const intake = takeIn(this.#run, this.#payload, replayOf?.messageId ?? id)
-    if (intake.next === 'save') return this.#save()
-    if (intake.next === 'replay') return this.#replay(intake.entry)
-  }
-
-  #save(): void {
+  async take(): Promise<void> {
+    const { context, message, step } = this
     const run = this.#run
-    run.finish(this.#shared?.kvOperations ?? 0)
-    this.step.replaceState(encodeAccepted(run.record), run.expiry)
+    const { id, record, resources } = run
+    const payload = parseMessage(message.data)
+    step.identifiesOutputs = payload.type === 'schedule'
+    if (payload.type === 'purge') return purge(run, payload, this.#send)
+    if (payload.type === 'schedule') return this.#startScheduled(payload)
+    const stops = payload.type === 'cancel' || payload.type === 'terminate'
+    const ownsHint = stops || record.cancelling
+    let hint: unknown
+    if (ownsHint) hint = await step.kv.get(resources.hints, id)
+    else if (context.hints.get(id)) hint = await this.#read(resources.hints, id)
+    // A termination calls no code, so a worker of any version can apply it.
+    if (payload.type !== 'terminate' && hint !== 'terminate') {
+      const reason = needsNewerWorker(record, context.workflow.version)
+      if (reason) throw new RetryAfter('1s', reason)
+      if (payload.type === 'signal' && !hasEnded(record)) await this.#validateSignal(payload)
+      if (payload.type === 'retry' && !(await this.#prepareRetry(payload))) return
+    }
+    if (stops && record.status === 'unstarted') await this.#queueIfStalled()
+    const { leaseSeconds } = step.host.worker.settings
+    run.clock =
+      context.clock.recent ?? (await context.clock.read(this.#send, message.leaseId!, leaseSeconds))
+
+    const plan = this.#plan(payload, hint)
+    if (plan.reopened) run.reopen()
+    const intake = takeIn(run, payload, message, hint)
+    step.runOrigin = record.origin
+    if (intake.next === 'replay') {
+      plan.entry = intake.entry
+      await new Progression(context, run, message, this.#reporter, this.#send, this.#read).advance(
+        plan,
+      )
+    } else if (intake.next === 'save') run.save()
+    else if (intake.warning) this.#reporter.warn(intake.warning)
+    // A hint stays until it has had its effect, and a cancellation never deletes a termination.
+    const isApplied =
+      hint === 'terminate' ? payload.type === 'terminate' : ownsHint && !record.cancelling
+    if (hint && (isApplied || hasEnded(record)) && !step.redeliver)
+      step.kv.delete(resources.hints, id)
+    if (!run.values.isEmpty) await run.values.flush(this.#send)
+  }
+
+  #plan(payload: RunMessage, hint: unknown): TurnPlan {
+    const { record } = this.#run
+    // The worker batches a lease's steps, so its results may be uncommitted. No function may see them.
+    const followsResults = record.resultLease === this.message.leaseId
+    // A task's effects have committed, so no other function may turn its result into a dead letter.
+    // And a watchdog revokes the permit durably before the function executes again.
+    const waits = followsResults || ('task' in payload && Boolean(payload.task))
+    // The turns before a cancellation may have counted on it, and staged no `continue`.
+    const cancels = payload.type === 'cancel' || record.cancelling === true
+    // While a hint is stored, its message is still to come.
+    const awaitsCancel = !cancels && stopsFunctions(hint, record.cancelled)
+    return {
+      reopened: record.status === 'queued' && record.uid !== null,
+      isRetry: payload.type === 'retry' && !payload.op,
+      mayExecute: !waits && !awaitsCancel,
+      hasSuccessor:
+        awaitsCancel ||
+        (waits && !cancels && record.status === 'running' && this.#run.hasReadyFunction),
+    }
+  }
+
+  async #startScheduled(payload: MessageOf<'schedule'>): Promise<void> {
+    const skipped = await startScheduled(
+      this.#run.resources,
+      this.message,
+      payload,
+      this.step,
+      this.#read,
+    )
+    if (skipped) this.#reporter.warn(skipped)
+  }
+
+  /** Resolves with false if the message needs nothing more. */
+  async #prepareRetry({ uid, op, task }: MessageOf<'retry'>): Promise<boolean> {
+    const run = this.#run
+    const { record, resources } = run
+    // Without its permit the task has committed, and its result follows the watchdog.
+    if (task) return (await this.step.kv.get(resources.tasks, `${uid}:${op}`)) === task
+    if (!hasEnded(record) || uid !== record.parent?.uid) return true
+    run.reportToParent(await loadValue(this.#read, resources, run.uid, record))
+    return false
   }
 
   /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
@@ -132,194 +167,20 @@ export class Turn {
       if (start) Object.assign(record, { status: 'queued', parent: start.parent ?? null })
     } catch (error) {
       if (!isRejection(error, 403)) throw error
-      this.#warn('not cancelled: it has not started, and the token cannot list its dead letters')
+      this.#reporter.warn(
+        'not cancelled: it has not started, and the token cannot list its dead letters',
+      )
     }
   }
 
-  async #validateSignal({ name, value }: RunMessage & { type: 'signal' }): Promise<void> {
+  async #validateSignal({ name, value }: MessageOf<'signal'>): Promise<void> {
     try {
       this.context.workflow.assertSignal(name)
     } catch (error) {
-      throw new NonRetryable(toError(error).message)
+      throw new NonRetryable(
+        `${toError(error).message}. The run continues; delete this dead letter if the signal is a mistake`,
+      )
     }
     await this.context.workflow.parse(value, name)
-  }
-
-  #loadPages() {
-    const { pages, workflow } = this.context
-    const keys = pageKeys(this.#run.uid, this.#run.record.pages)
-    return Promise.all(
-      keys.map((key) => pages.load(keyId(workflow.resources.journal, key), this.step.host)),
-    )
-  }
-
-  async #replay(entry: Entry | undefined): Promise<void> {
-    const run = this.#run
-    const { pages, tail, version, pending } = run.record
-    const journal = (run.journal ??= new Journal(pages > 0 ? await this.#loadPages() : [], tail))
-    const replay = new Replay(this.context.workflow, run.id, version!)
-    try {
-      await replay.restore(journal.entries, pending)
-      if (entry?.signal) this.#assertRoomWhileBlocked(replay, journal)
-      const cancelling =
-        this.#stopsFunctions(this.context.hints.get(run.id)) && (await this.#confirmHint())
-      this.#hasSuccessor ||= cancelling
-      if (entry?.signal && !cancelling && this.#isBehind(replay)) {
-        this.step.redeliver = this.#hasSuccessor = true
-      } else if (entry) {
-        if (!journal.fits(entry)) return this.#saveAsFull()
-        run.append(entry)
-        await replay.deliver([entry])
-      }
-      // A child's cancellation must not wait for the functions that compensate for it.
-      const waits = cancelling || this.#followsResults || run.abandonsChild(replay.operations.open)
-      const ready = waits ? [] : this.#readyFunctions(replay)
-      if (ready.length > 0) {
-        if (journal.freeEntries <= 0) return this.#saveAsFull()
-        await replay.deliver(
-          await this.#execute(ready.slice(0, Math.min(maxFunctions, journal.freeEntries))),
-        )
-      }
-      if (journal.freeEntries < 0 && replay.outcome.status === 'running') return this.#saveAsFull()
-      this.#conclude(replay)
-      this.#save()
-    } finally {
-      replay.close()
-    }
-  }
-
-  /** A full journal would fail the run for good, although corrected code can still finish it. */
-  #assertRoomWhileBlocked({ outcome }: Replay, journal: Journal): void {
-    if (
-      this.#run.record.status === 'blocked' &&
-      outcome.status === 'blocked' &&
-      journal.isNearlyFull
-    )
-      throw new NonRetryable(
-        'the run is blocked and its journal is nearly full; fix its code, then resume it',
-      )
-  }
-
-  /** Signals can arrive faster than functions run, and would fill the journal however often it restarts. */
-  #isBehind(replay: Replay): boolean {
-    if (this.#readyFunctions(replay).length === 0) return false
-    const signals = replay.operations.unconsumedSignals
-    return signals.length >= maxUnconsumed.entries || byteSize(signals) >= maxUnconsumed.bytes
-  }
-
-  /** A repeated `cancel` must not interrupt the compensation. */
-  #stopsFunctions(hint: unknown): boolean {
-    return hint === 'terminate' || (hint === 'cancel' && !this.#run.record.cancelled)
-  }
-
-  /** While a hint is stored, its message is still to come. */
-  async #confirmHint(): Promise<boolean> {
-    return this.#stopsFunctions(
-      await this.step.kv.get(this.context.workflow.resources.hints, this.#run.id),
-    )
-  }
-
-  #readyFunctions(replay: Replay): Ready {
-    const ready: Ready = []
-    if (replay.outcome.status !== 'running') return ready
-    for (const [op, { request }] of replay.operations.open)
-      if (request.kind === 'run' && !this.#run.hasTimer(op)) ready.push([op, request])
-    return ready
-  }
-
-  /** Resolves with the entries that it appended, in the order of completion. */
-  async #execute(ready: Ready): Promise<Entry[]> {
-    const { step } = this
-    const run = this.#run
-    const longest = Math.max(...ready.map(([, { policy }]) => policy.timeoutMillis))
-    if (longest > defaultPolicy.timeoutMillis)
-      step.host.extendTimeout(longest - defaultPolicy.timeoutMillis)
-    run.record.resultLease = this.message.leaseId
-    const attempts = ready.map(([op, request]) => new Attempt(op, request, run.uid, step))
-    const abort = (reason: AbortReason) =>
-      attempts.forEach(({ execution }) => execution.cancel(reason))
-    step.onAbort = abort
-    const unlisten = this.context.hints.listen(run.id, (hint) => {
-      if (this.#stopsFunctions(hint)) abort('cancelled')
-    })
-    const ended: [Attempt, Judgement][] = []
-    const judge = (attempt: Attempt, result: ExecutionResult) => {
-      const failures = run.record.pending[attempt.op]?.failures ?? 0
-      if (!result.cancelled) ended.push([attempt, attempt.judge(result, failures)])
-    }
-    try {
-      if (attempts.length === 1) judge(attempts[0]!, await attempts[0]!.execution.result)
-      else await Promise.all(attempts.map(async (each) => judge(each, await each.execution.result)))
-    } finally {
-      unlisten()
-    }
-    const entries: Entry[] = []
-    for (const [attempt, judgement] of ended)
-      this.#record(
-        attempt,
-        isEmpty(judgement.effects) ? judgement : await this.#enforceLimits(judgement),
-        entries,
-      )
-    if (this.#shared) step.absorb(this.#shared.effects)
-    return entries
-  }
-
-  async #enforceLimits({ verdict, effects }: Judgement): Promise<Judgement> {
-    const error = await findRejection(this.#send, effects)
-    return error
-      ? { verdict: { kind: 'ended', error }, effects: readsOnly(effects) }
-      : { verdict, effects }
-  }
-
-  /** A function that conflicts with an earlier one, stays ready. */
-  #record(attempt: Attempt, { verdict, effects }: Judgement, entries: Entry[]): void {
-    const run = this.#run
-    const { op } = attempt
-    if (!isEmpty(effects) && !(this.#shared ??= new SharedEffects()).add(effects, attempt.reads))
-      return
-    if (verdict.error) this.#warn(`${op} failed: ${verdict.error.message}`)
-    if (verdict.kind === 'retry') return run.backOff(op, verdict)
-    const entry = { at: run.at, op, value: verdict.value, error: verdict.error }
-    run.append(entry)
-    entries.push(entry)
-  }
-
-  #conclude(replay: Replay): void {
-    const run = this.#run
-    const { outcome, branchError } = replay
-    if (branchError && outcome.status !== 'blocked')
-      this.#warn(`a concurrent branch threw: ${branchError.message}`)
-    switch (outcome.status) {
-      case 'running': {
-        const startedAll = run.waitFor(replay.operations.open)
-        if (!startedAll || (run.hasReadyFunction && !this.#hasSuccessor)) run.continue()
-        return
-      }
-      case 'restarting':
-        if ((this.#shared?.kvOperations ?? 0) <= maxKvBeforeRestart)
-          run.restart(outcome.input, replay.carriedEntries)
-        return run.continue()
-      case 'blocked':
-        this.#warn(`blocked: ${outcome.error.message}`)
-        return run.block(outcome.error, this.#payload.type === 'retry' && !this.#payload.op)
-      default:
-        return run.end(outcome)
-    }
-  }
-
-  #saveAsFull(): void {
-    const reason =
-      'the journal has reached 1,000 entries or 1 MiB; return ctx.restart() when ctx.shouldRestart is true'
-    this.#run.end({ status: 'failed', error: toRunError('journal_full', reason) })
-    this.#save()
-  }
-
-  #warn(text: string): void {
-    const fields = { workflow: this.context.workflow.name, run: this.#run.id }
-    this.context.transport.log.write(
-      'warn',
-      `workflow ${fields.workflow}, run "${fields.run}": ${text}`,
-      fields,
-    )
   }
 }

@@ -1,0 +1,88 @@
+"""Signals that the code is not ready for.
+
+They wait as keys outside the journal, so that no sender can fill it, and enter it when a `receive`
+waits for their name.
+"""
+
+from typing import cast
+
+from ..errors import NonRetryable, QueenError
+from .formats import BacklogRange, Entry, byte_size
+from .operations import OperationTable
+from .reads import ReadValues
+from .run import Run
+from .values import load_value
+
+# What the journal holds before signals go to the backlog.
+_MAX_UNCONSUMED_SIGNALS = 100
+_MAX_UNCONSUMED_BYTES = 128 << 10
+_MAX_SIGNALS = 100_000
+_MAX_NAMES = 50
+
+
+def _row_key(run: Run, name: str, number: int) -> str:
+    """The first uid is part of the keys, because the backlog outlasts restarts."""
+    return f"{run.first_uid}|{name}|{number}"
+
+
+def _chunk_owner(run: Run, arrival: int) -> str:
+    return f"{run.first_uid}+{arrival}"
+
+
+def awaited_ranges(run: Run, operations: OperationTable) -> list[BacklogRange]:
+    """The waiting signals that a `receive` would take."""
+    awaited = operations.awaited_signals if run.backlog else set()
+    return [each for each in run.backlog if each["name"] in awaited]
+
+
+def must_wait(run: Run, name: str, operations: OperationTable, is_running: bool) -> bool:
+    """Whether a new signal would overtake one in the backlog, or is too much for the journal."""
+    if run.journal.is_full:
+        return True
+    if is_running and name in operations.awaited_signals:
+        return bool(awaited_ranges(run, operations))
+    signals = operations.unconsumed_signals
+    return (
+        bool(run.backlog)
+        or len(signals) >= _MAX_UNCONSUMED_SIGNALS
+        or byte_size(signals) > _MAX_UNCONSUMED_BYTES
+    )
+
+
+def add_to_backlog(run: Run, entry: Entry) -> None:
+    """Raises `NonRetryable` beyond the backlog's limits."""
+    backlog, name = run.record.setdefault("backlog", {"arrivals": 0, "ranges": []}), entry["signal"]
+    ranges, arrival = backlog["ranges"], backlog["arrivals"]
+    if not (own := next((each for each in ranges if each["name"] == name), None)):
+        ranges.append(own := BacklogRange(name=name, first=0, end=0))
+    count = sum(each["end"] - each["first"] for each in ranges)
+    if count >= _MAX_SIGNALS or len(ranges) > _MAX_NAMES:
+        raise NonRetryable(
+            f"a run holds at most {_MAX_SIGNALS} waiting signals with {_MAX_NAMES} names; "
+            "resume it once it has caught up"
+        )
+    row: dict[str, object] = {**run.store(entry, _chunk_owner(run, arrival)), "arrival": arrival}
+    run.step.kv.put(run.resources.values, _row_key(run, name, own["end"]), row, forever=True)
+    own["end"] += 1
+    backlog["arrivals"] += 1
+    run.budget.spend(1)
+
+
+async def take_from_backlog(
+    run: Run, ranges: list[BacklogRange], read: ReadValues, decimals: bool
+) -> Entry:
+    """Removes the oldest signal of these ranges. It must have been added in an earlier turn."""
+    keys = [_row_key(run, each["name"], each["first"]) for each in ranges]
+    if None in (rows := await read(run.resources.values, keys)):
+        raise QueenError(f"waiting signal {keys[rows.index(None)]!r} is missing", "journal_missing")
+    row, key, own = min(zip(rows, keys, ranges), key=lambda head: int(head[0]["arrival"]))
+    run.step.kv.delete(run.resources.values, key)
+    own["first"] += 1
+    if own["first"] == own["end"]:
+        run.backlog.remove(own)
+    owner = _chunk_owner(run, row.pop("arrival"))
+    if "stored" in row:
+        run.send({"type": "purge", "uid": owner, "pages": 0, "values": f"{owner}/"})
+        row["value"] = await load_value(read, run.resources, owner, row, decimals)
+        del row["stored"]
+    return cast(Entry, row)

@@ -1,0 +1,138 @@
+"""The functions that one turn starts. Those that end in time and fit commit with the turn."""
+
+import asyncio
+from typing import TypeAlias
+
+from ..worker.effects import Effects
+from .attempt import Attempt
+from .engine import Engine
+from .formats import Entry, byte_size
+from .function_pool import FUNCTIONS_PER_SLOT
+from .journal import MAX_TAIL_BYTES
+from .operations import Function
+from .reads import Send
+from .reporter import Reporter
+from .run import Run
+from .task import Task
+from .verdicts import combine, exceeded_budget
+
+Ready: TypeAlias = list[tuple[str, Function]]
+
+# Each function may need a permit.
+_MAX_STARTS = 40
+# A function that takes longer becomes a task.
+_PATIENCE_SECONDS = 0.2
+_NO_EFFECTS = Effects()
+
+
+class FunctionBatch:
+    """Belongs to its turn."""
+
+    def __init__(self, engine: Engine, run: Run, reporter: Reporter, send: Send) -> None:
+        self._engine = engine
+        self._run = run
+        self._reporter = reporter
+        self._send = send
+        self._staging = run.step._staging
+        self._effects = _NO_EFFECTS
+        # The turn waits for its functions, and none becomes a task.
+        self._holds = False
+
+    async def execute(self, ready: Ready) -> list[Entry]:
+        """Returns the entries that it appended, in the order of completion."""
+        run, engine = self._run, self._engine
+        self._staging.check_running()
+        run.record["resultLease"] = run.step._message.lease_id
+        attempts = [
+            Attempt(run, op, request, engine.services.reader, engine.threads, self._reporter)
+            for op, request in self._select(ready)
+        ]
+        engine.pool.add(run.id, attempts)
+        try:
+            ended = await self._await_results(attempts)
+            staging = [each for each in ended if each.result and each.result.effects != _NO_EFFECTS]
+            if staging and not await self._may_commit(staging):
+                return []
+            return self._stage(ended, [each for each in attempts if each not in ended])
+        finally:
+            for attempt in attempts:
+                engine.pool.release(run.id, attempt, self._staging.signal.reason or "cancelled")
+
+    def _select(self, ready: Ready) -> Ready:
+        pool, pending = self._engine.pool, self._run.pending
+        capacity = pool.capacity(self._run.id)
+        held = [
+            each for each in ready if not pool.allows_tasks or "held" in pending.get(each[0], ())
+        ]
+        self._holds = bool(held)
+        if not held:
+            return ready[: min(_MAX_STARTS, capacity)]
+        self._staging.host.extend_timeout(max(each.policy.timeout_ms for _, each in held) / 1000)
+        return held[: min(FUNCTIONS_PER_SLOT, capacity)]
+
+    async def _await_results(self, attempts: list[Attempt]) -> list[Attempt]:
+        # An eager task factory runs a function before its attempt can have a listener.
+        ended, done = [each for each in attempts if each.result], asyncio.Event()
+
+        def on_end(attempt: Attempt) -> None:
+            ended.append(attempt)
+            if len(ended) == len(attempts):
+                done.set()
+
+        for each in attempts:
+            each.on_end = on_end
+        if len(ended) < len(attempts):
+            timer = asyncio.get_running_loop().call_later(_PATIENCE_SECONDS, done.set)
+            if self._holds:
+                timer.cancel()
+            await done.wait()
+            timer.cancel()
+        return list(ended)
+
+    async def _may_commit(self, attempts: list[Attempt]) -> bool:
+        """Reading the hint makes the commit depend on it, so no effect follows a `terminate`."""
+        read = self._staging.read((self._run.resources.hints, self._run.id))
+        hint, *_ = await asyncio.gather(
+            read, *(each.enforce_limits(self._send) for each in attempts)
+        )
+        return bool(hint != b'"terminate"')
+
+    def _stage(self, ended: list[Attempt], slow: list[Attempt]) -> list[Entry]:
+        run, entries = self._run, []
+        for attempt in slow:
+            self._detach(attempt)
+        for count, attempt in enumerate(ended, 1):
+            assert attempt.result
+            verdict = attempt.result.verdict
+            if "discarded" in verdict or not (combined := self._combine(attempt)):
+                continue
+            has_history = "attempts" in run.pending.get(attempt.op, ())
+            pages = int(has_history or byte_size(verdict) > MAX_TAIL_BYTES)
+            later_permits = 0 if self._holds else len(ended) - count
+            if not exceeded_budget(combined, run.budget.kv - later_permits - pages):
+                self._effects = combined
+                run.budget.spend(pages)
+                if entry := run.settle(attempt.op, verdict, run.now()):
+                    entries.append(run.append(entry))
+            elif not self._holds:
+                self._detach(attempt)
+        if self._effects is not _NO_EFFECTS:
+            self._staging.effects = self._staging.effects.then(self._effects)
+            run.budget.spend(self._effects.kv_operations(), self._effects.size_bytes())
+        return entries
+
+    def _combine(self, attempt: Attempt) -> Effects | None:
+        """None if the function has read an outdated value, and so stays ready."""
+        assert attempt.result
+        effects, rows = attempt.result.effects, attempt.reads.rows
+        if effects == _NO_EFFECTS:
+            return self._effects
+        if not all(self._staging.host.adopt(key, rows[key]) for key in effects.reads):
+            return None
+        return combine(self._effects, effects)
+
+    def _detach(self, attempt: Attempt) -> None:
+        task = Task(self._engine, self._run, attempt)
+        self._run.begin_task(attempt.op, task.token)
+        supervisor = asyncio.create_task(task.run(self._reporter))
+        self._engine.pool.detach(self._run.id, attempt, supervisor)

@@ -1,0 +1,242 @@
+"""The part of a turn that calls the code: restores it, delivers what is new, stages the outcome."""
+
+import asyncio
+from dataclasses import dataclass
+
+from .backlog import add_to_backlog, awaited_ranges, must_wait, take_from_backlog
+from .engine import Engine
+from .errors import run_error
+from .formats import BacklogRange, Entry
+from .function_batch import FunctionBatch, Ready
+from .hints import stops_functions
+from .journal import Journal, load_entries
+from .operations import Function
+from .outcomes import Blocked, Ending, Restart, RunOutcome
+from .reads import ReadValues, Send
+from .replay import Replay
+from .replay_cache import SuspendedRun
+from .reporter import Reporter
+from .run import Run
+from .values import with_values
+
+_JOURNAL_FULL = Blocked(
+    run_error(
+        "journal_full",
+        "the journal has reached 50,000 entries or 64 MiB; cancel the run, and let loops return "
+        "ctx.restart() when ctx.should_restart is true",
+    )
+)
+
+
+@dataclass(slots=True)
+class TurnPlan:
+    """What a turn knows before it calls the code."""
+
+    # A client has retried the run.
+    reopened: bool
+    # The message retries a blocked run.
+    is_retry: bool
+    may_execute: bool
+    # Another message of the run is known to follow, so ready functions need no `continue`.
+    has_successor: bool
+
+
+class Progression:
+    """Owns the run's code from its construction until `advance` ends."""
+
+    def __init__(
+        self, engine: Engine, run: Run, reporter: Reporter, send: Send, read: ReadValues
+    ) -> None:
+        self._engine = engine
+        self._run = run
+        self._reporter = reporter
+        self._send = send
+        self._read = read
+        self._decimals = engine.context.session.decimals
+        self._suspended = engine.replays.take(run.uid)
+        self._replay = self._suspended.replay if self._suspended else self._new_replay()
+
+    @property
+    def _outcome(self) -> RunOutcome | None:
+        return self._replay.outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
+
+    @property
+    def _awaited_backlog(self) -> list[BacklogRange]:
+        """The waiting signals that the code can take now."""
+        if not self._run.backlog or self._outcome or "cancelling" in self._run.record:
+            return []
+        return awaited_ranges(self._run, self._replay.operations)
+
+    async def advance(self, plan: TurnPlan, entry: Entry | None) -> None:
+        """Stages the record, and then caches or unwinds the code."""
+        is_kept = False
+        try:
+            await self._restore()
+            if plan.reopened:
+                await self._drop_failures()
+            await self._deliver(plan, entry)
+            dropped_all = not self._run.has_task or await self._drop_tasks()
+            if not (self._conclude(plan) and dropped_all):
+                self._run.request_turn()
+            is_kept = self._save()
+        finally:
+            if not is_kept:
+                self._replay.close()
+
+    def _new_replay(self) -> Replay:
+        version = self._run.record["version"]
+        assert version is not None
+        return Replay(self._engine.workflow, self._run.id, version, self._decimals)
+
+    def _discard_replay(self) -> None:
+        self._replay.close()
+        self._suspended, self._replay = None, self._new_replay()
+
+    async def _unseen_entries(self) -> list[Entry]:
+        run = self._run
+        if suspended := self._suspended:
+            entries = await load_entries(self._read, run.resources, run.record, suspended.page)
+            for seen in range(len(entries), 0, -1):
+                if entries[seen - 1].get("mark") == suspended.journal.last["mark"]:
+                    return entries[seen:]
+                if "retry" in entries[seen - 1]:
+                    break
+            self._discard_replay()
+        return await load_entries(self._read, run.resources, run.record)
+
+    async def _restore(self) -> None:
+        run, record, entries = self._run, self._run.record, await self._unseen_entries()
+        run.journal = self._suspended.journal if self._suspended else Journal()
+        for entry in entries:
+            run.journal.count(entry)
+        if "extended" in record:
+            await run.values.flush(self._send)
+            entries = await with_values(self._read, run.resources, run.uid, entries, self._decimals)
+        self._replay.restore(entries, record)
+        # Changed code may give fewer replies for the same journal.
+        if "replied" in record and not self._replay.outcome:
+            record["replied"] = min(record["replied"], len(self._replay.requests.replies))
+
+    async def _drop_failures(self) -> None:
+        """If the run cannot be retried, it fails again, and its record gets the reason."""
+        outcome = self._replay.outcome
+        op = outcome.error.get("op") if isinstance(outcome, Ending) and outcome.error else None
+        if op and not self._replay.retry_obstacle(op):
+            self._run.append(Entry(at=self._run.now(), retry=self._replay.latest_failures))
+            self._discard_replay()
+            await self._restore()
+
+    async def _deliver(self, plan: TurnPlan, entry: Entry | None) -> None:
+        run, replay, engine = self._run, self._replay, self._engine
+        await self._drain_backlog()
+        name = entry.get("signal") if entry else None
+        defers = name and must_wait(run, name, replay.operations, not replay.outcome)
+        if entry and defers:
+            add_to_backlog(run, entry)
+        elif entry:
+            replay.deliver([run.append(entry)])
+        if "cancelling" in run.record and not run.has_outside_work():
+            del run.record["cancelling"]
+            replay.deliver([run.append(Entry(at=run.now(), cancel=True))])
+        if not defers:
+            await self._drain_backlog()
+        ready = self._ready_functions() if plan.may_execute else []
+        if ready and await engine.pool.await_capacity(run.id):
+            if not stops_functions(engine.hints.get(run.id), run.record["cancelled"]):
+                batch = FunctionBatch(engine, run, self._reporter, self._send)
+                replay.deliver(await batch.execute(ready))
+        if not defers:
+            await self._drain_backlog()
+
+    async def _drain_backlog(self) -> None:
+        run = self._run
+        # Each signal deletes its key, and may need a page.
+        while (ranges := self._awaited_backlog) and run.budget.try_spend(2):
+            entry = await take_from_backlog(run, ranges, self._read, self._decimals)
+            self._replay.deliver([run.append(entry)])
+
+    async def _drop_tasks(self) -> bool:
+        """Gives up the tasks that the code no longer waits for. Returns False if some are left.
+
+        One that has committed must still reach the journal, or a retry of the run would repeat its
+        effects.
+        """
+        run, outcome = self._run, self._outcome
+        has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
+        if "cancelling" in run.record or (outcome and not has_failed):
+            return True
+        tasks = (
+            op for op, each in run.pending.items() if "task" in each and "reported" not in each
+        )
+        unwanted = [op for op in tasks if has_failed or op not in self._replay.operations.open]
+        fitting = [op for op in unwanted if run.budget.try_spend(1, timers=1)]
+        reads = (run.step.kv.get(run.resources.tasks, f"{run.uid}:{op}") for op in fitting)
+        for op, permit in zip(fitting, await asyncio.gather(*reads)):
+            run.drop_task(op, permit is not None)
+        return fitting == unwanted
+
+    def _ready_functions(self) -> Ready:
+        run, operations = self._run, self._replay.operations
+        if self._outcome or "cancelling" in run.record or not run.budget.fits_functions:
+            return []
+        # A task or a child is given up durably before the functions start that compensate for it.
+        if run.has_outside_work(apart_from=operations.open):
+            return []
+        return [
+            (op, request)
+            for op, request in operations.active
+            if isinstance(request, Function) and run.is_ready(op)
+        ]
+
+    def _conclude(self, plan: TurnPlan) -> bool:
+        """Returns False if the run needs another turn at once."""
+        run, replay, outcome = self._run, self._replay, self._outcome
+        self._record_patches()
+        if isinstance(outcome, Blocked):
+            self._reporter.report_run("blocked", outcome.error, replay.exception)
+            run.block(outcome.error, plan.is_retry)
+            return True
+        if replay.progress:
+            [run.record["progress"]] = replay.progress
+        if isinstance(outcome, Restart):
+            replay.requests.abandon_except(replay.carried_entries)
+        has_replied = run.reply(replay.requests.replies)
+        if "cancelling" in run.record:
+            return has_replied
+        if outcome is None:
+            if not run.wait_for(replay.operations) or not has_replied or self._awaited_backlog:
+                return False
+            return plan.has_successor or not run.has_ready_function
+        if isinstance(outcome, Ending):
+            return has_replied and self._end(outcome)
+        if has_replied:
+            run.restart(outcome.input, replay.carried_entries)
+        return False
+
+    def _end(self, ending: Ending) -> bool:
+        if ending.status == "failed" and self._run.has_task:
+            return True  # The task's result brings the next turn.
+        if not self._run.end(ending):
+            return False
+        if ending.status == "failed" and (error := ending.error):
+            self._reporter.report_run("failed", error, self._replay.exception)
+            if "op" in error and (obstacle := self._replay.retry_obstacle(error["op"])):
+                self._run.record["noRetry"] = obstacle
+        return True
+
+    def _record_patches(self) -> None:
+        record, patches = self._run.record, self._replay.patches
+        if len(patches) > len(record.get("patches", ())):
+            record["patches"] = [list(each) for each in patches.items()]
+            record.update({"patchVersion": self._engine.workflow.version, "extended": True})
+
+    def _save(self) -> bool:
+        """Keeps the code if its next turn is near, or if a replay would have to read pages."""
+        run, record = self._run, self._run.record
+        is_worth_keeping = record["pages"] > 0 or run.has_ready_function or run.has_task
+        keeps = not self._replay.outcome and is_worth_keeping and run.mark_journal()
+        run.save()
+        if keeps:
+            page = record["pages"] if record["tail"] else record["pages"] - 1
+            self._engine.replays.keep(run.uid, SuspendedRun(self._replay, run.journal, page))
+        return keeps

@@ -1,0 +1,40 @@
+"""Writes the log lines and spans of one run."""
+
+from ..errors import NonRetryable, RetryAfter, escape_controls
+from ..session import Session
+from ..tracing import Span
+from .formats import RunError, quoted
+
+
+class Reporter:
+    """Ids and error messages often come from users, so it escapes their control characters."""
+
+    def __init__(self, session: Session, workflow: str, run_id: str) -> None:
+        self._session = session
+        self._workflow = workflow
+        self._run_id = run_id
+
+    def warn(
+        self, text: str, error: RunError | None = None, exception: BaseException | None = None
+    ) -> None:
+        """An unexpected exception is logged with its traceback."""
+        line = f"run {quoted(self._run_id)}: {text}" + (f": {error['message']}" if error else "")
+        line = escape_controls(line)
+        unexpected = None if isinstance(exception, (NonRetryable, RetryAfter)) else exception
+        self._session.logger.warning("workflow %s, %s", self._workflow, line, exc_info=unexpected)
+
+    def start_attempt(self, op: str, attempt: int) -> Span:
+        """The span of one execution of a function."""
+        name = op.removeprefix("run:").rpartition("#")[0]
+        return self._start_span(f"run {name}", operation=op, attempt=attempt)
+
+    def report_run(self, status: str, error: RunError, exception: BaseException | None) -> None:
+        """For a run that is `blocked` or `failed`. Its turn commits, so that span has no error."""
+        if status == "blocked":
+            self.warn(status, error, exception)
+        self._start_span(f"{status} wf.{self._workflow}").end(status, error["message"], exception)
+
+    def _start_span(self, title: str, **details: object) -> Span:
+        details.update(name=self._workflow, run=self._run_id)
+        attributes = {f"queen.workflow.{key}": value for key, value in details.items()}
+        return self._session.tracing.workflow_span(title, attributes)

@@ -1,0 +1,117 @@
+"""A request is a signal with `replyTo`. Its reply is a key that commits with a turn."""
+
+import itertools
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from ..codec import JsonObject
+from ..errors import HttpError, NetworkError
+from ..session import Session, replaying
+from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_transient
+from ..transport.transport import Request
+from .errors import RequestRejected, ResultTimeout, RunEnded
+from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, Resources, has_ended, quoted
+from .formats import to_stored, truncated
+from .reads import value_reader
+
+# How long a read may outlast the timeout.
+_GRACE_SECONDS = 2
+
+
+def require_workflow_code(subject: str) -> None:
+    """Functions are not replayed, so what they did to the replay would be lost."""
+    if not replaying.get():
+        raise TypeError(f"{subject} cannot be called inside a function of ctx.run")
+
+
+def reply_key(run_id: str, reply_to: str) -> str:
+    """The length keeps ids and keys with slashes apart."""
+    return f"{len(run_id.encode())}/{run_id}/{reply_to}"
+
+
+@dataclass(frozen=True)
+class Signal:
+    """What `ctx.receive` returns. Only a request's first `reply` or `reject` has an effect."""
+
+    name: str
+    value: Any
+    # Set on the instances that are requests. It is no field, so it stays out of their JSON.
+    _request: ClassVar[tuple["Requests", Entry] | None] = None
+
+    def reply(self, value: Any = None) -> None:
+        """Answers the caller of `request` with up to 32 KiB."""
+        if self._request:
+            stored = to_stored(value, "the reply", self._request[0].decimals, MAX_INLINE_BYTES)
+            self._answer({"value": stored})
+
+    def reject(self, message: str) -> None:
+        """Makes the caller of `request` raise `RequestRejected`."""
+        self._answer({"rejected": truncated(str(message), MAX_ERROR_BYTES)})
+
+    def _answer(self, reply: JsonObject) -> None:
+        if self._request:
+            require_workflow_code("reply() or reject()")
+            requests, entry = self._request
+            requests.answer(entry, reply)
+
+
+class Requests:
+    """The requests of one replay. Every replay gives the same replies in the same order."""
+
+    def __init__(self, decimals: bool) -> None:
+        self.decimals = decimals
+        self.replies: list[tuple[str, JsonObject]] = []
+        self._unanswered: dict[int, Entry] = {}
+
+    def to_signal(self, entry: Entry, value: Any) -> Signal:
+        """`value` is the output of the signal's schema."""
+        signal = Signal(entry["signal"], value)
+        if "replyTo" in entry:
+            self._unanswered[id(entry)] = entry
+            object.__setattr__(signal, "_request", (self, entry))
+        return signal
+
+    def answer(self, entry: Entry, reply: JsonObject) -> None:
+        """Does nothing if the request has been answered."""
+        if self._unanswered.pop(id(entry), None):
+            self.replies.append((entry["replyTo"], reply))
+
+    def abandon_except(self, carried: Sequence[Entry]) -> None:
+        """After a restart, the code can only answer the requests that are carried over."""
+        for entry in list(self._unanswered.values()):
+            if entry not in carried:
+                self.answer(entry, {"ended": True})
+
+
+async def await_reply(
+    session: Session, resources: Resources, run_id: str, reply_to: str, timeout_ms: int
+) -> Any:
+    """Polls, because a watch on an absent key would scan the changes of its namespace."""
+    deadline = time.monotonic() + timeout_ms / 1000
+
+    async def send(request: Request) -> Any:
+        allowed = max(0, deadline - time.monotonic()) + _GRACE_SECONDS
+        seconds = min(allowed, session.transport.timeout_seconds)
+        return await session.request(replace(request, timeout_seconds=seconds), SINGLE_ATTEMPT)
+
+    read = value_reader(send)
+    for polls in itertools.count(1):
+        try:
+            # A run stores its replies before it ends, so the record must be read first.
+            [record] = await read(resources.records, [run_id])
+            [reply] = await read(resources.replies, [reply_key(run_id, reply_to)])
+        except (HttpError, NetworkError) as error:
+            if not is_transient(error):
+                raise
+            record = reply = None
+        if reply and "rejected" in reply:
+            raise RequestRejected(reply["rejected"])
+        if reply is not None and "ended" not in reply:
+            return reply.get("value")
+        if reply or (record and has_ended(record)):
+            raise RunEnded(run_id)
+        if time.monotonic() >= deadline:
+            raise ResultTimeout(f"run {quoted(run_id)} has not replied after {timeout_ms} ms")
+        await session.runtime.sleep(backoff_ms(4, 250, polls, 0) / 1000)

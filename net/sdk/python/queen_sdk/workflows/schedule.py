@@ -1,0 +1,38 @@
+"""A schedule is a recurring timer whose turn starts a run."""
+
+import re
+from typing import Any
+
+from ..message import Message
+from ..worker.step import AsyncStep
+from .formats import MAX_NAME_BYTES, Resources, byte_size, has_ended, is_text, queued_record, quoted
+from .reads import ReadValues
+
+
+def schedule_key(name: str) -> str:
+    """The key and the partition of a schedule's timer."""
+    if not is_text(name, MAX_NAME_BYTES):
+        raise ValueError(f"the name of a schedule must be text of 1 to {MAX_NAME_BYTES} bytes")
+    return f"{name}@schedule"
+
+
+async def start_scheduled(
+    resources: Resources, message: Message[Any], step: AsyncStep[Any], read: ReadValues
+) -> str | None:
+    """Returns the reason if it skips the run."""
+    name, input = message.data["name"], message.data.get("input")
+    match = re.search(r"@([\dT:.-]{26}Z)$", (message.replay_of or message.raw)["transactionId"])
+    due = match[1] if match else message.raw["createdAt"]
+    run_id = f"{name}@{due[:len('YYYY-MM-DDThh:mm:ss.sss')]}Z"
+    if not message.data.get("overlap") and (last := await step.kv.get(resources.schedules, name)):
+        [previous] = await read(resources.records, [last])
+        if previous and not has_ended(previous):
+            return f"skipped {quoted(run_id)}, because {quoted(last)} is {previous['status']}"
+    existing = await step.kv.get(resources.records, run_id)
+    if existing and existing["status"] != "unstarted":
+        return f"skipped {quoted(run_id)}, because it exists"
+    record = queued_record(byte_size(input), None, existing)
+    step.kv.put(resources.records, run_id, record, forever=True)
+    step.kv.put(resources.schedules, name, run_id, forever=True)
+    step.push(resources.queue, {"type": "start", "input": input}, partition=run_id)
+    return None

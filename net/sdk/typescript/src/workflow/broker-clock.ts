@@ -1,0 +1,62 @@
+import { HttpError, isTransient } from '../errors.js'
+import { route } from '../http/path.js'
+import type { Transport } from '../http/transport.js'
+import type { Send } from './reads.js'
+
+/** Returns the broker's time in milliseconds since 1970. */
+export type Now = () => number
+
+const maxSampleAgeMillis = 10_000
+
+/**
+ * Follows the broker's clock, because timers take a delay while sleeps have a deadline, and the
+ * worker's own clock may be wrong. Extending a lease reveals the time to a token of any scope.
+ */
+export class BrokerClock {
+  #isManual?: Promise<boolean>
+  #sample?: { takenAt: number; now: Now }
+
+  constructor(private readonly transport: Transport) {}
+
+  /** Absent if the turn must call `read`. A manual clock can jump, so it is read in every turn. */
+  get recent(): Now | undefined {
+    const sample = this.#sample
+    return sample && performance.now() - sample.takenAt < maxSampleAgeMillis
+      ? sample.now
+      : undefined
+  }
+
+  /** Resolves with undefined if the lease is lost, so that the turn cannot commit. */
+  async read(send: Send, leaseId: string, seconds: number): Promise<Now | undefined> {
+    const isManual = await (this.#isManual ??= this.#checkManual())
+    const { success, newExpiresAt } = await send<{ success: boolean; newExpiresAt: string }>({
+      method: 'POST',
+      path: route`/lease/${leaseId}/extend`,
+      expects: 'success',
+      body: { seconds },
+    })
+    if (!success) return undefined
+    const time = Date.parse(newExpiresAt) - seconds * 1000
+    if (isManual) return () => time
+    const takenAt = performance.now()
+    const now = () => time + Math.floor(performance.now() - takenAt)
+    this.#sample = { takenAt, now }
+    return now
+  }
+
+  async #checkManual(): Promise<boolean> {
+    try {
+      const health = await this.transport.send<{ clock?: string }>({
+        method: 'GET',
+        path: '/health',
+        expects: 'raft',
+      })
+      return health.clock === 'manual'
+    } catch (error) {
+      // A gateway may hide the route, but the manual clock needs a single node on loopback.
+      if (isTransient(error) || error instanceof HttpError) return false
+      this.#isManual = undefined
+      throw error
+    }
+  }
+}

@@ -1,0 +1,150 @@
+import type { Message } from '../client/message.js'
+import { isEmpty } from '../worker/effects.js'
+import type { AbortReason } from '../worker/step.js'
+import { Attempt } from './attempt.js'
+import { defaultPolicy } from './context.js'
+import { toRunError } from './errors.js'
+import { type Entry, isLarger, limits } from './formats.js'
+import { functionsPerSlot } from './function-pool.js'
+import type { FunctionRequest } from './operations.js'
+import { type Send, sendUntilAborted } from './reads.js'
+import type { Reporter } from './reporter.js'
+import type { Run } from './run.js'
+import { SharedEffects } from './shared-effects.js'
+import { Task } from './task.js'
+import type { TurnContext } from './turn.js'
+
+export type Ready = [op: string, request: FunctionRequest][]
+
+/** Each function may need a permit. */
+const maxStarts = 40
+/** A function that takes longer becomes a task. */
+const patienceMillis = 200
+
+/** The functions that one turn starts. Those that end in time and fit commit with the turn. */
+export class FunctionBatch {
+  /** Absent until a function has read or staged something. */
+  #shared?: SharedEffects
+  /** The turn waits for its functions, and none becomes a task. */
+  #holds = false
+
+  constructor(
+    private readonly context: TurnContext,
+    private readonly run: Run,
+    private readonly message: Message,
+    private readonly reporter: Reporter,
+    private readonly send: Send,
+  ) {}
+
+  /** Resolves with the entries that it appended, in the order of completion. */
+  async execute(ready: Ready): Promise<Entry[]> {
+    const { run } = this
+    const { pool } = this.context
+    run.record.resultLease = this.message.leaseId
+    const attempts = this.#select(ready).map(
+      ([op, request]) => new Attempt(op, request, run, this.reporter),
+    )
+    pool.add(run.id, attempts)
+    const abort = (reason: AbortReason) => attempts.forEach((attempt) => attempt.abort(reason))
+    run.step.onAbort = abort
+    try {
+      const ended = await this.#awaitResults(attempts)
+      const hasEffects = ended.some(({ result }) => !isEmpty(result!.effects))
+      if (hasEffects && !(await this.#mayCommit(ended))) return []
+      return this.#stage(
+        ended,
+        attempts.filter((attempt) => !ended.includes(attempt)),
+      )
+    } finally {
+      for (const attempt of attempts) pool.release(run.id, attempt)
+    }
+  }
+
+  #select(ready: Ready): Ready {
+    const { id, record, step } = this.run
+    const { pool } = this.context
+    const held = pool.allowsTasks ? ready.filter(([op]) => record.pending[op]?.held) : ready
+    this.#holds = held.length > 0
+    if (!this.#holds) return ready.slice(0, Math.min(maxStarts, pool.capacity(id)))
+    const longest = Math.max(...held.map(([, { policy }]) => policy.timeoutMillis))
+    step.host.extendTimeout(Math.max(0, longest - defaultPolicy.timeoutMillis))
+    return held.slice(0, Math.min(functionsPerSlot, pool.capacity(id)))
+  }
+
+  #awaitResults(attempts: Attempt[]): Promise<Attempt[]> {
+    return new Promise((resolve) => {
+      const ended: Attempt[] = []
+      let timer: NodeJS.Timeout | undefined
+      const startTimer = () => {
+        if (ended.length < attempts.length)
+          timer = setTimeout(() => resolve([...ended]), patienceMillis)
+      }
+      if (!this.#holds) this.run.step.host.timeouts.add({ startTimer })
+      const onEnd = (attempt: Attempt) => {
+        if (ended.push(attempt) < attempts.length) return
+        clearTimeout(timer)
+        resolve(ended)
+      }
+      for (const attempt of attempts) attempt.onEnd = onEnd
+    })
+  }
+
+  /** Reading the hint makes the commit depend on it, so no effect commits after a `terminate`. */
+  async #mayCommit(ended: Attempt[]): Promise<boolean> {
+    const { id, resources, step } = this.run
+    const [hint] = await Promise.all([
+      step.kv.get(resources.hints, id),
+      ...ended.map((attempt) => attempt.enforceLimits(this.send)),
+    ])
+    return hint !== 'terminate'
+  }
+
+  #stage(ended: Attempt[], slow: Attempt[]): Entry[] {
+    const { run } = this
+    const entries: Entry[] = []
+    for (const attempt of slow) this.#detach(attempt)
+    for (const [index, attempt] of ended.entries()) {
+      const { verdict } = attempt.result!
+      if (verdict.discarded || this.#conflicts(attempt)) continue
+      if (this.#absorb(attempt, this.#holds ? 0 : ended.length - index - 1)) {
+        const entry = run.settle(attempt.op, verdict, run.now())
+        if (entry) entries.push(run.append(entry))
+      } else if (!this.#holds) this.#detach(attempt)
+    }
+    if (this.#shared) {
+      run.step.absorb(this.#shared.effects)
+      run.budget.spend(this.#shared.usage.kv, this.#shared.usage.bytes)
+    }
+    return entries
+  }
+
+  /** A function that has read an outdated value stays ready. */
+  #conflicts({ result, reads }: Attempt): boolean {
+    if (isEmpty(result!.effects)) return false
+    if (this.#shared?.conflictsWith(result!.effects, reads)) return true
+    return [...reads].some(([id, stored]) => !this.run.step.host.adopt(id, stored))
+  }
+
+  /** Returns false if the result would not leave `reservedKv` operations for the later functions. */
+  #absorb({ op, result, reads }: Attempt, reservedKv: number): boolean {
+    const { budget, record } = this.run
+    const { verdict, effects } = result!
+    const pages = record.pending[op]?.attempts || isLarger(verdict, limits.tailBytes) ? 1 : 0
+    const maxKv = budget.kv - reservedKv - pages
+    if (!isEmpty(effects)) this.#shared ??= new SharedEffects()
+    if (this.#shared && !this.#shared.add(effects, reads, maxKv)) return false
+    budget.spend(pages)
+    return true
+  }
+
+  #detach(attempt: Attempt): void {
+    const { run, reporter } = this
+    const { pool, transport } = this.context
+    const send: Send = (request) => sendUntilAborted(transport, request, pool.graceOver)
+    const task = new Task(attempt, run, this.message, send, pool.graceOver)
+    run.beginTask(attempt.op, task.token)
+    const warn = (error: unknown) =>
+      reporter.warn(`${attempt.op} is left to its watchdog`, toRunError('error', error))
+    pool.detach(run.id, attempt, task.run().catch(warn))
+  }
+}

@@ -1,0 +1,38 @@
+import { route } from '../http/path.js'
+import { hasEnded, type MessageOf } from './formats.js'
+import { pageKeys } from './journal.js'
+import type { Send } from './reads.js'
+import type { Run } from './run.js'
+
+const keysPerTurn = 50
+
+/** Deletes as many pages or chunks as one transaction can, and requests a turn for the rest. */
+export async function purge(run: Run, message: MessageOf<'purge'>, send: Send): Promise<void> {
+  const { uid, pages, values: prefix, remainingMs } = message
+  const { record, resources, step } = run
+  // A run keeps its journal until it has ended, whoever sent this.
+  if (!hasEnded(record) && (uid === record.uid || (prefix && record.uid?.startsWith(prefix))))
+    return
+  if (remainingMs) return run.schedule(message, remainingMs)
+  if (pages > 0) {
+    const kept = Math.max(0, pages - keysPerTurn)
+    for (const key of pageKeys(uid, kept, pages)) step.kv.delete(resources.journal, key)
+    if (kept > 0 || prefix) run.send({ ...message, pages: kept })
+  } else if (prefix) {
+    const scan = {
+      op: 'getPrefix',
+      ns: resources.values,
+      prefix,
+      limit: keysPerTurn,
+      keysOnly: true,
+    }
+    const { results } = await send<{ results: [{ rows: { key: string }[]; truncated: boolean }] }>({
+      method: 'POST',
+      path: route`/kv`,
+      expects: 'results',
+      body: { operations: [scan] },
+    })
+    for (const { key } of results[0].rows) step.kv.delete(resources.values, key)
+    if (results[0].truncated) run.send(message)
+  }
+}

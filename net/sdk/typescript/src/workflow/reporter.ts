@@ -1,0 +1,40 @@
+import { toError } from '../errors.js'
+import type { Log } from '../support/log.js'
+import { startWorkflowSpan, type StepSpan } from '../tracing.js'
+import type { RunError } from './formats.js'
+
+/** Writes the log lines and spans of one run. */
+export class Reporter {
+  constructor(
+    private readonly log: Log,
+    private readonly workflow: string,
+    private readonly run: string,
+  ) {}
+
+  warn(text: string, error?: RunError, exception?: unknown): void {
+    const { workflow, run } = this
+    const line = `workflow ${workflow}, run ${JSON.stringify(run)}: ${text}${error ? `: ${error.message}` : ''}`
+    this.log.write('warn', line, { workflow, run }, exception)
+  }
+
+  startAttempt(op: string, attempt: number): StepSpan | undefined {
+    return startWorkflowSpan(`run ${op.slice('run:'.length, op.lastIndexOf('#'))}`, () => ({
+      ...this.#attributes(),
+      'queen.workflow.operation': op,
+      'queen.workflow.attempt': attempt,
+    }))
+  }
+
+  /** The turn commits, so its own span shows no error. */
+  reportRun(status: 'blocked' | 'failed', error: RunError, exception: unknown): void {
+    if (status === 'blocked') this.warn(status, error, exception)
+    startWorkflowSpan(`${status} wf.${this.workflow}`, () => this.#attributes())?.end(
+      status,
+      toError(exception ?? error.message),
+    )
+  }
+
+  #attributes(): Record<string, string> {
+    return { 'queen.workflow.name': this.workflow, 'queen.workflow.run': this.run }
+  }
+}

@@ -1,0 +1,88 @@
+// A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
+import { isTransient } from '../errors.js'
+import { backoffMillis } from '../http/retry.js'
+import type { Transport } from '../http/transport.js'
+import { sleep } from '../support/async.js'
+import { RequestRejected, ResultTimeout, RunEnded, toRunError } from './errors.js'
+import {
+  type Entry,
+  hasEnded,
+  limits,
+  type Reply,
+  type Resources,
+  type RunRecord,
+  toStored,
+} from './formats.js'
+import { valueReader } from './reads.js'
+
+/** How long a read may outlast the timeout. */
+const graceMillis = 2000
+
+/** The length keeps ids and keys with slashes apart. */
+export const replyKey = (id: string, replyTo: string): string =>
+  `${Buffer.byteLength(id)}/${id}/${replyTo}`
+
+/** The requests of one replay. Every replay gives the same replies in the same order. */
+export class Requests {
+  readonly replies: [replyTo: string, reply: Reply][] = []
+  #unanswered?: Set<Entry>
+
+  constructor(private readonly assertInCode: () => void) {}
+
+  /** What `ctx.receive` resolves with. As JSON it has only the name and the value. */
+  toSignal(entry: Entry, value: unknown): object {
+    if (entry.replyTo) (this.#unanswered ??= new Set()).add(entry)
+    const answer = (reply: Reply) => {
+      this.assertInCode()
+      this.#answer(entry, reply)
+    }
+    const reply = (result: unknown) =>
+      answer({ value: toStored(result, 'the reply', limits.inlineBytes) })
+    const reject = (message: string) =>
+      answer({ rejected: toRunError('rejected', message).message })
+    return Object.defineProperties(
+      { name: entry.signal, value },
+      { reply: { value: reply }, reject: { value: reject } },
+    )
+  }
+
+  /** After a restart, the code can only answer the requests that are `carried` over. */
+  abandonExcept(carried: Entry[]): void {
+    for (const entry of this.#unanswered ?? [])
+      if (!carried.includes(entry)) this.#answer(entry, { ended: true })
+  }
+
+  #answer(entry: Entry, reply: Reply): void {
+    if (this.#unanswered?.delete(entry)) this.replies.push([entry.replyTo!, reply])
+  }
+}
+
+/** Polls, because a watch on an absent key would scan the changes of its namespace. */
+export async function awaitReply(
+  transport: Transport,
+  { records, replies }: Resources,
+  id: string,
+  replyTo: string,
+  timeoutMillis: number,
+): Promise<unknown> {
+  const deadline = performance.now() + timeoutMillis
+  const signal = AbortSignal.timeout(timeoutMillis + graceMillis)
+  const read = valueReader(transport, { signal })
+  const readReply = async () => {
+    // A run stores its replies before it ends, so the record must be read first.
+    const record = (await read(records, id)) as RunRecord | undefined
+    const reply = (await read(replies, replyKey(id, replyTo))) as Reply | undefined
+    return reply ?? (record && hasEnded(record) ? { ended: true } : undefined)
+  }
+  for (let polls = 1; ; polls++) {
+    const reply = await readReply().catch((error: unknown) => {
+      if (!isTransient(error) && !signal.aborted) throw error
+    })
+    if (reply && 'ended' in reply) throw new RunEnded(id)
+    if (reply && 'rejected' in reply) throw new RequestRejected(reply.rejected)
+    if (reply) return reply.value
+    if (performance.now() >= deadline)
+      throw new ResultTimeout(`run ${JSON.stringify(id)} has not replied after ${timeoutMillis} ms`)
+    await sleep(backoffMillis(4, 250, polls, 0))
+  }
+}

@@ -1,0 +1,56 @@
+// A schedule is a recurring timer whose turn starts a run.
+import type { Message } from '../client/message.js'
+import type { Duration } from '../support/duration.js'
+import type { Step } from '../worker/step.js'
+import {
+  forever,
+  hasEnded,
+  isOperationName,
+  limits,
+  type MessageOf,
+  queuedRecord,
+  type Resources,
+  type RunRecord,
+} from './formats.js'
+import type { ReadValue } from './reads.js'
+
+/** Options of `schedule`. It needs `cron` or `every`. */
+export interface ScheduleOptions {
+  cron?: string
+  /** For `cron`. Default `'UTC'`. */
+  timeZone?: string
+  every?: Duration
+  /** Starts a run although the previous one has not ended. By default it is skipped. */
+  overlap?: boolean
+}
+
+/** The key and the partition of a schedule's timer. */
+export function scheduleKey(name: string): string {
+  if (isOperationName(name)) return `${name}@schedule`
+  throw new TypeError(`the name of a schedule must be text of 1 to ${limits.nameBytes} bytes`)
+}
+
+/** Resolves with the reason if it skips the run. */
+export async function startScheduled(
+  { queue, records, schedules }: Resources,
+  message: Message,
+  { name, input, overlap }: MessageOf<'schedule'>,
+  step: Pick<Step, 'kv' | 'push'>,
+  read: ReadValue,
+): Promise<string | undefined> {
+  const { transactionId } = message.replayOf ?? message
+  const due = /@([\dT:.-]{26}Z)$/.exec(transactionId)?.[1] ?? message.createdAt
+  const id = `${name}@${due.slice(0, 'YYYY-MM-DDThh:mm:ss.sss'.length)}Z`
+  const previousId = overlap ? undefined : await step.kv.get<string>(schedules, name)
+  const previous = previousId && ((await read(records, previousId)) as RunRecord | undefined)
+  if (previous && !hasEnded(previous))
+    return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(previousId)} is ${previous.status}`
+  const existing = await step.kv.get<RunRecord>(records, id)
+  if (existing && existing.status !== 'unstarted')
+    return `skipped ${JSON.stringify(id)}, because it exists`
+  const start = { type: 'start', input } as const
+  step.kv.put(records, id, queuedRecord(start, existing), forever)
+  step.kv.put(schedules, name, id, forever)
+  step.push(queue.name, start, { partition: id })
+  return undefined
+}

@@ -1,0 +1,202 @@
+"""Runs continue after an outage, a purge or a restore."""
+
+import os
+import shutil
+import subprocess
+import uuid
+
+import pytest
+from harness.brokers import ManualBroker
+from harness.driver import SdkError, Throw
+from harness.workflows import DAY_MS, Workflow, raising, receive, received, run, seq, signal_message
+
+FAILED = "failed", "step_failed"
+
+
+class Provider:
+    """A function that fails until the outage ends."""
+
+    def __init__(self):
+        self.is_down, self.keys = True, []
+
+    def __call__(self, step):
+        self.keys.append(step.key)
+        if self.is_down:
+            raise Throw(f"outage for {step.run_id}")
+        return "paid"
+
+
+def test_a_retry_grants_new_attempts_under_the_same_key_and_repeats_nothing(deploy):
+    provider, mails = Provider(), []
+    flow = deploy(seq(run("mail", mails.append), run("pay", provider, attempts=2), receive("go")))
+    flow.start(data="x" * 5000)
+    for attempts in 2, 4:
+        flow.advance(1000)
+        assert (flow.state(), len(provider.keys)) == (FAILED, attempts)
+        provider.is_down = attempts < 4
+        flow.call("retry", "r")
+    assert (flow.state(), flow.keys(".index")) == (("running", None), ["open/1/r"])
+    flow.advance(8 * DAY_MS)  # The failed run would have expired, with its journal.
+    assert flow.call("check")["incompatible"] == []
+    flow.signal("go")
+    assert flow.result() == [None, "paid", received("go")]
+    assert (len(mails), len(set(provider.keys))) == (1, 1)
+
+
+def test_a_retry_covers_every_function_that_the_outage_failed(deploy):
+    provider = Provider()
+    flow = deploy(["all", *[run("pay", provider, attempts=1)] * 3, run("other")])
+    flow.start()
+    assert flow.state() == FAILED
+    provider.is_down = False
+    flow.call("retry", "r")
+    assert flow.result() == ["paid"] * 3 + ["other"]
+
+
+@pytest.mark.parametrize("form", ["all", "race"])
+def test_a_retry_repeats_no_task_that_committed_behind_the_failure(
+    deploy, broker, out, new_gate, form
+):
+    def pause(paused):
+        broker.api(f"consumer-groups/workflow/queues/{flow.queue}/pause", {"paused": paused})
+
+    provider, gates = Provider(), [new_gate(), new_gate()]
+    pay = run("pay", lambda step: gates[0].hold() or provider(step), attempts=1)
+    flow = deploy([form, pay, run("mail", lambda step: gates[1].hold() or step.push(out, 1))])
+    flow.start()
+    flow.wait_for_tasks(2)
+    pause(True)
+    for gate, left in zip(gates, [1, 0]):
+        gate.open()
+        flow.wait_for_tasks(left)
+    pause(False)
+    assert flow.state() == FAILED
+    provider.is_down = False
+    flow.call("retry", "r")
+    assert (flow.state(), broker.payloads(out, "r")) == (("completed", None), [1])
+
+
+def test_a_failure_keeps_its_class_stack_and_earlier_attempts(deploy):
+    flow = deploy(run("pay", Provider(), attempts=3))
+    flow.start()
+    flow.advance(3000)
+    record = flow.record()
+    start, failure = record["tail"]
+    assert [round(each["at"] - start["at"], -2) for each in failure["attempts"]] == [0, 1000]
+    for error in record["error"], failure["error"], failure["attempts"][0]["error"]:
+        assert error["name"] in ("Error", "OSError")
+        assert "/drivers/" in error["stack"].split("\n")[0]
+
+
+def test_a_retry_says_why_it_is_refused(deploy, broker):
+    def refusal(flow, run_id):
+        before = flow.record(run_id)
+        with pytest.raises(SdkError) as raised:
+            flow.call("retry", run_id)
+        assert flow.record(run_id) == before
+        return str(raised.value)
+
+    failing = run("f", raising(Throw("down")), attempts=1)
+    child = deploy(failing, child=True)
+    for text, program in {
+        "may have compensated": ["compensate", failing, run("undo")],
+        "not in a function": ["throw", "non_retryable"],
+        "it is running": receive("go"),
+        "had an open child": ["all", failing, ["call", "c", "without-worker"]],
+        "that failed is a child": ["call", "c", child.name],
+    }.items():
+        flow = deploy(program)
+        flow.start(text)
+        flow.settle()
+        child.settle()
+        assert text in refusal(flow, text)
+        flow.stop()
+    assert "it is a child" in refusal(child, flow.child_id("c", text))
+    assert "does not exist" in refusal(flow, "absent")
+
+
+def test_a_worker_refuses_the_retry_of_a_compensated_run_that_has_no_verdict(deploy, broker):
+    provider = Provider()
+    flow = deploy(["compensate", run("pay", provider, attempts=1), run("undo")])
+    flow.start()
+    record = flow.record()
+    reason = record.pop("noRetry")  # As version 0.9 stored it.
+    broker.put(flow.queue, "r", record)
+    flow.call("retry", "r")
+    assert (flow.state(), flow.record()["noRetry"], len(provider.keys)) == (FAILED, reason, 1)
+    assert flow.keys(".index") == ["failed/r"]
+
+
+def test_failed_and_blocked_runs_are_repaired_in_pages_with_a_preview(deploy):
+    provider = Provider()
+    flow = deploy(seq(run("pay", provider, attempts=1), ["throw", "error"]))
+    for run_id in "a1", "a2", "b":
+        flow.start(run_id)
+    flow.settle()
+    provider.is_down = False
+    preview = flow.call("retryAll", error="outage for a", dryRun=True)
+    assert preview == {"ids": ["a1", "a2"], "refused": [], "nextAfter": None}
+    first = flow.call("retryAll", error="step_failed", limit=2)
+    assert (first["ids"], flow.state("b")) == (["a1", "a2"], FAILED)
+    assert flow.call("retryAll", after=first["nextAfter"])["ids"] == ["b"]
+    assert flow.state("b") == ("blocked", "error")
+    flow.stop()
+    flow = deploy(run("pay"))
+    ids = flow.call("resumeAll")["ids"]
+    assert [flow.result(run_id) for run_id in ids] == ["paid"] * 3
+
+
+def test_starting_again_replaces_only_a_run_that_has_ended(deploy):
+    flow = deploy(seq(["input"], receive("go")))
+    flow.start(data=1)
+    uid = flow.record()["uid"]
+    assert not flow.call("start", "r", 2, again=True)["started"]
+    flow.call("terminate", "r")
+    flow.settle()
+    flow.stop()
+    flow.call("terminate", "r")  # It must not reach the next run.
+    assert flow.call("start", "r", 3, again=True)["started"]
+    flow.work().signal("go")
+    assert flow.result() == [3, received("go")]
+    assert flow.record()["uid"] != uid
+
+
+def test_resume_replaces_the_messages_that_were_deleted_with_the_queue(deploy, broker):
+    child = deploy(receive("go"), child=True)
+    flow = deploy(["all", ["sleep", "a", "1d"], ["sleep", "b", "3d"], ["call", "c", child.name]])
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.stop()
+    child.signal("go", run_id=child_id)
+    child.advance(2 * DAY_MS)
+    broker.connection.call(f"/api/v1/resources/queues/{flow.queue}", method="DELETE")
+    flow.work().call("resume", "r")
+    flow.settle()
+    child.settle()
+    assert list(flow.record()["pending"]) == ["sleep:b#1"]
+    flow.advance(DAY_MS)
+    assert flow.result() == [None, None, received("go")]
+
+
+def test_a_worker_forgets_the_history_that_a_restore_has_lost(processes, connect, tmp_path):
+    def label(step):
+        step.put("parcels", "r", parcel := uuid.uuid4().hex)
+        return parcel * 200
+
+    data, backup = processes.data_folder / "restored", str(tmp_path / "backup")
+    broker = ManualBroker(processes, QUEEN_RAFT_DIR=str(data))
+    program = seq(receive("paid"), run("label", label), run("print"), receive("go"))
+    flow = Workflow(connect(broker, own_process=True), broker, "ship", program).work()
+    flow.start()
+    flow.settle()
+    broker.api("admin/backups", {"to": backup})
+    flow.signal("paid")
+    flow.settle()
+    broker.kill()
+    shutil.rmtree(data)
+    environment = processes.environment({"QUEEN_RAFT_DIR": str(data)})
+    subprocess.run([os.environ["QUEEND"], "--restore", backup], env=environment, check=True)
+    broker.start()
+    broker.wait_until_healthy()
+    flow.push(signal_message("paid"), signal_message("go"))
+    assert flow.result()[1] == broker.value("parcels", "r") * 200

@@ -1,0 +1,131 @@
+"""A termination is final, and a compensation follows what it undoes."""
+
+import pytest
+from harness.waiting import eventually
+from harness.workflows import DAY_MS, Hanging, receive, run, seq
+
+TERMINATED = "cancelled", "terminated"
+
+
+def stage_cancel(sdk, broker, queue, flow):
+    def handler(message, step):
+        step.send("step.workflow", workflow=flow.handle, method="cancel", args=["r"])
+
+    broker.push(queue, [1])
+    sdk.worker(queue, handler).wait_for("committed")
+
+
+@pytest.mark.parametrize(
+    "calls", ["terminate", "cancel terminate", "terminate cancel", "terminate step"]
+)
+def test_a_termination_outlasts_an_outage_and_any_cancellation(deploy, sdk, broker, queue, calls):
+    executed = []
+    program = ["compensate", run("f", executed.append), run("undo", executed.append)]
+    flow = deploy(program, work=None)
+    flow.start()
+    for call in calls.split():
+        stage_cancel(sdk, broker, queue, flow) if call == "step" else flow.call(call, "r")
+    broker.advance(2 * DAY_MS)
+    assert (flow.work().state(), executed, flow.keys(".cancel")) == (TERMINATED, [], [])
+
+
+def test_a_worker_terminates_a_run_of_a_newer_version(deploy):
+    new = deploy(receive("go", timeout="1d"), version=2)
+    new.start()
+    new.settle()
+    new.stop()
+    new.signal("go")
+    new.call("terminate", "r")
+    assert (deploy(receive("go")).state(), new.timers()) == (TERMINATED, 0)
+
+
+@pytest.mark.parametrize("functions", [0, 1], ids=["turn", "task"])
+def test_a_termination_does_not_wait_for_a_full_queue(deploy, broker, proxy, out, gate, functions):
+    broker.fill(out)
+    flow = deploy(
+        run("f", lambda step: step.push(out, 1) or gate.hold()), work={"functions": functions}
+    )
+    flow.start()
+    flow.wait_for_tasks(functions)
+    gate.open()
+    eventually(lambda: sum(out.encode() in each.body for each in proxy.commits()) >= 3)
+    flow.call("terminate", "r")
+    eventually(lambda: broker.advance(100) and flow.is_idle())  # A hand-back may have a delay.
+    assert flow.state() == TERMINATED
+    broker.make_room(out)
+    assert broker.payloads(out, "r") == []
+
+
+@pytest.mark.parametrize("functions", [0, 1], ids=["turn", "task"])
+def test_no_effect_commits_after_a_termination_that_the_worker_has_not_seen(
+    deploy, broker, proxy, out, gate, new_gate, functions
+):
+    def hold_effects(request):
+        if out.encode() in request.body and b'"check"' in request.body:
+            commit.hold()
+
+    commit = new_gate()
+    flow = deploy(
+        run("f", lambda step: step.push(out, 1) or gate.hold()), work={"functions": functions}
+    )
+    flow.start()
+    flow.wait_for_tasks(functions)
+    proxy.rule = hold_effects
+    gate.open()
+    commit.wait_for_arrivals()
+    flow.call("terminate", "r")
+    commit.open()
+    assert (flow.state(), broker.payloads(out, "r")) == (TERMINATED, [])
+
+
+def test_a_termination_revokes_more_tasks_than_one_transaction_can(deploy):
+    hanging = Hanging()
+    flow = deploy(["map", 70, hanging, {"concurrency": 70}])
+    flow.start()
+    flow.wait_for_tasks(70)
+    flow.call("terminate", "r")
+    assert (flow.state(), flow.timers(), flow.keys(".cancel")) == (TERMINATED, 0, [])
+    hanging.wait_for_reasons(70)
+
+
+@pytest.mark.parametrize("has_hint", [True, False], ids=["client", "push"])
+def test_a_compensation_waits_for_a_function_that_ignores_its_abort(deploy, gate, has_hint):
+    def charge(step):
+        gate.hold(step.aborted())
+        events.append("charged")
+
+    events = []
+    refund = run("refund", lambda step: events.append("refunded"))
+    flow = deploy(["compensate", run("charge", charge), refund], work={"grace": "10m"})
+    flow.start()
+    flow.wait_for_tasks()
+    flow.call("cancel", "r") if has_hint else flow.push({"type": "cancel"})
+    gate.wait_for_arrivals()
+    flow.settle_turns()
+    gate.open()
+    assert (flow.state(), events) == (("cancelled", "cancelled"), ["charged", "refunded"])
+    assert flow.keys(".cancel") == []
+
+
+def test_a_cancellation_waits_for_a_function_only_for_the_grace_period(deploy, gate):
+    program = seq(["cancelled"], ["catch", ["map", 1, lambda step: gate.hold(), {}]], ["cancelled"])
+    flow = deploy(program, work={"grace": "1ms"})
+    flow.start()
+    gate.wait_for_arrivals()
+    flow.call("cancel", "r")
+    assert flow.result() == [False, {"caught": "Cancelled"}, True]
+
+
+@pytest.mark.parametrize("child_ends", [True, False])
+def test_a_parent_compensates_after_its_child_or_after_the_grace_period(deploy, child_ends):
+    child = deploy(["compensate", receive("never"), receive("undone")], child=True)
+    flow = deploy(["compensate", ["call", "c", child.name], run("undo")])
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.call("cancel", "r")
+    flow.advance(24_000)
+    assert flow.state() == child.state(child_id) == ("running", None)
+    child.signal("undone", run_id=child_id) if child_ends else flow.advance(1000)
+    child.settle()
+    assert (flow.state(), flow.timers()) == (("cancelled", "cancelled"), 0)
+    assert flow.record()["tail"][-1]["value"] == "undo"

@@ -1,0 +1,73 @@
+"""Deadlines, timed starts and schedules."""
+
+import pytest
+from harness.driver import SdkError
+from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq
+
+
+@pytest.mark.parametrize("form", ["sleep", "until"])
+def test_an_outage_of_the_workers_moves_no_deadline(deploy, broker, form):
+    due = int(broker.now_ms()) + 14 * DAY_MS
+    flow = deploy(["last", [form, "trial", "14d" if form == "sleep" else due], ["now"]], work=None)
+    flow.start()
+    broker.advance(3 * DAY_MS)
+    flow.work().advance(11 * DAY_MS + 10)
+    assert flow.record()["value"] == pytest.approx(due, abs=10)
+
+
+def test_a_sleep_after_a_late_function_counts_from_its_end(deploy, broker):
+    flow = deploy(seq(run("warn"), receive("early"), ["sleep", "notice", "1d"]), work=None)
+    flow.start()
+    flow.signal("early")
+    broker.advance(3 * DAY_MS)
+    flow.work().advance(DAY_MS - 10)
+    assert flow.state() == ("running", None)
+    flow.advance(10)
+    assert flow.state() == ("completed", None)
+
+
+def test_a_deadline_that_has_passed_ends_at_once(deploy):
+    flow = deploy(seq(["sleep", "a", "-5s"], ["until", "b", 0], receive("c", timeout="-1ms")))
+    assert flow.execute() == [None] * 3
+
+
+def test_a_timed_start_is_queued_until_its_time_and_can_be_cancelled(deploy, broker):
+    due = int(broker.now_ms()) + 100 * DAY_MS
+    flow = deploy(seq(["now"], ["input"], receive("go")))
+    for run_id in "r", "cancelled":
+        assert flow.call("start", run_id, "timed", at=due)["started"]
+    flow.signal("go")
+    flow.push({"type": "start", "input": "pushed"})
+    flow.call("cancel", "cancelled")
+    assert (flow.state("cancelled"), flow.timers()) == (("cancelled", "cancelled"), 1)
+    flow.advance(100 * DAY_MS - 10)
+    assert flow.state() == ("queued", None)
+    flow.advance(20)
+    assert flow.result() == [pytest.approx(due, abs=10), "timed", received("go")]
+
+
+@pytest.mark.parametrize("overlap, runs", [(False, 2), (True, 4)])
+def test_a_schedule_starts_one_run_for_each_due_time(deploy, overlap, runs):
+    flow = deploy(seq(["input"], ["sleep", "work", "30h"]))
+    for _ in range(4):
+        flow.call("schedule", "daily", 7, cron="0 9 * * *", timeZone="Asia/Tokyo", overlap=overlap)
+        flow.advance(DAY_MS)
+    flow.call("unschedule", "daily")
+    flow.advance(31 * HOUR_MS)
+    ids = flow.keys("")
+    assert all(each.startswith("daily@") and each.endswith("T00:00:00.000Z") for each in ids)
+    assert [flow.result(run_id) for run_id in ids] == [[7, None]] * runs
+    assert (flow.timers(), flow.keys(".schedules")) == (0, [])
+
+
+def test_a_schedule_is_checked_when_it_is_declared(deploy):
+    flow = deploy(run("f"), input=True, work=None)
+    for text, name, data, options in [
+        ("needs either", "daily", {}, {}),
+        ("needs either", "daily", {}, {"every": "1h", "cron": "@daily"}),
+        ("1 to 100 bytes", "", {}, {"every": "1h"}),
+        ("expects an object", "daily", 7, {"every": "1h"}),
+        ("limit is 1000000", "daily", {"x": "x" * 1_000_000}, {"every": "1h"}),
+    ]:
+        with pytest.raises(SdkError, match=text):
+            flow.call("schedule", name, data, **options)
