@@ -51,6 +51,7 @@ async function deploy(fault) {
       return { hold: "hold-31", cart };
     });
     await ctx.receive("approve", { timeout: "2d" });
+    ctx.setProgress({ stage: "payment" });
     if (fault === "bug") throw new TypeError("no tax rate for the country CH");
     await ctx.run("charge", () => {
       if (fault === "outage") throw new Error("the payment gateway returned 503");
@@ -206,8 +207,63 @@ test("the search leads to one page with everything about an order", async () => 
   await seeStatus("cancelled");
 });
 
+test("runs that failed during an outage are diagnosed and retried, singly and in bulk", async () => {
+  const ids = ["late-1", "late-2", "late-3"];
+  const orders = await deploy("outage");
+  for (const id of ids) {
+    await orders.start(id, { note: "é".repeat(20_000), coupon: "WINTER" });
+    await orders.signal(id, "approve");
+  }
+  for (let failures = 1; failures < 5; ++failures) {
+    for (const id of ids)
+      await eventually(async () =>
+        assert.equal((await orders.status(id)).pending["run:charge#1"]?.failures, failures),
+      );
+    await broker.post("api/v1/admin/clock", { advanceMs: 500 * 2 ** failures });
+  }
+  for (const id of ids) await assert.rejects(orders.result(id), /503/);
+  await showRun("late-1", "failed");
+  await see('"payment"');
+  assert.equal(await page.locator(".run-bars .failed").count(), 5);
+  await page.getByText("Stack of Error").first().click();
+  await page.getByText("workflows.test.mjs").first().waitFor();
+  await page.getByText("4 earlier attempts").click();
+  await audit("failed");
+  await page.getByText("A value of").first().click();
+  await see("WINTER");
+  await deploy();
+  await act("Retry run", "Retry requested.", "same idempotency keys");
+  await seeStatus("completed");
+
+  await navigate(page, "#/workflow?name=order&status=failed");
+  await see("late-3");
+  await click(page, "Retry runs…");
+  await field("Error contains").fill("503");
+  await confirmAction(page, { confirm: "Retry 2 runs", outcome: "Retry requested for 2 runs." });
+  for (const id of ids) assert.equal(await orders.result(id), "paid");
+  assert.equal(executions.filter(id => ids.includes(id)).length, ids.length);
+});
+
+test("the page of a run with 50,000 entries reads and shows a part at a time", async () => {
+  const { value } = await queen.kv.get("wf.order", "order-1");
+  const entry = number => ({ at: value.startedAt + number, op: `run:item#${number}` });
+  // A read of any other page would be reported as missing.
+  for (const number of [0, 1, 2, 3, 4, 995, 996, 997, 998, 999])
+    await putKey(
+      `wf.order.journal/long/${number}`,
+      Array.from({ length: 50 }, (_, index) => entry(50 * number + index + 1)),
+    );
+  await putKey("wf.order/long", { ...value, uid: "long", pages: 1000, tail: [] });
+  await showRun("long", "completed");
+  await see("item #50000");
+  await page.getByRole("link", { name: "First" }).click();
+  await see("item #250");
+  assert.equal(await page.locator(".run-bars").count(), 250);
+  assert.equal(await page.getByText("could not be read").count(), 0);
+});
+
 test("a record of another format is reported, and offers no action", async () => {
-  await putKey("wf.order/newer", { format: 2 });
+  await putKey("wf.order/newer", { format: 3 });
   await navigate(page, "#/run?workflow=order&name=newer");
   await see("not a run record of format 1");
   assert.equal(await page.locator(".page-header button").count(), 0);

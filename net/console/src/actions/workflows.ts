@@ -11,16 +11,19 @@ import {
   awaitedSignals,
   byteLength,
   hasEnded,
-  isOpen,
   maxRunIdBytes,
   queueOf,
+  retryObstacle,
+  type RunRow,
   workflowGroup,
 } from "../lib/workflow";
 import { FieldError, readJson, sendOne, type Action, type Inputs, type Outcome } from "./action";
 
 type RunAddress = { workflow: string; id: string };
 
-const maxValueBytes = 32 * 1024;
+const maxValueBytes = 2 << 20;
+/** A larger input needs a worker that knows record format 2. */
+const maxInlineBytes = 32 << 10;
 const maxSignalNameBytes = 100;
 const alreadyEnded = { effects: ["The run has already ended."] };
 const queuedRecord = {
@@ -53,11 +56,11 @@ const pushOutcome = ([{ status }]: PushResult[], text: string): Outcome =>
   status === "queued" ? { text } : { failed: true, text: `The message was not pushed: ${status}.` };
 
 /** Pushes a message and writes the key `id` in one transaction. */
-const pushAndPut = (run: RunAddress, payload: object, put: object, outcome: Outcome) =>
+const pushAndPut = (run: RunAddress, payload: object, put: object, outcome: Outcome, ...more: object[]) =>
   sendOne<{ success: boolean; error?: string }>(
     postRequest(["transaction"], {
       operations: [{ type: "push", ...pushItem(run, payload) }],
-      kv: [{ op: "put", key: run.id, ...put }],
+      kv: [{ op: "put", key: run.id, ...put }, ...more],
     }),
     ({ success, error }) =>
       success ? outcome : { failed: true, text: `Nothing was changed: ${display(error)}` },
@@ -65,7 +68,7 @@ const pushAndPut = (run: RunAddress, payload: object, put: object, outcome: Outc
 
 function readValue(inputs: Inputs, field: string) {
   const value = readJson(inputs, field);
-  if (byteLength(stringifyExact(value)) > maxValueBytes) throw new FieldError(field, "The limit is 32 KiB.");
+  if (byteLength(stringifyExact(value)) > maxValueBytes) throw new FieldError(field, "The limit is 2 MiB.");
   return value;
 }
 
@@ -87,7 +90,8 @@ export const startRun = (workflow: string): Action => ({
     if (record && record.status !== "unstarted")
       throw new FieldError("id", `A ${record.status} run already has this id.`);
     // An unstarted record holds early signals, which the run must keep.
-    const value = record ? { ...record, status: "queued" } : queuedRecord;
+    const value = { ...(record ?? queuedRecord), status: "queued" };
+    if (byteLength(stringifyExact(input)) > maxInlineBytes) value.format = 2;
     return {
       effects: [
         `A worker of ${display(workflow)} runs it${record ? `, with ${plural(record.tail.length, "early signal")}` : ""}.`,
@@ -168,7 +172,13 @@ export const stopRun = (run: RunAddress, type: keyof typeof stopTexts): Action =
       ...pushAndPut(
         run,
         { type },
-        { ns: `${queueOf(run.workflow)}.cancel`, value: type, ttlSeconds: 3600 },
+        // A cancellation must not replace a termination.
+        {
+          op: type === "cancel" ? "putIfAbsent" : "put",
+          ns: `${queueOf(run.workflow)}.cancel`,
+          value: type,
+          forever: true,
+        },
         { text: outcome },
       ),
     };
@@ -186,7 +196,7 @@ export const resumeRun = (run: RunAddress): Action => ({
       listDeadLetters(workflow, { partition: id, payload: false, limit: 1 }),
     ]);
     if (hasEnded(record)) return alreadyEnded;
-    const retry = isOpen(record) ? pushRequest(run, { type: "retry", uid: record?.uid }) : undefined;
+    const retry = record?.uid ? pushRequest(run, { type: "retry", uid: record.uid }) : undefined;
     if (!retry && !total) return { effects: ["The run has not started, and has no dead letter."] };
     const replay = postRequest(["dlq", "replay"], {
       queue: queueOf(workflow),
@@ -205,6 +215,68 @@ export const resumeRun = (run: RunAddress): Action => ({
         const remaining = total && (await send<ResponseOf<"replayDeadLetters">>(replay)).remaining;
         const text = `Retry requested.${remaining ? ` Dead letters that remain: ${formatCount(remaining)}.` : ""}`;
         return retry ? pushOutcome(await send<PushResult[]>(retry), text) : { text };
+      },
+    };
+  },
+});
+
+const retryEffect =
+  "Failed functions get new attempts with the same idempotency keys. Completed operations do not run again.";
+
+export const retryRun = (run: RunAddress): Action => ({
+  label: "Retry run",
+  role: "read-write",
+  icon: "replay",
+  preview: async () => {
+    const { record, keyVersion } = await readRecord(run.workflow, run.id);
+    const obstacle = retryObstacle(record);
+    if (obstacle) return { effects: [`The run cannot be retried: ${display(obstacle)}.`] };
+    const ns = queueOf(run.workflow);
+    const value = { ...record, format: 2, status: "queued", error: null, endedAt: null };
+    return {
+      title: `Retry ${display(run.id, 60)}`,
+      effects: [retryEffect],
+      queenctl: command("retry", run),
+      ...pushAndPut(
+        run,
+        { type: "retry", uid: record?.uid },
+        { ns, value, expect: keyVersion, required: true, forever: true },
+        { text: "Retry requested." },
+        { op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` },
+      ),
+    };
+  },
+});
+
+/** Retries or resumes the runs of a list, one after another. */
+export const repairRuns = (verb: "Retry" | "Resume", rows: RunRow[]): Action => ({
+  label: `${verb} runs`,
+  role: "read-write",
+  icon: "replay",
+  fields: [{ name: "error", label: "Error contains", placeholder: "Any error" }],
+  preview: ({ error }) => {
+    const runs = rows.filter(({ detail }) => (detail ?? "").includes(error));
+    if (!runs.length) return { effects: ["None of the listed runs has this error."] };
+    const ids = runs.slice(0, 5).map(({ id }) => display(id, 40));
+    return {
+      effects: [
+        `This selects ${plural(runs.length, "run")}: ${ids.join(", ")}${runs.length > ids.length ? " and more" : ""}.`,
+        verb === "Retry" ? retryEffect : "Their dead letters are replayed, and a worker retries them now.",
+      ],
+      confirmLabel: `${verb} ${plural(runs.length, "run")}`,
+      run: async context => {
+        let requested = 0;
+        for (const [index, run] of runs.entries()) {
+          if (context.isStopped()) break;
+          context.reportProgress(index, runs.length);
+          const single = await (verb === "Retry" ? retryRun : resumeRun)(run).preview({});
+          if (single.run && !(await single.run(context)).failed) ++requested;
+        }
+        const skipped = runs.length - requested;
+        return {
+          failed: !requested,
+          text: `${verb} requested for ${plural(requested, "run")}.${skipped ? ` Skipped: ${formatCount(skipped)}.` : ""}`,
+        };
       },
     };
   },

@@ -1,4 +1,5 @@
 // Reads workflow runs from their keys, timers and dead letters.
+import { parseStrict } from "../lib/exact-json";
 import {
   byteLength,
   hasEnded,
@@ -9,10 +10,10 @@ import {
   toRunRow,
   workflowGroup,
   workflowOf,
-  type JournalEntry,
   type RunError,
   type RunRecord,
   type RunRow,
+  type ValueHolder,
 } from "../lib/workflow";
 import { ApiError, apiPath, get } from "./client";
 import { listKeys, readKey } from "./keys";
@@ -26,7 +27,8 @@ const maxListedRuns = 1000;
 const maxCountedRuns = 10_000;
 /** Each costs a request for its record. */
 const maxStalledRuns = 100;
-const maxJournalPages = 1000;
+/** A journal can have thousands, so a run's page reads only these. */
+export const journalPagesShown = 5;
 
 export const recordPath = (workflow: string, id: string) => apiPath(["kv", queueOf(workflow), id]);
 export const workflowQueuesPath = apiPath(["resources", "queues"], { q: queueOf(""), stats: "cached" });
@@ -35,7 +37,7 @@ export async function readRecord(workflow: string, id: string, signal?: AbortSig
   const row = await readKey(queueOf(workflow), id, { exact: true, signal });
   if (!row) return { record: null, keyVersion: 0 };
   if (!isRunRecord(row.value))
-    throw new ApiError(200, "unknown_format", "The key is not a run record of format 1.");
+    throw new ApiError(200, "unknown_format", "The key is not a run record of format 1 or 2.");
   return { record: row.value, keyVersion: row.version };
 }
 
@@ -49,25 +51,34 @@ export const listDeadLetters = (
     { exact: true, signal },
   );
 
-async function readJournal(workflow: string, record: RunRecord | null, signal: AbortSignal) {
-  const entries: JournalEntry[] = [];
-  let missingPages = record?.pages ?? 0;
-  if (record?.pages) {
-    const prefix = `${record.uid}/`;
-    const { rows } = await listKeys(
-      { namespace: `${queueOf(workflow)}.journal`, prefix },
-      maxJournalPages,
-      signal,
-    );
-    const pages = new Map(rows.map(row => [row.key, row.value]));
-    for (let index = 0; index < Math.min(record.pages, maxJournalPages); ++index) {
-      const page = pages.get(prefix + index);
-      if (!isJournal(page)) continue;
-      entries.push(...page);
-      --missingPages;
-    }
+/** The pages before `before`, and the tail if they are the last. */
+async function readJournal(workflow: string, record: RunRecord | null, before: number, signal: AbortSignal) {
+  const total = record?.pages ?? 0;
+  const end = Math.min(total, before);
+  const first = Math.max(0, end - journalPagesShown);
+  const rows = await Promise.all(
+    Array.from({ length: end - first }, (_, index) =>
+      readKey(`${queueOf(workflow)}.journal`, `${record?.uid}/${first + index}`, { exact: true, signal }),
+    ),
+  );
+  const pages = rows.map((row): unknown => row?.value).filter(isJournal);
+  const isLatest = end === total;
+  const entries = [...pages.flat(), ...(record && isLatest ? record.tail : [])];
+  return { entries, first, end, isLatest, missingPages: rows.length - pages.length };
+}
+
+/** Joins the chunks of a large value. */
+export async function readStoredValue(
+  { workflow, record }: Run,
+  { ref, chunks }: NonNullable<ValueHolder["stored"]>,
+) {
+  let binary = "";
+  for (let index = 0; index < chunks; ++index) {
+    const row = await readKey(`${queueOf(workflow)}.values`, `${record?.uid}/${ref}/${index}`);
+    if (typeof row?.value !== "string") throw new Error("A part of this value is missing.");
+    binary += atob(row.value);
   }
-  return { entries: [...entries, ...(record?.tail ?? [])], missingPages };
+  return parseStrict(new TextDecoder().decode(Uint8Array.from(binary, byte => byte.charCodeAt(0))));
 }
 
 async function readNextRetry(workflow: string, record: RunRecord | null, signal: AbortSignal) {
@@ -79,10 +90,10 @@ async function readNextRetry(workflow: string, record: RunRecord | null, signal:
   return "deliverAt" in timer ? timer.deliverAt : null;
 }
 
-export async function loadRun(workflow: string, id: string, signal: AbortSignal) {
+export async function loadRun(workflow: string, id: string, beforePage: number, signal: AbortSignal) {
   const { record } = await readRecord(workflow, id, signal);
   const [journal, deadLetters, nextRetryAt] = await Promise.all([
-    readJournal(workflow, record, signal),
+    readJournal(workflow, record, beforePage, signal),
     listDeadLetters(workflow, { partition: id, limit: 20 }, signal),
     readNextRetry(workflow, record, signal),
   ]);

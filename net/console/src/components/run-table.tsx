@@ -49,6 +49,7 @@ export const RunTable = ({ runs, footnote }: { runs: RunRow[]; footnote?: string
     rowId={run => JSON.stringify([run.workflow, run.id, run.status])}
     rowLink={run => runLink(run.workflow, run.id)}
     sortParam="runs"
+    defaultSort="-time"
     footnote={footnote}
   />
 );

@@ -1,19 +1,18 @@
 // What a workflow run has done, and what it waits for.
-import { useState } from "preact/hooks";
+import type { Run } from "../api/workflows";
 import { now } from "../lib/clock";
 import { formatDuration, plural, toMillis, type Timestamp } from "../lib/format";
 import { entityLink, runLink } from "../lib/navigation";
-import { display, summarizeJson } from "../lib/text";
 import {
   hasEnded,
   parseOperation,
+  type Attempt,
   type JournalEntry,
   type PendingOperation,
-  type RunError,
   type RunRecord,
 } from "../lib/workflow";
-import { JsonView } from "./json-view";
 import { RunBadge } from "./run-table";
+import { ErrorText, Value } from "./run-values";
 import { Badge, Name, Time } from "./values";
 
 const dayMs = 86_400_000;
@@ -37,22 +36,41 @@ export function Deadline({ value }: { value: Timestamp }) {
   );
 }
 
-/** The tree is rendered only when it is opened, because a journal has up to 1 MiB. */
-function Value({ value }: { value: unknown }) {
-  const [open, setOpen] = useState(false);
-  if (value === undefined) return null;
+type Axis = { from: number; to: number };
+
+const attemptsOf = (entry: JournalEntry): Attempt[] => [...(entry.attempts ?? []), entry];
+const startOf = ({ at, ms = 0 }: Attempt) => at - ms;
+const formatAttempt = ({ ms }: Attempt) => (ms ? formatDuration(ms) : "under 1 ms");
+
+/** The text beside the bars has the same facts. */
+function Bars({ attempts, axis: { from, to } }: { attempts: Attempt[]; axis: Axis }) {
+  const share = (ms: number) => `${(100 * ms) / Math.max(1, to - from)}%`;
   return (
-    <details onToggle={event => setOpen(event.currentTarget.open)}>
-      <summary>
-        <code>{summarizeJson(value, 80)}</code>
-      </summary>
-      {open && <JsonView value={value} label="Value" />}
-    </details>
+    <div class="run-bars" aria-hidden="true">
+      {attempts.map(attempt => (
+        <i
+          class={attempt.error && "failed"}
+          style={{ left: share(startOf(attempt) - from), width: share(attempt.ms ?? 0) }}
+        />
+      ))}
+    </div>
   );
 }
 
-const ErrorText = ({ error }: { error?: RunError | null }) =>
-  error ? <p class="text-critical">{display(error.message)}</p> : null;
+const EarlierAttempts = ({ attempts = [] }: { attempts?: Attempt[] }) =>
+  attempts.length ? (
+    <details>
+      <summary>{plural(attempts.length, "earlier attempt")}</summary>
+      {attempts.map(attempt => (
+        <div class="run-attempt">
+          <p class="muted">
+            <Time value={attempt.at} />, after {formatAttempt(attempt)}
+          </p>
+          <ErrorText error={attempt.error} />
+        </div>
+      ))}
+    </details>
+  ) : null;
 
 function Operation({ id, childUrl }: { id: string; childUrl: string }) {
   const { kind, label } = parseOperation(id);
@@ -79,6 +97,7 @@ function EntryTitle({ entry, uid }: { entry: JournalEntry; uid: string | null })
         <Badge tone="accent">arrived</Badge>
       </>
     );
+  if (entry.retry) return <b>Retried</b>;
   if (entry.op === undefined) return <b>{entry.cancel ? "Cancellation requested" : "Started"}</b>;
   let outcome = <RunBadge status={entry.error ? "failed" : "completed"} />;
   if (parseOperation(entry.op).kind === "receive") outcome = <Badge tone="warning">timed out</Badge>;
@@ -86,38 +105,56 @@ function EntryTitle({ entry, uid }: { entry: JournalEntry; uid: string | null })
   return (
     <>
       <Operation id={entry.op} childUrl={entityLink(`${uid}:${entry.op}`)} /> {outcome}
+      {!!entry.ms && <span class="muted"> {formatDuration(entry.ms)}</span>}
     </>
   );
 }
 
-export const Timeline = ({ record, entries }: { record: RunRecord; entries: JournalEntry[] }) => (
-  <ol class="timeline run-events" aria-label="Timeline">
-    {entries.map(entry => (
-      <li>
-        <Time value={entry.at} />
-        <div>
-          <p>
-            <EntryTitle entry={entry} uid={record.uid} />
+export function Timeline({ run, record }: { run: Run; record: RunRecord }) {
+  const { entries, first, isLatest } = run.journal;
+  const attempts = entries.flatMap(attemptsOf);
+  const axis = { from: Math.min(...attempts.map(startOf)), to: Math.max(...attempts.map(({ at }) => at)) };
+  return (
+    <ol class="timeline run-events" aria-label="Timeline" key={`${record.uid}/${first}`}>
+      {axis.to > axis.from && (
+        <li>
+          <Time value={axis.from} />
+          <p class="run-axis muted">
+            <span>0</span>
+            <span>{formatDuration(axis.to - axis.from)}</span>
           </p>
-          <ErrorText error={entry.error} />
-          <Value value={entry.value} />
-        </div>
-      </li>
-    ))}
-    {hasEnded(record) && (
-      <li>
-        <Time value={record.endedAt} />
-        <div>
-          <p>
-            <b>Ended</b> <RunBadge status={record.status} />
-          </p>
-        </div>
-      </li>
-    )}
-  </ol>
-);
+        </li>
+      )}
+      {entries.map(entry => (
+        <li>
+          <Time value={entry.at} />
+          <div>
+            <p>
+              <EntryTitle entry={entry} uid={record.uid} />
+            </p>
+            {axis.to > axis.from && <Bars attempts={attemptsOf(entry)} axis={axis} />}
+            <ErrorText error={entry.error} />
+            <EarlierAttempts attempts={entry.attempts} />
+            <Value run={run} holder={entry} />
+          </div>
+        </li>
+      ))}
+      {isLatest && hasEnded(record) && (
+        <li>
+          <Time value={record.endedAt} />
+          <div>
+            <p>
+              <b>Ended</b> <RunBadge status={record.status} />
+            </p>
+          </div>
+        </li>
+      )}
+    </ol>
+  );
+}
 
-function describeWait(kind: string, { until }: PendingOperation) {
+function describeWait(kind: string, { until, task }: PendingOperation) {
+  if (task) return "A worker is executing it.";
   if (kind === "call") return "Waits for the child's result.";
   if (until === undefined) return kind === "run" ? "Running, or waiting for a worker." : "No timeout.";
   const event = kind === "run" ? "Next attempt" : kind === "receive" ? "Timeout" : "Ends";
@@ -141,6 +178,7 @@ export const PendingOperations = ({ record }: { record: RunRecord }) => (
             )}
           </p>
           <ErrorText error={operation.error} />
+          <EarlierAttempts attempts={operation.attempts?.slice(0, -1)} />
           <p class="muted">{describeWait(parseOperation(id).kind, operation)}</p>
         </div>
       </li>

@@ -1,27 +1,33 @@
 // The records and journals of workflow runs, as docs/api/workflows.md defines them.
 
-export type RunError = { code: string; message: string };
+export type RunError = { code: string; message: string; name?: string; errorCode?: string; stack?: string };
+/** It ended at `at`, after `ms` milliseconds. */
+export type Attempt = { at: number; ms?: number; error?: RunError };
+/** A value, or where its chunks are. */
+export type ValueHolder = { value?: unknown; stored?: { ref: string; chunks: number; bytes: number } };
 export type PendingOperation = {
   since: number;
   until?: number;
   failures?: number;
   error?: RunError;
   child?: string;
+  task?: string;
+  attempts?: Attempt[];
 };
-export type JournalEntry = {
-  at: number;
-  start?: true;
-  signal?: string;
-  cancel?: true;
-  op?: string;
-  value?: unknown;
-  error?: RunError;
-};
+export type JournalEntry = ValueHolder &
+  Attempt & {
+    start?: true;
+    signal?: string;
+    cancel?: true;
+    retry?: string[];
+    op?: string;
+    attempts?: Attempt[];
+  };
 
 const statuses = ["unstarted", "queued", "running", "blocked", "completed", "failed", "cancelled"] as const;
 
-export type RunRecord = {
-  format: 1;
+export type RunRecord = ValueHolder & {
+  format: 1 | 2;
   uid: string | null;
   status: (typeof statuses)[number];
   version: number | null;
@@ -30,7 +36,10 @@ export type RunRecord = {
   pages: number;
   tail: JournalEntry[];
   cancelled: boolean;
-  value?: unknown;
+  cancelling?: true;
+  progress?: unknown;
+  noRetry?: string;
+  startAt?: number;
   error: RunError | null;
   startedAt: number | null;
   endedAt: number | null;
@@ -57,8 +66,10 @@ export const byteLength = (text: string) => new TextEncoder().encode(text).lengt
 const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null;
 const isOptionalText = (value: unknown) => value === undefined || typeof value === "string";
-const hasValidError = ({ error }: Record<string, unknown>) =>
-  !error || (isObject(error) && typeof error.message === "string");
+const hasValidError = ({ error, attempts = [] }: Record<string, unknown>): boolean =>
+  (!error || (isObject(error) && typeof error.message === "string" && isOptionalText(error.stack))) &&
+  Array.isArray(attempts) &&
+  attempts.every(attempt => isObject(attempt) && hasValidError(attempt));
 
 export const isJournal = (value: unknown): value is JournalEntry[] =>
   Array.isArray(value) &&
@@ -70,7 +81,7 @@ export const isJournal = (value: unknown): value is JournalEntry[] =>
 /** Any client can write these keys, and a newer SDK may use another format. */
 export const isRunRecord = (value: unknown): value is RunRecord =>
   isObject(value) &&
-  value.format === 1 &&
+  (value.format === 1 || value.format === 2) &&
   statuses.some(status => status === value.status) &&
   hasValidError(value) &&
   isJournal(value.tail) &&
@@ -79,8 +90,13 @@ export const isRunRecord = (value: unknown): value is RunRecord =>
 
 export const hasEnded = (record: RunRecord | null) =>
   record !== null && ["completed", "failed", "cancelled"].includes(record.status);
-export const isOpen = (record: RunRecord | null) =>
-  record?.status === "running" || record?.status === "blocked";
+
+/** Why the run cannot continue from its failed function, if it cannot. */
+export function retryObstacle(record: RunRecord | null) {
+  if (record?.status !== "failed") return record ? `it is ${record.status}` : "it does not exist";
+  if (record.error?.code !== "step_failed") return "it did not fail in a function";
+  return record.parent ? "it is a child, and its parent has received the failure" : record.noRetry;
+}
 
 /** Splits `<kind>:<name>#<occurrence>`. The label has the occurrence from the second on. */
 export function parseOperation(id: string) {

@@ -1,22 +1,31 @@
 // One workflow run: why it is stuck, what it waits for, and its timeline.
 import { usePageActions } from "../actions/action";
 import { deleteDeadLetter } from "../actions/dead-letters";
-import { resumeRun, signalRun, stopRun } from "../actions/workflows";
+import { resumeRun, retryRun, signalRun, stopRun } from "../actions/workflows";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
 import type { Entity } from "../api/types";
-import { loadRun, recordPath, type Run } from "../api/workflows";
+import { journalPagesShown, loadRun, recordPath, type Run } from "../api/workflows";
 import { ActionButton } from "../components/action-dialog";
 import { JsonView } from "../components/json-view";
 import { Callout, Card, EmptyState, Loaded, LoadError, PageHeader, PropertyList } from "../components/layout";
 import { RunBadge } from "../components/run-table";
 import { Deadline, PendingOperations, Timeline } from "../components/run-timeline";
+import { Stack, Value } from "../components/run-values";
 import { Name, Time } from "../components/values";
+import { now } from "../lib/clock";
 import { plural } from "../lib/format";
 import { entityLink, groupLink, runLink, workflowLink } from "../lib/navigation";
 import { link, useRoute } from "../lib/router";
 import { display, displayError, summarizeJson } from "../lib/text";
-import { awaitedSignals, hasEnded, queueOf, workflowGroup, type RunRecord } from "../lib/workflow";
+import {
+  awaitedSignals,
+  hasEnded,
+  queueOf,
+  retryObstacle,
+  workflowGroup,
+  type RunRecord,
+} from "../lib/workflow";
 
 const blockedAdvice = new Map([
   [
@@ -27,20 +36,26 @@ const blockedAdvice = new Map([
     "idle",
     "The code awaits something that is not a ctx operation. Move that into ctx.run, then resume the run.",
   ],
+  ["journal_full", "Cancel the run: its code still has room to compensate."],
   [
     "version_too_old",
     "Deploy a worker whose oldestVersion includes this run's version, then resume the run.",
   ],
 ]);
 
+/** A timer that is this late has probably lost its message. */
+const overdueMs = 60_000;
+
 const isStuck = ({ record, stalled }: Run) =>
   stalled ||
   record?.status === "blocked" ||
-  Object.values(record?.pending ?? {}).some(operation => operation.error);
+  Object.values(record?.pending ?? {}).some(
+    ({ error, until = Infinity }) => error || until < now() - overdueMs,
+  );
 
 function actionsOf(run: Run) {
   const { record } = run;
-  if (hasEnded(record)) return [];
+  if (hasEnded(record)) return retryObstacle(record) ? [] : [retryRun(run)];
   return [
     ...(isStuck(run) ? [resumeRun(run)] : []),
     ...(record ? [signalRun(run, awaitedSignals(record)[0])] : []),
@@ -50,6 +65,7 @@ function actionsOf(run: Run) {
 
 function Diagnosis({ run: { record, stalled, deadLetters, nextRetryAt } }: { run: Run }) {
   const error = displayError(record?.error?.message);
+  const obstacle = retryObstacle(record);
   return (
     <>
       {stalled && (
@@ -67,6 +83,7 @@ function Diagnosis({ run: { record, stalled, deadLetters, nextRetryAt } }: { run
                 "The workflow's code threw this error. Deploy a fix, then resume the run."}{" "}
               Its signals are kept.
             </p>
+            <Stack error={record.error} open />
             {nextRetryAt && (
               <p>
                 Next automatic retry: <Deadline value={nextRetryAt} />
@@ -77,7 +94,25 @@ function Diagnosis({ run: { record, stalled, deadLetters, nextRetryAt } }: { run
       )}
       {record?.status === "failed" && (
         <Callout tone="critical">
-          <b>The run failed:</b> {error}
+          <div class="run-problem">
+            <p>
+              <b>The run failed:</b> {error}
+            </p>
+            <p>
+              {obstacle
+                ? `It cannot be retried: ${display(obstacle)}.`
+                : "Once the cause is gone, retry the run. It continues with the function that failed."}
+            </p>
+            <Stack error={record.error} />
+          </div>
+        </Callout>
+      )}
+      {record?.cancelling && (
+        <Callout tone="info">The cancellation waits for the run's functions and children to end.</Callout>
+      )}
+      {record?.startAt && (
+        <Callout tone="info">
+          The run starts: <Deadline value={record.startAt} />
         </Callout>
       )}
       {record?.status === "cancelled" && (
@@ -144,8 +179,18 @@ const DeadLetters = ({ page: { messages, total } }: { page: Run["deadLetters"] }
   </Card>
 );
 
-const RecordCards = ({ id, record }: { id: string; record: RunRecord }) => (
+const RecordCards = ({ run, record }: { run: Run; record: RunRecord }) => (
   <>
+    {record.progress !== undefined && (
+      <Card title="Progress">
+        <JsonView value={record.progress} label="Progress" />
+      </Card>
+    )}
+    {record.stored && (
+      <Card title="Result">
+        <Value run={run} holder={record} />
+      </Card>
+    )}
     {Object.keys(record.pending).length > 0 && (
       <Card title={record.status === "blocked" ? "Open before it was blocked" : "Waiting for"} flush>
         <PendingOperations record={record} />
@@ -169,13 +214,29 @@ const RecordCards = ({ id, record }: { id: string; record: RunRecord }) => (
               </a>
             ),
           ],
+          ["Restarts", display(record.uid).split(".")[1]],
           ["Uid", display(record.uid)],
-          ["Entity", <a href={entityLink(id)}>Messages, keys and timers</a>],
+          ["Entity", <a href={entityLink(run.id)}>Messages, keys and timers</a>],
         ]}
       />
     </Card>
   </>
 );
+
+function JournalPager({ run: { workflow, id, journal } }: { run: Run }) {
+  const { first, end, isLatest } = journal;
+  const button = (label: string, before?: number) => (
+    <a class="button" href={runLink(workflow, id) + (before ? `&before=${before}` : "")}>
+      {label}
+    </a>
+  );
+  return first > 0 || !isLatest ? (
+    <nav class="buttons run-pager" aria-label="Timeline pages">
+      {first > 0 && [button("First", journalPagesShown), button("Earlier", first)]}
+      {!isLatest && [button("Later", end + journalPagesShown), button("Latest")]}
+    </nav>
+  ) : null;
+}
 
 function RunDetails({ run }: { run: Run }) {
   const { record, journal, deadLetters } = run;
@@ -189,17 +250,18 @@ function RunDetails({ run }: { run: Run }) {
     <div class="columns">
       <div class="stack">
         {deadLetters.total > 0 && <DeadLetters page={deadLetters} />}
-        {record && <RecordCards id={run.id} record={record} />}
+        {record && <RecordCards run={run} record={record} />}
       </div>
       <div class="stack">
         <Card title="Timeline" flush>
+          <JournalPager run={run} />
           {journal.missingPages > 0 && (
             <Callout tone="warning">
               The timeline is incomplete: {plural(journal.missingPages, "journal page")} could not be read.
             </Callout>
           )}
           {record && (journal.entries.length || hasEnded(record)) ? (
-            <Timeline record={record} entries={journal.entries} />
+            <Timeline run={run} record={record} />
           ) : (
             <p class="card-empty">No worker has completed a turn of this run yet.</p>
           )}
@@ -212,10 +274,11 @@ function RunDetails({ run }: { run: Run }) {
 export function RunPage() {
   const route = useRoute();
   const [workflow, id] = [route.get("workflow"), route.get("name")];
-  const result = usePoll<Run>(recordPath(workflow, id), {
+  const before = /^[1-9]\d*$/.test(route.get("before")) ? Number(route.get("before")) : undefined;
+  const result = usePoll<Run>(recordPath(workflow, id) + (before ? `#${before}` : ""), {
     intervalMs: 2000,
     primary: true,
-    load: signal => loadRun(workflow, id, signal),
+    load: signal => loadRun(workflow, id, before ?? Infinity, signal),
   });
   const actions = result.data ? actionsOf(result.data) : [];
   const status = result.data?.stalled ? "stalled" : result.data?.record?.status;

@@ -1,6 +1,6 @@
 // The runs of one workflow.
 import { usePageActions } from "../actions/action";
-import { startRun } from "../actions/workflows";
+import { repairRuns, startRun } from "../actions/workflows";
 import { usePoll } from "../api/poll";
 import { listRuns, type RunList } from "../api/workflows";
 import { ActionButton } from "../components/action-dialog";
@@ -22,7 +22,14 @@ export function WorkflowPage() {
   const summary =
     result.data &&
     plural(result.data.rows.length, "run") + (result.data.complete ? "" : "; there may be more");
-  usePageActions([startRun(name)]);
+  const withStatus = (...statuses: string[]) =>
+    result.data?.rows.filter(row => statuses.includes(row.status)) ?? [];
+  const [failed, stuck] = [withStatus("failed"), withStatus("blocked", "stalled")];
+  const repairs = [
+    ...(failed.length ? [repairRuns("Retry", failed)] : []),
+    ...(stuck.length ? [repairRuns("Resume", stuck)] : []),
+  ];
+  usePageActions([startRun(name), ...repairs]);
   return (
     <>
       <PageHeader
@@ -33,6 +40,9 @@ export function WorkflowPage() {
         <a class="button" href={queueLink(queueOf(name))}>
           Open its queue
         </a>
+        {repairs.map(action => (
+          <ActionButton key={action.label} action={action} />
+        ))}
         <ActionButton action={startRun(name)} primary />
       </PageHeader>
       <Toolbar>
