@@ -1,5 +1,6 @@
 """`queenctl workflow` and `queenctl entity` with TLS and tokens, on the SDKs' golden records."""
 
+import base64
 import json
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -110,6 +111,74 @@ def test_signal_cancel_and_terminate_write_the_sdk_formats(ctl, broker, name):
     assert broker.payloads(f"wf.{name}", RUN) == expected
 
 
+def test_a_termination_outlasts_a_cancellation_and_an_outage(ctl, broker, name):
+    put(broker, f"wf.{name}", RUN, {**RECORDS["waiting"], "format": 2})
+    ctl("workflow", "terminate", name, RUN, "--yes")
+    ctl("workflow", "cancel", name, RUN)
+    row = broker.kv("get", f"wf.{name}.cancel", RUN)
+    assert (row["value"], row["expiresAt"]) == ("terminate", None)
+
+
+def put_indexed(broker, name, run, record):
+    put(broker, f"wf.{name}", run, record)
+    put(broker, f"wf.{name}.index", f"{record['status']}/{run}", {"error": record["error"]})
+
+
+def test_retry_queues_a_failed_run_again(ctl, broker, name):
+    put_indexed(broker, name, RUN, RECORDS["failed"])
+    shown = ctl("workflow", "show", name, RUN, "-o", "table")
+    assert "Failed attempts" in shown.stdout and "workflow retry" in shown.stdout + shown.stderr
+    ctl("workflow", "retry", name, RUN)
+    changes = {"format": 2, "status": "queued", "error": None, "endedAt": None}
+    assert broker.value(f"wf.{name}", RUN) == {**RECORDS["failed"], **changes}
+    assert broker.payloads(f"wf.{name}", RUN) == [MESSAGES["retryRun"]]
+    assert broker.value(f"wf.{name}.index", f"failed/{RUN}") is None
+
+
+def test_all_selects_by_error_after_a_preview_and_a_confirmation(ctl, read, broker, name):
+    def woken():
+        return sorted(column(broker.api("messages", queue=f"wf.{name}")["messages"], "partition"))
+
+    failed = RECORDS["failed"]
+    put_indexed(broker, name, "compensated", {**failed, "noRetry": "it has compensated"})
+    put_indexed(broker, name, "declined", failed)
+    put_indexed(broker, name, "other", {**failed, "error": {**failed["error"], "message": "x"}})
+    put_indexed(broker, name, "blocked", RECORDS["blocked"])
+    retry = "workflow", "retry", name, "--all", "--error", "card declined", "--limit", "1"
+    assert column(read(*retry, "--dry-run"), "id") == ["declined"]
+    ctl(*retry, code=1)
+    assert woken() == []
+    assert "it has compensated" in ctl(*retry, "--yes").stderr
+    ctl("workflow", "resume", name, "--all", "--yes")
+    assert woken() == ["blocked", "declined"]
+
+
+def test_again_replaces_only_a_run_that_has_ended(ctl, broker, name):
+    put_indexed(broker, name, RUN, RECORDS["failed"])
+    for code in 0, 4:
+        ctl("workflow", "start", name, RUN, "--again", code=code)
+    assert broker.value(f"wf.{name}", RUN) == {**RECORDS["queued"], "format": 2, "again": True}
+    assert broker.value(f"wf.{name}.index", f"failed/{RUN}") is None
+
+
+def test_values_are_read_from_their_chunks(ctl, read, broker, name):
+    stored = {"stored": {"ref": "f0", "chunks": 2, "bytes": 4}}
+    record = {**RECORDS["completed"], **stored, "tail": [{"at": 0, "start": True, **stored}]}
+    put(broker, f"wf.{name}", RUN, {**record, "progress": 7})
+    assert "is incomplete" in ctl("workflow", "show", name, RUN, code=2).stderr
+    for index, chunk in enumerate([b'"\xc3', b'\xa9"']):
+        put(broker, f"wf.{name}.values", f"{UID}/f0/{index}", base64.b64encode(chunk).decode())
+    shown = read("workflow", "show", name, RUN)
+    assert (shown["value"], shown["timeline"][0]["value"], shown["progress"]) == ("é", "é", 7)
+    assert json.loads(ctl("workflow", "start", name, RUN, "--wait").stdout) == "é"
+
+
+def test_newest_sorts_before_it_applies_the_limit(read, broker, name):
+    for run, started_at in {"a": 2, "b": 1, "c": 3}.items():
+        put(broker, f"wf.{name}", run, {**RECORDS["completed"], "startedAt": started_at})
+    assert column(read("workflow", "runs", name, "--newest", "--limit", "2"), "id") == ["c", "a"]
+
+
 def test_resume_replays_only_the_dead_letters_of_its_run(ctl, read, broker, name):
     put(broker, f"wf.{name}", RUN, RECORDS["blocked"])
     for run in (RUN, f"{RUN}/other"):
@@ -122,9 +191,10 @@ def test_resume_replays_only_the_dead_letters_of_its_run(ctl, read, broker, name
     assert column(broker.dead_letters(f"wf.{name}"), "partition") == [f"{RUN}/other"]
 
 
-def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name):
+def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name, tmp_path):
+    (large := tmp_path / "large.json").write_text(json.dumps("x" * (2 << 20)))
     put(broker, f"wf.{name}", "done", RECORDS["completed"])
-    put(broker, f"wf.{name}", "newer", {**RECORDS["waiting"], "format": 2})
+    put(broker, f"wf.{name}", "newer", {**RECORDS["waiting"], "format": 3})
     for arguments, code, text in [
         (["start", "Order", RUN], 1, "invalid workflow name"),
         (["start", "typo", RUN], 1, "unknown workflow"),
@@ -133,7 +203,13 @@ def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name):
         (["start", name, ".."], 1, "cannot be"),
         (["start", name, "ü" * 101], 1, "1 to 200 bytes"),
         (["start", name, RUN, "--data", "{"], 1, "not JSON"),
-        (["start", name, RUN, "--data", json.dumps("x" * 32767)], 1, "the limit is 32768"),
+        (["start", name, RUN, "--file", large], 1, "the limit is 2097152"),
+        (["retry", name, "done"], 4, "it is completed"),
+        (["retry", name, RUN], 1, "has no run"),
+        (["retry", name], 1, "either a run id or --all"),
+        (["retry", name, "done", "--dry-run"], 1, "requires --all"),
+        (["retry", name, "--all", "--error", ""], 1, "empty"),
+        (["resume", name, "--all"], 4, "no run matches"),
         (["signal", name, RUN, "a|b"], 1, "signal name"),
         (["signal", name, "done", "approve"], 4, "already ended"),
         (["cancel", name, "done"], 4, "already ended"),

@@ -75,7 +75,8 @@ void extract_runs(json& entity) {
   json_value runs{rapidjson::kArrayType}, keys{rapidjson::kArrayType};
   for (const auto& row : client::list_at(entity, "keys").GetArray()) {
     const auto workflow = workflow_of(client::text_at(row, "namespace"));
-    if (workflow.empty() || client::text_at(row, "value.format") != "1")
+    if (workflow.empty() ||
+        !is_known_format(client::text_at(row, "value.format")))
       keys.PushBack(client::copy(row, allocator), allocator);
     else
       runs.PushBack(summarize_run(workflow, client::text_at(row, "key"),

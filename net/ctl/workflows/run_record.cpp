@@ -25,9 +25,12 @@ void copy_time(json_value& row, const json_value& from, const char* name,
     copy_member(row, from, name, allocator);
 }
 
-std::string_view wait_reason(std::string_view operation, bool has_timer) {
+std::string_view wait_reason(std::string_view operation,
+                             const json_value& state) {
+  if (client::find(state, "task"))
+    return "function";
   if (operation.starts_with("run:"))
-    return has_timer ? "retry" : "worker";
+    return client::find(state, "until") ? "retry" : "worker";
   if (operation.starts_with("receive:"))
     return "signal";
   return operation.starts_with("call:") ? "child" : "timer";
@@ -40,6 +43,8 @@ std::string_view event_of(const json_value& entry) {
     return "signal";
   if (client::find(entry, "cancel"))
     return "cancellation";
+  if (client::find(entry, "retry"))
+    return "retried";
   if (client::find(entry, "error"))
     return "failed";
   return client::text_at(entry, "op").starts_with("receive:") ? "timeout"
@@ -61,9 +66,26 @@ std::string workflow_of(std::string_view resource) {
   return valid ? std::string{name} : "";
 }
 
+bool is_known_format(std::string_view format) {
+  return format == "1" || format == "2";
+}
+
 bool has_ended(const json_value& record) {
   return contains_word(client::text_at(record, "status"),
                        "completed failed cancelled");
+}
+
+std::string retry_obstacle(const json_value& record) {
+  if (record.IsNull())
+    return "it does not exist";
+  if (const auto status = client::text_at(record, "status"); status != "failed")
+    return "it is " + status;
+  if (const auto code = client::text_at(record, "error.code");
+      code != "step_failed")
+    return "it failed with " + code + ", not in a function";
+  if (client::find(record, "parent"))
+    return "it is a child, and its parent has received the failure";
+  return client::text_at(record, "noRetry");
 }
 
 json_value summarize_run(std::string_view workflow, std::string_view id,
@@ -72,9 +94,10 @@ json_value summarize_run(std::string_view workflow, std::string_view id,
   json_value row{rapidjson::kObjectType};
   client::set(row, "workflow", workflow, allocator);
   client::set(row, "id", id, allocator);
-  for (const char* name : {"status", "version", "parent", "value", "error"})
+  for (const char* name : {"status", "version", "parent", "value", "stored",
+                           "error", "progress", "cancelling"})
     copy_member(row, record, name, allocator);
-  for (const char* name : {"startedAt", "endedAt"})
+  for (const char* name : {"startAt", "startedAt", "endedAt"})
     copy_time(row, record, name, allocator);
   auto pending = describe_pending(record, allocator);
   json_value operations{rapidjson::kArrayType};
@@ -100,9 +123,7 @@ json_value describe_pending(const json_value& record,
     const auto operation = client::text_of(name);
     json_value row{rapidjson::kObjectType};
     client::set(row, "operation", operation, allocator);
-    client::set(row, "waitsFor",
-                wait_reason(operation, client::find(state, "until") != nullptr),
-                allocator);
+    client::set(row, "waitsFor", wait_reason(operation, state), allocator);
     for (const char* field : {"since", "until"})
       copy_time(row, state, field, allocator);
     for (const char* field : {"failures", "error", "child"})
@@ -124,9 +145,18 @@ json_value describe_entry(const json_value& entry,
   for (const char* field : {"op", "signal"})
     if (client::find(entry, field))
       client::set(row, "name", client::text_at(entry, field), allocator);
-  for (const char* field : {"value", "error"})
+  for (const char* field : {"value", "error", "ms"})
     copy_member(row, entry, field, allocator);
   return row;
+}
+
+void append_attempts(json_value& rows, std::string_view operation,
+                     const json_value& holder, json::AllocatorType& allocator) {
+  for (const auto& attempt : client::list_at(holder, "attempts").GetArray()) {
+    auto row = describe_entry(attempt, allocator);
+    client::set(row, "name", operation, allocator);
+    rows.PushBack(row, allocator);
+  }
 }
 
 columns run_columns() {

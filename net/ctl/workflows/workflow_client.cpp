@@ -1,6 +1,7 @@
 #include "net/ctl/workflows/workflow_client.hpp"
 
 #include "net/ctl/workflows/run_record.hpp"
+#include "net/sdk/cpp/base64.hpp"
 
 #include <fmt/format.h>
 
@@ -11,10 +12,19 @@ namespace queen::ctl {
 namespace {
 
 constexpr int64_t page_rows = 1000;
+constexpr int attempts_max = 100;
+/// The longest start message that an SDK of record format 1 accepts.
+constexpr size_t format_1_start_bytes_max =
+  (32 << 10) + std::string_view{R"({"type":"start","input":})"}.size();
 constexpr std::string_view queued_record =
   R"({"format":1,"uid":null,"status":"queued","version":null,"parent":null,)"
   R"("pending":{},"pages":0,"tail":[],"resultLease":null,"cancelled":false,)"
   R"("error":null,"startedAt":null,"endedAt":null})";
+
+std::string retry_message(const json_value& record) {
+  return fmt::format(R"({{"type":"retry","uid":{}}})",
+                     client::quoted(client::text_at(record, "uid")));
+}
 
 } // namespace
 
@@ -51,13 +61,41 @@ json workflow_client::read_key(const std::string& ns, const std::string& key) {
 
 json workflow_client::record(const std::string& id) {
   auto value = read_key(queue_, id);
-  if (!value.IsNull() && client::text_at(value, "format") != "1")
+  if (!value.IsNull() && !is_known_format(client::text_at(value, "format")))
     throw command_error{
       exit_code::failure,
-      fmt::format("key \"{}\" in {} is not a run record of format 1; a newer "
-                  "SDK needs a newer queenctl",
+      fmt::format("key \"{}\" in {} is not a run record of format 1 or 2; a "
+                  "newer SDK needs a newer queenctl",
                   id, queue_)};
   return value;
+}
+
+void workflow_client::load_value(const std::string& uid, json_value& holder,
+                                 json::AllocatorType& allocator) {
+  if (!client::find(holder, "stored"))
+    return;
+  const auto prefix = uid + "/" + client::text_at(holder, "stored.ref");
+  const auto incomplete = [&] {
+    return command_error{exit_code::failure,
+                         fmt::format("the stored value {} is incomplete; if "
+                                     "the run has just restarted, try again",
+                                     prefix)};
+  };
+  std::string text;
+  for (int index = 0; index < client::number_at(holder, "stored.chunks");
+       ++index) {
+    const auto chunk =
+      read_key(queue_ + ".values", fmt::format("{}/{}", prefix, index));
+    const auto bytes = client::decode_base64(client::text_of(chunk));
+    if (!chunk.IsString() || !bytes)
+      throw incomplete();
+    text += *bytes;
+  }
+  const auto value = client::read_json(text);
+  if (!value)
+    throw incomplete();
+  holder.EraseMember("stored");
+  client::set(holder, "value", client::copy(*value, allocator), allocator);
 }
 
 json workflow_client::journal(const json_value& record) {
@@ -79,6 +117,9 @@ json workflow_client::journal(const json_value& record) {
     append(stored);
   }
   append(client::list_at(record, "tail"));
+  const auto uid = client::text_at(record, "uid");
+  for (auto& entry : entries.GetArray())
+    load_value(uid, entry, entries.GetAllocator());
   return entries;
 }
 
@@ -166,31 +207,82 @@ json workflow_client::transact(const std::string& id,
   return std::move(response.body);
 }
 
-bool workflow_client::start(const std::string& id, const std::string& message) {
-  constexpr int attempts_max = 100;
-  std::string value{queued_record}, version = "0";
+std::string workflow_client::put_record(const std::string& id,
+                                        const json_value& record,
+                                        const std::string& version) const {
+  return fmt::format(R"({{"op":"put","ns":"{}","key":{},"value":{},)"
+                     R"("expect":{},"required":true,"forever":true}})",
+                     queue_, client::quoted(id), client::write_json(record),
+                     version);
+}
+
+std::string workflow_client::delete_key(std::string_view suffix,
+                                        const std::string& key) const {
+  return fmt::format(R"({{"op":"delete","ns":"{}.{}","key":{}}})", queue_,
+                     suffix, client::quoted(key));
+}
+
+bool workflow_client::start(const std::string& id, const std::string& message,
+                            bool again) {
+  json conflict;
   for (int attempt = 0; attempt < attempts_max; ++attempt) {
-    auto outcome =
-      transact(id, message,
-               fmt::format(R"({{"op":"put","ns":"{}","key":{},"value":{},)"
-                           R"("expect":{},"required":true,"forever":true}})",
-                           queue_, client::quoted(id), value, version));
-    if (client::flag_at(outcome, "success"))
-      return true;
-    if (client::text_at(outcome, "kvReason") == "absent") { // it has expired
-      value = queued_record;
-      version = std::to_string(0);
-      continue;
-    }
-    if (client::text_at(outcome, "value.status") != "unstarted")
+    const auto* previous = client::find(conflict, "value");
+    const bool replaces = previous && again && has_ended(*previous);
+    // Such a record holds early signals, which the run must keep.
+    const bool is_unstarted =
+      client::text_at(conflict, "value.status") == "unstarted";
+    if (previous && !replaces && !is_unstarted)
       return false;
-    // The record holds early signals, which the run must keep.
-    client::set(outcome["value"], "status", "queued", outcome.GetAllocator());
-    value = client::write_json(outcome["value"]);
-    version = client::text_at(outcome, "version");
+    auto queued =
+      client::read_json(previous && is_unstarted ? client::write_json(*previous)
+                                                 : std::string{queued_record})
+        .value();
+    auto& allocator = queued.GetAllocator();
+    client::set(queued, "status", "queued", allocator);
+    if (replaces || message.size() > format_1_start_bytes_max)
+      client::set(queued, "format", json_value{2}, allocator);
+    if (replaces)
+      client::set(queued, "again", json_value{true}, allocator);
+    auto operations = put_record(
+      id, queued, previous ? client::text_at(conflict, "version") : "0");
+    if (replaces)
+      operations += fmt::format(",{},{}", delete_key("index", "failed/" + id),
+                                delete_key("cancel", id));
+    conflict = transact(id, message, operations);
+    if (client::flag_at(conflict, "success"))
+      return true;
   }
   throw command_error{exit_code::failure,
                       "signals keep changing the run's record; try again"};
+}
+
+std::string workflow_client::retry(const std::string& id) {
+  for (int attempt = 0; attempt < attempts_max; ++attempt) {
+    auto row = ctx_.get(client::path({"/api/v1/kv/", queue_, "/", id})).body;
+    if (!client::find(row, "value"))
+      return "it does not exist";
+    auto& stored = row["value"];
+    if (!is_known_format(client::text_at(stored, "format")))
+      return "its record needs a newer queenctl";
+    if (auto obstacle = retry_obstacle(stored); !obstacle.empty())
+      return obstacle;
+    client::set(stored, "format", json_value{2}, row.GetAllocator());
+    client::set(stored, "status", "queued", row.GetAllocator());
+    for (const char* field : {"error", "endedAt"})
+      client::set(stored, field, json_value{}, row.GetAllocator());
+    const auto operations = fmt::format(
+      "{},{}", put_record(id, stored, client::text_at(row, "version")),
+      delete_key("index", "failed/" + id));
+    if (client::flag_at(transact(id, retry_message(stored), operations),
+                        "success"))
+      return "";
+  }
+  return "its record keeps changing";
+}
+
+bool workflow_client::wake(const std::string& id, const json_value& record) {
+  return client::find(record, "uid") && !has_ended(record) &&
+         push(id, retry_message(record));
 }
 
 bool workflow_client::push(const std::string& id, const std::string& message,
@@ -211,10 +303,12 @@ bool workflow_client::push(const std::string& id, const std::string& message,
 }
 
 void workflow_client::stop(const std::string& id, std::string_view type) {
+  // A cancellation must not replace a termination.
   transact(id, fmt::format(R"({{"type":"{}"}})", type),
-           fmt::format(R"({{"op":"put","ns":"{}.cancel","key":{},)"
-                       R"("value":"{}","ttlSeconds":3600}})",
-                       queue_, client::quoted(id), type));
+           fmt::format(R"({{"op":"{}","ns":"{}.cancel","key":{},)"
+                       R"("value":"{}","forever":true}})",
+                       type == "cancel" ? "putIfAbsent" : "put", queue_,
+                       client::quoted(id), type));
 }
 
 json workflow_client::replay_dead_letters(const std::string& id) {

@@ -25,7 +25,10 @@ public:
 
   /// JSON null if the run has no record.
   json record(const std::string& id);
-  /// The entries of all pages and the tail.
+  /// Replaces `stored` in an entry or a record with the `value` in its chunks.
+  void load_value(const std::string& uid, json_value& holder,
+                  json::AllocatorType& allocator);
+  /// The entries of all pages and the tail, with their values.
   json journal(const json_value& record);
   /// The response of the dead-letter list.
   json dead_letters(const std::string& id);
@@ -37,17 +40,26 @@ public:
   /// Visits the records of the runs that have a dead letter and have not ended.
   void each_stalled(const key_visitor& visit);
 
-  /// `message` is JSON. Returns false if the run exists.
-  bool start(const std::string& id, const std::string& message);
+  /// `message` is JSON. Returns false if the run exists. With `again`, a
+  /// run that has ended is replaced.
+  bool start(const std::string& id, const std::string& message, bool again);
   /// Returns false for a duplicate of `key`, which may be empty.
   bool push(const std::string& id, const std::string& message,
             const std::string& key = "");
   /// `type` is "cancel" or "terminate".
   void stop(const std::string& id, std::string_view type);
+  /// Queues a failed run again. Returns why that is not possible, or "".
+  std::string retry(const std::string& id);
+  /// Makes a worker restore the run's timers and retry it. Returns false if the
+  /// run has not started or has ended.
+  bool wake(const std::string& id, const json_value& record);
   /// The response of the bulk replay.
   json replay_dead_letters(const std::string& id);
 
 private:
+  std::string put_record(const std::string& id, const json_value& record,
+                         const std::string& version) const;
+  std::string delete_key(std::string_view suffix, const std::string& key) const;
   json read_key(const std::string& ns, const std::string& key);
   void each_key(const std::string& ns, std::string_view prefix,
                 const key_visitor& visit);

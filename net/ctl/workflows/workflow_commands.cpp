@@ -3,18 +3,21 @@
 #include "net/ctl/encoding.hpp"
 #include "net/ctl/suggested_command.hpp"
 #include "net/ctl/terminal_text.hpp"
+#include "net/ctl/workflows/bulk_repair.hpp"
 #include "net/ctl/workflows/run_record.hpp"
 #include "net/ctl/workflows/section.hpp"
 #include "net/ctl/workflows/workflow_client.hpp"
 
 #include <fmt/format.h>
 
+#include <sstream>
+
 namespace queen::ctl {
 
 namespace {
 
 constexpr size_t signal_name_bytes_max = 100;
-constexpr size_t value_bytes_max = 32 << 10;
+constexpr size_t value_bytes_max = 2 << 20;
 
 workflow_client selected_workflow(command_context& ctx) {
   return {ctx, ctx.args.positional(0)};
@@ -127,9 +130,21 @@ int list_runs(command_context& ctx) {
   const bool is_stored_status =
     !status.empty() && status != "open" && status != "stalled";
   json rows{rapidjson::kArrayType};
+  // By start time, as JSON text. It never holds more than the limit.
+  std::multimap<double, std::string, std::greater<>> newest;
   const auto add = [&](const std::string& id, const json_value& record) {
     if (is_stored_status && client::text_at(record, "status") != status)
       return true;
+    if (ctx.args.enabled("newest")) {
+      json scratch;
+      newest.emplace(client::number_at(record, "startedAt",
+                                       std::numeric_limits<double>::max()),
+                     client::write_json(summarize_run(
+                       workflow.name(), id, record, scratch.GetAllocator())));
+      if (static_cast<int64_t>(newest.size()) > ctx.args.number("limit"))
+        newest.erase(std::prev(newest.end()));
+      return true;
+    }
     if (rows.Size() == ctx.args.number("limit")) {
       ctx.out.warn("there are more runs; raise --limit to list them");
       return false;
@@ -152,6 +167,10 @@ int list_runs(command_context& ctx) {
     });
   else
     workflow.each_record(add);
+  for (const auto& [started_at, row] : newest)
+    rows.PushBack(
+      client::copy(client::read_json(row).value(), rows.GetAllocator()),
+      rows.GetAllocator());
   ctx.out.list(rows, run_columns());
   return 0;
 }
@@ -162,6 +181,9 @@ void print_run(output& out, const json_value& run) {
                  {"Status", "status", column::state},
                  {"Stalled", "stalled"},
                  {"Version", "version"},
+                 {"Cancelling", "cancelling"},
+                 {"Progress", "progress", column::data},
+                 {"Starts", "startAt", column::time},
                  {"Started", "startedAt", column::time},
                  {"Ended", "endedAt", column::time},
                  {"Parent workflow", "parent.workflow"},
@@ -174,11 +196,20 @@ void print_run(output& out, const json_value& run) {
   out.object(run, fields);
   if (!out.is_table())
     return;
+  std::istringstream stack{client::text_at(run, "error.stack")};
+  for (std::string frame; std::getline(stack, frame);)
+    out.line("    " + frame);
   print_section(out, "Timeline", run["timeline"],
                 {{"TIME", "at", column::time},
                  {"EVENT", "event", column::state},
                  {"NAME", "name"},
+                 {"MS", "ms", column::number},
                  {"VALUE", "value", column::data},
+                 {"ERROR", "error.message", column::prose}});
+  print_section(out, "Failed attempts", run["attempts"],
+                {{"TIME", "at", column::time},
+                 {"NAME", "name"},
+                 {"MS", "ms", column::number},
                  {"ERROR", "error.message", column::prose}});
   const bool blocked = client::text_at(run, "status") == "blocked";
   print_section(out, blocked ? "Open before it was blocked" : "Pending",
@@ -198,11 +229,12 @@ void print_run(output& out, const json_value& run) {
                 {{"FAILED", "failedAt", column::time},
                  {"MESSAGE", "data", column::data},
                  {"ERROR", "errorMessage", column::prose}});
-  if (client::flag_at(run, "stalled") || blocked)
-    out.note(
-      fmt::format("fix the cause, then run: queenctl workflow resume {} {}",
-                  client::text_at(run, "workflow"),
-                  shell_quote(client::text_at(run, "id"))));
+  const bool is_retryable = client::flag_at(run, "retryable");
+  if (client::flag_at(run, "stalled") || blocked || is_retryable)
+    out.note(fmt::format("fix the cause, then run: queenctl workflow {} {} {}",
+                         is_retryable ? "retry" : "resume",
+                         client::text_at(run, "workflow"),
+                         shell_quote(client::text_at(run, "id"))));
 }
 
 int show_run(command_context& ctx) {
@@ -214,15 +246,25 @@ int show_run(command_context& ctx) {
   if (record.IsNull() && letters.Empty())
     throw run_not_found(ctx);
   auto& allocator = record.GetAllocator();
+  workflow.load_value(client::text_at(record, "uid"), record, allocator);
   auto run = summarize_run(workflow.name(), id, record, allocator);
+  client::set(run, "retryable", json_value{retry_obstacle(record).empty()},
+              allocator);
   client::set(run, "stalled",
               json_value{!letters.Empty() && !has_ended(record)}, allocator);
   if (const auto retry = workflow.next_retry(record); !retry.empty())
     client::set(run, "nextRetryAt", retry, allocator);
   const auto journal = workflow.journal(record);
-  json_value timeline{rapidjson::kArrayType};
-  for (const auto& entry : journal.GetArray())
+  json_value timeline{rapidjson::kArrayType}, attempts{rapidjson::kArrayType};
+  for (const auto& entry : journal.GetArray()) {
     timeline.PushBack(describe_entry(entry, allocator), allocator);
+    append_attempts(attempts, client::text_at(entry, "op"), entry, allocator);
+  }
+  if (const auto* pending = client::find(record, "pending");
+      pending && pending->IsObject())
+    for (const auto& [operation, state] : pending->GetObject())
+      append_attempts(attempts, client::text_of(operation), state, allocator);
+  client::set(run, "attempts", std::move(attempts), allocator);
   client::set(run, "timeline", std::move(timeline), allocator);
   client::set(run, "deadLetters", client::copy(letters, allocator), allocator);
   print_run(ctx.out, run);
@@ -237,11 +279,13 @@ int await_result(command_context& ctx, workflow_client& workflow) {
   const auto began = std::chrono::steady_clock::now();
   for (; !command_context::interrupted;
        std::this_thread::sleep_for(poll_interval)) {
-    const auto record = workflow.record(id);
+    auto record = workflow.record(id);
     if (record.IsNull())
       throw run_not_found(ctx);
     const auto status = client::text_at(record, "status");
     if (status == "completed") {
+      workflow.load_value(client::text_at(record, "uid"), record,
+                          record.GetAllocator());
       const json_value null;
       const auto* value = client::find(record, "value");
       if (ctx.out.is_table())
@@ -274,7 +318,7 @@ int start_run(command_context& ctx) {
   if (!wait && ctx.args.has("timeout"))
     throw command_error{exit_code::usage_error, "--timeout requires --wait"};
   workflow.require_queue();
-  if (!workflow.start(id, message)) {
+  if (!workflow.start(id, message, ctx.args.enabled("again"))) {
     const auto reason =
       fmt::format("run \"{}\" already exists, and keeps its input", id);
     if (!wait)
@@ -326,19 +370,43 @@ int stop_run(command_context& ctx) {
   return report_request(ctx, fmt::format("{} requested", type));
 }
 
+/// Throws unless the command names either one run or all of them.
+bool selects_all_runs(const command_context& ctx) {
+  const bool all = ctx.args.enabled("all");
+  if (all == (ctx.args.positionals().size() > 1))
+    throw command_error{exit_code::usage_error,
+                        "give either a run id or --all"};
+  for (const char* name : {"error", "limit", "dry-run"})
+    if (!all && ctx.args.has(name))
+      throw command_error{exit_code::usage_error,
+                          fmt::format("--{} requires --all", name)};
+  return all;
+}
+
+int retry_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  if (selects_all_runs(ctx))
+    return repair_all(ctx, workflow, repair_kind::retry);
+  const auto id = selected_run(ctx);
+  if (workflow.record(id).IsNull())
+    throw run_not_found(ctx);
+  if (const auto obstacle = workflow.retry(id); !obstacle.empty())
+    return ctx.nothing_to_do(fmt::format("run {} cannot be retried: {}",
+                                         client::quoted(id), obstacle));
+  return report_request(ctx, "retry requested");
+}
+
 int resume_run(command_context& ctx) {
   auto workflow = selected_workflow(ctx);
+  if (selects_all_runs(ctx))
+    return repair_all(ctx, workflow, repair_kind::resume);
   const auto id = selected_run(ctx);
   const auto record = workflow.record(id);
   if (has_ended(record))
     return report_ended(ctx, record);
   workflow.require_queue();
   const auto replay = workflow.replay_dead_letters(id);
-  if (contains_word(client::text_at(record, "status"), "running blocked"))
-    workflow.push(id,
-                  fmt::format(R"({{"type":"retry","uid":{}}})",
-                              client::quoted(client::text_at(record, "uid"))));
-  else if (client::number_at(replay, "moved") == 0)
+  if (!workflow.wake(id, record) && client::number_at(replay, "moved") == 0)
     return ctx.nothing_to_do(fmt::format(
       "run \"{}\" has not started, and has no dead letter to replay", id));
   ctx.out.note("replayed " +
@@ -351,10 +419,18 @@ int resume_run(command_context& ctx) {
 } // namespace
 
 std::vector<command> workflow_commands() {
-  const flag data{"data", flag_type::text, "JSON value of at most 32 KiB"};
+  const flag data{"data", flag_type::text, "JSON value of at most 2 MiB"};
   const flag file{"file", flag_type::file,
                   "Read the value from this file, or from stdin for -", "",
                   'f'};
+  const std::vector<flag> bulk{
+    {"all", flag_type::none, "All such runs of the workflow, instead of one"},
+    {"error", flag_type::text,
+     "With --all: only runs whose error has this code or contains this text"},
+    {"limit", flag_type::number, "With --all: maximum number of runs", "1000"},
+    {"dry-run", flag_type::none,
+     "With --all: list the runs, and change nothing"},
+    {"yes", flag_type::none, "Skip the confirmation prompt of --all"}};
   return {
     {.name = "workflow",
      .help = "Inspect and control workflow runs",
@@ -371,7 +447,9 @@ std::vector<command> workflow_commands() {
                 .help = "Only runs with this status",
                 .choices = "open stalled unstarted queued running blocked "
                            "completed failed cancelled"},
-               {"limit", flag_type::number, "Maximum number of runs", "100"}},
+               {"limit", flag_type::number, "Maximum number of runs", "100"},
+               {"newest", flag_type::none,
+                "Sort by start time instead of id; reads every matching run"}},
      .run = &list_runs,
      .details = "An open run is running or blocked. A stalled run has a dead "
                 "letter and has not ended."},
@@ -385,6 +463,7 @@ std::vector<command> workflow_commands() {
      .arguments = "<name> <id>",
      .flags = {data,
                file,
+               {"again", flag_type::none, "Replace a run that has ended"},
                {"wait", flag_type::none,
                 "Print the result, also of an existing run; exits with 2 if "
                 "the run does not complete"},
@@ -405,9 +484,17 @@ std::vector<command> workflow_commands() {
      .flags = {{"yes", flag_type::none, "Skip the confirmation prompt"}},
      .run = &stop_run},
     {.name = "workflow resume",
-     .help = "Replay a run's dead letters, and retry it now",
-     .arguments = "<name> <id>",
+     .help = "Replay the dead letters of a blocked or stalled run, restore its "
+             "timers, and retry it now",
+     .arguments = "<name> [id]",
+     .flags = bulk,
      .run = &resume_run},
+    {.name = "workflow retry",
+     .help = "Continue a failed run from the function that failed; exits with "
+             "4 if it cannot",
+     .arguments = "<name> [id]",
+     .flags = bulk,
+     .run = &retry_run},
   };
 }
 
