@@ -98,13 +98,38 @@ void authorizer::authorize(const http_request& request, access_level required,
   if (!denied || !denied->unknown_key ||
       (public_path && is_unavailable(*denied)))
     return finish(std::move(result));
+  // Unverified clients must not tie up the memory budget.
+  constexpr size_t held_body_bytes_max = 16 << 10;
+  const bool may_wait =
+    !public_path && !is_unavailable(*denied) &&
+    (!request.body || request.body->size() <= held_body_bytes_max);
+  refresh_keys({token, required, now, may_wait, finish});
+}
+
+void authorizer::refresh_keys(const pending_request& request) {
   keys_->refresh_for_unknown_key(
-    now.steady, [this, token, required, finish, result,
-                 now_s = now.wall_s](bool refreshed) {
-      boost::asio::dispatch(io_, [=, this] {
-        finish(refreshed ? decide(token, required, now_s) : result);
-      });
+    request.arrived.steady, request.may_wait, [this, request](auto outcome) {
+      boost::asio::dispatch(
+        io_, [this, request, outcome] { on_refreshed(request, outcome); });
     });
+}
+
+// Only a fetch that began after the request proves that its key does not exist.
+void authorizer::on_refreshed(const pending_request& request,
+                              key_source::refresh_outcome outcome) {
+  using enum key_source::refresh_outcome;
+  auto result = decide(request.token, request.required, request.arrived.wall_s);
+  const auto* denied = std::get_if<denial>(&result);
+  if (outcome == refreshed || !denied || !denied->unknown_key ||
+      is_unavailable(*denied))
+    return request.finish(std::move(result));
+  if (outcome == overlapped)
+    return refresh_keys(request);
+  request.finish(
+    denial{status_of(errc::keys_unavailable),
+           "this node does not know the token's key, and cannot fetch the keys "
+           "from JWT_JWKS_URL again yet; retry later",
+           true});
 }
 
 http_response render_denial(const denial& denied) {

@@ -37,6 +37,17 @@ public:
                  std::function<void(decision)> on_decision);
 
 private:
+  /// A request whose token names a key that this node does not have.
+  struct pending_request {
+    std::string token;
+    access_level required;
+    request_time arrived;
+    bool may_wait;
+    std::function<void(decision)> finish;
+  };
+  void refresh_keys(const pending_request& request);
+  void on_refreshed(const pending_request& request,
+                    key_source::refresh_outcome outcome);
   bool is_public(std::string_view path) const;
   decision decide(const std::string& token, access_level required,
                   int64_t now_s);

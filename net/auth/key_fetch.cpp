@@ -81,9 +81,7 @@ public:
     : io_(io), redirects_(redirects), address_(std::move(address)),
       done_(std::move(done)), resolver_(io),
       tls_(asio::ssl::context::tls_client), stream_(io, tls_), timer_(io) {
-    parser_.eager(true);
-    parser_.body_limit(response_bytes_max);
-    parser_.header_limit(response_header_bytes_max);
+    begin_response();
   }
 
   void start(std::chrono::steady_clock::time_point deadline) {
@@ -111,6 +109,13 @@ public:
   }
 
 private:
+  void begin_response() {
+    parser_.emplace();
+    parser_->eager(true);
+    parser_->body_limit(response_bytes_max);
+    parser_->header_limit(response_header_bytes_max);
+  }
+
   void connected(beast::error_code failure) {
     if (failure || !address_.tls)
       return send_request(failure);
@@ -138,15 +143,18 @@ private:
 
   void received(beast::error_code failure, size_t bytes) {
     unparsed_.append(chunk_.data(), bytes);
-    if (failure == asio::error::eof && parser_.got_some())
-      parser_.put_eof(failure);
-    while (!failure && !parser_.is_done() && !unparsed_.empty())
-      unparsed_.erase(0, parser_.put(asio::buffer(unparsed_), failure));
+    if (failure == asio::error::eof && parser_->got_some())
+      parser_->put_eof(failure);
+    while (!failure && !parser_->is_done() && !unparsed_.empty()) {
+      unparsed_.erase(0, parser_->put(asio::buffer(unparsed_), failure));
+      if (parser_->is_done() && parser_->get().result_int() / 100 == 1)
+        begin_response(); // that was an interim response
+    }
     if (failure == http::error::need_more)
       failure = {};
     if (unparsed_.size() > response_bytes_max)
       failure = http::error::buffer_overflow;
-    if (failure || parser_.is_done())
+    if (failure || parser_->is_done())
       return finish(failure);
     auto on_read = [self = shared_from_this()](auto failure, size_t bytes) {
       self->received(failure, bytes);
@@ -165,7 +173,7 @@ private:
     stream_.next_layer().close(ignored);
     if (failure)
       return done_(error{errc::io_failed, failure.message()});
-    auto response = parser_.release();
+    auto response = parser_->release();
     const auto location = response[http::field::location];
     if (response.result_int() / 100 == 3 && !location.empty())
       return follow({location.data(), location.size()});
@@ -197,7 +205,7 @@ private:
   asio::steady_timer timer_;
   std::string request_, unparsed_;
   std::array<char, 16 << 10> chunk_{};
-  http::response_parser<http::string_body> parser_;
+  std::optional<http::response_parser<http::string_body>> parser_;
   bool finished_ = false;
 };
 

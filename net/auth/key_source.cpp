@@ -12,6 +12,7 @@ namespace {
 // Rate limit, so that tokens with invented key ids cannot cause a flood of
 // fetches.
 constexpr auto unknown_key_interval = std::chrono::seconds{5};
+constexpr size_t held_requests_max = 256;
 // Between fetches while they fail.
 constexpr auto key_fetch_retry_interval = std::chrono::seconds{2};
 
@@ -92,6 +93,10 @@ void key_source::tick(time_point now) {
   if (!locations_.file.empty())
     if (auto loaded = read_file(); !loaded)
       spdlog::warn("{}; keeping the previous keys", loaded.reason().detail);
+  if (!held_.empty() && permits_unknown_key_fetch(now)) {
+    last_unknown_key_fetch_ = now;
+    start_fetch(now);
+  }
   const auto interval =
     url_status_ == fetch_status::current
       ? locations_.refresh_interval
@@ -101,26 +106,44 @@ void key_source::tick(time_point now) {
     start_fetch(now);
 }
 
-void key_source::refresh_for_unknown_key(time_point now,
-                                         std::function<void(bool)> done) {
-  boost::asio::dispatch(
-    io_, [self = shared_from_this(), now, done = std::move(done)]() mutable {
-      if (!self->address_ ||
-          (!self->fetching_ && self->last_unknown_key_fetch_ != time_point{} &&
-           now - self->last_unknown_key_fetch_ < unknown_key_interval))
-        return done(false);
-      self->waiting_.push_back(std::move(done));
-      if (self->fetching_)
-        return;
-      self->last_unknown_key_fetch_ = now;
-      self->start_fetch(now);
-    });
+bool key_source::permits_unknown_key_fetch(time_point now) const {
+  return last_unknown_key_fetch_ == time_point{} ||
+         now - last_unknown_key_fetch_ >= unknown_key_interval;
+}
+
+void key_source::refresh_for_unknown_key(time_point arrived, bool may_wait,
+                                         refresh_callback done) {
+  boost::asio::dispatch(io_, [self = shared_from_this(), arrived, may_wait,
+                              done = std::move(done)]() mutable {
+    self->join_fetch(arrived, may_wait, std::move(done));
+  });
+}
+
+void key_source::join_fetch(time_point arrived, bool may_wait,
+                            refresh_callback done) {
+  using enum refresh_outcome;
+  if (!address_)
+    return done(refreshed);
+  if (!fetching_ && permits_unknown_key_fetch(arrived)) {
+    last_unknown_key_fetch_ = arrived;
+    start_fetch(arrived);
+  }
+  if (fetching_)
+    waiting_.emplace_back(std::move(done),
+                          fetch_began_ >= arrived ? refreshed : overlapped);
+  else if (may_wait && held_.size() < held_requests_max)
+    held_.push_back(std::move(done));
+  else
+    done(throttled);
 }
 
 void key_source::start_fetch(time_point now) {
   last_fetch_ = now;
   if (std::exchange(fetching_, true))
     return;
+  fetch_began_ = now;
+  for (auto& done : std::exchange(held_, {}))
+    waiting_.emplace_back(std::move(done), refresh_outcome::refreshed);
   fetch_key_set(io_, *address_, locations_.fetch_timeout,
                 [weak = weak_from_this()](result<std::string> body) {
                   if (auto self = weak.lock())
@@ -147,8 +170,8 @@ void key_source::on_fetched(result<std::string> body) {
   }
   if (url_status_ != fetch_status::missing || !from_url_.empty())
     url_status_ = loaded ? fetch_status::current : fetch_status::stale;
-  for (auto& done : std::exchange(waiting_, {}))
-    done(true);
+  for (auto& [done, outcome] : std::exchange(waiting_, {}))
+    done(outcome);
 }
 
 } // namespace queen::net

@@ -45,11 +45,17 @@ public:
   void tick(time_point now);
   /// Reads the file and fetches the key set now.
   void reload(time_point now);
-  /// Fetches the key set because a token named an unknown key. Calls `done` on
-  /// this source's thread: with true after the fetch, or with false if there is
-  /// no URL or the last attempt was too recent.
-  void refresh_for_unknown_key(time_point now,
-                               std::function<void(bool refreshed)> done);
+  enum class refresh_outcome : uint8_t {
+    refreshed,  // by a fetch that began after the request, or there is no URL
+    overlapped, // by an earlier fetch, which may have missed a new key
+    throttled   // no fetch is permitted yet
+  };
+  using refresh_callback = std::function<void(refresh_outcome)>;
+  /// Fetches the key set because the token of a request named an unknown key.
+  /// If the last such fetch was too recent, a request that `may_wait` is held
+  /// for the next one. Calls `done` on this source's thread.
+  void refresh_for_unknown_key(time_point arrived, bool may_wait,
+                               refresh_callback done);
 
 private:
   key_source(boost::asio::io_context& io, key_locations locations);
@@ -57,6 +63,8 @@ private:
   void publish();
   void on_fetched(result<std::string> body);
   void start_fetch(time_point now);
+  bool permits_unknown_key_fetch(time_point now) const;
+  void join_fetch(time_point arrived, bool may_wait, refresh_callback done);
 
   boost::asio::io_context& io_;
   key_locations locations_;
@@ -66,11 +74,12 @@ private:
   std::optional<std::string> file_text_; // the source of `from_file_`
   std::vector<token_key> from_file_, from_url_;
   std::optional<key_set_address> address_;
-  time_point last_fetch_{}, last_unknown_key_fetch_{};
+  time_point last_fetch_{}, fetch_began_{}, last_unknown_key_fetch_{};
   bool fetching_ = false;
   std::atomic<fetch_status> url_status_{fetch_status::current};
-  std::string last_problem_; // logged once while it lasts
-  std::vector<std::function<void(bool)>> waiting_;
+  std::string last_problem_;           // logged once while it lasts
+  std::vector<refresh_callback> held_; // for the next fetch
+  std::vector<std::pair<refresh_callback, refresh_outcome>> waiting_;
 };
 
 } // namespace queen::net

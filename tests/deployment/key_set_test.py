@@ -21,6 +21,7 @@ RESPONSES = {
     "chunked": OK + b"Transfer-Encoding: chunked\r\n\r\n" + CHUNKS,
     "until-closed": OK + b"\r\n" + BODY,
     "redirect": b"HTTP/1.1 302 Found\r\nLocation: /whole\r\nContent-Length: 0\r\n\r\n",
+    "interim": b"HTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 103 Early Hints\r\n\r\n" + WHOLE,
     "truncated": WHOLE[:-5],
     "oversized": OK + b"\r\n" + BODY * 30,
     "silent": b"",
@@ -60,7 +61,7 @@ def start_node(request, processes, tmp_path):
         server.shutdown()
 
 
-@pytest.mark.parametrize("path", ["chunked", "until-closed", "redirect"])
+@pytest.mark.parametrize("path", ["chunked", "until-closed", "redirect", "interim"])
 def test_a_complete_response_makes_the_node_ready(start_node, path):
     assert start_node(path).health()["status"] == "healthy"
 

@@ -53,6 +53,53 @@ struct provider {
 
 constexpr auto start = key_source::time_point{std::chrono::hours{1}};
 
+/// A node that has fetched the key `first` for a request at second 0.
+struct rotation {
+  provider issuer;
+  const signer first{signer::kind::p256, "a"}, second{signer::kind::p256, "b"},
+    unknown{signer::kind::p256, "c"};
+  std::shared_ptr<key_source> keys =
+    *key_source::open(issuer.io, issuer.locations());
+  authorizer auth{issuer.io, keys, settings()};
+  using pending_status = std::shared_ptr<unsigned>;
+
+  rotation() {
+    issuer.publish(first);
+    REQUIRE(await(send(first, 0)) == 200);
+    issuer.publish(second);
+  }
+  static auth_settings settings() {
+    auth_settings out;
+    out.rules.algorithm = "auto";
+    out.public_paths = {"/", "/open/"};
+    return out;
+  }
+  pending_status send(const signer& key, int at_s, const char* path = "/x",
+                      size_t body_bytes = 0) {
+    http_request request;
+    request.target = path;
+    request.headers = {
+      {"authorization", "Bearer " + key.sign(R"({"role":"read-only"})")}};
+    request.body = std::make_shared<const std::string>(body_bytes, ' ');
+    auto status = std::make_shared<unsigned>(0);
+    auth.authorize(request, access_level::read_only,
+                   {1'800'000'000, start + std::chrono::seconds{at_s}},
+                   [status](auto decision) {
+                     auto denied = std::get_if<denial>(&decision);
+                     *status = denied ? denied->status : 200;
+                   });
+    return status;
+  }
+  void tick(int at_s) {
+    issuer.io.poll();
+    keys->tick(start + std::chrono::seconds{at_s});
+  }
+  unsigned await(const pending_status& status) {
+    issuer.run_until([&] { return *status != 0; });
+    return *status;
+  }
+};
+
 } // namespace
 
 TEST_CASE("keys are fetched at startup and again after the refresh interval") {
@@ -77,48 +124,38 @@ TEST_CASE("a failed fetch leaves the keys unchanged") {
   auto keys = key_source::open(issuer.io, issuer.locations("/other"));
   REQUIRE(keys);
   bool done = false;
-  (*keys)->refresh_for_unknown_key(start,
-                                   [&](bool refreshed) { done = refreshed; });
+  (*keys)->refresh_for_unknown_key(start, true, [&](auto) { done = true; });
   issuer.run_until([&] { return done; });
   CHECK((*keys)->keys()->empty());
 }
 
-TEST_CASE("a token with an unknown key id triggers one rate-limited fetch") {
-  provider issuer;
-  signer first{signer::kind::rsa, "a"}, second{signer::kind::rsa, "b"},
-    unknown{signer::kind::rsa, "c"};
-  issuer.publish(first);
-  auto keys = key_source::open(issuer.io, issuer.locations());
-  REQUIRE(keys);
-  auth_settings settings;
-  settings.rules.algorithm = "auto";
-  settings.public_paths = {"/", "/open/"};
-  authorizer auth{issuer.io, *keys, settings};
-  auto status = [&](const signer& key, int seconds, std::string path = "/x") {
-    http_request request;
-    request.target = std::move(path);
-    request.headers = {
-      {"authorization", "Bearer " + key.sign(R"({"role":"read-only"})")}};
-    std::optional<unsigned> out;
-    auth.authorize(request, access_level::read_only,
-                   {1'800'000'000, start + std::chrono::seconds{seconds}},
-                   [&](auto decision) {
-                     auto denied = std::get_if<denial>(&decision);
-                     out = denied ? denied->status : 200;
-                   });
-    issuer.run_until([&] { return out.has_value(); });
-    return *out;
-  };
-  CHECK(status(first, 0) == 200);
-  issuer.publish(second);
-  CHECK(status(second, 1) == 401); // the last fetch is too recent
-  CHECK(status(second, 6) == 200);
-  auto fetches_before = issuer.fetches;
-  CHECK(status(unknown, 7) == 401);
-  CHECK(status(unknown, 8) == 401);
-  CHECK(issuer.fetches == fetches_before);
-  CHECK(status(unknown, 9, "/open/page") == 200);
-  CHECK(status(unknown, 9, "/") == 200);
+TEST_CASE_METHOD(rotation, "unknown keys wait for one rate-limited fetch") {
+  const auto valid = send(second, 1), invalid = send(unknown, 2);
+  tick(4);
+  CHECK(await(send(unknown, 4, "/open/page")) == 200);
+  CHECK(await(send(unknown, 4, "/")) == 200);
+  CHECK(issuer.fetches == 1);
+  tick(5);
+  CHECK(await(valid) == 200);
+  CHECK(await(invalid) == 401);
+  CHECK(issuer.fetches == 2);
+}
+
+TEST_CASE_METHOD(rotation, "an earlier fetch admits a token but rejects none") {
+  send(second, 6);
+  const auto known = send(second, 7), published_later = send(unknown, 7);
+  CHECK(await(known) == 200);
+  issuer.publish(unknown);
+  tick(11);
+  CHECK(await(published_later) == 200);
+}
+
+TEST_CASE_METHOD(rotation, "requests that cannot wait for a fetch get 503") {
+  CHECK(await(send(second, 1, "/x", 20'000)) == 503);
+  for (int held = 0; held < 256; ++held)
+    send(unknown, 1);
+  CHECK(await(send(second, 1)) == 503);
+  CHECK(await(send(second, 5)) == 200);
 }
 
 TEST_CASE("a token whose key may exist gets 503 while fetches fail") {
