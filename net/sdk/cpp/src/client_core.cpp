@@ -2,6 +2,8 @@
 
 #include "net/sdk/cpp/client.hpp"
 
+#include <fmt/format.h>
+
 #include <cstdio>
 #include <utility>
 
@@ -16,10 +18,22 @@ handler_scope::~handler_scope() {
   thread_is_in_handler = outer_;
 }
 
+/// Names and error texts must not forge log lines or control a terminal.
+static std::string escape_controls(std::string_view text) {
+  std::string out;
+  for (const unsigned char byte : text)
+    if (byte < 0x20 || byte == 0x7f)
+      out += fmt::format("\\x{:02x}", byte);
+    else
+      out += static_cast<char>(byte);
+  return out;
+}
+
 /// The logger is called on threads where an exception would end the process.
 static client_options with_safe_logger(client_options options) {
   options.logger = [logger =
-                      std::move(options.logger)](const std::string& text) {
+                      std::move(options.logger)](const std::string& raw) {
+    const auto text = escape_controls(raw);
     try {
       if (logger)
         return logger(text);

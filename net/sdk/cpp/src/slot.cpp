@@ -53,7 +53,8 @@ bool slot::accept(const std::vector<message>& messages) {
 }
 
 bool slot::admit_suspect(const message& first) {
-  if (!first.after_expiry || worker_.source_traits().delivery_limit == 0)
+  if (!first.after_expiry || !worker_.expiries.is_suspect(
+                               first, worker_.source_traits().delivery_limit))
     return true;
   auto gate = std::make_unique<suspect_gate>();
   if (gate->is_held()) {

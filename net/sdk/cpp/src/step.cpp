@@ -15,6 +15,17 @@ const state_options& state_options_of(const step_context& context) {
   return *context.worker.options.state;
 }
 
+/// The broker appends the due time to the id of each run of a recurring timer.
+bool is_recurrence(std::string_view id) {
+  constexpr std::string_view shape = "@0000-00-00T00:00:00.000000Z";
+  return id.size() >= shape.size() &&
+         std::equal(shape.rbegin(), shape.rend(), id.rbegin(),
+                    [](char expected, char found) {
+                      return expected == '0' ? found >= '0' && found <= '9'
+                                             : found == expected;
+                    });
+}
+
 /// The same row in every SDK. The group is encoded as by JavaScript's
 /// encodeURIComponent, so that it holds no slash.
 row_id once_marker(std::string_view group, const std::string& key) {
@@ -37,6 +48,10 @@ void propagate_trace(const message& input, header_map& headers) {
   for (auto& [name, value] : headers)
     bytes += name.size() + value.size();
   for (auto name : {"traceparent", "tracestate", "baggage"}) {
+    // All runs of a schedule would otherwise form one endless trace.
+    if (std::string_view{name} != "baggage" &&
+        is_recurrence(input.original_transaction_id))
+      continue;
     auto header = input.headers.find(name);
     if (header == input.headers.end() || headers.contains(name))
       continue;
@@ -86,6 +101,8 @@ void address_output(step_context& context, const queue& target,
 std::optional<std::string> step::state() {
   auto& state = state_options_of(context_);
   auto stored = get(state.ns, context_.input.partition);
+  if (stored && state.migrate)
+    return state.migrate(*stored);
   return stored ? stored : state.initial;
 }
 

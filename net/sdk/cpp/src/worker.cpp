@@ -20,6 +20,14 @@ bool is_valid_namespace(std::string_view ns) {
            ns.npos;
 }
 
+error configure_error(const std::string& name, const error& rejection) {
+  auto text = "cannot configure queue \"" + name + "\": " + rejection.what();
+  if (text.find("unordered cannot be changed") != text.npos)
+    text += "; a push without this definition may have created it. Drain and "
+            "delete the queue, and create it before its producers start";
+  return {400, rejection.code(), text};
+}
+
 /// Merges the options that the definition names, and warns about risky ones.
 void prepare_queue(worker_context& worker) {
   auto& name = worker.source.name;
@@ -35,6 +43,8 @@ void prepare_queue(worker_context& worker) {
                               [&](auto&) { return !worker.stopping; });
   if (is_transient(response) || (!has_options && !response.good()))
     return;
+  if (is_rejection(response, 400))
+    throw configure_error(name, error_of(response));
   auto description = body_of(response);
   worker.core.log_warnings(description);
   worker.core.definitions().remember(name);

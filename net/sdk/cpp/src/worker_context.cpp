@@ -31,7 +31,7 @@ void worker_context::emit(const worker_event& event) const {
   if (event.type == worker_event::kind::committed)
     return;
   auto subject = event.input
-                   ? fmt::format("{}/{} offset {}", source.name,
+                   ? fmt::format(R"("{}"/"{}" offset {})", source.name,
                                  event.input->partition, event.input->offset)
                    : source.name;
   core.log(fmt::format("{}: {}: {}", subject,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "net/sdk/cpp/src/client_core.hpp"
+#include "net/sdk/cpp/src/expiry_history.hpp"
 #include "net/sdk/cpp/src/failure_policy.hpp"
 #include "net/sdk/cpp/src/slot_pacer.hpp"
 #include "net/sdk/cpp/src/worker_monitor.hpp"
@@ -45,6 +46,7 @@ public:
   std::atomic<bool> has_received{false};
 
   slot_pacer pacer;
+  expiry_history expiries;
   request_merger<pop_call> pops{1, std::chrono::hours{1}};
   request_merger<read_call> reads{1};
   request_merger<step_call> commits{1};

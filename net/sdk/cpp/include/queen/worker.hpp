@@ -119,6 +119,9 @@ struct state_options {
   std::string ns;
   expiry lifetime;
   std::optional<std::string> initial = {};
+  /// Converts a stored row of any age, including the current one, before
+  /// `step::state` returns it. Only `set_state` stores the result.
+  std::function<std::string(const std::string&)> migrate = {};
 };
 
 struct worker_options {
@@ -128,7 +131,7 @@ struct worker_options {
   std::string where = {};
   std::optional<state_options> state = {};
   /// Partitions at a time. The handler is called from as many threads.
-  int concurrency = 32;
+  int concurrency = 8;
   /// Messages of one partition per lease.
   int batch = 50;
   std::chrono::seconds lease{30};
