@@ -73,7 +73,7 @@ groups:
         the time raises only QueenGroupFarBehind.
 
   - alert: QueenGroupFarBehind
-    expr: max by (job, tenant, queue, group) (queen_consumer_group_lag_seconds) > 15 * 60
+    expr: max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) > 15 * 60
     for: 5m
     labels:
       severity: warning
@@ -181,3 +181,60 @@ groups:
         New connections fail once it has expired. Automatic renewal of a 90-day certificate usually
         happens 30 days ahead. Replace the file, and the node reloads it. Remove retired authorities from
         QUEEN_RAFT_TLS_CA.
+
+  - alert: QueenWorkflowRunsStuck
+    expr: max by (job, tenant, workflow, state) (queen_workflow_runs{state!="failed"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Workflow {{ $labels.workflow }} has {{ $value }} {{ $labels.state }} runs"
+      description: >-
+        These runs have not recovered within the time of a deployment. Blocked runs need corrected code,
+        stalled ones have a dead letter, overdue ones wait for a worker, and unsupported ones for a worker
+        of a newer version. `queenctl needs` names the oldest run, its error and the next step.
+
+  - alert: QueenWorkflowRunsFailed
+    expr: max by (job, tenant, workflow) (queen_workflow_runs{state="failed"}) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: "Workflow {{ $labels.workflow }}: {{ $value }} runs failed in the last 24 hours"
+      description: >-
+        A failed run does not continue by itself. `queenctl workflow runs` with `--status failed` lists the
+        errors. Raise the threshold for workflows in which a failure is a normal outcome.
+
+  - alert: QueenOutboxStopped
+    expr: >-
+      max by (job, tenant, outbox) (queen_outbox_status_age_seconds) >= 30
+      or max by (job, tenant, outbox) (queen_outbox_database_up) == 0
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: "Outbox {{ $labels.outbox }} is not being published"
+      description: >-
+        No relay is running, or it cannot use the database. A relay reports every five seconds, and a
+        waiting copy takes over within seconds. The rows are safe in the database. `queenctl outbox status`
+        has the last error.
+
+  - alert: QueenOutboxBehind
+    expr: max by (job, tenant, outbox) (queen_outbox_oldest_row_age_seconds) >= 60
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Outbox {{ $labels.outbox }}: a row has waited {{ $value | humanizeDuration }}"
+      description: >-
+        Rows are normally published within a second. A full queue, a token's scope or a failover of the
+        database can hold them back; `queenctl outbox status` says which.
+
+  - alert: QueenOutboxRowsRejected
+    expr: max by (job, tenant, outbox) (queen_outbox_rejected_rows) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: "Outbox {{ $labels.outbox }} has {{ $value }} rejected rows"
+      description: >-
+        Rejected rows are not published, so even one needs attention. `queenctl outbox rejected list` shows
+        their errors; then retry or delete them.

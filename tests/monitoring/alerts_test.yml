@@ -122,3 +122,34 @@ tests:
     eval_time: 25m
     exp_samples:
     - {labels: '{alertname="QueenGroupFarBehind"}', value: 1}
+
+- name: a job in backoff does not put its group behind
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="hooks", group="g"}', values: '0+60x60'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="hooks", group="g"}', values: '0x60'}
+  promql_expr_test:
+  - {expr: 'ALERTS', eval_time: 50m, exp_samples: []}
+
+- name: lasting problems of workflows and outboxes alert, a deployment does not
+  interval: 1m
+  input_series:
+  - {series: 'queen_workflow_runs{job="queen", workflow="bug", state="blocked"}', values: '3x10'}
+  - {series: 'queen_workflow_runs{job="queen", workflow="deployed", state="blocked"}', values: '0 3 3 3 0x6'}
+  - {series: 'queen_workflow_runs{job="queen", workflow="declined", state="failed"}', values: '1x10'}
+  - {series: 'queen_outbox_status_age_seconds{job="queen", outbox="dead"}', values: '0+60x10'}
+  - {series: 'queen_outbox_status_age_seconds{job="queen", outbox="deployed"}', values: '4 45 4x8'}
+  - {series: 'queen_outbox_status_age_seconds{job="queen", outbox="cut"}', values: '4x10'}
+  - {series: 'queen_outbox_database_up{job="queen", outbox="cut"}', values: '0x10'}
+  - {series: 'queen_outbox_oldest_row_age_seconds{job="queen", outbox="held"}', values: '0+60x10'}
+  - {series: 'queen_outbox_rejected_rows{job="queen", outbox="bad"}', values: '1x10'}
+  promql_expr_test:
+  - expr: count by (alertname, workflow, outbox) (max_over_time(ALERTS{alertstate="firing"}[10m]))
+    eval_time: 10m
+    exp_samples:
+    - {labels: '{alertname="QueenWorkflowRunsStuck", workflow="bug"}', value: 1}
+    - {labels: '{alertname="QueenWorkflowRunsFailed", workflow="declined"}', value: 1}
+    - {labels: '{alertname="QueenOutboxStopped", outbox="dead"}', value: 1}
+    - {labels: '{alertname="QueenOutboxStopped", outbox="cut"}', value: 1}
+    - {labels: '{alertname="QueenOutboxBehind", outbox="held"}', value: 1}
+    - {labels: '{alertname="QueenOutboxRowsRejected", outbox="bad"}', value: 1}

@@ -126,9 +126,16 @@ SIGNALS = {
     "QueenDiskFull": lambda m: m.any_above("queen_raft_storage_full", 0),
     "QueenDiskSoonFull": Metrics.is_disk_soon_full,
     "QueenGroupStandsStill": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
-    "QueenGroupFarBehind": lambda m: m.any_above("queen_consumer_group_lag_seconds", 900),
+    "QueenGroupFarBehind": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
     "QueenQueueNearlyFull": Metrics.is_queue_nearly_full,
     "QueenDeadLettersGrow": lambda m: m.any_above("queen_dlq_depth_by_queue", 0),
+    "QueenWorkflowRunsStuck": lambda m: (
+        sum(m.values("queen_workflow_runs")) > sum(m.values("queen_workflow_runs", "failed"))),
+    "QueenWorkflowRunsFailed": lambda m: any(m.values("queen_workflow_runs", "failed")),
+    "QueenOutboxStopped": lambda m: (m.any_above("queen_outbox_status_age_seconds", 30)
+                                     or 0 in m.values("queen_outbox_database_up")),
+    "QueenOutboxBehind": lambda m: m.any_above("queen_outbox_oldest_row_age_seconds", 60),
+    "QueenOutboxRowsRejected": lambda m: m.any_above("queen_outbox_rejected_rows", 0),
     "QueenLogSyncsSlow": lambda m: m.any_above("queen_raft_disk_slow", 0),
     "QueenClusterClockOffset": lambda m: any(
         abs(offset) > 1 for offset in m.values("queen_cluster_clock_offset_seconds")),

@@ -1,6 +1,7 @@
 """What docs/monitoring promises, with a real Prometheus that scrapes three nodes."""
 
 import json
+import re
 import shutil
 import subprocess
 import time
@@ -9,6 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 from lab import FaultyNode
+from outbox_scenarios import report
 from prometheus import BOARD, RULES, Prometheus, tool
 from queen_testing import Cluster, Processes, eventually
 from queen_testing.threads import repeating
@@ -203,6 +205,12 @@ def panels():
             yield panel
 
 
+def test_histogram_bounds_are_round_numbers(cluster):
+    text = cluster.nodes[0].connect().attempt("/metrics/prometheus")[1].decode()
+    bounds = {float(bound) for bound in re.findall(r'[{,]le="([^"]+)"', text)}
+    assert 0.1 in bounds and bounds == {round(bound, 6) for bound in bounds}
+
+
 def test_every_panel_has_a_title_a_unit_and_a_place_of_its_own():
     taken = set()
     for panel in panels():
@@ -221,6 +229,8 @@ def test_every_query_of_the_board_has_an_answer(cluster, prometheus, workers):
         "operations": [{"type": "push", "items": [{"queue": "receipts", "payload": 1}]}]})
     client.call("/api/v1/locks", {"operations": [
         {"op": "acquire", "name": "report", "owner": "me", "ttlSeconds": 30}]})
+    cluster.nodes[0].configure("wf.invoice")
+    report(cluster.nodes[0])
 
     def has_answer(query):
         """At any time since the beginning: what was, the board shows too."""

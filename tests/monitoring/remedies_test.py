@@ -11,8 +11,10 @@ from typing import NamedTuple
 
 import disk_scenarios as disks
 import node_scenarios as nodes
+import outbox_scenarios as outboxes
 import pytest
 import queue_scenarios as queues
+import workflow_scenarios as runs
 from lab import Lab, is_isolated
 from prometheus import RULES
 from queen_testing import SOURCE
@@ -52,6 +54,12 @@ REMEDIES = {
     "QueenClusterClockOffset": [nodes.correct_the_wall_clocks],
     "QueenBackupOverdue": [nodes.repair_the_backup_directory],
     "QueenCertificateExpiring": [nodes.replace_the_certificate_of_ten_days],
+    "QueenWorkflowRunsStuck": [runs.correct_the_code, runs.replay_the_start,
+                               runs.start_the_first_worker, runs.deploy_the_newer_version],
+    "QueenWorkflowRunsFailed": [runs.let_the_failure_age],
+    "QueenOutboxStopped": [outboxes.restart_the_relay, outboxes.retire_the_outbox],
+    "QueenOutboxBehind": [outboxes.make_room_for_the_rows],
+    "QueenOutboxRowsRejected": [outboxes.retry_the_rejected_rows],
     # GET /api/v1/needs
     "no-leader": [nodes.start_the_majority],
     "one-fault": [nodes.start_the_third_node],
@@ -65,6 +73,14 @@ REMEDIES = {
     "unread": [queues.add_a_consumer_group],
     "timers": [queues.remove_what_rejects_the_timer],
     "queue-filling": [queues.raise_the_size_limit],
+    "workflow-blocked": [runs.correct_the_code],
+    "workflow-stalled": [runs.replay_the_start],
+    "workflow-failed": [runs.let_the_failure_age],
+    "workflow-overdue": [runs.start_the_first_worker],
+    "workflow-version": [runs.deploy_the_newer_version],
+    "outbox-stopped": [outboxes.restart_the_relay, outboxes.retire_the_outbox],
+    "outbox-behind": [outboxes.make_room_for_the_rows],
+    "outbox-rejected": [outboxes.retry_the_rejected_rows],
     "node-missing": [nodes.start_the_fifth_node],
     "disk-today": FILLING_DISK,
     "backup": [nodes.repair_the_backup_directory],

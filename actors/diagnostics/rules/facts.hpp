@@ -3,6 +3,8 @@
 
 #pragma once
 
+#include "actors/diagnostics/rules/outbox_facts.hpp"
+#include "actors/diagnostics/rules/workflow_facts.hpp"
 #include "actors/domain/resources/flow.hpp"
 #include "actors/domain/rows.hpp"
 #include "persistence/store/store.hpp"
@@ -127,6 +129,8 @@ struct facts {
   std::vector<unread_facts> unread;
   std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
+  std::vector<workflow_facts> workflows;
+  std::vector<outbox_facts> outboxes;
   bool complete = true; // false if a row limit was reached
   // Cluster facts are collected only for the default tenant.
   std::vector<node_facts> nodes;

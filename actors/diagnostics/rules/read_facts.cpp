@@ -59,6 +59,10 @@ void fact_reader::read(const queue_record& queue, queue_readers readers) {
   if (view.readers().empty())
     read_unread(view, queue);
   read_dead_letters(queue);
+  if (auto workflow = read_workflow(store_, out_.now, queue, view)) {
+    out_.complete = out_.complete && workflow->complete;
+    out_.workflows.push_back(std::move(*workflow));
+  }
 }
 
 /// Visits pending positions within the group's share of the limits, and fills
@@ -263,6 +267,9 @@ void read_facts(const store& store, const uuid& tenant,
     reader.read(queues[i], std::move(readers[i]));
   reader.read_timers(tenant);
   out.sizes = read_sizes(store, out.now, queues, limits);
+  auto reported = read_outboxes(store, out.now, tenant);
+  out.outboxes = std::move(reported.outboxes);
+  out.complete = out.complete && reported.complete;
 }
 
 std::optional<limit_facts> limit_reached(const flow_reply& view) {

@@ -1,9 +1,10 @@
 #include "actors/diagnostics/rules/rules.hpp"
 
+#include "actors/diagnostics/rules/outbox_rules.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
+#include "actors/diagnostics/rules/workflow_rules.hpp"
 #include "actors/protocol/events.hpp"
-#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -21,10 +22,6 @@ constexpr time_us second = 1'000'000, minute = 60 * second, day = 1440 * minute;
 constexpr uint64_t node_lag_max = 1000;
 
 using events::pluralize;
-
-std::string json_string(const std::string& text) {
-  return json_writer{}.text(text).take();
-}
 
 /// `2026-07-30 11:02:44 UTC`
 std::string format_time(time_us time) {
@@ -195,12 +192,42 @@ void find_abandoned(const facts& input, std::vector<finding>& out) {
       (consumer.blocks_retention ? ", and the group blocks retention"
                                  : std::string{}) +
       ". Delete the group if it is no longer needed.";
-    alert.actions.push_back({"Delete the consumer group", "DELETE",
-                             "/api/v1/consumer-groups/" +
-                               path_segment(consumer.group) + "/queues/" +
-                               path_segment(consumer.queue)});
+    // Without its cursors, a workflow would handle old messages again.
+    if (consumer.group != "workflow" || !consumer.queue.starts_with("wf."))
+      alert.actions.push_back({"Delete the consumer group", "DELETE",
+                               "/api/v1/consumer-groups/" +
+                                 path_segment(consumer.group) + "/queues/" +
+                                 path_segment(consumer.queue)});
     out.push_back(std::move(alert));
   }
+}
+
+/// Skips workflows whose consumer group has a finding with the same cause.
+void find_unreported_overdue_runs(const facts& input,
+                                  std::vector<finding>& out) {
+  std::vector<finding> overdue;
+  find_overdue_runs(input, overdue);
+  for (auto& alert : overdue) {
+    const auto is_reported = [&](const group_facts& group) {
+      const auto state = state_of(group, input.now);
+      return group.queue == alert.queue && group.group == "workflow" &&
+             state != group_state::healthy && state != group_state::abandoned;
+    };
+    if (std::none_of(input.groups.begin(), input.groups.end(), is_reported))
+      out.push_back(std::move(alert));
+  }
+}
+
+/// Other groups have processed these messages, and must not get them again.
+std::vector<action> dead_letter_actions(const dead_letter_facts& letters) {
+  return {{"View the dead letters", "GET",
+           "/api/v1/dlq?queue=" + path_segment(letters.queue) +
+             "&consumerGroup=" + path_segment(letters.group)},
+          {"Preview a replay", "POST", "/api/v1/dlq/replay",
+           fmt::format(R"({{"queue":{},"consumerGroup":{},"signature":{},)"
+                       R"("deliverTo":"group","dryRun":true}})",
+                       json_string(letters.queue), json_string(letters.group),
+                       json_string(letters.error))}};
 }
 
 void find_dead_letters(const facts& input, std::vector<finding>& out) {
@@ -221,12 +248,11 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
                   input.now - letters.last < minute
                     ? "just now"
                     : format_age(letters.last, input.now) + " ago");
-    alert.actions = {{"View the dead letters", "GET",
-                      "/api/v1/dlq?queue=" + path_segment(letters.queue)},
-                     {"Preview a replay", "POST", "/api/v1/dlq/replay",
-                      "{\"queue\":" + json_string(letters.queue) +
-                        ",\"signature\":" + json_string(letters.error) +
-                        ",\"dryRun\":true}"}};
+    if (letters.error == "delivery limit")
+      alert.explanation +=
+        " Their leases expired deliveryLimit times without an ack: the "
+        "messages crash or hang their consumer, or need a longer lease.";
+    alert.actions = dead_letter_actions(letters);
     out.push_back(std::move(alert));
   }
 }
@@ -503,6 +529,9 @@ constexpr rule table[] = {
   {"queue-full", finding_level::critical,
    "a queue has reached its maxStoredBytes", "pushes to it are rejected",
    &find_full_queues},
+  {"outbox-stopped", finding_level::critical,
+   "no relay has reported for 30 seconds, or it cannot use the database",
+   "nothing is published", &find_stopped_relays, false, nullptr, &has_outboxes},
   {"behind", finding_level::warning,
    "a group's oldest unconsumed message is over 15 minutes old",
    "a burst should have drained by then", &find_groups<group_state::behind>},
@@ -524,6 +553,31 @@ constexpr rule table[] = {
   {"queue-filling", finding_level::warning,
    "a queue is at 80% of its maxStoredBytes",
    "there is still time to make room", &find_filling_queues},
+  {"workflow-blocked", finding_level::warning, "a workflow has blocked runs",
+   "they need corrected code", &find_blocked_runs, false, nullptr,
+   &has_workflows},
+  {"workflow-stalled", finding_level::warning,
+   "a run that has not ended has a dead letter",
+   "it may never continue without that message", &find_stalled_runs, false,
+   nullptr, &has_workflows},
+  {"workflow-failed", finding_level::warning,
+   "runs have failed in the last 24 hours", "their work is unfinished",
+   &find_failed_runs, false, nullptr, &has_workflows},
+  {"workflow-overdue", finding_level::warning,
+   "a run's message has waited 5 minutes for a worker",
+   "that is longer than a deployment takes", &find_unreported_overdue_runs,
+   false, nullptr, &has_workflows},
+  {"workflow-version", finding_level::warning,
+   "a run has waited 5 minutes because every worker is too old for it",
+   "a rolling deployment should have ended by then", &find_unsupported_runs,
+   false, nullptr, &has_workflows},
+  {"outbox-behind", finding_level::warning,
+   "a row of an outbox has waited a minute",
+   "rows are normally published within a second", &find_old_rows, false,
+   nullptr, &has_outboxes},
+  {"outbox-rejected", finding_level::warning, "an outbox has rejected rows",
+   "they must be retried or deleted", &find_rejected_rows, false, nullptr,
+   &has_outboxes},
   {"node-missing", finding_level::warning,
    "a node does not respond within 2 seconds",
    "the cluster tolerates one failure less", &find_missing_nodes, true},

@@ -22,6 +22,8 @@ struct action {
   std::string_view method;
   std::string path;
   std::string body = {}; // JSON; empty: none
+  /// The arguments of queenctl, if they do not follow from the route.
+  std::vector<std::string> command = {};
 };
 
 struct finding {
@@ -29,7 +31,7 @@ struct finding {
   std::string_view rule;
   finding_level level = finding_level::info;
   domain::time_us since = 0; // 0: not known
-  std::string queue, group, partition;
+  std::string queue, group, partition, workflow, outbox;
   uint64_t node = 0;
   uint64_t count = 0; // messages, or whatever the rule counts
   std::string title, explanation;
@@ -44,6 +46,8 @@ struct rule {
   bool cluster_wide = false; // examines nodes rather than a tenant's data
   /// Whether the node uses the feature that the rule examines; null: always.
   bool (*applies)(const node_facts& node) = nullptr;
+  /// The same for a feature of the tenant.
+  bool (*applies_to_tenant)(const facts& input) = nullptr;
 };
 std::span<const rule> rules();
 

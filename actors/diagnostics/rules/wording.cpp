@@ -1,6 +1,7 @@
 #include "actors/diagnostics/rules/wording.hpp"
 
 #include "actors/protocol/events.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -27,6 +28,17 @@ std::string path_segment(std::string_view name) {
     else
       out += fmt::format("%{:02X}", c);
   return out;
+}
+
+std::string json_string(const std::string& text) {
+  return json_writer{}.text(text).take();
+}
+
+std::string excerpt(std::string_view text) {
+  auto end = std::min<size_t>(text.size(), 1024);
+  while (end < text.size() && end > 0 && (text[end] & 0xC0) == 0x80)
+    --end;
+  return std::string{text.substr(0, end)};
 }
 
 std::string group_label(std::string_view group) {

@@ -14,6 +14,11 @@ std::string format_age(domain::time_us from, domain::time_us now);
 /// Percent-encodes a name for use in a URL path.
 std::string path_segment(std::string_view name);
 
+std::string json_string(const std::string& text);
+
+/// The first 1,024 bytes, without splitting a character.
+std::string excerpt(std::string_view text);
+
 std::string group_label(std::string_view group);
 
 } // namespace queen::actors::diagnostics

@@ -40,10 +40,11 @@ public:
     add_metric(name, help, MetricType::Gauge, std::move(label_values))
       .gauge.value = value;
   }
-  /// `bounds` times `unit` are the upper bounds of all buckets but the last.
+  /// `bounds` over `divisor` are the upper bounds of all buckets but the last.
+  /// Unlike a factor of 1e-6, a division gives round numbers.
   template <class Bounds, class Counts>
   void histogram(const char* name, const char* help, const Bounds& bounds,
-                 const Counts& counts, double unit, double sum,
+                 const Counts& counts, double divisor, double sum,
                  labels label_values = {}) {
     auto& buckets =
       add_metric(name, help, MetricType::Histogram, std::move(label_values))
@@ -51,7 +52,7 @@ public:
     uint64_t cumulative = 0;
     for (size_t i = 0; i < counts.size(); ++i) {
       cumulative += counts[i];
-      auto bound = i < bounds.size() ? static_cast<double>(bounds[i]) * unit
+      auto bound = i < bounds.size() ? static_cast<double>(bounds[i]) / divisor
                                      : std::numeric_limits<double>::infinity();
       buckets.bucket.push_back({cumulative, bound});
     }
@@ -79,11 +80,17 @@ private:
 };
 
 /// The default tenant has no `tenant` label.
-labels usage_labels(const usage_key& key) {
+labels subject_labels(const domain::uuid& tenant, const char* kind,
+                      const std::string& name) {
   labels out;
-  if (key.tenant != domain::default_tenant())
-    out.push_back({"tenant", to_string(key.tenant)});
-  out.push_back({"queue", key.queue});
+  if (tenant != domain::default_tenant())
+    out.push_back({"tenant", to_string(tenant)});
+  out.push_back({kind, name});
+  return out;
+}
+
+labels usage_labels(const usage_key& key) {
+  auto out = subject_labels(key.tenant, "queue", key.queue);
   if (!key.group.empty())
     out.push_back({"group", key.group});
   return out;
@@ -210,6 +217,51 @@ void add_queue_sizes(families& out, const node_metrics& metrics) {
                 number(size.max_stored_bytes), usage_labels(key));
 }
 
+void add_workflows(families& out, const node_metrics& metrics) {
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [tenant, workflow] : scan->workflows)
+      for (auto [state, count] : {std::pair{"blocked", workflow.blocked.count},
+                                  {"stalled", workflow.stalled.count},
+                                  {"failed", workflow.failed.count},
+                                  {"overdue", workflow.overdue.count},
+                                  {"unsupported", workflow.unsupported.count}})
+        out.gauge("queen_workflow_runs",
+                  "Runs that need attention; failed ones count for 24 hours",
+                  number(count),
+                  with_label(subject_labels(tenant, "workflow", workflow.name),
+                             "state", state));
+}
+
+void add_outboxes(families& out, const node_metrics& metrics) {
+  auto each = [&](auto write) {
+    for (auto& [group, scan] : metrics.backlog())
+      for (auto& [tenant, outbox] : scan->outboxes)
+        write(outbox, subject_labels(tenant, "outbox", outbox.name));
+  };
+  each([&](auto& outbox, const labels& names) {
+    out.gauge("queen_outbox_status_age_seconds",
+              "Time since a relay of the outbox last reported",
+              static_cast<double>(outbox.status_age_us) / 1e6, names);
+  });
+  each([&](auto& outbox, const labels& names) {
+    out.gauge("queen_outbox_database_up",
+              "1 if the relay could read the database when it last reported",
+              outbox.oldest_row_age_us.has_value(), names);
+  });
+  each([&](auto& outbox, const labels& names) {
+    if (outbox.oldest_row_age_us)
+      out.gauge("queen_outbox_oldest_row_age_seconds",
+                "Age of the oldest unpublished row",
+                static_cast<double>(*outbox.oldest_row_age_us) / 1e6, names);
+  });
+  each([&](auto& outbox, const labels& names) {
+    if (outbox.oldest_row_age_us)
+      out.gauge("queen_outbox_rejected_rows",
+                "Rows that were rejected and not published",
+                number(outbox.rejected_rows), names);
+  });
+}
+
 // A tenant belongs to one Raft group, so no series appears twice.
 void add_limit_counters(families& out, const actors::node& node) {
   using actors::group_status;
@@ -266,7 +318,7 @@ void add_http(families& out, const node_services& services) {
     out.histogram(
       "queen_http_request_duration_seconds",
       "Time from request to response, including the wait of long polls",
-      http_counts::bucket_bounds_us, histogram.counts, 1e-6,
+      http_counts::bucket_bounds_us, histogram.counts, 1e6,
       number(histogram.sum_us) / 1e6, {{"route", route}});
   out.gauge("queen_http_connections", "Open client connections",
             number(services.metrics.server_totals().connections_open));
@@ -332,7 +384,7 @@ void add_log(families& out, const actors::log_writer_stats& log) {
               number(log.records.load()));
   out.histogram("queen_log_fsync_duration_seconds",
                 "Duration of one log write including its fsync",
-                actors::sync_us_bounds, loaded(log.sync_us.counts), 1e-6,
+                actors::sync_us_bounds, loaded(log.sync_us.counts), 1e6,
                 number(log.sync_us.sum.load()) / 1e6);
   out.histogram("queen_log_fsync_entries", "Log records per fsync",
                 actors::sync_records_bounds, loaded(log.sync_records.counts), 1,
@@ -476,6 +528,8 @@ node_task show_prometheus() {
       add_groups(output, services.metrics);
       add_queues(output, services.metrics);
       add_queue_sizes(output, services.metrics);
+      add_workflows(output, services.metrics);
+      add_outboxes(output, services.metrics);
       add_limit_counters(output, services.node);
       add_http(output, services);
       add_work(output, services);

@@ -161,6 +161,10 @@ void write_finding(json_writer& out, const diagnostics::finding& finding) {
     out.number("node", finding.node);
   else
     out.null("node");
+  if (!finding.workflow.empty())
+    out.text("workflow", finding.workflow);
+  if (!finding.outbox.empty())
+    out.text("outbox", finding.outbox);
   out.number("count", finding.count)
     .text("title", finding.title)
     .text("why", finding.explanation)
@@ -173,6 +177,12 @@ void write_finding(json_writer& out, const diagnostics::finding& finding) {
       .text("path", action.path);
     if (!action.body.empty())
       out.raw("body", action.body);
+    if (!action.command.empty()) {
+      out.key("command").begin_array();
+      for (auto& argument : action.command)
+        out.text(argument);
+      out.end_array();
+    }
     out.end_object();
   }
   out.end_array().end_object();
@@ -184,6 +194,8 @@ std::string render_findings(const diagnostics::facts& facts) {
   auto findings = diagnostics::evaluate(facts);
   auto rules = diagnostics::rules();
   auto checks = std::count_if(rules.begin(), rules.end(), [&](auto& rule) {
+    if (rule.applies_to_tenant)
+      return rule.applies_to_tenant(facts);
     if (rule.applies)
       return std::any_of(facts.nodes.begin(), facts.nodes.end(), rule.applies);
     return !rule.cluster_wide || !facts.nodes.empty();
@@ -420,10 +432,14 @@ Need = {
   group: text | null
   partition: text | null
   node: int | null
+  workflow?: text
+  outbox?: text
   count: int
   title: text
   why: text
-  actions: [{text: text, method: text, path: text, body?: any}]
+  actions: [{
+    text: text, method: text, path: text, body?: any
+    command?: [text] "the arguments of the equivalent queenctl command"}]
 }
 )";
 

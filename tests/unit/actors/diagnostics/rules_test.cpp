@@ -61,6 +61,10 @@ size_facts& stores(facts& input, uint64_t bytes) {
   return size;
 }
 
+workflow_facts& invoice(facts& input) {
+  return input.workflows.emplace_back(workflow_facts{"invoice"});
+}
+
 struct scenario {
   std::string rule;
   std::function<void(facts&)> cause;
@@ -120,6 +124,31 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) { input.nodes[0].certificates["cert"] = now + day; }},
     {"certificate-soon",
      [](facts& input) { input.nodes[0].certificates["cert"] = now + 9 * day; }},
+    {"workflow-blocked",
+     [](facts& input) { invoice(input).blocked.count = 1; }},
+    {"workflow-stalled",
+     [](facts& input) { invoice(input).stalled.count = 1; }},
+    {"workflow-failed", [](facts& input) { invoice(input).failed.count = 1; }},
+    {"workflow-overdue",
+     [](facts& input) { invoice(input).overdue.count = 1; }},
+    {"workflow-version",
+     [](facts& input) { invoice(input).unsupported.count = 1; }},
+    {"outbox-stopped",
+     [](facts& input) {
+       input.outboxes.push_back({"shop", minute, day});
+     }},
+    {"outbox-stopped",
+     [](facts& input) {
+       input.outboxes.push_back({"shop", 0, std::nullopt});
+     }},
+    {"outbox-behind",
+     [](facts& input) {
+       input.outboxes.push_back({"shop", 0, minute});
+     }},
+    {"outbox-rejected",
+     [](facts& input) {
+       input.outboxes.push_back({"shop", 0, 0, 1});
+     }},
     {"node-behind", [](facts& input) { input.nodes[2].behind = 1001; }},
     {"restarts", [](facts& input) { input.nodes[0].restarts = 1; }},
     {"no-tokens", [](facts& input) { input.unauthenticated = true; }},
@@ -164,6 +193,19 @@ TEST_CASE("every rule has a test scenario, a threshold and a reason") {
     CHECK(!rule.threshold.empty());
     CHECK(!rule.reason.empty());
   }
+}
+
+TEST_CASE("overdue runs are reported once, and never as a group to delete") {
+  auto input = healthy();
+  input.groups[0].queue = "wf.invoice";
+  input.groups[0].group = "workflow";
+  invoice(input).overdue.count = 10;
+  late(input, 10, hold_reason::ready, 6 * minute);
+  CHECK(rules_of(evaluate(input)) == "stalled");
+  late(input, 10, hold_reason::ready, 8 * day);
+  const auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "workflow-overdue idle-group");
+  CHECK(found[1].actions.back().method == "GET");
 }
 
 TEST_CASE("findings are ordered by severity, then by message count") {
