@@ -37,7 +37,8 @@ std::optional<output_format> parse_format(std::string_view name) {
   return std::nullopt;
 }
 
-/// Tables show local time, so that it matches the user's clock.
+/// Tables show local time, so that it matches the user's clock. With its
+/// offset, it is valid input for flags such as --from.
 std::string format_local_time(const std::string& iso, bool verbatim) {
   auto timestamp = parse_iso8601(iso);
   if (!timestamp || verbatim)
@@ -46,7 +47,10 @@ std::string format_local_time(const std::string& iso, bool verbatim) {
   std::tm local{};
   ::localtime_r(&seconds, &local);
   char out[32];
-  std::strftime(out, sizeof out, "%Y-%m-%dT%H:%M:%S", &local);
+  std::strftime(out, sizeof out,
+                local.tm_gmtoff == 0 ? "%Y-%m-%dT%H:%M:%SZ"
+                                     : "%Y-%m-%dT%H:%M:%S%z",
+                &local);
   return out;
 }
 
@@ -324,7 +328,8 @@ void output::note(std::string_view text) {
 void output::warn(std::string_view text) {
   progress("");
   std::fflush(stdout);
-  auto line = "queenctl: " + escape_multiline(text) + "\n";
+  const auto time = timestamps_ ? format_iso8601(wall_clock()) + " " : "";
+  auto line = "queenctl: " + time + escape_multiline(text) + "\n";
   std::fwrite(line.data(), 1, line.size(), stderr);
 }
 

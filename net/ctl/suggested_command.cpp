@@ -18,6 +18,7 @@ namespace {
 /// query parameter or body field. A flag whose value is absent is omitted.
 struct route_command {
   std::string_view method, path, command;
+  std::string_view required_body = {};
 };
 constexpr route_command route_commands[] = {
   {"GET", "/api/v1/consumer-groups", "lag"},
@@ -26,6 +27,9 @@ constexpr route_command route_commands[] = {
   {"GET", "/api/v1/consumer-groups/:0", "cg describe :0"},
   {"DELETE", "/api/v1/consumer-groups/:0", "cg delete :0"},
   {"DELETE", "/api/v1/consumer-groups/:0/queues/:1", "cg delete :0 --queue=:1"},
+  {"GET", "/api/v1/consumer-groups/:0/queues/:1/flow", "cg flow :0 :1"},
+  {"POST", "/api/v1/consumer-groups/:0/queues/:1/pause", "cg resume :0 :1",
+   R"({"paused":false})"},
   {"GET", "/api/v1/resources/queues/:0", "queue describe :0"},
   {"GET", "/api/v1/resources/queues", "queue list"},
   {"GET", "/api/v1/resources/queues/:0/depth",
@@ -34,7 +38,8 @@ constexpr route_command route_commands[] = {
   {"GET", "/api/v1/dlq",
    "dlq list --queue={queue} --cg={consumerGroup} --signature={signature}"},
   {"POST", "/api/v1/dlq/replay",
-   "dlq redrive --queue={queue} --cg={consumerGroup} --signature={signature}"},
+   "dlq redrive --queue={queue} --cg={consumerGroup} --partition={partition} "
+   "--signature={signature} --deliver-to=group"},
   {"GET", "/api/v1/analytics/dlq-signatures", "dlq kinds --queue={queue}"},
   {"GET", "/api/v1/messages",
    "messages list --queue={queue} --partition={partition} --status={status}"},
@@ -46,7 +51,7 @@ constexpr route_command route_commands[] = {
   {"GET", "/api/v1/system/raft/membership", "cluster members"},
   {"GET", "/api/v1/admin/groups", "actors groups"},
   {"GET", "/api/v1/admin/tree", "actors tree"},
-  {"GET", "/api/v1/events", "events --queue={queue}"},
+  {"GET", "/api/v1/events", "events --queue={queue} --kind={kind}"},
   {"GET", "/health", "ping"},
 };
 
@@ -102,6 +107,15 @@ std::string find_parameter(std::string_view name, std::string_view query,
   return body ? client::text_at(*body, name) : "";
 }
 
+/// The flags without a value that restrict a replay.
+std::string replay_switches(const client::json& body) {
+  std::string out;
+  if (client::find(body, "signature") &&
+      client::text_at(body, "signature").empty())
+    out += " --without-error";
+  return client::flag_at(body, "dryRun") ? out + " --dry-run" : out;
+}
+
 } // namespace
 
 std::string shell_quote(std::string_view text) {
@@ -129,8 +143,19 @@ std::string shell_quote(std::string_view text) {
   return out + "'";
 }
 
+std::string command_line(const std::vector<std::string>& words,
+                         std::string_view flags) {
+  std::string before, after;
+  for (const auto& word : words) {
+    if (after.empty() && word.starts_with('-'))
+      after = " --";
+    (after.empty() ? before : after) += " " + shell_quote(word);
+  }
+  return fmt::format("queenctl{}{}{}", before, flags, after);
+}
+
 std::string suggested_command(std::string_view method, std::string_view target,
-                              std::string_view body) {
+                              std::string_view body, std::string_view flags) {
   auto query_start = target.find('?');
   auto path = target.substr(0, query_start);
   auto query = query_start == target.npos ? "" : target.substr(query_start + 1);
@@ -138,13 +163,17 @@ std::string suggested_command(std::string_view method, std::string_view target,
   for (auto& route : route_commands) {
     auto names =
       route.method == method ? match(route.path, path) : std::nullopt;
-    if (!names)
+    if (!names || (!route.required_body.empty() && route.required_body != body))
       continue;
-    std::string out = "queenctl";
+    std::vector<std::string> words;
+    std::string own_flags;
     for (auto word : split(route.command, ' ')) {
       auto placeholder = word.find_first_of("{:");
       if (placeholder == word.npos) {
-        out += " " + std::string{word};
+        if (word.starts_with('-'))
+          own_flags += " " + std::string{word};
+        else
+          words.emplace_back(word);
         continue;
       }
       auto value =
@@ -153,11 +182,17 @@ std::string suggested_command(std::string_view method, std::string_view target,
           : find_parameter(
               word.substr(placeholder + 1, word.size() - placeholder - 2),
               query, json);
-      if (word[placeholder] == ':' || !value.empty())
-        out +=
+      if (word[placeholder] != ':' && value.empty())
+        continue;
+      if (placeholder == 0)
+        words.push_back(value);
+      else
+        own_flags +=
           " " + std::string{word.substr(0, placeholder)} + shell_quote(value);
     }
-    return out;
+    if (json && path == "/api/v1/dlq/replay")
+      own_flags += replay_switches(*json);
+    return command_line(words, own_flags.append(flags));
   }
   auto out =
     fmt::format("curl -X {} \"$QUEEN_SERVER\"{}", method, shell_quote(target));

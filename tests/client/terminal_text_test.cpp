@@ -59,7 +59,12 @@ TEST_CASE("a request suggested by the broker is converted to a command") {
         "queenctl cg describe 'a b'");
   CHECK(suggested_command("POST", "/api/v1/dlq/replay",
                           R"({"queue":"orders","consumerGroup":"billing"})") ==
-        "queenctl dlq redrive --queue=orders --cg=billing");
+        "queenctl dlq redrive --queue=orders --cg=billing --deliver-to=group");
+  CHECK(suggested_command("DELETE", "/api/v1/consumer-groups/-g/queues/-q", "",
+                          " --context=prod") ==
+        "queenctl cg delete --queue=-q --context=prod -- -g");
+  CHECK(suggested_command("GET", "/api/v1/events?kind=restarted", "") ==
+        "queenctl events --kind=restarted");
   CHECK(suggested_command("GET", "/api/v1/dlq?queue=orders", "") ==
         "queenctl dlq list --queue=orders");
   CHECK(suggested_command("POST", "/api/v1/new?a=1", R"({"b":1})") ==

@@ -31,7 +31,8 @@ static dead_letter parse_dead_letter(const json_value& row) {
           text("messageId"),
           text("consumerGroup"),
           text("failedAt"),
-          static_cast<int64_t>(client::number_at(row, "offset", -1))};
+          static_cast<int64_t>(client::number_at(row, "offset", -1)),
+          !text("errorMessage").empty()};
 }
 
 dead_letter_list fetch_dead_letters(command_context& ctx, client::query filter,

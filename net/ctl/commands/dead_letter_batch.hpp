@@ -20,6 +20,7 @@ struct dead_letter {
   std::string group;
   std::string failed_at;
   int64_t offset = -1; // -1: unknown
+  bool has_error = false;
 };
 
 /// Builds the `/api/v1/dlq` query from the filter flags.

@@ -74,6 +74,10 @@ int describe_dead_letter(command_context& ctx) {
                              {"Error", "errorMessage"},
                              {"Headers", "headers", column::data},
                              {"Payload", "payload", column::data}});
+        if (client::text_at(row, "errorMessage") == "delivery limit")
+          ctx.out.note(
+            "its lease expired deliveryLimit times without an ack: the message "
+            "crashes or hangs its consumer, or needs a longer lease");
         return 0;
       }
   }
@@ -134,10 +138,25 @@ int confirm_and_replay(command_context& ctx, dead_letter_list found,
   return replay_dead_letters(ctx, partitions, parallel);
 }
 
+/// Selects the oldest ones. The list route has no filter for them.
+dead_letter_list select_without_error(command_context& ctx, size_t limit) {
+  auto found = select_dead_letters(ctx, SIZE_MAX);
+  auto& records = found.records;
+  std::erase_if(records, [](auto& record) { return record.has_error; });
+  found.total = records.size();
+  if (records.size() > limit)
+    records.erase(records.begin(),
+                  records.end() - static_cast<ptrdiff_t>(limit));
+  return found;
+}
+
 int redrive_dead_letters(command_context& ctx) {
-  return confirm_and_replay(
-    ctx, select_dead_letters(ctx, static_cast<size_t>(ctx.args.number("max"))),
-    static_cast<size_t>(ctx.args.number("parallel")));
+  const auto limit = static_cast<size_t>(ctx.args.number("max"));
+  return confirm_and_replay(ctx,
+                            ctx.args.enabled("without-error")
+                              ? select_without_error(ctx, limit)
+                              : select_dead_letters(ctx, limit),
+                            static_cast<size_t>(ctx.args.number("parallel")));
 }
 
 /// For the arguments <partitionId> <transactionId>.
@@ -339,6 +358,8 @@ std::vector<command> dead_letter_commands() {
      .flags =
        with_selection({yes,
                        deliver_to,
+                       {"without-error", flag_type::none,
+                        "Only dead letters that have no error text"},
                        {"max", flag_type::number,
                         "Maximum number of dead letters to replay", "10000"},
                        {"parallel", flag_type::number,

@@ -19,22 +19,55 @@ std::string age_suffix(const json_value& finding) {
            : "";
 }
 
+/// Without these, a pasted command could reach another cluster. A token is
+/// never printed.
+std::string connection_flags(const arguments& args) {
+  std::string out;
+  for (const char* name : {"server", "context", "config", "ca-cert"})
+    if (args.has(name))
+      out += fmt::format(" --{}={}", name, shell_quote(args.text(name)));
+  return args.enabled("insecure") ? out + " --insecure" : out;
+}
+
+std::string command_of_action(const json_value& action,
+                              std::string_view flags) {
+  std::vector<std::string> words;
+  for (auto& word : client::list_at(action, "command").GetArray())
+    words.push_back(client::text_of(word));
+  if (!words.empty())
+    return command_line(words, flags);
+  auto body = client::find(action, "body");
+  return suggested_command(client::text_at(action, "method"),
+                           client::text_at(action, "path"),
+                           body ? client::write_json(*body) : "", flags);
+}
+
+void print_action(command_context& ctx, const json_value& action) {
+  const auto flags = connection_flags(ctx.args);
+  ctx.out.line(fmt::format("       {}:  {}", client::text_at(action, "text"),
+                           command_of_action(action, flags)));
+  if (!client::flag_at(action, "body.dryRun"))
+    return;
+  json storage;
+  auto applied = client::copy(action, storage.GetAllocator());
+  applied["body"].RemoveMember("dryRun");
+  ctx.out.line("       Once the cause is fixed:  " +
+               command_of_action(applied, flags));
+}
+
 void print_finding(command_context& ctx, const json_value& finding) {
-  auto count = client::number_at(finding, "count");
+  // The other rules count runs, rows, timers or nodes.
+  const bool counts_messages = client::find(finding, "group") ||
+                               client::text_at(finding, "rule") == "unread";
+  auto count = counts_messages ? client::number_at(finding, "count") : 0;
   ctx.out.heading(
     client::text_at(finding, "level"),
     fmt::format("{}{}{}", client::text_at(finding, "title"),
                 age_suffix(finding),
                 count > 0 ? fmt::format(", {:.0f} messages", count) : ""));
   ctx.out.line("       " + client::text_at(finding, "why"));
-  for (auto& action : client::list_at(finding, "actions").GetArray()) {
-    auto body = client::find(action, "body");
-    ctx.out.line(
-      fmt::format("       {}:  {}", client::text_at(action, "text"),
-                  suggested_command(client::text_at(action, "method"),
-                                    client::text_at(action, "path"),
-                                    body ? client::write_json(*body) : "")));
-  }
+  for (auto& action : client::list_at(finding, "actions").GetArray())
+    print_action(ctx, action);
 }
 
 int list_findings(command_context& ctx) {

@@ -40,6 +40,24 @@ columns job_progress_columns(column subject) {
           {"ERROR", "error", column::prose}};
 }
 
+/// Says what holds back a waiting job, such as a rate limit or a pause.
+void explain_wait(command_context& ctx, const std::string& group) {
+  const auto response = ctx.server().call(
+    {"GET",
+     client::query{client::path({"/api/v1/pop/queue/", ctx.args.positional(0),
+                                 "/partition/", ctx.args.positional(1)})}
+       .add("consumerGroup", group)
+       .add("explain", "true")});
+  const auto body = client::read_json(response.body);
+  if (!response.good() || !body)
+    return ctx.out.note(fmt::format("cannot tell why the job waits for {}: {}",
+                                    group, to_command_error(response).what()));
+  for (auto& partition : client::list_at(*body, "partitions").GetArray())
+    if (const auto state = client::text_at(partition, "state");
+        state != "ready")
+      ctx.out.note(fmt::format("held back for {}: {}", group, state));
+}
+
 int show_job(command_context& ctx) {
   const auto response = request_job(ctx, "GET");
   ctx.out.object(response.body,
@@ -55,6 +73,9 @@ int show_job(command_context& ctx) {
   if (ctx.out.is_table() && !groups.Empty()) {
     ctx.out.line("");
     ctx.out.list(groups, job_progress_columns({"CG", "consumerGroup"}));
+    for (auto& group : groups.GetArray())
+      if (client::text_at(group, "status") == "waiting")
+        explain_wait(ctx, client::text_at(group, "consumerGroup"));
   }
   return 0;
 }

@@ -1,0 +1,123 @@
+"""What queenctl prints can be pasted into a shell, with TLS, tokens and any names."""
+
+import json
+import os
+import re
+import subprocess
+
+import pytest
+from queen_testing import Broker, Processes, eventually, token
+
+GROUP = "-it's $(a) group"
+
+
+@pytest.fixture(scope="module")
+def started():
+    with Processes(in_memory=True) as processes:
+        yield processes
+
+
+@pytest.fixture(scope="module")
+def broker(started):
+    return Broker(started, secure=True, QUEEN_CLOCK="manual")
+
+
+@pytest.fixture
+def paste(tmp_path):
+    config = tmp_path / "config.yaml"
+
+    def run(line):
+        assert " --server=" in line
+        path = os.path.dirname(os.environ["QUEENCTL"])
+        own = {
+            "PATH": path,
+            "QUEEN_TOKEN": token("admin"),
+            "QUEEN_CONFIG": config,
+            "TZ": "IST-5:30",
+        }
+        return subprocess.run(
+            ["/bin/bash", "--norc", "-c", line],
+            env={**os.environ, **own},
+            text=True,
+            capture_output=True,
+            timeout=60,
+        )
+
+    return run
+
+
+@pytest.fixture
+def ctl(paste, started, broker):
+    return lambda line: paste(
+        f"queenctl {line} --server={broker.url} --ca-cert={started.certificate[0]}"
+    )
+
+
+@pytest.fixture
+def advice(ctl):
+    def find(pattern):
+        result = ctl("needs -o table")
+        printed = result.stdout
+        assert "checks" in printed, result.stderr
+        return [
+            line for line in re.findall(r":  (queenctl .*)", printed) if re.search(pattern, line)
+        ]
+
+    return lambda pattern: eventually(lambda: find(pattern), pause_max_s=0.5, deadline_s=60)
+
+
+def consume(broker, queue, group, status="completed", **fields):
+    messages = broker.pop(queue, consumerGroup=group, subscriptionMode="all", batch=1)
+    for message in messages:
+        ack = {field: message[field] for field in ("transactionId", "partitionId", "leaseId")}
+        broker.api("ack", {**ack, "consumerGroup": group, "status": status, **fields})
+    return [message["data"] for message in messages]
+
+
+@pytest.mark.parametrize("error", ["", "--can't\n`connect`"])
+def test_a_replay_reaches_only_the_group_and_error_of_its_alert(
+    broker, queue, advice, paste, error
+):
+    broker.push(queue, ["mine", "other"], "p")
+    for text in error, "unrelated":
+        consume(broker, queue, "metering")
+        for group in "audit", GROUP:
+            consume(broker, queue, group, "dlq", error=text)
+    preview, replay = advice(rf"redrive --queue={queue} --cg='(?!.*unrelated)")
+    assert "rows=1 " in paste(preview).stdout
+    assert "replayed=1 " in paste(replay + " --yes").stdout
+    received = [consume(broker, queue, group) for group in (GROUP, GROUP, "audit", "metering")]
+    assert received == [["mine"], [], [], []]
+
+
+def test_a_paused_group_is_resumed(broker, queue, advice, paste):
+    broker.push(queue, [1, 2], "p")
+    consume(broker, queue, "-g")
+    broker.api(f"consumer-groups/-g/queues/{queue}/pause", {"paused": True})
+    broker.advance(6 * 60_000)
+    assert paste(*advice("cg resume")).returncode == 0
+    assert consume(broker, queue, "-g") == [2]
+
+
+def test_a_stalled_run_is_shown_and_resumed(broker, advice, paste):
+    broker.push("wf.invoice", [{"type": "start"}], "-eu/order 7")
+    consume(broker, "wf.invoice", "workflow", "dlq")
+    assert [paste(line).returncode for line in advice("^queenctl workflow")] == [0, 0]
+    assert consume(broker, "wf.invoice", "workflow") == [{"type": "start"}]
+
+
+def test_a_printed_time_is_valid_input(broker, queue, ctl):
+    broker.push(queue, [1], "p")
+    consume(broker, queue, "g", "dlq")
+    (time,) = re.findall(r"\S+\+0530", ctl(f"dlq list --queue={queue} -o table").stdout)
+    assert json.loads(ctl(f"dlq list --queue={queue} --from={time}").stdout)
+
+
+def test_a_waiting_job_names_its_limit(broker, queue, ctl):
+    broker.configure(queue, unordered=True)
+    policy = {"rate": {"messages": 1, "perMs": 60_000}}
+    assert broker.request("PUT", f"/api/v1/consumer-groups/g/queues/{queue}/flow", policy)[0] == 200
+    broker.push(queue, [1], "p")
+    assert consume(broker, queue, "g") == [1]
+    broker.push(queue, [2], "p", transactionId="second")
+    assert "held back for g: rate limit" in ctl(f"job get {queue} p/second -o table").stderr
