@@ -10,7 +10,7 @@ before(async () => {
   const buildDirectory = process.env.QUEEN_CONSOLE_BUILD;
   const { build } = createRequire(join(buildDirectory, "package.json"))("esbuild");
   const modules =
-    "diagnosis exact-json flow-policy format pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series";
+    "axis diagnosis exact-json flow-policy format pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series";
   const exports = modules.split(" ").map(name => `export * from "./src/lib/${name}";`);
   const { outputFiles } = await build({
     stdin: { contents: `import "./src/chunk-layout";${exports.join("")}`, resolveDir: buildDirectory },
@@ -26,6 +26,12 @@ before(async () => {
     document: { baseURI: "https://proxy.test/queen/" },
   });
   lib = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
+});
+
+test("an axis labels its durations exactly and in one unit", () => {
+  assert.deepEqual(lib.axisLabels([0, 50, 100], lib.formatSeconds), ["0", "50 s", "100 s"]);
+  assert.deepEqual(lib.axisLabels([0, 1800, 3600], lib.formatSeconds), ["0", "30 min", "60 min"]);
+  assert.deepEqual(lib.axisLabels([0, 0.25], lib.formatLatency), ["0", "0.25 ms"]);
 });
 
 test("numbers and durations are formatted for reading", () => {

@@ -68,6 +68,18 @@ describe("finding answers", () => {
     );
   });
 
+  test("searching for an OpenTelemetry trace id finds its messages", async () => {
+    const traceId = "4bf92f3577b34da6a3ce929d0e0e4736";
+    const headers = { traceparent: `00-${traceId}-00f067aa0ba902b7-01` };
+    await broker.post("api/v1/push", {
+      items: [{ queue: "traced", transactionId: "pay-7", headers, payload: 1 }],
+    });
+    await visit("", async page => {
+      await page.getByRole("combobox", { name: "Search" }).fill(traceId);
+      await waitForText(page.locator("#search-hits"), "pay-7");
+    });
+  });
+
   test("searching for a partition shows what blocks it, and until when", async () => {
     await broker.post("api/v1/configure", { queue: "orders", options: { retryDelay: 3_600_000 } });
     await broker.push("orders", "customer-42", { total: 12 }, { total: 13 });

@@ -79,6 +79,23 @@ describe("alerts", () => {
     });
   });
 
+  test("those about workflows and outboxes lead to their pages", () => {
+    const needs = [
+      { workflow: "invoice", partition: "a", count: 1 },
+      { workflow: "invoice", partition: "a", count: 2 },
+      { outbox: "shop" },
+    ].map((alert, id) => ({
+      ...shop["GET /api/v1/needs"].needs[2],
+      id: `${id}`,
+      title: `Alert ${id}`,
+      ...alert,
+    }));
+    return visit("#/alerts", { "GET /api/v1/needs": { ...noAlerts, needs } }, async page => {
+      for (const [id, target] of [/^#\/run\b/, /^#\/workflow\b/, /^#\/outboxes/].entries())
+        assert.match(await page.getByRole("link", { name: `Alert ${id}` }).getAttribute("href"), target);
+    });
+  });
+
   test("other users see who has acknowledged one", () =>
     visit("#/alerts", {}, async (page, broker) => {
       broker.setResponse(

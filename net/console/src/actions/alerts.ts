@@ -3,7 +3,7 @@ import type { ApiRequest } from "../api/client";
 import { isDeadLetterAlert, isSizeAlert } from "../api/queries";
 import { operatorName, rememberOperatorName } from "../api/session";
 import type { Alert, ResponseOf } from "../api/types";
-import { groupLink, partitionLink, queueLink } from "../lib/navigation";
+import { groupLink, partitionLink, queueLink, runLink, workflowLink } from "../lib/navigation";
 import { link } from "../lib/router";
 import { display } from "../lib/text";
 import { sendOne, undoWith, type Action } from "./action";
@@ -24,6 +24,9 @@ function deadLetterFilter(alert: Alert, queue: string): DeadLetterFilter {
 /** The page that shows what an alert is about. */
 export function alertLink(alert: Alert): string {
   const { queue, group, partition } = alert;
+  if (alert.outbox) return link("outboxes");
+  if (alert.workflow)
+    return alert.count === 1 && partition ? runLink(alert.workflow, partition) : workflowLink(alert.workflow);
   if (queue === null) return link(isDeadLetterAlert(alert) ? "dead" : "cluster");
   if (isDeadLetterAlert(alert))
     return link("letters", { queue, group, signature: deadLetterFilter(alert, queue).signature });
@@ -36,7 +39,7 @@ export function alertLink(alert: Alert): string {
 /** Prefers a dedicated dialog, which has exact counts, to the generic one. */
 function actionFor(alert: Alert, suggestion: Suggestion, request: ApiRequest): Action {
   const { queue, group } = alert;
-  if (queue !== null && isReplay(suggestion))
+  if (queue !== null && !alert.workflow && isReplay(suggestion))
     return { ...replayMatching(deadLetterFilter(alert, queue)), label: "Replay" };
   if (queue !== null && group !== null) {
     if (suggestion.path.endsWith("/pause")) return resumeGroup({ queue, group });

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type uPlot from "uplot";
 import { formatCount, formatMinute, isKnown, type NumberFormat } from "../lib/format";
+import { axisLabels, axisSteps } from "../lib/axis";
 import { setParams } from "../lib/router";
 import type { Series } from "../lib/time-series";
 import { useMark } from "./mark";
@@ -23,9 +24,6 @@ type Props = {
 };
 
 const height = 132;
-const integerSteps = Array.from({ length: 13 }, (_, power) =>
-  [1, 2, 5].map(step => step * 10 ** power),
-).flat();
 const cssColour = (name: string) =>
   getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
@@ -100,11 +98,11 @@ function plotOptions(
       },
       {
         ...axis,
-        ...(!format && { incrs: integerSteps }),
+        ...axisSteps(format),
         space: 28,
         size: (_plot, labels) => 12 + 6.5 * Math.max(2, ...(labels ?? []).map(label => label.length)),
         grid: { stroke: () => cssColour("border"), width: 1 },
-        values: (_plot, ticks) => ticks.map(tick => (tick ? (format ?? formatCount)(tick) : "0")),
+        values: (_plot, ticks) => axisLabels(ticks, format),
       },
     ],
     series: [

@@ -69,13 +69,20 @@ async function entityAndPartitions(name: string, hours: number): Promise<Hit[]> 
   return isSinglePartition(entity) ? [...partitions, hit] : [hit, ...partitions];
 }
 
-const messagesWithId = async (id: string, hours: number): Promise<Hit[]> =>
-  (await findMessages({ where: `transactionId = '${id.replace(/'/g, "''")}'` }, hours)).map(message => ({
+const messagesWhere = async (where: string, hours: number): Promise<Hit[]> =>
+  (await findMessages({ where }, hours)).map(message => ({
     kind: "Message",
     text: display(message.transactionId),
     detail: `${display(message.queue)} / ${display(message.partition)}, ${formatAge(message.createdAt)} ago`,
     url: messageLink(message),
   }));
+
+/** An id is a transaction id, or the id of an OpenTelemetry trace. */
+async function messagesWithId(id: string, hours: number) {
+  const hits = await messagesWhere(`transactionId = '${id.replace(/'/g, "''")}'`, hours);
+  if (!/^[0-9a-f]{32}$/i.test(id)) return hits;
+  return [...hits, ...(await messagesWhere(`headers.traceparent prefix '00-${id.toLowerCase()}-'`, hours))];
+}
 
 async function partitionsContaining(text: string): Promise<Hit[]> {
   const path = apiPath(["resources", "partitions"], { q: text, limit: 20 });
