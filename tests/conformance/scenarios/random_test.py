@@ -139,6 +139,8 @@ def make_progress(broker, proxy, queue, worker):
     if states and "ready" not in states:
         idle = worker.health()["running"] == 0 and proxy.open_pops()
         broker.advance(LEASE_MS // 4 if idle else 100)
+    elif states and broker.value("queen-claims", f"{queue}/total"):
+        broker.advance(100)  # The only slot may be waiting for the claim of a killed worker.
     return not states
 
 
