@@ -94,7 +94,7 @@ def test_go_starts_signals_and_awaits_a_typescript_workflow(sdk, connect, broker
 
     runs.signal("go", 1, "early")
     assert runs.record("early")["status"] == "unstarted"
-    assert runs.call("execute", "early", "é") == ["é", received("go", 1)]
+    assert runs.call("execute", "early", "é" * 50_000) == ["é" * 50_000, received("go", 1)]
 
     for method in "cancel", "terminate":
         assert runs.start(method) and runs.record(method)["status"] == "running"
