@@ -87,7 +87,8 @@ func hasInvalidString(value reflect.Value, visited map[reference]bool) bool {
 }
 
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
-// rejects null for a target that cannot be nil, and an integer that a float64 would round.
+// rejects null for a target that cannot be nil, an integer that a float64 would round, and an
+// unpaired surrogate that a string would lose.
 func Unmarshal(text []byte, target any) error {
 	if err := decode(text, target); err != nil {
 		return err
@@ -104,7 +105,7 @@ func Unmarshal(text []byte, target any) error {
 			}
 		}
 	}
-	if !hasLongInteger(text) {
+	if !hasLongInteger(text) && !bytes.Contains(text, []byte(`\ud`)) && !bytes.Contains(text, []byte(`\uD`)) {
 		return nil
 	}
 	var sent, kept any
@@ -112,7 +113,14 @@ func Unmarshal(text []byte, target any) error {
 	if err != nil || decode(text, &sent) != nil || decode(encoded, &kept) != nil {
 		return nil // A type that only decodes offers nothing to compare.
 	}
+	if countReplacements(encoded) > countReplacements(text) {
+		return errors.New("a string has an unpaired surrogate, which UTF-8 cannot represent; declare it as json.RawMessage")
+	}
 	return compareIntegers("$", sent, kept)
+}
+
+func countReplacements(text []byte) int {
+	return bytes.Count(text, []byte("\ufffd")) + bytes.Count(bytes.ToLower(text), []byte(`\ufffd`))
 }
 
 func decode(text []byte, target any) error {
