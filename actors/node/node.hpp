@@ -32,6 +32,7 @@
 
 #include <chrono>
 #include <functional>
+#include <future>
 #include <mutex>
 
 namespace queen::actors {
@@ -244,6 +245,8 @@ private:
   std::unique_ptr<persistence::directory_lock> lock_;
   persistence::directory_format format_;
   std::shared_ptr<format_agreement> formats_;
+  std::mutex naming_mutex_;
+  std::future<void> naming_; // writes the cluster id to `format_`
   foreign_peers foreign_peers_;
   std::shared_ptr<peer_clocks> peer_clocks_ =
     std::make_shared<peer_clocks>(settings_.self);

@@ -86,7 +86,16 @@ void node::learn_cluster() {
     return;
   formats_->set_cluster(*cluster);
   // If the file cannot be written now, the next heartbeat retries.
-  (void)format_.name_cluster(to_string(*cluster));
+  auto write = [this, id = to_string(*cluster)] {
+    (void)format_.name_cluster(id);
+  };
+  if (!links_ || !parts_.env->has_threads())
+    return write();
+  // The caller owns the peer connections, so it must not wait for the sync.
+  const std::lock_guard lock{naming_mutex_};
+  if (!naming_.valid() ||
+      naming_.wait_for(std::chrono::seconds{0}) == std::future_status::ready)
+    naming_ = std::async(std::launch::async, std::move(write));
 }
 
 fitness node::own_fitness() const {

@@ -55,8 +55,6 @@ result<void> backup_scheduler::read_directory(persistence::disk& disk) {
 result<void> backup_scheduler::review_boot_catalog(const actors::node& node) {
   const auto backups = std::exchange(boot_catalog_, std::nullopt)
                          .value_or(backup_folder::catalog{});
-  if (backups.empty())
-    return {};
   const auto cluster = TRY(actors::cluster_name(*node.rows(0)));
   std::vector<uint64_t> applied;
   for (uint32_t group = 0; group < node.groups(); ++group)
@@ -79,8 +77,15 @@ void backup_scheduler::resume_after(const backup_folder::catalog& own) {
 void backup_scheduler::poll(actors::node& node) {
   if (running_)
     return;
-  if (const auto reviewed = review_boot_catalog(node); !reviewed)
-    spdlog::warn("QUEEN_BACKUP_DIR: {}", reviewed.reason().detail);
+  if (boot_catalog_ && !boot_catalog_->empty()) {
+    running_ = true;
+    review_ = std::async(std::launch::async, [this, &node] {
+      if (const auto reviewed = review_boot_catalog(node); !reviewed)
+        spdlog::warn("QUEEN_BACKUP_DIR: {}", reviewed.reason().detail);
+      running_ = false;
+    });
+    return;
+  }
   const auto now = status_->now();
   if (now < next_attempt_)
     return;

@@ -1,5 +1,5 @@
 // Takes a node's scheduled backups and removes expired ones. It is polled on
-// the first I/O thread; the disk work runs on the backup actor's thread.
+// the first I/O thread; the disk work runs on other threads.
 
 #pragma once
 
@@ -8,6 +8,7 @@
 #include "net/metrics/maintenance_status.hpp"
 
 #include <atomic>
+#include <future>
 
 namespace queen::net {
 
@@ -41,13 +42,14 @@ private:
   const std::string data_directory_;
   const unsigned disk_high_percent_;
   const std::shared_ptr<maintenance_status> status_;
-  // While this is set, the fields below belong to the backup's thread.
+  // While this is set, the fields below belong to the review or the backup.
   std::atomic<bool> running_{false};
   backup_folder folder_;
   std::optional<backup_folder::catalog> boot_catalog_; // until the first poll
   std::string claimed_; // the name of the running backup, once it has one
   domain::time_us next_attempt_ = 0;
   unsigned consecutive_failures_ = 0;
+  std::future<void> review_; // last, so that it ends first
 };
 
 } // namespace queen::net

@@ -142,7 +142,7 @@ private:
   caf::actor_system system_;
   std::unique_ptr<actors::node> node_;
   const std::shared_ptr<maintenance_status> maintenance_;
-  asio::io_context io_{1};
+  event_loop loop_;
   node_stopper stopper_{*this};
   std::shared_ptr<client_tls> tls_;
   std::optional<storage_monitor> storage_monitor_;
@@ -150,7 +150,7 @@ private:
   std::optional<clock_driver> clock_driver_;
   std::optional<node_metrics> metrics_;
   std::optional<frontend> frontend_;
-  asio::steady_timer maintenance_timer_{io_};
+  asio::steady_timer maintenance_timer_{loop_.io()};
 };
 
 int open_files_per_store(uint64_t raft_groups) {
@@ -202,7 +202,7 @@ result<uint16_t> daemon::start() {
 }
 
 void daemon::run() {
-  io_.run();
+  loop_.run();
   metrics_->flush();
 }
 
@@ -342,12 +342,12 @@ result<uint16_t> daemon::start_frontend() {
     tls_ = TRY(client_tls::open(settings_.tls_cert, settings_.tls_key));
   std::optional<auth_config> auth;
   if (settings_.jwt_enabled) {
-    auto keys = TRY(key_source::open(io_, key_places_of(settings_)));
+    auto keys = TRY(key_source::open(loop_.io(), key_places_of(settings_)));
     auth = auth_config{std::move(keys), gate_settings_of(settings_)};
   }
   const node_services services{system_, *node_,    env_,
                                disk_,   settings_, *metrics_};
-  frontend_.emplace(io_, http_threads_for(cores_), workers(), services,
+  frontend_.emplace(loop_, http_threads_for(cores_), workers(), services,
                     config_.gateway, tls_, std::move(auth));
   if (env_.manual())
     frontend_->set_clock_driver(clock_driver_.emplace(workers(), *node_, env_));

@@ -1,9 +1,7 @@
 #include "net/daemon/frontend.hpp"
 
-#include "actors/protocol/payload_encryption.hpp"
 #include "net/api/peer_queries.hpp"
 #include "net/daemon/clock_driver.hpp"
-#include "net/daemon/failure_policy.hpp"
 #include "net/metrics/node_metrics.hpp"
 
 #include <boost/asio/post.hpp>
@@ -24,23 +22,23 @@ constexpr auto transfer_timeout = std::chrono::milliseconds(500);
 
 } // namespace
 
-frontend::frontend(asio::io_context& io, size_t threads, worker_pool& workers,
+frontend::frontend(event_loop& loop, size_t threads, worker_pool& workers,
                    const node_services& services,
                    const gateway_settings& settings,
                    std::shared_ptr<client_tls> tls,
                    std::optional<auth_config> auth)
-  : io_(io), shared_(io, services, settings),
-    primary_(io, workers, shared_, tls, auth,
+  : io_(loop.io()), shared_(io_, services, settings),
+    primary_(loop, workers, shared_, tls, auth,
              threads == 1 ? http_worker::thread_role::only
                           : http_worker::thread_role::primary),
     services_(shared_.services()), tls_(std::move(tls)), auth_(std::move(auth)),
-    timer_(io), transfer_poller_(io), stop_signals_(io, SIGTERM, SIGINT),
-    hangup_signal_(io, SIGHUP), events_(services_) {
+    timer_(io_), transfer_poller_(io_), stop_signals_(io_, SIGTERM, SIGINT),
+    hangup_signal_(io_, SIGHUP), events_(services_), probe_(services_) {
   std::vector<http_server*> servers;
   while (threads_.size() + 1 < threads) {
     auto thread = std::make_unique<worker_thread>();
     thread->worker =
-      std::make_unique<http_worker>(thread->io, workers, shared_, tls_, auth_,
+      std::make_unique<http_worker>(thread->loop, workers, shared_, tls_, auth_,
                                     http_worker::thread_role::secondary);
     servers.push_back(&thread->worker->server());
     threads_.push_back(std::move(thread));
@@ -72,9 +70,9 @@ result<uint16_t> frontend::start() {
   const auto port = TRY(primary_.server().listen());
   for (auto& thread : threads_) {
     thread->worker->server().serve();
-    thread->thread = std::thread{[&io = thread->io] {
+    thread->thread = std::thread{[&loop = thread->loop] {
       caf::detail::set_thread_name("http");
-      io.run();
+      loop.run();
     }};
   }
   tick();
@@ -109,7 +107,7 @@ void frontend::for_each_worker(
   const std::function<void(http_worker&)>& action) {
   action(primary_);
   for (auto& thread : threads_)
-    asio::post(thread->io,
+    asio::post(thread->loop.io(),
                [action, worker = thread->worker.get()] { action(*worker); });
 }
 
@@ -146,7 +144,7 @@ void frontend::stop_workers(std::function<void()> done) {
 
 void frontend::join() {
   for (auto& thread : threads_) {
-    thread->io.stop();
+    thread->loop.io().stop();
     if (thread->thread.joinable())
       thread->thread.join();
   }
@@ -162,24 +160,10 @@ void frontend::transfer_leadership(std::function<void()> done) {
 
 // -- periodic work ------------------------------------------------------------
 
-// A follower learns the active key from the log or from a snapshot.
-void frontend::verify_encryption_keys() {
-  auto& node = services_.node;
-  for (uint32_t group = 0; group < node.groups(); ++group) {
-    if (!node.status(group).caught_up)
-      continue;
-    const auto verified = persistence::catch_read_failure(
-      [&] { return actors::verify_key_proof(node.store(group)); });
-    // The store has reported a failed read itself.
-    if (!verified && verified.reason().code == errc::bad_setting)
-      stop_process(verified.reason());
-  }
-}
-
 /// Runs once a second.
 void frontend::poll_external_state() {
-  if (auto used = services_.disk.used_percent(services_.settings.directory))
-    disk_used_percent_ = *used;
+  // Here, so that the limit and the metrics change in the same tick.
+  disk_used_percent_ = services_.metrics.maintenance().storage.used_percent;
   services_.metrics.tick();
   events_.poll();
   if (auth_)
@@ -190,7 +174,6 @@ void frontend::poll_external_state() {
 void frontend::tick() {
   if (ticks_++ % ticks_per_poll == 0)
     poll_external_state();
-  verify_encryption_keys();
   shared_.health().set_has_token_keys(!auth_ || auth_->keys->is_ready());
   services_.node.tick();
   const bool disk_full =

@@ -5,6 +5,7 @@
 
 #include "net/api/diagnostics/events.hpp"
 #include "net/daemon/http_worker.hpp"
+#include "net/daemon/storage_probe.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -17,8 +18,8 @@ class clock_driver;
 
 class frontend {
 public:
-  /// `threads` counts all io threads, including the one that runs `io`.
-  frontend(asio::io_context& io, size_t threads, worker_pool& workers,
+  /// `threads` counts all io threads, including the one that runs `loop`.
+  frontend(event_loop& loop, size_t threads, worker_pool& workers,
            const node_services& services, const gateway_settings& settings,
            std::shared_ptr<client_tls> tls, std::optional<auth_config> auth);
   ~frontend();
@@ -33,9 +34,9 @@ public:
 private:
   /// An io thread other than the primary one.
   struct worker_thread {
-    asio::io_context io{1};
+    event_loop loop;
     asio::executor_work_guard<asio::io_context::executor_type> keep_running{
-      io.get_executor()};
+      loop.io().get_executor()};
     std::unique_ptr<http_worker> worker;
     std::thread thread;
   };
@@ -47,7 +48,6 @@ private:
   void stop_workers(std::function<void()> done);
   void join();
   void transfer_leadership(std::function<void()> done);
-  void verify_encryption_keys();
   void poll_external_state();
   void tick();
 
@@ -65,6 +65,7 @@ private:
   int ticks_ = 0;
   size_t workers_stopping_ = 0;
   node_events events_;
+  storage_probe probe_;
 };
 
 } // namespace queen::net

@@ -25,18 +25,20 @@ bool is_health_path(std::string_view path) {
 
 } // namespace
 
-http_worker::http_worker(asio::io_context& io, worker_pool& workers,
+http_worker::http_worker(event_loop& loop, worker_pool& workers,
                          shared_services& shared,
                          std::shared_ptr<client_tls> tls,
                          const std::optional<auth_config>& auth,
                          thread_role position)
-  : inline_executor_(workers), inline_policy_(position == thread_role::only),
-    shared_(shared), primary_(position != thread_role::secondary),
+  : loop_(loop), inline_executor_(workers),
+    inline_policy_(position == thread_role::only), shared_(shared),
+    primary_(position != thread_role::secondary),
     origin_policy_(shared.services().settings.cors_origins,
                    !auth && config::is_loopback_host(
                               shared.services().settings.bind_address)),
-    gateway_(std::make_shared<class gateway>(io, shared, primary_)),
-    idle_poller_(io) {
+    gateway_(std::make_shared<class gateway>(loop.io(), shared, primary_)),
+    idle_poller_(loop.io()) {
+  auto& io = loop.io();
   const auto& services = shared.services();
   shared.add_gateway(*gateway_);
   if (auth)
@@ -191,6 +193,10 @@ route_match http_worker::find_route(std::string_view method,
 // -- event-loop iterations ----------------------------------------------------
 
 void http_worker::end_iteration() {
+  if (!loop_.may_block()) { // an earlier round has stalled
+    gateway_->set_batch_limit(0);
+    return gateway_->flush();
+  }
   const auto start = std::chrono::steady_clock::now();
   gateway_->set_batch_limit(inline_policy_.inline_limit(start));
   if (gateway_->pending() == 0)
@@ -203,9 +209,12 @@ void http_worker::end_iteration() {
     return server_->repeat_iteration_hook();
   case inline_policy::action::run_inline:
     gateway_->flush(&inline_executor_);
-    inline_executor_.run(start + inline_policy::round_max);
-    gateway_->send_responses(inline_policy::batch_max);
-    return inline_policy_.record_round(start, std::chrono::steady_clock::now());
+    return loop_.run_blocking(
+      [this, start] { inline_executor_.run(start + inline_policy::round_max); },
+      [this, start] {
+        gateway_->send_responses(inline_policy::batch_max);
+        inline_policy_.record_round(start, std::chrono::steady_clock::now());
+      });
   }
 }
 

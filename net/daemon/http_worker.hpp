@@ -12,6 +12,7 @@
 #include "net/http/client_tls.hpp"
 #include "net/http/router.hpp"
 #include "net/http/server.hpp"
+#include "net/scheduler/event_loop.hpp"
 #include "net/scheduler/worker_pool.hpp"
 
 #include <optional>
@@ -30,8 +31,8 @@ public:
 
   /// A null `tls` means plain HTTP, and without `auth` every request is
   /// allowed.
-  http_worker(asio::io_context& io, worker_pool& workers,
-              shared_services& shared, std::shared_ptr<client_tls> tls,
+  http_worker(event_loop& loop, worker_pool& workers, shared_services& shared,
+              std::shared_ptr<client_tls> tls,
               const std::optional<auth_config>& auth, thread_role position);
   ~http_worker();
   http_worker(const http_worker&) = delete;
@@ -56,6 +57,7 @@ private:
   route_match find_route(std::string_view method, std::string_view path) const;
   void end_iteration();
 
+  event_loop& loop_;
   worker_pool::inline_executor inline_executor_;
   inline_policy inline_policy_;
   shared_services& shared_;

@@ -18,7 +18,7 @@ public:
   using duration = std::chrono::steady_clock::duration;
 
   /// Time limit of one inline round (actors, sync, responses). The pool takes
-  /// over what is left.
+  /// over what is left. `event_loop` deals with a call that does not return.
   static constexpr std::chrono::milliseconds round_max{5};
   /// Maximum requests per round.
   static constexpr size_t batch_max = 32;
@@ -42,7 +42,7 @@ public:
 
 private:
   bool allow_batches_;
-  size_t last_pending_ = 0; // if the last decision was `continue_scan`
+  size_t last_pending_ = 0; // if the last decision was `read_more`
   size_t last_batch_ = 0;   // size of the last round
   duration mean_round_{};   // moving average over batched rounds
   time_point no_inline_until_{}, no_batches_until_{};

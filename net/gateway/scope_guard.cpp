@@ -1,6 +1,7 @@
 #include "net/gateway/scope_guard.hpp"
 
 #include "actors/node/node.hpp"
+#include "persistence/store/memory_only_reads.hpp"
 
 #include <algorithm>
 
@@ -16,6 +17,7 @@ scope_guard::try_decide(const request& subject) const {
   if (!is_quick_to_check(subject.scope, *subject.command))
     return std::nullopt;
   try {
+    const persistence::memory_only_reads never_blocks;
     auto outcome = check_command_scope(subject.scope, subject.command,
                                        *node_.rows(subject.group));
     if (!outcome)
@@ -23,6 +25,8 @@ scope_guard::try_decide(const request& subject) const {
     if (outcome->has_unknown_ids && may_lag(subject.group))
       return std::nullopt;
     return decision{std::move(outcome->command)};
+  } catch (const persistence::read_needs_disk&) {
+    return std::nullopt;
   } catch (const persistence::read_failure& failure) {
     return decision{failure.reason()};
   }

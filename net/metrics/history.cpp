@@ -1,5 +1,7 @@
 #include "net/metrics/history.hpp"
 
+#include "persistence/store/read_cancellation.hpp"
+
 #include <algorithm>
 
 namespace queen::net {
@@ -54,7 +56,7 @@ std::optional<period> metrics_history::row(char table, int64_t number) const {
 }
 
 result<void> metrics_history::append(period minute) {
-  std::lock_guard lock{mutex_};
+  std::lock_guard lock{writing_};
   // An exception would skip the rest of `finish_append` and block all readers.
   auto existing =
     TRY(persistence::catch_read_failure([&]() -> result<std::optional<period>> {
@@ -107,7 +109,7 @@ std::optional<period> metrics_history::hour(int64_t number,
   keep_busiest(sum.rows, rows_max);
   // Do not cache the hour while its last minute may still be unwritten.
   if (running > sum.start_minute + hour_minutes) {
-    std::lock_guard lock{mutex_};
+    std::lock_guard lock{writing_};
     auto batch = store_->new_batch();
     batch->put(key_of(hours_table, number), encode(sum));
     (void)store_->write(*batch); // on failure it is summed again
@@ -119,7 +121,10 @@ std::vector<period> metrics_history::read(const history_request& request,
                                           const period& running) const {
   {
     std::unique_lock lock{mutex_};
-    appended_.wait(lock, [this] { return pending_appends_ == 0; });
+    // A stalled append must not occupy the threads of all queries.
+    while (!appended_.wait_for(lock, std::chrono::milliseconds{100},
+                               [this] { return pending_appends_ == 0; }))
+      persistence::read_cancellation::check();
   }
   bucket_sum out{request};
   auto from = std::max(request.from, running.start_minute - retention_minutes);

@@ -26,7 +26,7 @@ public:
   /// with data already stored for that minute. Blocks on disk I/O.
   result<void> append(period minute);
   /// Announces an append that `finish_append` performs on another thread.
-  /// Readers wait for it.
+  /// Readers wait for it. Never blocks.
   void begin_append();
   result<void> finish_append(period minute);
   /// Returns the stored data of one minute.
@@ -40,7 +40,8 @@ private:
   std::optional<period> row(char table, int64_t number) const;
   std::optional<period> hour(int64_t number, int64_t running) const;
 
-  mutable std::mutex mutex_;
+  mutable std::mutex writing_; // held during disk I/O
+  mutable std::mutex mutex_;   // of `pending_appends_`
   mutable std::condition_variable appended_;
   size_t pending_appends_ = 0;
   std::unique_ptr<persistence::store> store_;

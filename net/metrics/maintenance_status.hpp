@@ -1,10 +1,11 @@
-// The state of a node's backups, certificates and repairs. The daemon writes
-// it; metrics, diagnostics and the event log read it. Thread-safe.
+// The state of a node's disk, backups, certificates and repairs. The daemon
+// writes it; metrics, diagnostics and the event log read it. Thread-safe.
 
 #pragma once
 
 #include "actors/domain/ids.hpp"
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -22,6 +23,13 @@ struct backup_status {
   domain::time_us due = 0;
   uint64_t failures = 0;       // of scheduled runs, since the node started
   std::string last_error = {}; // empty after a success
+};
+
+struct storage_status {
+  std::atomic<unsigned> used_percent{
+    0};                                 // of bytes or inodes, whichever is more
+  std::atomic<uint64_t> quarantines{0}; // folders of corrupt data
+  std::atomic<uint64_t> failed_compactions{0}; // since the node started
 };
 
 /// The expiry of each certificate in use, by the setting that names its file.
@@ -63,6 +71,8 @@ public:
     const std::lock_guard lock{mutex_};
     return std::exchange(repair_, std::nullopt);
   }
+
+  storage_status storage;
 
 private:
   const std::function<domain::time_us()> clock_;

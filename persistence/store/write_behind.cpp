@@ -2,6 +2,7 @@
 
 #include "config/ensure.hpp"
 #include "config/prefetch.hpp"
+#include "persistence/store/memory_only_reads.hpp"
 #include "persistence/store/read_cancellation.hpp"
 #include "persistence/store/recorded_batch.hpp"
 
@@ -249,6 +250,7 @@ bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
     return known == cache_result::found;
   const auto sendings = sendings_;
   lock.unlock();
+  memory_only_reads::check();
   const bool found = below_->get_into(bytes, out);
   lock.lock();
   if (!found)

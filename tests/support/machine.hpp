@@ -19,6 +19,8 @@ struct machine {
   std::atomic<bool> disk_full;            // for files that grow
   std::atomic<int64_t> syncs;             // that the node has asked for
   std::atomic<int64_t> disk_used_percent; // as the node is told; 0: what is so
+  std::atomic<int64_t> inodes_used_percent; // likewise
+  std::atomic<int64_t> syncs_stalled;       // until this is 0 again
 
   /// The one that the test and the node share by this file; all zero at first.
   /// It stays mapped: somebody may read the clock until the process is gone.

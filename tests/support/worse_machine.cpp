@@ -32,6 +32,8 @@ void wait_for_disk() {
     return;
   ++here->syncs;
   std::this_thread::sleep_for(std::chrono::milliseconds{here->sync_takes_ms});
+  while (here->syncs_stalled != 0)
+    std::this_thread::sleep_for(std::chrono::milliseconds{10});
 }
 
 bool full() {
@@ -94,6 +96,11 @@ int statvfs(const char* path, struct statvfs* info) noexcept {
     info->f_bfree = info->f_bavail =
       info->f_blocks / 100 *
       static_cast<fsblkcnt_t>(100 - here->disk_used_percent);
+  if (here && here->inodes_used_percent != 0) {
+    info->f_files = 10000;
+    info->f_ffree = info->f_favail =
+      static_cast<fsfilcnt_t>(100 * (100 - here->inodes_used_percent));
+  }
   if (full())
     info->f_bfree = info->f_bavail = 0;
   return done;

@@ -9,7 +9,6 @@
 #include "net/api/route.hpp"
 #include "net/api/routes.hpp"
 #include "net/metrics/node_metrics.hpp"
-#include "persistence/repair.hpp"
 
 #include <algorithm>
 
@@ -436,12 +435,10 @@ void add_raft(families& out, const node_services& services,
               static_cast<double>(services.node.status(g).clock.offset_us()) /
                 1e6,
               {{"group", std::to_string(g)}});
-  if (auto folders =
-        persistence::repair{services.disk, services.settings.directory}
-          .quarantines())
-    out.gauge("queen_corrupt_data_folders",
-              "Directories of corrupt data that repairs have quarantined",
-              number(*folders));
+  const auto& storage = services.metrics.maintenance().storage;
+  out.gauge("queen_corrupt_data_folders",
+            "Directories of corrupt data that repairs have quarantined",
+            number(storage.quarantines.load()));
   out.gauge("queen_raft_storage_full",
             "1 if writes that add data are rejected with status 507",
             services.node.status(0).storage_full.load());
