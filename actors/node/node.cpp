@@ -472,9 +472,15 @@ void node::stop() {
   }
   for (auto& g : groups_) {
     g->tenants = tenant_group_actor{};
-    if (g->store)
-      if (auto flushed = g->store->flush(); !flushed)
-        parts_.fatal(flushed.reason());
+    const auto flushed = g->store ? g->store->flush() : result<void>{};
+    if (flushed)
+      continue;
+    if (flushed.reason().code == errc::storage_full)
+      parts_.warn(
+        "stopping without a flush, so the next start replays the log: " +
+        flushed.reason().detail);
+    else
+      parts_.fatal(flushed.reason());
   }
 }
 

@@ -202,8 +202,8 @@ public:
   /// from the thread that stops the node.
   void back_up(backup_request order);
 
-  /// Stops every actor and flushes the stores, so that the next boot has
-  /// nothing to replay. No request may be in flight.
+  /// Stops every actor and flushes the stores if that fits, so that the next
+  /// boot has nothing to replay. No request may be in flight.
   void stop();
   /// Kills every actor as a crash would, without flushing. Returns at once; the
   /// node must outlive the actors.

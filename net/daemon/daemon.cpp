@@ -137,7 +137,7 @@ private:
   const std::shared_ptr<peer_traffic> traffic_ =
     std::make_shared<peer_traffic>();
   peer_network peers_; // outlives the link actors
-  const decltype(persistence::make_shared_resources(0, 0)) store_resources_;
+  persistence::shared_resources store_resources_;
   scheduler_config system_config_;
   caf::actor_system system_;
   std::unique_ptr<actors::node> node_;
@@ -178,6 +178,14 @@ daemon::daemon(const config::settings& settings, daemon_config parsed)
     system_config_(lanes_.count()), system_(system_config_),
     maintenance_(std::make_shared<maintenance_status>(
       [this] { return maintenance_time(); })) {
+  store_resources_.on_flush_delayed = [](const std::string& message) {
+    spdlog::warn("{}", message);
+  };
+  store_resources_.on_compaction_failed =
+    [status = maintenance_](const std::string& message) {
+      spdlog::warn("{}", message);
+      ++status->storage.failed_compactions;
+    };
   workers().set_lane_tables(lanes_.tables());
   // Imitates a larger machine, whose threads would share the lanes under load.
   if (cores_ > available_cores())

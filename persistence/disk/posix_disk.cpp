@@ -24,6 +24,25 @@ error failed(const char* call, const std::string& path) {
           std::string{call} + " " + path + ": " + std::strerror(errno)};
 }
 
+// A flush creates tables, blob files and files of options.
+constexpr uint64_t free_inodes_min = 16;
+
+/// File systems without a limit report no inodes, or inconsistent numbers.
+bool limits_inodes(const struct statvfs& info) {
+  return info.f_files != 0 && info.f_favail <= info.f_files;
+}
+
+unsigned inodes_used_percent(const struct statvfs& info) {
+  if (!limits_inodes(info))
+    return 0;
+  if (info.f_favail < free_inodes_min)
+    return 100;
+  // Some report totals near 2^64.
+  return static_cast<unsigned>(
+    100 * static_cast<double>(info.f_files - info.f_favail) /
+    static_cast<double>(info.f_files));
+}
+
 // Closes what it owns.
 class descriptor {
 public:
@@ -243,7 +262,8 @@ result<unsigned> posix_disk::used_percent(const std::string& path) {
     return 0u;
   // Of what a process without special rights can use.
   auto used = info.f_blocks - info.f_bfree;
-  return static_cast<unsigned>(used * 100 / (used + info.f_bavail));
+  return std::max(static_cast<unsigned>(used * 100 / (used + info.f_bavail)),
+                  inodes_used_percent(info));
 }
 
 result<disk_space> posix_disk::space(const std::string& path) {
@@ -252,8 +272,10 @@ result<disk_space> posix_disk::space(const std::string& path) {
     return failed("statvfs", path);
   if (info.f_blocks == 0) // ramfs and many FUSE file systems report no size
     return disk::space(path);
+  // Free bytes are of no use if no file can be created.
+  const bool has_inodes = inodes_used_percent(info) < 100;
   return disk_space{(info.f_blocks - info.f_bfree) * info.f_frsize,
-                    info.f_bavail * info.f_frsize};
+                    has_inodes ? info.f_bavail * info.f_frsize : 0};
 }
 
 result<uint64_t> free_space_below(const std::string& path, unsigned percent) {

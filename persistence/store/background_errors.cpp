@@ -14,7 +14,7 @@ void background_errors::OnBackgroundError(rocksdb::BackgroundErrorReason,
   // After a soft error, such as a compaction without disk space, writes
   // continue and RocksDB retries by itself.
   if (status->severity() < rocksdb::Status::Severity::kHardError)
-    return;
+    return on_soft_error_(*status);
   const std::lock_guard lock{mutex_};
   if (!first_.ok())
     return;

@@ -15,6 +15,10 @@ class background_errors final : public rocksdb::EventListener {
 public:
   using handler = std::function<void(const rocksdb::Status&)>;
 
+  /// `on_soft_error` gets every error after which writes continue.
+  explicit background_errors(handler on_soft_error)
+    : on_soft_error_(std::move(on_soft_error)) {}
+
   /// The handler is called at once if the error has already occurred. It must
   /// neither block nor use the database. An earlier handler is not called after
   /// this returns; null removes it.
@@ -24,6 +28,7 @@ public:
                          rocksdb::Status* status) override;
 
 private:
+  const handler on_soft_error_;
   std::mutex mutex_;
   handler on_error_;
   rocksdb::Status first_;

@@ -1,7 +1,10 @@
 #include "persistence/store/rocks_database.hpp"
 
+#include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/blob_collection.hpp"
+#include "persistence/store/flush_space.hpp"
 #include "persistence/store/level0_merge.hpp"
+#include "persistence/store/rocks_flush_size.hpp"
 #include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_options.hpp"
 
@@ -84,23 +87,53 @@ result<void> check_current(const std::string& directory) {
 rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
                                std::string directory,
                                std::shared_ptr<file_listener> files,
-                               std::shared_ptr<background_errors> errors)
+                               std::shared_ptr<background_errors> errors,
+                               std::shared_ptr<flush_gate> gate)
   : db_(std::move(db)), directory_(std::move(directory)),
-    files_(std::move(files)), errors_(std::move(errors)) {
+    files_(std::move(files)), errors_(std::move(errors)),
+    gate_(std::move(gate)) {
   files_->start([this] { adjust_compactions(); });
 }
 
 rocks_database::~rocks_database() {
+  const bool flushes = !discarded_ && check_flush_space();
+  const flush_gate::bypass closing{*gate_};
   reclaimer_.stop();
   files_->stop();
+  if (!flushes)
+    db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
+  db_.reset();
   if (!discarded_)
     return;
-  // Nobody will read what the close would flush.
-  db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
-  db_.reset();
   // What stays behind is removed when the store is opened next.
   std::error_code failed;
   fs::remove_all(directory_, failed);
+}
+
+uint64_t rocks_database::unflushed_bytes() const {
+  uint64_t bytes = 0;
+  db_->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &bytes);
+  return bytes;
+}
+
+uint64_t rocks_database::flush_bytes() const {
+  const auto at_most = unflushed_bytes();
+  return std::min(at_most, gate_->delayed_bytes() +
+                             predict_flush_bytes(*db_).value_or(at_most));
+}
+
+result<void> rocks_database::check_flush_space() const {
+  const auto missing = bytes_missing_to_flush(
+    unflushed_bytes(), [this] { return flush_bytes(); },
+    posix_disk{}.space(directory_));
+  return missing == 0 ? result<void>{} : no_space_to_flush(directory_, missing);
+}
+
+result<rocksdb::Status> rocks_database::with_flush(
+  const std::function<rocksdb::Status()>& operation) const {
+  TRY(check_flush_space());
+  const flush_gate::bypass waiting{*gate_};
+  return operation();
 }
 
 void rocks_database::adjust_compactions() {
@@ -147,8 +180,14 @@ open_rocks_database(const std::string& directory,
   TRY(check_rocks_manifest(directory));
   auto options = rocks_options(shared, last_merge(directory));
   auto files = std::make_shared<file_listener>();
-  auto errors = std::make_shared<background_errors>();
-  options.listeners = {files, errors};
+  auto errors = std::make_shared<background_errors>(
+    [directory, report = shared.on_compaction_failed](const auto& status) {
+      report("store " + directory +
+             ": a compaction failed and is retried when the disk has space: " +
+             status.ToString());
+    });
+  auto gate = std::make_shared<flush_gate>(shared.on_flush_delayed);
+  options.listeners = {files, errors, gate};
   options.disable_auto_compactions = mode == compactions::disabled;
   rocksdb::DB* opened = nullptr;
   const auto status = rocksdb::DB::Open(options, directory, &opened);
@@ -156,7 +195,8 @@ open_rocks_database(const std::string& directory,
   if (!status.ok())
     return failure(directory, status);
   return std::make_shared<rocks_database>(std::move(db), directory,
-                                          std::move(files), std::move(errors));
+                                          std::move(files), std::move(errors),
+                                          std::move(gate));
 }
 
 } // namespace queen::persistence

@@ -5,6 +5,7 @@
 #include "config/error.hpp"
 #include "persistence/store/background_errors.hpp"
 #include "persistence/store/file_listener.hpp"
+#include "persistence/store/flush_gate.hpp"
 #include "persistence/store/rocks_read_ahead.hpp"
 #include "persistence/store/shared_resources.hpp"
 #include "persistence/store/space_reclaimer.hpp"
@@ -21,7 +22,8 @@ class rocks_database {
 public:
   rocks_database(std::unique_ptr<rocksdb::DB> db, std::string directory,
                  std::shared_ptr<file_listener> files,
-                 std::shared_ptr<background_errors> errors);
+                 std::shared_ptr<background_errors> errors,
+                 std::shared_ptr<flush_gate> gate);
   ~rocks_database();
   rocks_database(const rocks_database&) = delete;
   rocks_database& operator=(const rocks_database&) = delete;
@@ -33,6 +35,13 @@ public:
   void discard_on_close() { discarded_ = true; }
   rocks_read_ahead& read_ahead() { return read_ahead_; }
   background_errors& errors() const { return *errors_; }
+
+  /// What a flush would write. Takes about as much CPU time as the flush.
+  uint64_t flush_bytes() const;
+  /// Runs `operation`, which flushes, if that fits on the disk. Errors:
+  /// storage_full, after which the database is unchanged and usable.
+  result<rocksdb::Status>
+  with_flush(const std::function<rocksdb::Status()>& operation) const;
 
   /// The error names the directory and, where RocksDB knows it, the file:
   /// damaged when one is missing or fails its checksum, recovery_needed when
@@ -46,6 +55,8 @@ public:
                            std::string_view upper) const;
 
 private:
+  uint64_t unflushed_bytes() const;
+  result<void> check_flush_space() const;
   void adjust_compactions();
   error failure(const rocksdb::Status& status) const;
   bool is_live(const std::string& table_name) const;
@@ -54,6 +65,7 @@ private:
   const std::string directory_;
   const std::shared_ptr<file_listener> files_;
   const std::shared_ptr<background_errors> errors_;
+  const std::shared_ptr<flush_gate> gate_;
   space_reclaimer reclaimer_{*db_};
   rocks_read_ahead read_ahead_{*db_};
   std::atomic<bool> discarded_{false};

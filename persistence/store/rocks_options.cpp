@@ -93,7 +93,7 @@ rocksdb::Options rocks_options(const shared_resources& shared,
   // RocksDB starts the second compaction only when it falls behind. Level 0
   // then does not have to wait for a long compaction further down.
   options.max_background_jobs = 1 + compaction_threads;
-  options.env->SetBackgroundThreads(1, rocksdb::Env::HIGH);
+  options.env->IncBackgroundThreadsIfNeeded(1, rocksdb::Env::HIGH);
   options.env->SetBackgroundThreads(compaction_threads, rocksdb::Env::LOW);
   // Level 0 too, because RocksDB also merges it when its files are larger than
   // the next level.

@@ -7,7 +7,6 @@
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cancellation.hpp"
 #include "persistence/store/rocks_database.hpp"
-#include "persistence/store/rocks_flush_size.hpp"
 #include "persistence/store/rocks_keys.hpp"
 #include "persistence/store/rocks_manifest.hpp"
 #include "persistence/store/rocks_read_check.hpp"
@@ -242,9 +241,13 @@ public:
     // to cut the raft log and wants the flush now.
     options.allow_write_stall = true;
     const auto db = now();
-    // The flush may start a compaction, and the disk may have filled meanwhile.
-    set_age_cutoff(*db->get());
-    return reported(db->outcome((*db)->Flush(options)));
+    const auto flush = [&] {
+      // It may start a compaction, and the disk may have filled meanwhile.
+      set_age_cutoff(*db->get());
+      return (*db)->Flush(options);
+    };
+    const auto status = TRY(db->with_flush(flush));
+    return reported(db->outcome(status));
   }
 
   result<std::optional<std::string>>
@@ -292,8 +295,9 @@ public:
     rocksdb::Checkpoint* made = nullptr;
     auto status = rocksdb::Checkpoint::Create(db->get(), &made);
     const std::unique_ptr<rocksdb::Checkpoint> checkpoint{made};
+    const auto create = [&] { return checkpoint->CreateCheckpoint(directory); };
     if (status.ok())
-      status = checkpoint->CreateCheckpoint(directory);
+      status = TRY(db->with_flush(create));
     // A target that exists is the caller's directory, not a damaged store.
     if (!status.ok() && status.IsInvalidArgument())
       return error{errc::io_failed, directory + ": " + status.ToString()};
@@ -318,11 +322,7 @@ public:
     return {};
   }
 
-  uint64_t flush_bytes() const override {
-    const auto at_most = size().memtable_bytes;
-    return std::min(at_most,
-                    predict_flush_bytes(*now()->get()).value_or(at_most));
-  }
+  uint64_t flush_bytes() const override { return now()->flush_bytes(); }
 
   sizes size() const override {
     const auto db = now();

@@ -27,7 +27,8 @@ enum class store_recovery : uint8_t {
 };
 
 /// Opens the store in `directory`, creating both when they do not exist.
-/// Closing it (the destructor) flushes what was written.
+/// Closing it (the destructor) flushes what was written, if that fits.
+/// Otherwise `flush` and `checkpoint` return storage_full, and change nothing.
 /// Errors: damaged when a file of the store is missing or fails its checksum;
 /// recovery_needed when the directory holds something else than a store;
 /// io_failed when the file system refuses. All name the directory and, where

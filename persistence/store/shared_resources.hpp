@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <string>
 
 namespace rocksdb {
 class Cache;
@@ -18,6 +20,11 @@ struct shared_resources {
   std::shared_ptr<rocksdb::Cache> block_cache;
   std::shared_ptr<rocksdb::WriteBufferManager> memtables;
   int open_files = 0; // that each store may hold
+  /// These report a lack of disk space that the store survives. They run on
+  /// RocksDB's threads, and must not use the store.
+  using reporter = std::function<void(const std::string& message)>;
+  reporter on_flush_delayed = [](const std::string&) {};
+  reporter on_compaction_failed = [](const std::string&) {};
 };
 
 /// Both in bytes. The memtables are a budget of their own, they are not counted

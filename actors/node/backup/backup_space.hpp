@@ -7,7 +7,7 @@
 
 namespace queen::actors {
 
-/// Whether the stores can flush. A flush without space stops the node.
+/// Whether a store can flush, and leave space to open its checkpoint.
 inline bool has_space_to_flush(const persistence::disk_space& space,
                                uint64_t unflushed_bytes) {
   constexpr uint64_t headroom_bytes = 4 << 20;

@@ -1,7 +1,7 @@
 #include "actors/replication/applier/checkpointer.hpp"
 
 #include "actors/runtime/inspection.hpp"
-#include "persistence/store/flush_size.hpp"
+#include "persistence/store/flush_space.hpp"
 
 #include <fmt/format.h>
 
@@ -36,7 +36,9 @@ public:
     if (const auto missing = missing_bytes(*group))
       return wait_for_space(*group, missing);
     if (auto flushed = request.store->flush(); !flushed)
-      return wiring_.fatal(flushed.reason());
+      return flushed.reason().code == errc::storage_full // since the check
+               ? wait_for_space(*group, missing_bytes(*group))
+               : wiring_.fatal(flushed.reason());
     // The log may drop these entries only now that the store holds them.
     self_->send(request.listener, checkpointed{request.index});
     group->waiting = false;
@@ -65,13 +67,8 @@ private:
     bool waiting = false;   // for disk space
   };
 
-  // If the disk cannot be measured, the flush shows whether it works.
   uint64_t missing_bytes(const known_group& group) const {
-    const auto space = wiring_.space();
-    if (!space || group.store->size().memtable_bytes <= space->available)
-      return 0;
-    const auto needed = persistence::flush_bytes_of(*group.store);
-    return needed - std::min(needed, space->available);
+    return persistence::bytes_missing_to_flush(*group.store, wiring_.space());
   }
 
   void wait_for_space(known_group& group, uint64_t missing) {

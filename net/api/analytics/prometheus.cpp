@@ -439,6 +439,13 @@ void add_raft(families& out, const node_services& services,
   out.gauge("queen_corrupt_data_folders",
             "Directories of corrupt data that repairs have quarantined",
             number(storage.quarantines.load()));
+  out.counter("queen_store_compaction_failures_total",
+              "Compactions that failed for lack of disk space",
+              number(storage.failed_compactions.load()));
+  out.gauge(
+    "queen_disk_used_ratio",
+    "Used share of the data disk's bytes or inodes, whichever is greater",
+    storage.used_percent.load() / 100.0);
   out.gauge("queen_raft_storage_full",
             "1 if writes that add data are rejected with status 507",
             services.node.status(0).storage_full.load());
