@@ -24,6 +24,13 @@ constexpr int claim_attempts_max = 60;
 // the names and sizes of the files.
 constexpr uint64_t checksummed_bytes_max = 1 << 30;
 
+std::vector<uint64_t> indexes_in(const persistence::backup_manifest& manifest) {
+  std::vector<uint64_t> indexes;
+  for (const auto& group : manifest.groups)
+    indexes.push_back(group.index);
+  return indexes;
+}
+
 } // namespace
 
 result<backup_folder::catalog> backup_folder::list() const {
@@ -116,15 +123,7 @@ void backup_folder::release(const std::string& name) {
 result<void> backup_folder::prune(const std::string& newest) {
   const auto manifest = TRY(read_manifest(disk_, path_of(newest)));
   uint64_t budget = checksummed_bytes_max;
-  const auto check = [&](const std::string& name,
-                         const persistence::backup_manifest& expected) {
-    const auto bytes = total_bytes(expected);
-    if (bytes > budget)
-      return verify_backup_sizes(disk_, path_of(name), expected);
-    budget -= bytes;
-    return verify_backup(disk_, path_of(name), expected);
-  };
-  if (auto checked = check(newest, manifest); !checked) {
+  if (auto checked = check(newest, manifest, budget); !checked) {
     // Otherwise each retry would leave another corrupt backup.
     if (checked.reason().code == errc::damaged)
       TRY(remove(read_catalog_entry(disk_, path_of(newest), newest),
@@ -133,20 +132,59 @@ result<void> backup_folder::prune(const std::string& newest) {
   }
 
   const auto backups = TRY(list());
-  std::vector<uint64_t> applied;
-  for (const auto& group : manifest.groups)
-    applied.push_back(group.index);
-  TRY(keep_lost_history(backups, manifest.cluster, applied));
+  TRY(keep_lost_history(backups, manifest.cluster, indexes_in(manifest)));
   TRY(report_foreign(backups, manifest.cluster));
   const auto candidates = TRY(own(backups, manifest.cluster));
+  return remove_expired(candidates, newest, manifest.cluster, budget);
+}
+
+result<void> backup_folder::prune_excess(const std::string& cluster,
+                                         const std::vector<uint64_t>& applied) {
+  const auto backups = TRY(list());
+  auto candidates = TRY(own(backups, cluster));
+  std::erase_if(candidates, [&](const catalog_entry& backup) {
+    return !backup.manifest || is_ahead(*backup.manifest, applied);
+  });
+  if (candidates.size() <= schedule_.keep())
+    return {};
+  // By contents first, because the clock may once have been ahead.
+  std::ranges::sort(
+    candidates, std::greater{}, [](const catalog_entry& backup) {
+      return std::pair{indexes_in(*backup.manifest), backup.name};
+    });
+  for (const auto& backup : candidates) {
+    auto checked = verify_backup(disk_, path_of(backup.name), *backup.manifest);
+    if (checked)
+      return remove_expired(candidates, backup.name, cluster,
+                            checksummed_bytes_max);
+    if (checked.reason().code != errc::damaged)
+      return checked;
+  }
+  return {};
+}
+
+result<void> backup_folder::check(const std::string& name,
+                                  const persistence::backup_manifest& expected,
+                                  uint64_t& budget_bytes) const {
+  const auto bytes = total_bytes(expected);
+  if (bytes > budget_bytes)
+    return verify_backup_sizes(disk_, path_of(name), expected);
+  budget_bytes -= bytes;
+  return verify_backup(disk_, path_of(name), expected);
+}
+
+result<void> backup_folder::remove_expired(const catalog& candidates,
+                                           const std::string& newest,
+                                           const std::string& cluster,
+                                           uint64_t budget_bytes) {
   const auto is_intact = [&](const catalog_entry& backup) {
-    const auto checked = check(backup.name, *backup.manifest);
+    const auto checked = check(backup.name, *backup.manifest, budget_bytes);
     if (!checked)
       spdlog::warn("backup: {}", checked.reason().detail);
     return bool{checked};
   };
   for (const auto& backup : schedule_.expired(candidates, newest, is_intact))
-    TRY(remove(backup, manifest.cluster));
+    TRY(remove(backup, cluster));
   return {};
 }
 

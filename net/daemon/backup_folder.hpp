@@ -43,10 +43,24 @@ public:
   /// damaged if `newest` does not read back intact, in which case only it is
   /// removed; io_failed.
   result<void> prune(const std::string& newest);
+  /// Before a backup: removes those beyond QUEEN_BACKUP_KEEP, which may have
+  /// been lowered to make space. Removes nothing unless one backup passes all
+  /// its checksums. `applied` is as for `keep_lost_history`.
+  result<void> prune_excess(const std::string& cluster,
+                            const std::vector<uint64_t>& applied);
 
   std::string path_of(const std::string& name) const;
 
 private:
+  /// Verifies checksums while `budget_bytes` last, and sizes after that.
+  result<void> check(const std::string& name,
+                     const persistence::backup_manifest& expected,
+                     uint64_t& budget_bytes) const;
+  /// `newest` is intact, and stays.
+  result<void> remove_expired(const catalog& candidates,
+                              const std::string& newest,
+                              const std::string& cluster,
+                              uint64_t budget_bytes);
   result<void> remove(const persistence::catalog_entry& backup,
                       const std::string& cluster);
   result<persistence::backup_records> load_records() const;

@@ -19,6 +19,7 @@ public:
   static result<std::optional<backup_schedule>>
   from_settings(const config::settings& settings, uint64_t node);
 
+  size_t keep() const { return keep_; }
   const std::string& directory() const { return directory_; }
   /// Such as `queen-20260731T023000Z-node1`.
   std::string name_at(domain::time_us time) const;

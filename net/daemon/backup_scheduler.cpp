@@ -12,6 +12,13 @@
 
 namespace queen::net {
 
+static std::vector<uint64_t> applied_indexes(const actors::node& node) {
+  std::vector<uint64_t> applied;
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    applied.push_back(node.status(group).applied.load());
+  return applied;
+}
+
 result<std::string> check_backup_location(const backup_schedule& schedule,
                                           const config::settings& settings) {
   const std::string prefix = "QUEEN_BACKUP_DIR: ";
@@ -56,10 +63,7 @@ result<void> backup_scheduler::review_boot_catalog(const actors::node& node) {
   const auto backups = std::exchange(boot_catalog_, std::nullopt)
                          .value_or(backup_folder::catalog{});
   const auto cluster = TRY(actors::cluster_name(*node.rows(0)));
-  std::vector<uint64_t> applied;
-  for (uint32_t group = 0; group < node.groups(); ++group)
-    applied.push_back(node.status(group).applied.load());
-  TRY(folder_.keep_lost_history(backups, cluster, applied));
+  TRY(folder_.keep_lost_history(backups, cluster, applied_indexes(node)));
   resume_after(TRY(folder_.own(backups, cluster)));
   return folder_.report_foreign(backups, cluster);
 }
@@ -93,9 +97,9 @@ void backup_scheduler::poll(actors::node& node) {
   claimed_.clear();
   actors::backup_request request;
   request.destination = schedule_.directory();
-  request.prepare = [self = shared_from_this(), store = node.rows(0), now] {
-    return self->prepare(*store, now);
-  };
+  request.prepare = [self = shared_from_this(), store = node.rows(0),
+                     applied = applied_indexes(node),
+                     now] { return self->prepare(*store, applied, now); };
   request.free_space = [percent =
                           disk_high_percent_](const std::string& target) {
     return persistence::free_space_below(target, percent);
@@ -113,6 +117,7 @@ void backup_scheduler::poll(actors::node& node) {
 
 result<std::string>
 backup_scheduler::prepare(const persistence::store& first_store,
+                          const std::vector<uint64_t>& applied,
                           domain::time_us started) {
   TRY(persistence::check_backup_directory(schedule_.directory(),
                                           data_directory_));
@@ -121,6 +126,8 @@ backup_scheduler::prepare(const persistence::store& first_store,
   if (const auto removed = folder_.remove_incomplete(cluster); !removed)
     spdlog::warn("cannot remove an incomplete backup: {}",
                  removed.reason().detail);
+  if (const auto pruned = folder_.prune_excess(cluster, applied); !pruned)
+    spdlog::warn("cannot remove an expired backup: {}", pruned.reason().detail);
   claimed_ = TRY(folder_.claim(started, cluster));
   return folder_.path_of(claimed_);
 }

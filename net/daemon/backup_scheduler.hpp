@@ -34,6 +34,7 @@ private:
   result<void> review_boot_catalog(const actors::node& node);
   void resume_after(const backup_folder::catalog& own);
   result<std::string> prepare(const persistence::store& first_store,
+                              const std::vector<uint64_t>& applied,
                               domain::time_us started);
   void on_complete(domain::time_us started);
   void on_failure(const error& failure);
