@@ -2,6 +2,7 @@
 
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/recovery/log_recovery.hpp"
+#include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
 #include "actors/replication/applier/checkpointer.hpp"
@@ -206,9 +207,14 @@ result<std::vector<raft::restored>> node::recover_log() {
   stores.reserve(groups_.size());
   for (auto& g : groups_)
     stores.push_back({*g->store, *g->state});
+  const std::string former_identity = format_.cluster();
   auto recovered =
     TRY(actors::recover_log(settings_, parts_, format_, std::move(stores)));
   log_ = std::move(recovered.log);
+  if (settings_.recover_members && settings_.members.size() > 1 &&
+      format_.cluster() != former_identity)
+    survivor_ = std::make_unique<survivor_watch>(
+      settings_, parts_, format_, former_identity, recovered.groups);
   if (auto cluster = domain::parse_uuid(format_.cluster()))
     formats_->set_cluster(*cluster);
   return std::move(recovered.groups);

@@ -2,6 +2,7 @@
 // announcements.
 
 #include "actors/node/node.hpp"
+#include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
 
 #include <caf/send.hpp>
@@ -15,6 +16,8 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   // A cluster at format level 1 has no id, so its members do not look foreign.
   if (!format_.recovery_mark().empty() &&
       formats_->is_unnamed_stranger(from, message.group))
+    return;
+  if (survivor_ && !survivor_->admit(from, message, *formats_))
     return;
   if (auto query = std::get_if<peer_query>(&message.body))
     return on_peer_query(from, std::move(*query));

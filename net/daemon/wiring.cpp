@@ -73,7 +73,9 @@ actors::node_settings node_settings_of(const config::settings& from,
   out.limits.clock_skew_us =
     static_cast<int64_t>(from.max_clock_skew_ms) * 1000;
   out.self = cluster.self;
-  out.members = cluster.joins ? raft::members{} : cluster.peers;
+  // A member that was added later keeps QUEEN_RAFT_JOIN in its settings.
+  out.members =
+    cluster.joins && !from.raft_recover ? raft::members{} : cluster.peers;
   out.addresses = cluster.peers;
   out.recover_members = from.raft_recover;
   out.auto_repair = from.auto_repair;

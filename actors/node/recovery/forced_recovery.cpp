@@ -73,6 +73,11 @@ result<void> end_forced_recovery(persistence::directory_format& format) {
   return format.record_recovery(identity, ended_mark);
 }
 
+result<void> undo_forced_recovery(persistence::directory_format& format,
+                                  const std::string& former_identity) {
+  return format.record_recovery(former_identity, ended_mark);
+}
+
 result<void>
 adopt_recovered_identity(const persistence::directory_format& format,
                          persistence::store& store, applier_state& state,

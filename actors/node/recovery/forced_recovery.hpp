@@ -21,6 +21,10 @@ result<void> force_recovery(const raft::members& members,
 /// A start without the setting: the next one with it is another recovery.
 result<void> end_forced_recovery(persistence::directory_format& format);
 
+/// Makes the node foreign to the recovered cluster again. It must stop then.
+result<void> undo_forced_recovery(persistence::directory_format& format,
+                                  const std::string& former_identity);
+
 /// Gives group 0 the identity that a forced recovery recorded, if any.
 result<void>
 adopt_recovered_identity(const persistence::directory_format& format,

@@ -3,6 +3,7 @@
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/group_replay.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
+#include "config/ensure.hpp"
 #include "persistence/log/segment.hpp"
 
 #include <algorithm>
@@ -54,10 +55,12 @@ result<recovered_log> log_recovery::run() {
     TRY(choose_members(g, core));
     out_.groups.push_back(std::move(core));
   }
-  if (settings_.recover_members)
+  if (settings_.recover_members) {
+    ENSURE(settings_.members.contains(settings_.self));
     TRY(force_recovery(settings_.members, parts_, format_, out_.groups));
-  else
+  } else {
     TRY(end_forced_recovery(format_));
+  }
   TRY(adopt_recovered_identity(format_, stores_[0].store, stores_[0].state,
                                out_.groups[0]));
   return std::move(out_);

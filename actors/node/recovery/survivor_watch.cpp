@@ -1,0 +1,75 @@
+#include "actors/node/recovery/survivor_watch.hpp"
+
+#include "actors/node/recovery/forced_recovery.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::actors {
+
+namespace {
+
+// How long survivors wait for each other, in election timeouts.
+constexpr int64_t survivor_wait_timeouts = 10;
+
+} // namespace
+
+survivor_watch::survivor_watch(const node_settings& settings,
+                               const node_parts& parts,
+                               persistence::directory_format& format,
+                               std::string former_identity,
+                               const std::vector<raft::restored>& groups)
+  : parts_(parts), format_(format),
+    former_identity_(std::move(former_identity)) {
+  auto peers = raft::voters_of(settings.members);
+  peers.erase(settings.self);
+  const auto until_us =
+    parts.env->steady_us() + survivor_wait_timeouts * settings.election_us;
+  for (const auto& group : groups) {
+    raft::log_position end{group.snapshot_term, group.snapshot_index};
+    if (!group.entries.empty())
+      end = {group.entries.back().term, group.entries.back().index};
+    guards_.emplace_back(end, peers, until_us);
+  }
+}
+
+bool survivor_watch::admit(raft::node_id from, const peer_message& message,
+                           const format_agreement& peers) {
+  using decision = survivor_guard::decision;
+  const std::lock_guard lock{mutex_};
+  if (stopped_)
+    return false;
+  auto& guard = guards_.at(message.group);
+  auto decided = decision::deliver;
+  if (const auto* consensus = std::get_if<raft_message>(&message.body)) {
+    const auto sender = peers.data_status_of(from, message.group);
+    decided = guard.on_message(
+      consensus->body, sender ? sender->origin : raft::log_origin::unknown,
+      parts_.env->steady_us());
+  } else if (std::holds_alternative<snapshot_offer>(message.body)) {
+    decided = guard.on_leader(from);
+  }
+  if (decided == decision::stop)
+    stop(from);
+  return decided == decision::deliver;
+}
+
+void survivor_watch::stop(raft::node_id peer) {
+  stopped_ = true;
+  auto message =
+    fmt::format("QUEEN_RAFT_RECOVER: node {} belongs to a recovered cluster "
+                "that has started without this node, and may lack writes that "
+                "this node has. Its data stays in place. To read it, recover "
+                "this node with only itself in QUEEN_RAFT_PEERS; to join, "
+                "start it on an empty directory (docs/backups.md)",
+                peer);
+  // A node without an identity would be accepted by any cluster.
+  const auto identity = former_identity_.empty()
+                          ? to_string(parts_.env->new_uuid())
+                          : former_identity_;
+  if (const auto undone = undo_forced_recovery(format_, identity); !undone)
+    message += ". Copy the directory before the next start, because " +
+               undone.reason().detail;
+  parts_.fatal({errc::recovery_needed, std::move(message)});
+}
+
+} // namespace queen::actors

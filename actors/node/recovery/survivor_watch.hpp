@@ -1,0 +1,34 @@
+// Applies a survivor_guard to each Raft group of a node that has just taken the
+// identity of a forced recovery, and stops the node if it is late. Thread safe.
+
+#pragma once
+
+#include "actors/node/node.hpp"
+#include "actors/node/recovery/survivor_guard.hpp"
+
+namespace queen::actors {
+
+class survivor_watch {
+public:
+  /// `former_identity` is empty if the cluster had none.
+  survivor_watch(const node_settings& settings, const node_parts& parts,
+                 persistence::directory_format& format,
+                 std::string former_identity,
+                 const std::vector<raft::restored>& groups);
+
+  /// Whether the message may be delivered.
+  bool admit(raft::node_id from, const peer_message& message,
+             const format_agreement& peers);
+
+private:
+  void stop(raft::node_id peer);
+
+  const node_parts& parts_;
+  persistence::directory_format& format_;
+  const std::string former_identity_;
+  std::mutex mutex_;
+  std::vector<survivor_guard> guards_;
+  bool stopped_ = false;
+};
+
+} // namespace queen::actors
