@@ -438,7 +438,9 @@ std::string settings_help() {
   settings usual;
   std::string out = "queend: a node of the Queen message broker.\nqueend "
                     "--restore <directory>: creates a data directory from a "
-                    "backup.\nqueend --check: validates the settings.\nqueend "
+                    "backup.\nqueend --rebuild: replaces the corrupt log or "
+                    "FORMAT file of a single node."
+                    "\nqueend --check: validates the settings.\nqueend "
                     "--health: exits with 0 if the running node is healthy."
                     "\n\nSettings are environment variables:\n\n";
   for (auto& s : table())

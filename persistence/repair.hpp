@@ -67,9 +67,10 @@ public:
   result<void> finish();
   /// The number of `corrupt-<n>` folders.
   result<size_t> quarantines() const;
+  /// The name of the next such folder.
+  result<std::string> unused_folder() const;
 
 private:
-  result<std::string> unused_folder() const;
   result<void> save(const repair_record& record);
 
   disk& disk_;

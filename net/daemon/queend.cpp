@@ -6,6 +6,7 @@
 #include "net/daemon/daemon.hpp"
 #include "net/daemon/health_probe.hpp"
 #include "net/daemon/platform.hpp"
+#include "net/daemon/rebuild.hpp"
 #include "net/daemon/restore.hpp"
 
 #include <spdlog/sinks/stdout_sinks.h>
@@ -34,7 +35,8 @@ int main(int argc, char** argv) {
   const bool restore = arguments.size() == 2 && arguments[0] == "--restore";
   const bool check = arguments.size() == 1 && arguments[0] == "--check";
   const bool probe = arguments.size() == 1 && arguments[0] == "--health";
-  if (!arguments.empty() && !restore && !check && !probe) {
+  const bool rebuild = arguments.size() == 1 && arguments[0] == "--rebuild";
+  if (!arguments.empty() && !restore && !rebuild && !check && !probe) {
     const auto response = config::respond_to_arguments(arguments);
     std::fputs(response.text.c_str(), response.status == 0 ? stdout : stderr);
     return response.status;
@@ -53,6 +55,8 @@ int main(int argc, char** argv) {
     return net::log_failure(settings.reason());
   if (probe)
     return net::run_health_probe(*settings);
+  if (rebuild)
+    return net::run_rebuild(*settings);
   return restore ? net::run_restore(*settings, arguments[1])
                  : net::run_broker(*settings, variables["NOTIFY_SOCKET"]);
 }

@@ -16,12 +16,27 @@ bool ends_in_corruption(const segment_scan& scan, bool last_segment) {
   return !last_segment || (scan.survivor && scan.survivor_batch > torn);
 }
 
-/// Reads the records behind a corrupt one. Returns whether a seal ends them.
-result<bool> salvage(file& segment, const segment_scan& scan,
-                     const log_surveyor& surveyor) {
+/// Whether the unreadable `bytes` are one record: they start with the checksum
+/// that the next record names, or are intact once they do.
+bool is_single_record(std::string bytes, const record_place& next) {
+  std::string checksum;
+  for (size_t i = 0; i < sizeof next.chain; ++i)
+    checksum.push_back(static_cast<char>(next.chain >> (8 * i)));
+  if (bytes.starts_with(checksum))
+    return true;
+  bytes.replace(0, checksum.size(), checksum);
+  return parse_record(bytes, next.incarnation).state == record_state::good;
+}
+
+enum class segment_end : uint8_t { sealed, marked, unreadable };
+
+/// Reads the records behind a corrupt one.
+result<segment_end> salvage(file& segment, const segment_scan& scan,
+                            const log_surveyor& surveyor) {
   std::string rest(scan.header.capacity - scan.end, '\0');
   rest.resize(TRY(segment.read_at(scan.end, rest)));
   std::optional<uint64_t> chain;
+  size_t end = 0; // of the last intact record
   for (size_t at = 0; at + record_header_bytes <= rest.size();) {
     auto record =
       parse_record(std::string_view{rest}.substr(at), scan.header.incarnation);
@@ -31,14 +46,20 @@ result<bool> salvage(file& segment, const segment_scan& scan,
     }
     if (chain && record.where.chain != *chain)
       surveyor.on_gap();
+    if (at > end && is_single_record(rest.substr(end, at - end), record.where))
+      surveyor.on_single_record();
     if (record.what.kind == record_kind::seal)
-      return true;
+      return segment_end::sealed;
     record.what.payload = std::make_shared<const std::string>(record.payload);
     surveyor.on_record(std::move(record.what));
     chain = record.checksum;
     at += record.bytes;
+    end = std::min(at, rest.size());
   }
-  return false;
+  return chain &&
+             std::string_view{rest}.substr(end).starts_with(end_marker(*chain))
+           ? segment_end::marked
+           : segment_end::unreadable;
 }
 
 result<void> survey_segment(disk& storage, const std::string& path, bool last,
@@ -50,11 +71,19 @@ result<void> survey_segment(disk& storage, const std::string& path, bool last,
   });
   if (!scan && scan.reason().code != errc::damaged)
     return scan.reason();
-  if (scan && !ends_in_corruption(*scan, last))
+  if (scan && !ends_in_corruption(*scan, last)) {
+    if (last && !scan->intact_end)
+      surveyor.on_torn_end();
     return {};
+  }
   surveyor.on_gap();
-  if (scan && !TRY(salvage(*segment, *scan, surveyor)) && !last)
+  if (!scan)
+    return {};
+  const auto end = TRY(salvage(*segment, *scan, surveyor));
+  if (!last && end != segment_end::sealed)
     surveyor.on_gap();
+  if (last && end != segment_end::marked)
+    surveyor.on_torn_end();
   return {};
 }
 

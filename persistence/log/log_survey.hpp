@@ -11,6 +11,10 @@ struct log_surveyor {
   std::function<void(log_append)> on_record;
   /// Records are unreadable or missing here. A torn last write is no gap.
   std::function<void()> on_gap;
+  /// The gap that was just reported is provably a single record.
+  std::function<void()> on_single_record = [] {};
+  /// The log does not end as a complete write leaves it.
+  std::function<void()> on_torn_end = [] {};
 };
 
 /// Returns whether the log still has its first segment. A directory without

@@ -12,9 +12,11 @@ namespace {
 using persistence::repair_record;
 
 error not_repaired(const std::string& cause) {
-  return {errc::damaged, cause + ". The files stay in place. If no other node "
-                                 "has the data, restore a backup "
-                                 "(docs/backups.md)"};
+  return {errc::damaged, cause +
+                           ". The files stay in place. If no other node "
+                           "has the data, restore a backup, or run queend "
+                           "--rebuild if only the log or FORMAT is corrupt "
+                           "(docs/backups.md)"};
 }
 
 /// What an earlier repair recorded still holds if this one began before the
