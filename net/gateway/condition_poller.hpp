@@ -2,6 +2,8 @@
 
 #pragma once
 
+#include "config/ensure.hpp"
+
 #include <boost/asio/steady_timer.hpp>
 
 #include <chrono>
@@ -16,6 +18,8 @@ public:
   /// One wait at a time. `on_done` may be called before this returns.
   void until(std::function<bool()> condition, std::chrono::milliseconds timeout,
              std::function<void()> on_done) {
+    ENSURE(!waiting_);
+    waiting_ = true;
     poll(std::move(condition), std::chrono::steady_clock::now() + timeout,
          std::move(on_done));
   }
@@ -26,8 +30,10 @@ private:
   void poll(std::function<bool()> condition,
             std::chrono::steady_clock::time_point deadline,
             std::function<void()> on_done) {
-    if (condition() || std::chrono::steady_clock::now() >= deadline)
+    if (condition() || std::chrono::steady_clock::now() >= deadline) {
+      waiting_ = false;
       return on_done();
+    }
     timer_.expires_after(interval);
     timer_.async_wait([this, condition = std::move(condition), deadline,
                        on_done = std::move(on_done)](auto) {
@@ -36,6 +42,7 @@ private:
   }
 
   boost::asio::steady_timer timer_;
+  bool waiting_ = false;
 };
 
 } // namespace queen::net

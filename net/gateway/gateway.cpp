@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
+#include "config/ensure.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
 #include "net/gateway/reply_collector.hpp"
@@ -355,6 +356,7 @@ void gateway::send_to_core(uint64_t id,
   if (std::holds_alternative<domain::raise_format>(*request.command))
     return broadcast(std::make_shared<reply_collector<domain::format_reply>>(
       groups, std::move(reply)));
+  ENSURE(request.group < groups);
   auto& batch = batches_[request.group];
   batch.push_back({request.command, std::move(reply)});
   ++pending_;
@@ -392,11 +394,13 @@ bool gateway::has_leader(uint32_t group) const {
 void gateway::flush(caf::execution_unit* executor) {
   for (uint32_t group = 0; group < batches_.size(); ++group)
     submit_batch(group, executor);
+  ENSURE(pending_ == 0);
 }
 
 void gateway::submit_batch(uint32_t group, caf::execution_unit* executor) {
   if (batches_[group].empty())
     return;
+  ENSURE(pending_ >= batches_[group].size());
   pending_ -= batches_[group].size();
   auto message = caf::make_mailbox_element(
     nullptr, caf::make_message_id(), {},
@@ -410,6 +414,8 @@ void gateway::deliver(uint64_t ticket, domain::reply reply) {
   const auto bytes = response_bytes(reply);
   if (auto memory = reply_budget_.reserve(ticket, bytes))
     return responses_.push({request, std::move(reply), std::move(*memory)});
+  // Such a command must not be repeated, so its reply never waits.
+  ENSURE(reply_budget::policy_of(ticket) != memory_policy::send);
   std::optional<domain::reply> held;
   if (reply_budget::policy_of(ticket) == memory_policy::hold)
     held = std::move(reply);

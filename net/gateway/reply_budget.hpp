@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include "config/ensure.hpp"
 #include "config/memory_budget.hpp"
 #include "net/gateway/reply_size.hpp"
 
@@ -21,6 +22,7 @@ public:
   /// The number under which the actors reply to request `id`. It carries the
   /// request's policy, which spares small replies a lookup under a lock.
   static uint64_t ticket(uint64_t id, memory_policy policy) {
+    ENSURE(id_of(id) == id);
     return id | static_cast<uint64_t>(policy) << policy_shift;
   }
   static uint64_t id_of(uint64_t ticket) {

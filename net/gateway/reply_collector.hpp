@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/replies.hpp"
+#include "config/ensure.hpp"
 
 #include <mutex>
 
@@ -23,6 +24,7 @@ public:
     std::lock_guard lock{mutex_};
     if (auto part = std::get_if<Reply>(&reply);
         part && part->groups.size() == 1) {
+      ENSURE(group < merged_.groups.size() && missing_ > 0);
       merged_.groups[group] = std::move(part->groups[0]);
       if (--missing_ == 0)
         client_(std::move(merged_));

@@ -1,5 +1,7 @@
 #include "net/gateway/response_queue.hpp"
 
+#include "config/ensure.hpp"
+
 #include <algorithm>
 #include <span>
 
@@ -37,6 +39,7 @@ void response_queue::send(size_t max_count,
       if (std::holds_alternative<domain::pop_reply>(queued.reply) == pops)
         respond(std::move(queued));
   sent_ += chunk.size();
+  ENSURE(sent_ <= sending_.size()); // `respond` did not call `send`
   if (sent_ == sending_.size()) {
     sending_.clear();
     if (sending_.capacity() > retained_queue_capacity)

@@ -1,6 +1,7 @@
 #include "net/gateway/scope_guard.hpp"
 
 #include "actors/node/node.hpp"
+#include "config/ensure.hpp"
 #include "persistence/store/memory_only_reads.hpp"
 
 #include <algorithm>
@@ -77,6 +78,7 @@ void scope_guard::on_leader_reply(uint64_t id, const domain::reply& reply) {
   const auto found = checks_.find(id);
   if (found == checks_.end())
     return;
+  ENSURE(found->second.asked_leader && !found->second.awaited_index);
   const auto* members = std::get_if<domain::members_reply>(&reply);
   if (!members)
     return finish(id, error{errc::retry,

@@ -1,6 +1,7 @@
 #include "net/scheduler/worker_pool.hpp"
 
 #include "actors/runtime/lane_actor.hpp"
+#include "config/ensure.hpp"
 
 #include <caf/detail/set_thread_name.hpp>
 #include <caf/logger.hpp>
@@ -66,6 +67,7 @@ int64_t used_ns() {
 }
 
 caf::resumable* take(std::deque<caf::resumable*>& from) {
+  ENSURE(!from.empty());
   auto job = from.front();
   from.pop_front();
   return job;
@@ -116,6 +118,7 @@ void worker_pool::executor::exec_later(caf::resumable* job) {
 // A request passes through several actors, each of which queues the next one
 // behind the long work. It would otherwise wait for one time slice per actor.
 caf::resumable* worker_pool::executor::take_local() {
+  ENSURE(!local_.empty());
   if (local_.front() == yielded_ && local_.size() > 1 &&
       std::chrono::steady_clock::now() < yields_until_)
     local_.push_back(take(local_));
@@ -129,6 +132,8 @@ caf::resumable* worker_pool::executor::take_local() {
 bool worker_pool::executor::resume(caf::resumable* job) {
   // A blocking actor yields after each message, to those that it has woken.
   const bool blocking = blocks(*job);
+  // Other actors need their lane, and no lane waits for a blocking actor.
+  ENSURE(blocking == (owned_ == no_lane));
   std::optional<std::chrono::steady_clock::time_point> start;
   while (job->resume(this, 1) == caf::resumable::resume_later) {
     const auto now = std::chrono::steady_clock::now();
@@ -166,6 +171,7 @@ void worker_pool::inline_executor::run(
     }
   }
   pool_.change([this] { pool_.release_lanes(*this); });
+  ENSURE(local_.empty() && remote_.empty() && blocking_.empty());
   --pool_.inline_active_;
 }
 
@@ -263,6 +269,7 @@ void worker_pool::release_lanes(executor& owner) {
   owner.blocking_.clear();
   for (size_t i = 0; i < lane_count_; ++i)
     if (owner.owned_ == i || owner.owned_ == all_lanes) {
+      ENSURE(lanes_[i].taken && taken_ > 0);
       lanes_[i].taken = false;
       --taken_;
     }
@@ -305,6 +312,7 @@ void worker_pool::wake_one(std::unique_lock<std::mutex>& lock) {
   ++woken_;
   auto next = idle_.back();
   idle_.pop_back();
+  ENSURE(!next->woken);
   next->woken = true;
   lock.unlock(); // otherwise the thread would wake only to block
   next->wake.notify_one();
@@ -335,6 +343,7 @@ bool worker_pool::any_ready() const {
 }
 
 void worker_pool::take_ready(executor& owner) {
+  ENSURE(owner.owned_ == all_lanes);
   for (size_t i = 0; i < lane_count_; ++i) {
     auto& source = lanes_[i];
     owner.local_.insert(owner.local_.begin(), source.ready.begin(),
@@ -345,6 +354,7 @@ void worker_pool::take_ready(executor& owner) {
 }
 
 void worker_pool::take_all(executor& owner) {
+  ENSURE(taken_ == 0 && owner.owned_ == no_lane);
   // Actors that it woke before it owned the lanes.
   owner.local_.insert(owner.local_.end(), owner.remote_.begin(),
                       owner.remote_.end());
@@ -361,6 +371,7 @@ void worker_pool::take_all(executor& owner) {
 
 void worker_pool::take_lane(executor& owner, size_t index) {
   auto& from = lanes_[index];
+  ENSURE(!from.taken && owner.owned_ == no_lane && owner.local_.empty());
   from.taken = true;
   ++taken_;
   owner.owned_ = index;
@@ -452,6 +463,7 @@ void worker_pool::await_quiet() {
 
 void worker_pool::start() {
   lane_count_ = num_workers();
+  ENSURE(lane_count_ > 0);
   lanes_ = std::make_unique<lane[]>(lane_count_);
   // One extra thread for blocking actors.
   for (size_t n = 0; n <= num_workers(); ++n)
