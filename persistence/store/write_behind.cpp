@@ -236,6 +236,7 @@ cache_result write_behind::find_in_memory(const hashed_key& key,
 
 cache_result write_behind::get_cached(std::string_view bytes,
                                       row_buffer& out) const {
+  read_cancellation::check();
   const hashed_key key{bytes};
   const std::lock_guard lock{guard_};
   return find_in_memory(key, out);
@@ -262,6 +263,7 @@ bool write_behind::get_into(std::string_view bytes, row_buffer& out) const {
 
 // For large rows, which the cache does not take.
 std::optional<shared_row> write_behind::read(std::string_view key) const {
+  read_cancellation::check();
   {
     const std::lock_guard lock{guard_};
     if (const auto* row = newest(key))

@@ -20,11 +20,10 @@
 #include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cache.hpp"
 #include "persistence/store/row_table.hpp"
+#include "persistence/store/schedulable_mutex.hpp"
 #include "persistence/store/scrubbable.hpp"
 #include "persistence/store/short_lived_keys.hpp"
 #include "persistence/store/store.hpp"
-
-#include <mutex>
 
 namespace queen::persistence {
 
@@ -87,6 +86,11 @@ public:
     below_->on_read_failure(handler);
     store::on_read_failure(std::move(handler));
   }
+  /// For tests of interleavings.
+  void set_scheduler(thread_scheduler* scheduler) {
+    sending_.set_scheduler(scheduler);
+    guard_.set_scheduler(scheduler);
+  }
 
 private:
   /// Empty if there are too many to copy. Requires `guard_`.
@@ -119,8 +123,8 @@ private:
   const size_t enough_bytes_;
   // Readers send down too. Taken before `guard_`, and held while rows are on
   // their way.
-  mutable std::mutex sending_;
-  mutable std::mutex guard_; // of what follows
+  mutable schedulable_mutex sending_;
+  mutable schedulable_mutex guard_; // of what follows
   mutable std::unique_ptr<row_table> waiting_ = std::make_unique<row_table>();
   // For whoever has `sending_`: its memory is used again.
   mutable std::unique_ptr<write_batch> batch_;
