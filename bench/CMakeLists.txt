@@ -7,10 +7,6 @@ target_link_libraries(queen_bench PRIVATE queen_options queen_client Boost::head
 queen_unity_build(queen_bench)
 queen_unit(queen_bench load COLD load)
 
-# config/scripts/build-rocksdb links and runs it. This checks that it compiles.
-add_library(rocksdb_training OBJECT rocksdb_training.cpp)
-target_link_libraries(rocksdb_training PRIVATE queen_options)
-
 # Every scenario for a moment: its answers are checked, its speed is not.
 add_test(NAME bench_smoke
   COMMAND env BUILD=${CMAKE_BINARY_DIR} QUEEND=$<TARGET_FILE:queend>

@@ -27,20 +27,6 @@ if(RocksDB_VERSION VERSION_LESS 7.8)
   message(FATAL_ERROR "RocksDB 7.8 or later is required; found ${RocksDB_VERSION}")
 endif()
 option(QUEEN_STATIC_ROCKSDB "Link RocksDB statically, which saves a twentieth of a step" ON)
-option(QUEEN_BUILD_ROCKSDB "Compile the static RocksDB without Debian's assertions" OFF)
-if(QUEEN_BUILD_ROCKSDB AND TARGET RocksDB::rocksdb)
-  set(rocksdb_file ${CMAKE_BINARY_DIR}/librocksdb-${RocksDB_VERSION}.a)
-  set(rocksdb_script ${CMAKE_SOURCE_DIR}/config/scripts/build-rocksdb)
-  # It runs beside the other compilers, so it takes few jobs.
-  add_custom_command(OUTPUT ${rocksdb_file} USES_TERMINAL VERBATIM
-    DEPENDS ${rocksdb_script} ${CMAKE_SOURCE_DIR}/config/cmake/RocksDBUnits.cmake
-      ${CMAKE_SOURCE_DIR}/bench/rocksdb_training.cpp
-    COMMAND ${CMAKE_COMMAND} -E env JOBS=2 ${rocksdb_script} ${rocksdb_file})
-  add_custom_target(rocksdb_library DEPENDS ${rocksdb_file})
-  add_dependencies(RocksDB::rocksdb rocksdb_library)
-  set_target_properties(RocksDB::rocksdb PROPERTIES
-    IMPORTED_CONFIGURATIONS "" IMPORTED_LOCATION ${rocksdb_file})
-endif()
 find_package(Catch2 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)

@@ -1,9 +1,6 @@
 # One program for each library of the product. The folders mirror its sources.
 foreach(library config persistence raft actors net)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${library}/*.cpp)
-  if(QUEEN_BUILD_ROCKSDB) # which omits the performance counters that this test reads
-    list(FILTER sources EXCLUDE REGEX /expiry_cost_test.cpp$)
-  endif()
   queen_test(unit_${library} SOURCES ${sources} LIBS queen_${library} test_storage
     LABELS unit)
 endforeach()
