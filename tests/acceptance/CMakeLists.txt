@@ -2,9 +2,9 @@
 if(QUEEN_SANITIZE)
   return()
 endif()
-foreach(suite jobs job_delivery job_control flow next_batch store)
+foreach(suite jobs job_delivery job_control flow next_batch store disk_faults recovery)
   add_test(NAME acceptance_${suite} COMMAND /usr/bin/python3 -m pytest -q
     ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
   set_tests_properties(acceptance_${suite} PROPERTIES LABELS process TIMEOUT 600
-    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONDONTWRITEBYTECODE=1")
+    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()

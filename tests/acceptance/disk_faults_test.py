@@ -1,0 +1,144 @@
+"""A node whose disk stalls, or runs out of bytes or inodes."""
+
+import os
+import struct
+
+import pytest
+from queen_testing import Broker, eventually, free_port
+from queen_testing.jobs import noise
+
+# In the order of tests/support/machine.hpp.
+FIELDS = ["clock_ahead_s", "sync_takes_ms", "disk_full", "syncs", "disk_used_percent"]
+FIELDS += ["inodes_used_percent", "syncs_stalled"]
+PUSH = {"items": [{"queue": "q", "partition": "q", "payload": 1}]}
+
+
+class FaultyBroker(Broker):
+    def __init__(self, processes, **options):
+        super().__init__(processes, quiet=True, LOG_LEVEL="info", **options)
+
+    def start(self, **overrides):
+        machine = str(self.directory / "machine")
+        library = os.environ["WORSE_MACHINE_LIBRARY"]
+        super().start(LD_PRELOAD=library, WORSE_MACHINE=machine, **overrides)
+
+    def set(self, field, value):
+        with open(self.directory / "machine", "r+b") as machine:
+            os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * FIELDS.index(field))
+
+    def wait_for_log(self, text):
+        eventually(lambda: text in self.process.output.read_text(), f"the node logs {text!r}")
+
+    def wait_for_ticks(self):
+        """Until the work that the node does once a second has run."""
+        uptime = self.metric("queen_uptime_seconds")
+        eventually(lambda: self.metric("queen_uptime_seconds") > uptime + 1.5)
+
+
+def push_status(broker):
+    return broker.request("POST", "push", PUSH)[0]
+
+
+@pytest.mark.parametrize("cores,secure", [("2", True), ("8", False)])
+def test_a_stalled_sync_stops_neither_probes_nor_timeouts(processes, cores, secure):
+    broker = FaultyBroker(processes, secure=secure, QUEEN_CORES=cores, QUEEN_STMT_TIMEOUT_MS="500")
+    for _ in range(3):  # Which thread syncs depends on the requests before.
+        eventually(lambda: push_status(broker) == 201)
+        broker.set("syncs_stalled", 1)
+        assert push_status(broker) == 503
+        assert broker.request("GET", "/livez")[0] == 200
+        assert broker.health()
+        eventually(lambda: broker.metric("queen_raft_disk_slow"))
+        broker.set("syncs_stalled", 0)
+    broker.stop()
+
+
+def test_a_stalled_write_of_the_metrics_history_does_not_block_the_next_minute(processes):
+    broker = FaultyBroker(processes)
+    broker.set("syncs_stalled", 1)
+    for minute in (1, 2):
+        broker.set("clock_ahead_s", 60 * minute)
+        broker.wait_for_ticks()
+    assert broker.request("GET", "/livez")[0] == 200
+
+
+def test_a_node_with_a_full_disk_stops_cleanly_and_replays_its_log(processes):
+    broker = FaultyBroker(processes)
+    broker.push("q", range(10))
+    broker.set("disk_full", 1)
+    broker.stop()
+    broker.wait_for_log("stopping without a flush")
+    broker.set("disk_full", 0)
+    broker.start()
+    assert broker.wait_until_healthy().payloads("q", "q") == list(range(10))
+
+
+def test_the_disk_limit_counts_inodes(processes):
+    broker = FaultyBroker(processes)
+    broker.push("q", [0])
+    broker.set("inodes_used_percent", 99)
+    eventually(lambda: push_status(broker) == 507)
+    assert broker.metric("queen_disk_used_ratio") == 0.99
+    assert broker.pop("q", autoAck="true")
+    broker.set("inodes_used_percent", 50)
+    eventually(lambda: push_status(broker) == 201)
+
+
+def test_a_snapshot_waits_for_the_space_to_flush(processes):
+    addresses = {number: [free_port(processes), free_port(processes)] for number in (1, 2)}
+    peers = [f"{n}=127.0.0.1:{raft}/127.0.0.1:{http}" for n, (raft, http) in addresses.items()]
+
+    def member(number, **options):
+        options |= {"PORT": str(addresses[number][1]), "QUEEN_RAFT_NODE_ID": str(number)}
+        return FaultyBroker(processes, QUEEN_RAFT_PEERS=",".join(peers[:number]), **options)
+
+    leader = member(1)
+    leader.push("q", [0])
+    leader.restart(clean=True, QUEEN_RAFT_RECOVER="true")  # New members need a snapshot now.
+    leader.wait_until_healthy().push("q", [1])
+    leader.set("disk_full", 1)
+    learner = member(2, wait=False, QUEEN_RAFT_JOIN="true")
+    eventually(learner.health)
+    raft, http = (f"127.0.0.1:{port}" for port in addresses[2])
+    leader.api("system/raft/membership/learners", {"id": 2, "raft": raft, "http": http})
+    leader.wait_for_log("for a flush")
+    assert len(leader.pop("q", batch=2, autoAck="true")) == 2
+    leader.set("disk_full", 0)
+    leader.wait_for_log("has a copy of this node")
+
+
+def test_a_full_memtable_waits_for_disk_space(deploy):
+    cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
+    leader = cluster.leader()
+    full = next(node for node in cluster.nodes if node is not leader)
+    eventually(lambda: push_status(full) == 201)
+    applied = leader.health()["raft"]["applied"]
+    eventually(lambda: full.health()["raft"]["applied"] >= applied)
+    full.set("disk_full", 1)
+    payload = noise(1_000_000)
+    for _ in range(36):
+        leader.push("q", [payload])
+    full.wait_for_log("group-0 needs")
+    applied = leader.health()["raft"]["applied"]
+    eventually(lambda: full.health()["raft"]["applied"] >= applied)
+    full.set("disk_full", 0)
+    eventually(lambda: full.store_bytes() > 10_000_000)
+    full.stop()
+
+
+@pytest.mark.parametrize("corrupt,kept", [([], [2]), ([2], [1]), ([0, 1, 2], [0, 1, 2])])
+def test_a_lower_keep_prunes_before_a_backup_that_fails(processes, tmp_path, corrupt, kept):
+    folder = tmp_path / "backups"
+    broker = FaultyBroker(processes, QUEEN_CLOCK="manual", QUEEN_BACKUP_DIR=str(folder))
+    for _ in range(3):
+        now = broker.advance(86_400_000)["now"]
+        eventually(lambda: broker.api("admin/backups/schedule")["dueAt"] > now)
+    backups = sorted(folder.iterdir())
+    for number in corrupt:
+        current = backups[number] / "group-0/CURRENT"
+        current.write_text(current.read_text().lower())
+    broker.restart(QUEEN_BACKUP_KEEP="1")
+    broker.wait_until_healthy().set("disk_used_percent", 100)
+    broker.advance(10 * 86_400_000)
+    broker.wait_for_log("the scheduled backup failed")
+    assert sorted(folder.iterdir()) == [backups[number] for number in kept]

@@ -1,0 +1,171 @@
+"""The manual's procedures for lost members and a corrupt log."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from queen_testing import Broker, eventually, free_port
+
+PAYLOADS = [f"payload-{number}" for number in range(8)]
+
+
+def data(broker):
+    return Path(broker.settings["QUEEN_RAFT_DIR"])
+
+
+def wait_until_applied(nodes):
+    applied = max(node.health()["raft"]["applied"] for node in nodes)
+    eventually(lambda: all(node.health()["raft"]["applied"] >= applied for node in nodes))
+
+
+def recover_alone(node):
+    own = node.settings["QUEEN_RAFT_PEERS"].split(",")[node.number - 1]
+    node.restart(QUEEN_RAFT_PEERS=own, QUEEN_RAFT_RECOVER="true")
+    return node.wait_until_healthy()
+
+
+def test_a_node_that_was_added_later_recovers_with_its_settings(processes):
+    ports = [str(free_port(processes)) for _ in range(2)]
+    raft = [f"127.0.0.1:{free_port(processes)}" for _ in range(2)]
+    peers = [f"{i + 1}={raft[i]}/127.0.0.1:{ports[i]}" for i in range(2)]
+    first = Broker(processes, PORT=ports[0], QUEEN_RAFT_NODE_ID="1", QUEEN_RAFT_PEERS=peers[0])
+    joining = {"QUEEN_RAFT_PEERS": ",".join(peers), "QUEEN_RAFT_JOIN": "true"}
+    added = Broker(processes, wait=False, PORT=ports[1], QUEEN_RAFT_NODE_ID="2", **joining)
+    eventually(added.health)
+    learner = {"id": 2, "raft": raft[1], "http": f"127.0.0.1:{ports[1]}"}
+    first.api("system/raft/membership/learners", learner)
+    first.push("q", PAYLOADS)
+    wait_until_applied([first, added.wait_until_healthy()])
+    first.kill()
+    assert recover_alone(added).payloads("q", "q") == PAYLOADS
+
+
+@pytest.fixture
+def survivors(deploy):
+    """Three stopped nodes, of which only the last has the second half of the payloads."""
+    cluster = deploy(3, secure=True, quiet=True)
+    nodes = cluster.nodes
+    nodes[2].push("q", PAYLOADS[:4])
+    wait_until_applied(nodes)
+    for node in nodes[:2]:
+        node.stop()
+    shutil.copytree(data(nodes[1]), data(nodes[1]).with_name("earlier"))
+    nodes[1].start()
+    nodes[1].wait_until_healthy().push("q", PAYLOADS[4:])
+    for node in nodes[1:]:
+        node.kill()
+    shutil.rmtree(data(nodes[1]))
+    data(nodes[1]).with_name("earlier").rename(data(nodes[1]))
+    return nodes
+
+
+def test_survivors_that_start_together_continue_from_the_newest_log(survivors):
+    for node in reversed(survivors):
+        node.start(QUEEN_RAFT_RECOVER="true")
+        eventually(node.health)
+    for node in survivors:
+        assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
+    survivors[0].restart(QUEEN_RAFT_RECOVER="true")
+    assert survivors[0].wait_until_healthy().payloads("q", "q") == PAYLOADS
+
+
+def test_a_late_survivor_stops_and_keeps_its_writes(survivors):
+    *early, late = survivors
+    for node in early:
+        node.start(QUEEN_RAFT_RECOVER="true")
+    early[0].wait_until_healthy().push("q", ["after the recovery"])
+    for recover in ("true", "true", "false"):
+        late.start(QUEEN_RAFT_RECOVER=recover)
+        assert late.process.exit_code() == 1
+        reason = "has started without this node" if recover == "true" else "different cluster"
+        assert reason in late.process.output.read_text()
+    assert recover_alone(late).payloads("q", "q") == PAYLOADS
+
+
+def flip_bit(path, text, distance=0):
+    with open(path, "r+b") as file:
+        content = file.read(1 << 20)
+        position = file.seek(content.index(text.encode()) + distance)
+        file.write(bytes([content[position] ^ 1]))
+
+
+def segment(folder):
+    return min(folder.glob("log/segment-*"))
+
+
+def rebuild(broker):
+    environment = broker.processes.environment(broker.settings)
+    command = [broker.program, "--rebuild"]
+    return subprocess.run(command, env=environment, capture_output=True, text=True)
+
+
+@pytest.fixture
+def crashed(processes):
+    """A killed node whose stores have the first half of the payloads."""
+    broker = Broker(processes, quiet=True, QUEEN_RAFT_GROUPS="2")
+    for payload in PAYLOADS:
+        if payload == PAYLOADS[4]:
+            broker.api("admin/backups", {"to": str(data(broker).with_name("backup"))})  # flushes
+        broker.push("q", [payload])
+    broker.kill()
+    return broker
+
+
+@pytest.mark.parametrize("files", [["log"], ["FORMAT"], ["FORMAT", "log"]])
+def test_a_rebuild_keeps_every_write_and_the_old_files(crashed, files):
+    folder = data(crashed)
+    intact_format = (folder / "FORMAT").read_text()
+    if "log" in files:
+        flip_bit(segment(folder), PAYLOADS[1])
+    if "FORMAT" in files:
+        flip_bit(folder / "FORMAT", "queen")
+    crashed.start()
+    assert crashed.process.exit_code() == 1
+    assert "queend --rebuild" in crashed.process.output.read_text()
+    outcome = rebuild(crashed)
+    assert outcome.returncode == 0, outcome.stderr
+    assert sorted(path.name for path in folder.glob("corrupt-1/*")) == files
+    assert (folder / "FORMAT").read_text().startswith(intact_format)
+    crashed.start()
+    crashed.wait_until_healthy().push("q", ["new"])
+    crashed.restart()
+    assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS + ["new"]
+
+
+def test_a_rebuild_continues_after_a_crash_between_its_renames(crashed):
+    folder = data(crashed)
+    flip_bit(segment(folder), PAYLOADS[3])
+    assert rebuild(crashed).returncode == 0
+    (folder / "rebuilding").mkdir()
+    (folder / "log").rename(folder / "rebuilding/log")
+    crashed.start()
+    assert crashed.process.exit_code() == 1
+    assert rebuild(crashed).returncode == 0
+    crashed.start()
+    assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS
+
+
+@pytest.mark.parametrize("also_corrupt", [PAYLOADS[4], PAYLOADS[-1], "store"])
+def test_a_rebuild_is_refused_if_a_write_could_be_lost(crashed, also_corrupt):
+    folder = data(crashed)
+    flip_bit(segment(folder), PAYLOADS[1])
+    if also_corrupt == "store":
+        flip_bit(max(folder.glob("group-0/*.sst")), "", 20)
+    else:
+        flip_bit(segment(folder), also_corrupt)
+    log = segment(folder).read_bytes()
+    outcome = rebuild(crashed)
+    assert outcome.returncode == 1
+    assert (".sst" if also_corrupt == "store" else "unreadable") in outcome.stderr
+    assert segment(folder).read_bytes() == log and not list(folder.glob("corrupt-*"))
+
+
+def test_a_rebuild_is_refused_for_a_running_node_and_for_a_member(deploy):
+    member = deploy(2).leader()
+    for payload in PAYLOADS:
+        member.push("q", [payload])
+    assert "another process" in rebuild(member).stderr
+    member.stop()
+    flip_bit(segment(data(member)), PAYLOADS[1])
+    assert "not the only voter" in rebuild(member).stderr
