@@ -131,11 +131,15 @@ class Workflow:
 
     def _permits(self, after):
         watch = {"ns": f"{self.queue}.tasks", "prefix": "", "after": after, "timeoutMs": 0}
-        return self.broker.api("kv/watch", watch)
+        changes = self.broker.api("kv/watch", watch)
+        if not changes["next"]:  # The broker is still building its index, or has never had a key.
+            self.broker.kv("put", "harness", "version", value=1, forever=True)
+        return changes
 
     def is_idle(self):
         """No message waits, and no task has existed since before that was checked."""
-        before = self._permits(0)
+        if not (before := self._permits(0))["next"]:
+            return False
         if any("value" in row for row in before["rows"]) or self.broker.waiting(
             self.queue, "workflow"
         ):

@@ -29,6 +29,19 @@ def test_a_termination_outlasts_an_outage_and_any_cancellation(deploy, sdk, brok
     assert (flow.work().state(), executed, flow.keys(".cancel")) == (TERMINATED, [], [])
 
 
+def test_a_worker_whose_watch_has_not_caught_up_still_sees_a_termination(deploy, proxy, gate):
+    def hold_long_polls(request):
+        if b'"timeoutMs"' in request.body and request.json["timeoutMs"]:
+            gate.hold()
+
+    executed = []
+    flow = deploy(run("f", executed.append), work=None)
+    flow.start()
+    flow.call("terminate", "r")
+    proxy.rule = hold_long_polls
+    assert (flow.work().state(), executed) == (TERMINATED, [])
+
+
 def test_a_worker_terminates_a_run_of_a_newer_version(deploy):
     new = deploy(receive("go", timeout="1d"), version=2)
     new.start()

@@ -122,12 +122,20 @@ class WorkerContext:
         self.traits = QueueTraits.from_options(codec.decode(response.body)["options"])
 
     async def send(
-        self, request: Request, policy: RetryPolicy, signal: AbortSignal
+        self,
+        request: Request,
+        policy: RetryPolicy,
+        signal: AbortSignal,
+        on_retry: Callable[[], None] | None = None,
     ) -> HttpResponse:
         """Sends a request, reporting each retry."""
-        response = await self.session.transport.send(
-            request, policy, signal, self.report_connection
-        )
+
+        def report(error: Exception) -> None:
+            self.report_connection(error)
+            if on_retry:
+                on_retry()
+
+        response = await self.session.transport.send(request, policy, signal, report)
         was_connected, self.vitals.connected = self.vitals.connected, True
         if not was_connected and self.options.on_event is None:
             names = self.options.queue.name, self.options.group

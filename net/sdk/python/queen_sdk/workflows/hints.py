@@ -12,6 +12,10 @@ from ..transport.retry import UNTIL_ABORTED
 from ..worker.context import WorkerContext
 from .reads import LONG_POLL_SECONDS, watch_request
 
+# A response with this many rows may be incomplete.
+_ROWS_PER_RESPONSE = 1000
+_CATCH_UP_SECONDS = 1
+
 
 def stops_functions(hint: object, cancelled: bool) -> bool:
     """A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`."""
@@ -26,10 +30,15 @@ class HintWatcher:
         self._hints: dict[str, str] = {}
         self._on_hint = on_hint
         self._after = 0
+        self._is_current = False
 
     def get(self, run_id: str) -> str | None:
         """The run's hint, which may be out of date."""
         return self._hints.get(run_id)
+
+    def may_have(self, run_id: str) -> bool:
+        """Whether a turn must read the run's hint: it has one, or the watch may have missed it."""
+        return not self._is_current or run_id in self._hints
 
     async def start(self, context: WorkerContext) -> None:
         """Reads the stored hints, and then follows them until the worker's last function ends."""
@@ -39,15 +48,21 @@ class HintWatcher:
     async def _follow(self, context: WorkerContext) -> None:
         try:
             while True:
-                await self._poll(context, context.grace_over, LONG_POLL_SECONDS)
+                seconds = LONG_POLL_SECONDS if self._is_current else _CATCH_UP_SECONDS
+                await self._poll(context, context.grace_over, seconds)
         except Exception as error:
             if not context.grace_over.aborted:
                 context.fail(error)
 
     async def _poll(self, context: WorkerContext, signal: AbortSignal, wait_seconds: float) -> None:
+        def on_retry() -> None:
+            self._is_current = False
+
         request = watch_request(self._ns, self._after, wait_seconds, prefix="")
-        changes = codec.decode((await context.send(request, UNTIL_ABORTED, signal)).body)
+        changes = codec.decode((await context.send(request, UNTIL_ABORTED, signal, on_retry)).body)
         self._after = changes["next"]
+        # While the broker builds the index for a first watch, it returns no rows and no version.
+        self._is_current = self._after > 0 and len(changes["rows"]) < _ROWS_PER_RESPONSE
         if changes.get("reset"):
             self._hints.clear()
         for row in changes["rows"]:

@@ -71,7 +71,7 @@ class Turn:
         stops, hint = kind in ("cancel", "terminate"), None
         if owns_hint := stops or "cancelling" in record:
             hint = await self._step.kv.get(run.resources.hints, run.id)
-        elif self._engine.hints.get(run.id):
+        elif self._engine.hints.may_have(run.id):
             [hint] = await self._read(run.resources.hints, [run.id])
         # A termination calls no code, so a worker of any version can apply it.
         if "terminate" not in (kind, hint):

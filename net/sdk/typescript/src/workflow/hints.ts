@@ -3,6 +3,10 @@ import type { Companion } from '../worker/worker.js'
 import type { Hint } from './formats.js'
 import { type Changes, longPollMillis, watchRequest } from './reads.js'
 
+/** A response with this many rows may be incomplete. */
+const rowsPerResponse = 1000
+const catchUpMillis = 1000
+
 /** A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`. */
 export const stopsFunctions = (hint: unknown, cancelled: boolean): boolean =>
   hint === 'terminate' || (hint === 'cancel' && !cancelled)
@@ -14,6 +18,7 @@ export const stopsFunctions = (hint: unknown, cancelled: boolean): boolean =>
 export class HintWatcher implements Companion {
   readonly #hints = new Map<string, Hint>()
   #after = 0
+  #isCurrent = false
 
   constructor(
     private readonly ns: string,
@@ -25,18 +30,31 @@ export class HintWatcher implements Companion {
     return this.#hints.get(id)
   }
 
+  /** Whether a turn must read the run's hint: it has one, or the watch may have missed it. */
+  mayHave(id: string): boolean {
+    return !this.#isCurrent || this.#hints.has(id)
+  }
+
   prepare(session: Session, signal: AbortSignal): Promise<void> {
     return this.#poll(session, signal, 0)
   }
 
   async run(session: Session, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) await this.#poll(session, signal, longPollMillis)
+    while (!signal.aborted)
+      await this.#poll(session, signal, this.#isCurrent ? longPollMillis : catchUpMillis)
   }
 
   async #poll(session: Session, signal: AbortSignal, waitMillis: number): Promise<void> {
     const request = watchRequest({ ns: this.ns, prefix: '' }, this.#after, waitMillis)
-    const { rows, next, reset } = await session.send<Changes<unknown>>({ ...request, signal })
+    const onRetry = () => (this.#isCurrent = false)
+    const { rows, next, reset } = await session.send<Changes<unknown>>({
+      ...request,
+      signal,
+      onRetry,
+    })
     this.#after = next
+    // While the broker builds the index for a first watch, it returns no rows and no version.
+    this.#isCurrent = next > 0 && rows.length < rowsPerResponse
     if (reset) this.#hints.clear()
     for (const { key, value } of rows) {
       if (value === 'cancel' || value === 'terminate') {

@@ -84,7 +84,7 @@ export class Turn {
     const ownsHint = stops || record.cancelling
     let hint: unknown
     if (ownsHint) hint = await step.kv.get(resources.hints, id)
-    else if (context.hints.get(id)) hint = await this.#read(resources.hints, id)
+    else if (context.hints.mayHave(id)) hint = await this.#read(resources.hints, id)
     // A termination calls no code, so a worker of any version can apply it.
     if (payload.type !== 'terminate' && hint !== 'terminate') {
       const reason = needsNewerWorker(record, context.workflow.version)
