@@ -328,8 +328,7 @@ void output::note(std::string_view text) {
 void output::warn(std::string_view text) {
   progress("");
   std::fflush(stdout);
-  const auto time = timestamps_ ? format_iso8601(wall_clock()) + " " : "";
-  auto line = "queenctl: " + time + escape_multiline(text) + "\n";
+  auto line = "queenctl: " + escape_multiline(text) + "\n";
   std::fwrite(line.data(), 1, line.size(), stderr);
 }
 

@@ -78,8 +78,6 @@ public:
   /// These print "queenctl: …" to stderr. --quiet suppresses notes.
   void note(std::string_view text);
   void warn(std::string_view text);
-  /// Adds the time to both, for commands whose stderr is a log.
-  void enable_timestamps() { timestamps_ = true; }
   /// Replaces the progress line on a terminal. "" clears it.
   void progress(std::string_view text);
 
@@ -101,7 +99,7 @@ private:
   std::string path_;
   bool format_explicit_ = false, headers_ = true, quiet_ = false,
        color_ = false;
-  bool progress_shown_ = false, timestamps_ = false;
+  bool progress_shown_ = false;
 };
 
 } // namespace queen::ctl

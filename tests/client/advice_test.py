@@ -102,7 +102,10 @@ def test_a_paused_group_is_resumed(broker, queue, advice, paste):
 def test_a_stalled_run_is_shown_and_resumed(broker, advice, paste):
     broker.push("wf.invoice", [{"type": "start"}], "-eu/order 7")
     consume(broker, "wf.invoice", "workflow", "dlq")
-    assert [paste(line).returncode for line in advice("^queenctl workflow")] == [0, 0]
+    show, resume = advice("^queenctl workflow")
+    hint = paste(show.replace(" -- ", " -o table -- ")).stderr
+    assert "queenctl workflow resume invoice -- '-eu/order 7'" in hint
+    assert paste(resume).returncode == 0
     assert consume(broker, "wf.invoice", "workflow") == [{"type": "start"}]
 
 

@@ -72,7 +72,6 @@ int run_relay(command_context& ctx) {
                 "--token and --token-file exclude each other");
   outbox::outbox_broker broker{ctx.connect_options(), outbox_name(ctx.args)};
   auto tables = open_tables(ctx.args);
-  ctx.out.enable_timestamps();
   outbox::relay{tables, broker, ctx.out, options}.run();
   return 0;
 }

@@ -222,19 +222,20 @@ void print_run(output& out, const json_value& run) {
                  {"LAST ERROR", "error.message", column::prose}});
   for (const auto& operation : run["pending"].GetArray())
     if (client::find(operation, "child"))
-      out.line(fmt::format("Child: queenctl workflow show {} {}",
-                           shell_quote(client::text_at(operation, "child")),
-                           shell_quote(client::text_at(operation, "childId"))));
+      out.line(
+        "Child: " +
+        command_line({"workflow", "show", client::text_at(operation, "child"),
+                      client::text_at(operation, "childId")}));
   print_section(out, "Dead letters", run["deadLetters"],
                 {{"FAILED", "failedAt", column::time},
                  {"MESSAGE", "data", column::data},
                  {"ERROR", "errorMessage", column::prose}});
   const bool is_retryable = client::flag_at(run, "retryable");
   if (client::flag_at(run, "stalled") || blocked || is_retryable)
-    out.note(fmt::format("fix the cause, then run: queenctl workflow {} {} {}",
-                         is_retryable ? "retry" : "resume",
-                         client::text_at(run, "workflow"),
-                         shell_quote(client::text_at(run, "id"))));
+    out.note("fix the cause, then run: " +
+             command_line({"workflow", is_retryable ? "retry" : "resume",
+                           client::text_at(run, "workflow"),
+                           client::text_at(run, "id")}));
 }
 
 int show_run(command_context& ctx) {
