@@ -45,6 +45,7 @@ void relay::run() {
 }
 
 relay::time_point relay::tick() {
+  tick_start_ = clock::now();
   // Before the lock, so that a misconfigured copy does not wait unnoticed.
   if (!is_verified_)
     publisher_.verify();
@@ -121,6 +122,11 @@ void relay::report_database_outage() {
 
 void relay::keep_lock() {
   if (!lock_token_ || clock::now() < next_lock_refresh_)
+    return;
+  // A statement has no timeout, and TCP keepalives do not detect a frozen
+  // server process or pooler. The lock must expire for a copy to take over.
+  constexpr int wait_ttls_max = 3;
+  if (clock::now() - tick_start_ > options_.lock_ttl * wait_ttls_max)
     return;
   try {
     refresh_lock();

@@ -36,7 +36,8 @@ private:
   void wait_for_lock();
   void report_database_outage();
   void refresh_lock();
-  /// Extends a held lock if that is due. A failure is only recorded.
+  /// Extends a held lock if that is due, unless the tick has taken too long. A
+  /// failure is only recorded.
   void keep_lock();
   void release_lock();
   void report_status(std::optional<table_statistics> table);
@@ -58,6 +59,7 @@ private:
   bool is_verified_ = false;
   milliseconds backoff_{0};
   time_point next_lock_refresh_, next_poll_, next_status_;
+  time_point tick_start_;
   time_point last_status_ = client::clock::now();
 };
 

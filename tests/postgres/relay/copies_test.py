@@ -18,6 +18,16 @@ def test_the_lock_is_extended_while_a_statement_waits(outbox, database):
         eventually(lambda: lock_of(outbox)["expiresAt"] > expiry)
 
 
+def test_the_lock_expires_if_a_statement_hangs(outbox, database):
+    outbox.start("--lock-ttl=1s").wait_for_log("publishing")
+    with database.connect() as migration:
+        migration.execute("LOCK queen.outbox")
+        eventually(lambda: database.execute("SELECT 1 FROM pg_locks WHERE NOT granted"))
+        eventually(lambda: not lock_of(outbox)["found"])
+    outbox.push([1])
+    assert outbox.drained() == [1]
+
+
 def test_a_copy_does_not_take_the_lock_until_it_has_connected(outbox, database):
     first = outbox.start("--lock-ttl=1h")
     first.wait_for_log("publishing")
