@@ -87,7 +87,7 @@ def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
 @pytest.mark.parametrize(
     "first, repeat",
     [
-        ("0198000000000001~Lsj2hQWista-_BY09Hj", "0198000000000002~Lsj2hQWista-_BY09Hj"),
+        ("01980000-12ec-88f6-b5e8-505a2b2d6957", "01981000-22ec-88f6-b5e8-505a2b2d6957"),
         ("0f8fad5b-d9cb-469f-a165-70866f626f78",) * 2,
         ("01980000-0000-7000-8000-000000000001@2027-01-01T09:00:00.000000Z",) * 2,
     ],
@@ -101,9 +101,11 @@ def test_the_outputs_of_a_repeated_message_have_one_identity(library, broker, qu
         broker.push(queue, [1], transactionId=transaction_id)
     program, out = library("forward"), queue + ".out"
     eventually(lambda: program.lines().count("committed") == 2)
-    key = f"{broker.groups(queue)[0]}:{digest(queue, queue, first.split('~')[-1])}"
-    endings = [record["transactionId"][16:] for record in broker.records(out, queue)]
-    assert endings == ["~" + digest(key, out, queue, "0")] * 2
+    identity = first if first == repeat else first[10:]
+    key = f"{broker.groups(queue)[0]}:{digest(queue, queue, identity)}"
+    endings = [record["transactionId"][10:] for record in broker.records(out, queue)]
+    digits = sha256("\0".join([key, out, queue, "0"]).encode()).hexdigest()
+    assert endings == [f"{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"] * 2
 
 
 def test_a_worker_drains_a_broker_that_is_held_below_the_level_of_steps(processes, library, queue):

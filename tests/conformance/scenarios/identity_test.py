@@ -1,15 +1,16 @@
 """Every SDK reads and writes the identities of docs/api/identity.md."""
 
-import re
 from base64 import urlsafe_b64encode
 from hashlib import sha256
 from urllib.parse import quote
+from uuid import UUID
 
 import pytest
 from harness.brokers import GROUP
 from harness.driver import non_retryable
 from harness.waiting import eventually
 
+STEP_OUTPUT = "01980000-12ec-88f6-b5e8-505a2b2d6957"
 ROW_UID = "0f8fad5b-d9cb-469f-a165-70866f626f78"
 TIMER_RUN = "01980000-0000-7000-8000-000000000001@2027-01-01T09:00:00.000000Z"
 
@@ -18,9 +19,15 @@ def digest(*parts):
     return urlsafe_b64encode(sha256("\0".join(map(str, parts)).encode()).digest())[:19].decode()
 
 
+def identity(*parts):
+    digits = sha256("\0".join(map(str, parts)).encode()).hexdigest()
+    return f"{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"
+
+
 def identities(broker, queue, partition="p"):
     ids = [record["transactionId"] for record in broker.records(queue, partition)]
-    return [re.fullmatch("[0-9a-f]{16}~(.{19})", each)[1] for each in ids]
+    assert all(str(UUID(each)) == each and UUID(each).version == 8 for each in ids)
+    return [each[10:] for each in ids]
 
 
 def test_a_repeated_step_emits_new_messages_with_the_same_identities(sdk, broker, queue, out):
@@ -31,7 +38,7 @@ def test_a_repeated_step_emits_new_messages_with_the_same_identities(sdk, broker
         step.schedule(out, "timer", 2, delayMs=2000)
 
     key = f"{GROUP}:{broker.push(queue, [1])[0]['message_id']}"
-    expected = [digest(key, out, "p", position) for position in range(3)]
+    expected = [identity(key, out, "p", position) for position in range(3)]
     worker, group = sdk.worker(queue, handler), quote(GROUP, safe="")
     for runs in 1, 2:
         if runs == 2:
@@ -39,12 +46,12 @@ def test_a_repeated_step_emits_new_messages_with_the_same_identities(sdk, broker
         worker.wait_for("committed", runs)
         broker.advance(3000)
         eventually(lambda: sorted(identities(broker, out)) == sorted(expected * runs))
-        assert identities(broker, out, "é") == [digest(key, out, "é", 0)] * runs
+        assert identities(broker, out, "é") == [identity(key, out, "é", 0)] * runs
 
 
 @pytest.mark.parametrize(
     "transaction_id, unordered",
-    [("0198000000000001~Lsj2hQWista-_BY09Hj", True), (ROW_UID, False), (TIMER_RUN, False)],
+    [(STEP_OUTPUT, True), (ROW_UID, False), (TIMER_RUN, False)],
     ids=["step", "outbox", "timer"],
 )
 def test_outputs_derive_from_the_identity_of_the_input_also_in_a_replay(
@@ -61,5 +68,15 @@ def test_outputs_derive_from_the_identity_of_the_input_also_in_a_replay(
     eventually(lambda: broker.dead_letters(queue))
     broker.api("dlq/replay", {"queue": queue})
     eventually(lambda: broker.payloads(out) == ["dead", "replayed"])
-    key = f"{GROUP}:{digest(queue, 'p', transaction_id.split('~')[-1])}"
-    assert identities(broker, out) == [digest(k, out, "p", 0) for k in (f"{key}:dead-letter", key)]
+    carried = transaction_id[10:] if transaction_id == STEP_OUTPUT else transaction_id
+    key = f"{GROUP}:{digest(queue, 'p', carried)}"
+    assert identities(broker, out) == [
+        identity(k, out, "p", 0) for k in (f"{key}:dead-letter", key)
+    ]
+
+
+def test_a_uuid_without_the_version_or_the_marker_has_no_identity(sdk, broker, queue, out):
+    ids = STEP_OUTPUT.replace("-8", "-7"), STEP_OUTPUT.replace("-b5e", "-b5f")
+    pushed = [broker.push(queue, [1], transactionId=each)[0]["message_id"] for each in ids]
+    sdk.worker(queue, lambda message, step: step.push(out, 0)).wait_for("committed", 2)
+    assert identities(broker, out) == [identity(f"{GROUP}:{each}", out, "p", 0) for each in pushed]

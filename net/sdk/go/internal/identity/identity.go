@@ -5,6 +5,7 @@ package identity
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -18,9 +19,9 @@ var patterns = []struct {
 	marker  string // is cheaper to find than the pattern
 	pattern *regexp.Regexp
 }{
-	{"~", regexp.MustCompile(`^[0-9a-f]{16}~([\w-]{19})$`)},                // a step's output
-	{"6f626f78", regexp.MustCompile(`^([0-9a-f-]{28}6f626f78)$`)},          // an outbox row
-	{"@", regexp.MustCompile(`^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$`)}, // a run of a recurring timer
+	{"-b5e", regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$`)}, // a step's output
+	{"6f626f78", regexp.MustCompile(`^([0-9a-f-]{28}6f626f78)$`)},                                             // an outbox row
+	{"@", regexp.MustCompile(`^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$`)},                                    // a run of a recurring timer
 }
 
 var (
@@ -28,10 +29,14 @@ var (
 	counterStart = rand.Uint32()
 )
 
+func hash(parts ...string) []byte {
+	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
+	return sum[:]
+}
+
 // Digest returns 19 characters that identify the parts.
 func Digest(parts ...string) string {
-	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
-	return base64.RawURLEncoding.EncodeToString(sum[:])[:19]
+	return base64.RawURLEncoding.EncodeToString(hash(parts...))[:19]
 }
 
 // Origin returns what a message shares with its repeats, or "" if its id carries no identity.
@@ -60,7 +65,8 @@ func NewOutputs(stableKey string) *Outputs { return &Outputs{stableKey, map[stri
 // after a seek.
 func (o *Outputs) Next(queue, partition string) string {
 	destination := queue + "\x00" + partition
-	digest := Digest(o.stableKey, destination, strconv.Itoa(o.counts[destination]))
+	digits := hex.EncodeToString(hash(o.stableKey, destination, strconv.Itoa(o.counts[destination])))
 	o.counts[destination]++
-	return fmt.Sprintf("%012x%04x~%s", time.Now().UnixMilli(), uint16(counterStart+counter.Add(1)), digest)
+	nonce := fmt.Sprintf("%05x%04x", time.Now().Unix()&0xfffff, uint16(counterStart+counter.Add(1)))
+	return nonce[:8] + "-" + nonce[8:] + digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
 }

@@ -12,7 +12,7 @@ from typing import Any
 from ..message import Message
 
 _IDENTITY = re.compile(
-    r"""[0-9a-f]{16}~([\w-]{19})                 # a step's output
+    r"""[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})  # a step's output
     | ([0-9a-f-]{28}6f626f78)                    # an outbox row
     | ([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)    # a run of a recurring timer""",
     re.ASCII | re.VERBOSE,
@@ -20,10 +20,13 @@ _IDENTITY = re.compile(
 _counter = itertools.count(secrets.randbits(16))
 
 
+def _sha256(*parts: str) -> bytes:
+    return sha256("\0".join(parts).encode(errors="replace")).digest()
+
+
 def digest(*parts: str) -> str:
     """Hashes `parts` to 19 characters."""
-    text = "\0".join(parts).encode(errors="replace")
-    return urlsafe_b64encode(sha256(text).digest())[:19].decode()
+    return urlsafe_b64encode(_sha256(*parts))[:19].decode()
 
 
 def origin_of(message: Message[Any]) -> str | None:
@@ -45,5 +48,6 @@ class OutputIds:
     def next(self, stable_key: str, queue: str, partition: str) -> str:
         """The prefix is new each time, because a duplicate would roll back a step after a seek."""
         position = next(self._positions.setdefault((queue, partition), itertools.count()))
-        identity = digest(stable_key, queue, partition, str(position))
-        return f"{time.time_ns() // 1_000_000:012x}{next(_counter) % 0x10000:04x}~{identity}"
+        nonce = f"{time.time_ns() // 10**9 % 0x100000:05x}{next(_counter) % 0x10000:04x}"
+        digits = _sha256(stable_key, queue, partition, str(position)).hex()
+        return f"{nonce[:8]}-{nonce[8]}{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"

@@ -3,7 +3,7 @@ import { createHash, randomInt } from 'node:crypto'
 import type { Message } from '../client/message.js'
 
 const identityPatterns = [
-  /^[0-9a-f]{16}~([\w-]{19})$/, // a step's output
+  /^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$/, // a step's output
   /^([0-9a-f-]{28}6f626f78)$/, // an outbox row
   /^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/, // a run of a recurring timer
 ]
@@ -11,8 +11,12 @@ const identityPatterns = [
 const hex = (value: number, digits: number) => value.toString(16).padStart(digits, '0')
 let counter = randomInt(0x10000)
 
+const sha256 = (...parts: (string | number)[]) => createHash('sha256').update(parts.join('\0'))
+
 export const digest = (...parts: (string | number)[]): string =>
-  createHash('sha256').update(parts.join('\0')).digest('base64url').slice(0, 19)
+  sha256(...parts)
+    .digest('base64url')
+    .slice(0, 19)
 
 /** What a message shares with its repeats, if its `transactionId` carries an identity. */
 export function originOf(message: Message): string | undefined {
@@ -44,6 +48,9 @@ export class OutputIds {
     const position = this.#counts.get(destination) ?? 0
     this.#counts.set(destination, position + 1)
     counter = (counter + 1) % 0x10000
-    return `${hex(Date.now(), 12)}${hex(counter, 4)}~${digest(this.stableKey, destination, position)}`
+    const nonce = hex(Math.floor(Date.now() / 1000) % 0x100000, 5) + hex(counter, 4)
+    const hash = sha256(this.stableKey, destination, position).digest('hex')
+    const identity = `${hash.slice(0, 3)}-8${hash.slice(3, 6)}-b5e${hash.charAt(6)}-${hash.slice(7, 19)}`
+    return `${nonce.slice(0, 8)}-${nonce.slice(8)}${identity}`
   }
 }
