@@ -11,14 +11,19 @@ target_link_libraries(process_parts PUBLIC test_broker test_support sim_checkers
   fmt::fmt)
 # Without the sanitizers of queen_options, like worse_machine.
 add_library(power_recorder MODULE power/recorder.cpp)
-target_compile_options(power_recorder PRIVATE -Wall -Wextra
-  $<$<BOOL:${QUEEN_WERROR}>:-Werror>)
-target_include_directories(power_recorder PRIVATE ${PROJECT_SOURCE_DIR})
+add_library(preempter MODULE preemption/preempter.cpp)
+foreach(module power_recorder preempter)
+  target_compile_options(${module} PRIVATE -Wall -Wextra
+    $<$<BOOL:${QUEEN_WERROR}>:-Werror>)
+  target_include_directories(${module} PRIVATE ${PROJECT_SOURCE_DIR})
+endforeach()
 target_compile_definitions(process_parts PRIVATE
   POWER_RECORDER_LIBRARY="$<TARGET_FILE:power_recorder>")
 add_dependencies(process_parts power_recorder)
 queen_test_program(process SOURCES ${tests} LIBS process_parts)
 add_dependencies(process queenctl) # the manual's examples use it
+add_dependencies(process preempter)
+target_compile_definitions(process PRIVATE PREEMPTER_LIBRARY="$<TARGET_FILE:preempter>")
 
 # Catch2 3 fails by default when a filter matches no test, and rejects this option.
 if(Catch2_VERSION VERSION_LESS 3)
