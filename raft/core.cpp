@@ -1,6 +1,7 @@
 #include "raft/core.hpp"
 
 #include "config/ensure.hpp"
+#include "raft/retention.hpp"
 
 #include <algorithm>
 
@@ -203,30 +204,20 @@ void core::compact_log() {
   auto wanted = applied_; // by nobody, up to here
   if (role_ != role::leader)
     wanted = std::min(wanted, done_with_);
-  for (auto& [id, f] : followers_)
-    wanted = std::min(wanted, f.wants_after);
+  wanted = std::min(wanted, retention{followers_, now_}.in_memory(
+                              log_.first(), options_.election_ticks));
   // A member may come with the data of another group: core_history.cpp compares
   // the last entry that it has.
   if (!followers_.empty() && wanted > 0)
     --wanted;
   log_.compact(wanted);
-  bool shipping =
-    std::any_of(followers_.begin(), followers_.end(), [](auto& f) {
-      return f.second.lacking() && f.second.wants_after != progress::nothing;
-    });
-  auto bound = options_.retain_bytes_max *
-               (shipping ? options_.retain_factor_shipping : 1);
-  auto crowded = [&] { return log_.bytes() > bound; };
-  if (!crowded())
-    within_bound_at_ = now_;
-  else if (role_ != role::leader ||
-           now_ >= within_bound_at_ + options_.retain_ticks)
-    while (crowded() && log_.first() <= applied_)
-      log_.compact(log_.first());
-  // Nothing more is kept for those who now need a snapshot anyway.
-  for (auto& [id, f] : followers_)
-    if (f.wants_after < log_.first() - 1)
-      f.wants_after = progress::nothing;
+  while (log_.footprint() > options_.retain_bytes_max &&
+         log_.first() <= applied_)
+    log_.compact(log_.first());
+}
+
+index_t core::needed_after() const {
+  return retention{followers_, now_}.on_disk(options_.retain_ticks);
 }
 
 output core::take_output() {

@@ -38,13 +38,13 @@ struct options {
   size_t append_entries_max = 1024;  // in one message
   size_t append_bytes_max = 1 << 20; // of payload, but at least one entry
   size_t appends_in_flight_max = 64; // unacknowledged messages per follower
-  /// Applied payload bytes that stay in memory for followers. A leader keeps
-  /// more for a lagging follower, but for at most retain_ticks.
-  size_t retain_bytes_max = 64 << 20;
-  /// While a snapshot is in flight the limit is multiplied by this and has no
-  /// timeout. Otherwise the receiver would need another snapshot at once.
-  uint32_t retain_factor_shipping = 8;
-  uint32_t retain_ticks = 300;
+  /// Applied entries leave memory when the log there occupies more than this.
+  /// Followers then get them from the disk.
+  size_t retain_bytes_max = 32 << 20;
+  /// Unacknowledged payload at which no more is read for a follower.
+  size_t catch_up_bytes_max = 16 << 20;
+  /// How long the log on disk is kept for a follower that does not respond.
+  uint32_t retain_ticks = 3000;
   uint64_t seed = 1;
 };
 
@@ -100,6 +100,8 @@ struct output {
   std::optional<queen::raft::members> members;
   /// Followers that need a snapshot. Each is named once until `snapshot_sent`.
   std::vector<node_id> needs_snapshot;
+  /// Each needs one call of `entries_read`.
+  std::vector<log_read> log_reads;
   /// Reported once per leader, and again when a majority turns out to follow
   /// it.
   std::optional<log_divergence> divergence;
@@ -150,6 +152,11 @@ public:
   /// The state machine has applied up to here, so earlier entries stay in
   /// memory only for followers.
   void compact(index_t index);
+  /// The result of one of `output::log_reads`; nothing if it failed.
+  void entries_read(const log_read& request,
+                    std::optional<stored_entries> stored);
+  /// Followers may need the entries after this one from the disk.
+  index_t needed_after() const;
 
   /// Leader only: a member that needed a snapshot now has everything up to
   /// `index`. 0: the transfer failed, and the member is checked again at its
@@ -279,7 +286,10 @@ private:
                         uint64_t (*value_of)(const progress&)) const;
   void lead_members();
   void heartbeat();
+  void send_heartbeat(node_id to, progress& f);
   void send_append(node_id to, progress& f);
+  void post_append(node_id to, append_request m);
+  void request_entries(node_id to, progress& f);
   void replicate();
   void advance_commit();
   bool has_lease() const;
@@ -357,7 +367,6 @@ private:
   index_t term_start_ = 0;         // its first entry
   uint64_t uncommitted_since_ = 0; // leader: nothing of its term is committed
   uint64_t heartbeat_at_ = 0;
-  uint64_t within_bound_at_ = 0; // when the log last was within its bound
   std::deque<waiting_read> reads_;
   uint64_t round_ = 0;
   node_id transfer_to_ = 0;

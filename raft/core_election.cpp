@@ -163,7 +163,7 @@ void core::become_leader() {
   pre_votes_.clear();
   votes_.clear();
   lease_over_ = false;
-  within_bound_at_ = uncommitted_since_ = now_;
+  uncommitted_since_ = now_;
   heartbeat_at_ = now_ + options_.heartbeat_ticks;
   // Section 6.4: an entry of its own term, at whose commit the leader knows
   // what is committed; section 3.6.2 forbids counting older ones.

@@ -28,6 +28,8 @@ void core::on(node_id from, const append_request& m) {
     reply.index = at;
     return send(from, reply);
   }
+  const bool has_backlog =
+    log_.footprint() > options_.retain_bytes_max + options_.catch_up_bytes_max;
   reply.accepted = take_entries(m);
   // Section 3.5: what does not follow what is here is refused. The answer
   // skips what cannot match, so that the leader finds the place in few steps.
@@ -36,6 +38,10 @@ void core::on(node_id from, const append_request& m) {
     commit_ = std::max(commit_, std::min(m.commit, reply.index));
     if (recovering_)
       reply.index = acknowledgeable_index(m, reply.index);
+    // Entries stay in memory until they are applied, so a node that catches up
+    // lets the leader's window advance no faster than it applies them.
+    if (has_backlog && reply.index < m.commit)
+      reply.index = std::min(reply.index, applied_);
   } else if (m.before_index > log_.last()) {
     reply.index = log_.last() + 1;
   } else {

@@ -84,7 +84,7 @@ index_t core::index_to_compare(const append_request& request) {
     return 0;
   foreign_leader_ = {};
   auto at = request.before_index;
-  // The leader still has the entries after `done_with` in memory.
+  // The leader still has the entries after `done_with`.
   comparing_ = log_.has(at) && at > request.done_with ? at : 0;
   // A heartbeat for an earlier index proves nothing about the entries after it.
   if (comparing_ != 0 || !request.entries.empty() || at == log_.last())

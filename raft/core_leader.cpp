@@ -2,6 +2,7 @@
 
 #include "raft/core.hpp"
 
+#include "config/ensure.hpp"
 #include "raft/quorum.hpp"
 
 #include <algorithm>
@@ -23,20 +24,29 @@ void core::heartbeat() {
   heartbeat_at_ = now_ + options_.heartbeat_ticks;
   transfer_sent_ = false; // it may have been lost
   for (auto& [id, f] : followers_)
-    send_append(id, f);
+    send_heartbeat(id, f);
+}
+
+void core::send_heartbeat(node_id to, progress& f) {
+  const auto before_term = f.disk.term_at(f.next() - 1);
+  const bool awaits_read =
+    !f.disk.has_failed() && f.may_send(options_.appends_in_flight_max);
+  if (f.next() >= log_.first() || f.lacking() || !(before_term || awaits_read))
+    return send_append(to, f);
+  // The follower keeps its position before the entries in memory. If the term
+  // there is not known yet, it rejects this heartbeat, but hears its leader.
+  append_request m;
+  m.done_with = f.disk.released().value_or(log_.first() - 1);
+  m.before_index = (before_term ? f.next() : log_.first()) - 1;
+  m.before_term = before_term.value_or(log_.term_at(m.before_index));
+  post_append(to, std::move(m));
 }
 
 void core::send_append(node_id to, progress& f) {
-  // A follower that seems to lack what is gone from memory may still have it.
+  // A follower that seems to lack what is gone may still have it.
   if (f.next() < log_.first())
     f.skip_to(log_.first());
   append_request m;
-  m.term = state_.term;
-  // The term's first commit ends the recovery of all followers, so the change
-  // of the log's origin must be durable before they learn of it.
-  m.commit = has_durable_state() ? commit_ : std::min(commit_, term_start_ - 1);
-  m.round = round_;
-  m.sent = now_;
   m.done_with = log_.first() - 1;
   m.before_index = f.next() - 1;
   m.before_term = log_.term_at(m.before_index);
@@ -47,12 +57,24 @@ void core::send_append(node_id to, progress& f) {
     for (; at <= log_.last() && m.entries.size() < options_.append_entries_max;
          ++at) {
       auto& e = log_.at(at);
-      bytes += payload_bytes(e);
-      if (bytes > options_.append_bytes_max && !m.entries.empty())
+      if (bytes + payload_bytes(e) > options_.append_bytes_max &&
+          !m.entries.empty())
         break;
+      bytes += payload_bytes(e);
       m.entries.push_back(e);
     }
-  f.sent(at - 1);
+  f.sent(at - 1, bytes);
+  f.disk.sent(f.next() - 1, log_.term_at(f.next() - 1), std::nullopt);
+  post_append(to, std::move(m));
+}
+
+void core::post_append(node_id to, append_request m) {
+  m.term = state_.term;
+  // The term's first commit ends the recovery of all followers, so the change
+  // of the log's origin must be durable before they learn of it.
+  m.commit = has_durable_state() ? commit_ : std::min(commit_, term_start_ - 1);
+  m.round = round_;
+  m.sent = now_;
   // Of a term that nobody else voted for, nobody may hear before it is durable:
   // the next start would use it again. And a log that is `alone` must stay the
   // newest after a crash.
@@ -65,10 +87,60 @@ void core::send_append(node_id to, progress& f) {
 // Section 10.2.2: sent on before the answer comes, up to the window; a loss
 // shows as a refusal of what follows it.
 void core::replicate() {
-  for (auto& [id, f] : followers_)
-    while (f.next() <= log_.last() &&
-           f.may_send(options_.appends_in_flight_max))
-      send_append(id, f);
+  for (auto& [id, f] : followers_) {
+    if (f.next() < log_.first() && !f.disk.has_failed())
+      request_entries(id, f);
+    else
+      while (f.next() <= log_.last() &&
+             f.may_send(options_.appends_in_flight_max))
+        send_append(id, f);
+  }
+}
+
+void core::request_entries(node_id to, progress& f) {
+  // Until an entry of this term is durable, the disk may still end with a log
+  // that a snapshot has replaced.
+  if (!f.may_send(options_.appends_in_flight_max) || durable() < term_start_ ||
+      f.bytes_in_flight() >= options_.catch_up_bytes_max ||
+      !f.disk.begin_read())
+    return;
+  f.wants_after = std::min(f.wants_after, f.next() - 1);
+  const auto end =
+    std::min(log_.first(), f.next() + options_.append_entries_max);
+  out_.log_reads.push_back(
+    {to, state_.term, f.next(), end - 1,
+     std::min(options_.append_bytes_max, options_.catch_up_bytes_max)});
+}
+
+void core::entries_read(const log_read& request,
+                        std::optional<stored_entries> stored) {
+  const auto found = followers_.find(request.follower);
+  if (request.term != state_.term || found == followers_.end())
+    return;
+  auto& f = found->second;
+  f.disk.end_read();
+  if (f.next() != request.first || !f.may_send(options_.appends_in_flight_max))
+    return; // a response has moved the follower meanwhile
+  if (!stored) {
+    f.disk.fail();
+    return f.probe(log_.first());
+  }
+  ENSURE(!stored->entries.empty());
+  const auto& last = stored->entries.back();
+  ENSURE(stored->entries.front().index == request.first &&
+         last.index <= request.last);
+  size_t bytes = 0;
+  for (const auto& e : stored->entries)
+    bytes += payload_bytes(e);
+  f.sent(last.index, bytes);
+  f.disk.sent(f.next() - 1, f.replicating() ? last.term : stored->before_term,
+              stored->released);
+  append_request m;
+  m.done_with = stored->released;
+  m.before_index = request.first - 1;
+  m.before_term = stored->before_term;
+  m.entries = std::move(stored->entries);
+  post_append(request.follower, std::move(m));
 }
 
 void core::on(node_id from, const append_response& m) {
@@ -87,19 +159,18 @@ void core::on(node_id from, const append_response& m) {
   if (!m.accepted && m.index != 0 && f.match() != 0 &&
       m.before_index <= f.match() && m.sent > f.accepted_at) {
     f.forgot(m.index);
-    f.wants_after = log_.first() - 1;
+    f.wants_after = std::min(f.wants_after, log_.first() - 1);
   }
   if (m.accepted) {
     f.accepted(m.index);
     f.accepted_at = now_;
     advance_commit();
   } else if (f.refused(m.before_index, m.index) &&
-             m.before_index < log_.first()) {
+             m.before_index < log_.first() && f.disk.has_failed()) {
     // Section 5.1: what it needs is gone. The snapshot that it gets will hold
     // what is applied here; what comes after that is kept for it.
     f.lacks();
     f.wants_after = applied_;
-    within_bound_at_ = now_;
     out_.needs_snapshot.push_back(from);
   }
   finish_reads();
@@ -111,6 +182,7 @@ void core::snapshot_sent(node_id to, index_t index) {
   if (i == followers_.end() || !i->second.lacking())
     return;
   auto& f = i->second;
+  f.disk.retry();
   if (index != 0 && index <= log_.last()) {
     f.probe(index + 1);
     f.wants_after = index;

@@ -41,7 +41,7 @@ void core::begin_reads() {
     i->after = commit_;
   }
   for (auto& [id, f] : followers_)
-    send_append(id, f);
+    send_heartbeat(id, f);
 }
 
 void core::finish_reads() {

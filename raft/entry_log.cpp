@@ -20,6 +20,7 @@ void entry_log::append(entry e) {
   ENSURE(e.index == last() + 1);
   ENSURE(e.term >= last_term());
   bytes_ += payload_bytes(e);
+  footprint_ += footprint_bytes(e);
   entries_.push_back(std::move(e));
 }
 
@@ -27,6 +28,7 @@ void entry_log::truncate(index_t index) {
   ENSURE(index >= snapshot_index_);
   while (last() > index) {
     bytes_ -= payload_bytes(entries_.back());
+    footprint_ -= footprint_bytes(entries_.back());
     entries_.pop_back();
   }
 }
@@ -36,6 +38,7 @@ void entry_log::compact(index_t index) {
   while (snapshot_index_ < index) {
     snapshot_term_ = entries_.front().term;
     bytes_ -= payload_bytes(entries_.front());
+    footprint_ -= footprint_bytes(entries_.front());
     ++snapshot_index_;
     entries_.pop_front();
   }

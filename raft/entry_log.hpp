@@ -12,6 +12,13 @@ inline size_t payload_bytes(const entry& e) {
   return e.payload ? e.payload->size() : 0;
 }
 
+/// The memory that an entry occupies, with its payload's allocations.
+inline size_t footprint_bytes(const entry& e) {
+  constexpr size_t allocation_overhead = 64;
+  return sizeof e +
+         (e.payload ? allocation_overhead + e.payload->capacity() : 0);
+}
+
 class entry_log {
 public:
   /// Everything up to `index` is in the state machine's snapshot.
@@ -28,6 +35,7 @@ public:
   }
   /// Of payload, in memory.
   size_t bytes() const { return bytes_; }
+  size_t footprint() const { return footprint_; }
 
   void append(entry e);
   /// Drops everything after `index`.
@@ -40,6 +48,7 @@ private:
   term_t snapshot_term_;
   std::deque<entry> entries_;
   size_t bytes_ = 0;
+  size_t footprint_ = 0;
 };
 
 } // namespace queen::raft

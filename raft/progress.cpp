@@ -4,7 +4,14 @@
 
 namespace queen::raft {
 
-void progress::sent(index_t last) {
+size_t progress::bytes_in_flight() const {
+  size_t bytes = 0;
+  for (const auto& append : in_flight_)
+    bytes += append.bytes;
+  return bytes;
+}
+
+void progress::sent(index_t last, size_t bytes) {
   if (!replicating()) {
     probe_sent_ = true;
     return;
@@ -12,12 +19,12 @@ void progress::sent(index_t last) {
   if (last < next_)
     return; // a heartbeat takes no room in the window
   next_ = last + 1;
-  in_flight_.push_back(last);
+  in_flight_.push_back({last, bytes});
 }
 
 void progress::accepted(index_t index) {
   match_ = std::max(match_, index);
-  while (!in_flight_.empty() && in_flight_.front() <= match_)
+  while (!in_flight_.empty() && in_flight_.front().last <= match_)
     in_flight_.pop_front();
   // An answer to something older says nothing of the place that is probed.
   if (match_ + 1 < next_ && !replicating())
@@ -25,6 +32,7 @@ void progress::accepted(index_t index) {
   next_ = std::max(next_, match_ + 1);
   phase_ = phase::replicating;
   wants_after = match_;
+  disk.retry();
 }
 
 bool progress::refused(index_t before_index, index_t hint) {

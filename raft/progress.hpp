@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "raft/types.hpp"
+#include "raft/catch_up.hpp"
 
 #include <deque>
 #include <limits>
@@ -21,9 +21,11 @@ public:
   bool may_send(size_t window) const {
     return replicating() ? in_flight_.size() < window : !probe_sent_;
   }
+  /// Of payload that is sent and not acknowledged.
+  size_t bytes_in_flight() const;
 
   /// Entries up to `last` went out, from next() on.
-  void sent(index_t last);
+  void sent(index_t last, size_t bytes = 0);
   void accepted(index_t index);
   /// The request after `before_index` did not fit; `hint` is where to look
   /// next. False for an answer to something older, which changes nothing.
@@ -50,6 +52,7 @@ public:
   /// It may need the entries after this one.
   index_t wants_after = 0;
   static constexpr index_t nothing = std::numeric_limits<index_t>::max();
+  catch_up disk;
 
 private:
   // Probing: where the logs meet is not known, so one message at a time.
@@ -57,11 +60,16 @@ private:
   // up to a window.
   enum class phase : uint8_t { probing, replicating, snapshot };
 
+  struct sent_append {
+    index_t last = 0;
+    size_t bytes = 0;
+  };
+
   index_t next_;
   index_t match_ = 0;
   phase phase_ = phase::probing;
   bool probe_sent_ = false;
-  std::deque<index_t> in_flight_; // the last index of each message, rising
+  std::deque<sent_append> in_flight_; // oldest first
 };
 
 } // namespace queen::raft

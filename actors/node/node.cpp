@@ -92,6 +92,7 @@ static live_actor core_actor(const Handle& actor, std::string_view kind,
 /// What all Raft groups of the node use.
 struct node::shared_actors {
   log_writer_actor writer;
+  log_reader_actor reader; // null: standalone
   checkpointer_actor checkpointer;
   store_drainer_actor store_writer;
   std::shared_ptr<tail_budget> tails;
@@ -245,10 +246,16 @@ void node::spawn(std::vector<raft::restored> recovered) {
     caf::anon_send(snapshots_, std::move(snapshot_groups));
     add_supervised(core_actor(snapshots_, "snapshots"));
   }
+  if (shared.reader) {
+    caf::anon_send(
+      supervisor, watch{caf::actor_cast<caf::strong_actor_ptr>(shared.reader)});
+    disk_readers_.push_back(
+      unnamed(caf::actor_cast<caf::actor>(shared.reader)));
+  }
   for (auto& loader : shared.loaders->actors) {
     caf::anon_send(supervisor,
                    watch{caf::actor_cast<caf::strong_actor_ptr>(loader)});
-    block_loaders_.push_back(unnamed(caf::actor_cast<caf::actor>(loader)));
+    disk_readers_.push_back(unnamed(caf::actor_cast<caf::actor>(loader)));
   }
   add_supervised(core_actor(shared.checkpointer, "checkpointer"));
   add_supervised(core_actor(shared.store_writer, "store-writer"));
@@ -280,6 +287,7 @@ node::shared_actors node::spawn_shared() {
                         }});
   out.store_writer = blocking(store_drainer, parts_.fatal);
   if (links_) {
+    out.reader = blocking(log_reader, log_->reader());
     snapshots_wiring wiring;
     wiring.env = parts_.env;
     wiring.disk = parts_.disk;
@@ -316,7 +324,9 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   raft::options options;
   options.self = settings_.self;
   options.election_ticks = election_ticks;
-  options.retain_bytes_max = settings_.retain_bytes;
+  options.retain_bytes_max = settings_.retain_bytes / groups_.size();
+  options.catch_up_bytes_max =
+    std::max<size_t>(settings_.retain_bytes / 2, persistence::unbuffered_block);
   options.retain_ticks = settings_.retain_ticks;
   options.seed = parts_.env->random();
   raft_wiring wiring;
@@ -325,6 +335,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.core = std::make_shared<raft::core>(options, std::move(recovered));
   formats_->set_data_status(g, wiring.core->data());
   wiring.log = shared.writer;
+  wiring.log_reader = shared.reader;
   wiring.status = groups_[g]->status;
   wiring.counters = groups_[g]->counters;
   wiring.env = parts_.env;
@@ -444,7 +455,7 @@ void node::abandon() {
     links_->close();
   for (auto& g : groups_)
     caf::anon_send(g->tenants, stop_group{});
-  for (auto& loader : std::exchange(block_loaders_, {}))
+  for (auto& loader : std::exchange(disk_readers_, {}))
     core_actors_.insert(core_actors_.begin(), loader);
   if (backup_)
     core_actors_.push_back(unnamed(std::exchange(backup_, {})));
@@ -461,7 +472,7 @@ void node::stop() {
   for (auto& g : groups_)
     if (g->tenants)
       caf::anon_send(g->tenants, stop_group{});
-  for (auto& loader : std::exchange(block_loaders_, {}))
+  for (auto& loader : std::exchange(disk_readers_, {}))
     core_actors_.insert(core_actors_.begin(), loader);
   if (backup_) // it reads the stores
 

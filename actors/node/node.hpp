@@ -85,8 +85,8 @@ struct node_settings {
   /// A clock that starts from the wall clocks skips the lag that it had.
   bool reset_clock = false;
   int64_t election_us = 1000000; // election timeout
-  /// Log bytes that a Raft group keeps in memory for lagging followers
-  /// (raft::options). A follower that is further behind gets a snapshot.
+  /// Memory that all Raft groups together use for lagging followers' entries
+  /// (raft::options). A follower that is further behind is served from disk.
   size_t retain_bytes = raft::options{}.retain_bytes_max;
   uint32_t retain_ticks = raft::options{}.retain_ticks;
   /// No Raft group is upgraded beyond this format level; 0: no limit.
@@ -266,10 +266,10 @@ private:
   std::mutex query_handler_mutex_;
   query_handler query_handler_;
   std::vector<live_actor> core_actors_;
-  std::vector<live_actor> block_loaders_; // stateless, so not listed for
-                                          // operators in shutdown order
-  caf::actor backup_;                     // the most recent one
-  std::weak_ptr<void> backup_running_;    // expires when the backup ends
+  std::vector<live_actor> disk_readers_; // stateless, so not listed for
+                                         // operators in shutdown order
+  caf::actor backup_;                    // the most recent one
+  std::weak_ptr<void> backup_running_;   // expires when the backup ends
   bool stopped_ = false;
 };
 

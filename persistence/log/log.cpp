@@ -73,7 +73,7 @@ uint64_t log::bytes() const {
   return sum;
 }
 
-void log::note(const log_append& what) {
+uint64_t log::note(const log_append& what, uint64_t position) {
   if (what.kind == record_kind::hard_state) {
     states_[what.group] = {what, live_.back().sequence};
   } else if (what.kind == record_kind::snapshot) {
@@ -84,6 +84,10 @@ void log::note(const log_append& what) {
     auto& newest = live_.back().newest[what.group];
     newest = std::max(newest, what.index);
   }
+  const auto end =
+    position + record_bytes(what.payload ? what.payload->size() : 0);
+  index_->add(what, {live_.back().sequence, position, end});
+  return end;
 }
 
 // -- appending ----------------------------------------------------------------
@@ -141,11 +145,12 @@ result<void> log::write_batch(std::span<const log_append> records,
   const auto lead = clear_aligned(buffer_, bytes);
   buffer_ += begun_block_;
   ++batch_;
+  auto record_position = position_;
   for (auto& r : records) {
     chain_ = encode_record(
       r, {incarnation_, chain_, batch_, &r == &records.back(), true}, buffer_);
     if (r.kind != record_kind::seal)
-      note(r);
+      record_position = note(r, record_position);
   }
   auto start = position_ - begun_block_.size();
   // Of the durable bytes, only those in `begun_block_` are written again.
@@ -298,15 +303,43 @@ result<void> log::prepare_spare() {
 // -- releasing ----------------------------------------------------------------
 
 result<void> log::release(uint32_t group, uint64_t index) {
-  if (failed_)
-    return *failed_;
+  mark_released(group, index, std::nullopt);
+  const auto freed = free_segments(SIZE_MAX);
+  return freed ? result<void>{} : freed.reason();
+}
+
+void log::mark_released(uint32_t group, uint64_t index,
+                        std::optional<uint64_t> held_after) {
   auto& upto = released_[group];
   upto = std::max(upto, index);
-  while (live_.size() > 1 && is_released(live_.front())) {
-    if (auto done = checked(free_front()); !done)
-      return good() ? result<void>{} : done; // the next release goes on
+  holds_.set(group, held_after);
+}
+
+result<bool> log::free_segments(size_t count_max) {
+  if (failed_)
+    return *failed_;
+  while (live_.size() > 1 && is_released(live_.front()) && !is_front_held()) {
+    if (count_max-- == 0)
+      return true;
+    if (auto done = checked(free_front()); !done) {
+      if (!good())
+        return done.reason();
+      break; // the next release goes on
+    }
   }
-  return {};
+  return false;
+}
+
+bool log::is_front_held() const {
+  if (!holds_.covers(live_.front().newest))
+    return false;
+  uint64_t held_bytes = 0;
+  for (size_t i = 0; i + 1 < live_.size() && is_released(live_[i]); ++i)
+    held_bytes += live_[i].capacity;
+  // On a disk that cannot be measured, a hold would have no bound.
+  const auto space = disk_.space(directory_);
+  return space &&
+         segment_holds::fits(held_bytes, *space, options_.disk_high_percent);
 }
 
 bool log::is_released(const live_segment& segment) const {
@@ -332,6 +365,7 @@ result<void> log::free_front() {
   ENSURE(is_released(front));
   for (const auto& [group, kept] : states_)
     ENSURE(kept.sequence > front.sequence);
+  index_->remove_segment(front.sequence);
   adjust_reserve();
   if (front.capacity == options_.segment_bytes && !above_limit_ &&
       spares_.size() < options_.spares_max) {

@@ -19,7 +19,9 @@
 
 #pragma once
 
+#include "persistence/log/entry_reader.hpp"
 #include "persistence/log/segment.hpp"
+#include "persistence/log/segment_holds.hpp"
 
 #include <deque>
 #include <map>
@@ -71,6 +73,15 @@ public:
   /// The group needs no entry up to and with `index`. Frees segments that
   /// nobody needs; the newest hard state of every group stays.
   result<void> release(uint32_t group, uint64_t index);
+  /// Like `release`, but frees nothing yet. The entries after `held_after` stay
+  /// for lagging members while the disk has room (segment_holds.hpp).
+  void mark_released(uint32_t group, uint64_t index,
+                     std::optional<uint64_t> held_after);
+  /// Returns whether more segments could be freed than `count_max`.
+  result<bool> free_segments(size_t count_max);
+  bool has_holds() const { return !holds_.empty(); }
+
+  entry_reader reader() const { return {disk_, directory_, index_}; }
 
   /// Does a bounded part of the work for the next segment, so that `append`
   /// need not: call between appends while it is wanted.
@@ -102,7 +113,8 @@ private:
   result<void> recover_segment(uint64_t sequence, bool last,
                                const on_record& replay);
   result<void> begin_segment();
-  void note(const log_append& what);
+  /// Returns the position after the record, which is in the newest segment.
+  uint64_t note(const log_append& what, uint64_t position);
   result<void> write(std::span<const log_append> records);
   result<void> write_batch(std::span<const log_append> records, bool marked);
   result<void> continue_at(uint64_t position);
@@ -115,6 +127,7 @@ private:
   result<void> next_segment();
   result<void> checked(result<void> done);
   bool is_released(const live_segment& segment) const;
+  bool is_front_held() const;
   result<void> free_front();
   std::string path(const std::string& name) const;
   uint64_t new_incarnation();
@@ -129,6 +142,8 @@ private:
   uint64_t chain_ = 0;
   uint64_t batch_ = 0;
   std::map<uint32_t, uint64_t> released_;
+  segment_holds holds_;
+  std::shared_ptr<entry_index> index_ = std::make_shared<entry_index>();
   std::map<uint32_t, kept_state> states_;
   struct next_file {
     std::string name;

@@ -65,8 +65,9 @@ result<void> log::recover_segment(uint64_t sequence, bool last,
   auto name = path(segment_name(sequence));
   auto opened = TRY(disk_.open(name));
   live_.push_back({sequence, 0, {}});
+  auto position = segment_header_bytes;
   auto scan = scan_segment(*opened, name, [&](log_append what) -> result<void> {
-    note(what);
+    position = note(what, position);
     return replay(std::move(what));
   });
   if (!scan)

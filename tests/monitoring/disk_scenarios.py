@@ -59,8 +59,10 @@ def enable_retention_on_a_full_disk(lab):
     yield node
     client = node.connect()
     assert client.attempt("/api/v1/configure", {"queue": "new", "options": {}})[0] == 507
-    client.call("/api/v1/configure",
-                {"queue": "logs", "options": {"retentionEnabled": True, "retentionSeconds": 60}})
+    client.call(
+        "/api/v1/configure",
+        {"queue": "logs", "options": {"retentionEnabled": True, "retentionSeconds": 60}},
+    )
     client.call("/api/v1/admin/clock", {"advanceMs": 3 * 3600 * 1000})
     wait_until_accepted(node)
 
@@ -106,14 +108,16 @@ def delete_a_queue_while_the_full_member_is_down(lab):
     for _ in range(24):
         eventually(lambda: push(first, "logs", noise(MIB // 2)) == 201, "a push")
     applied = first.connect().call("/health")["raft"]["applied"]
-    eventually(lambda: full.connect().attempt("/health")[1]["raft"]["applied"] >= applied,
-               "the member has the messages")
+    eventually(
+        lambda: full.connect().attempt("/health")[1]["raft"]["applied"] >= applied,
+        "the member has the messages",
+    )
     full.restart(clean=True)  # which flushes the store
     lab.cluster.wait_until_healthy()
     disk.fill_to(88)
     yield full
     full.stop()
-    # More than the leader keeps for a lagging member, which then needs a snapshot.
+    # More than the leader keeps in memory, so the full member gets a snapshot.
     for _ in range(10):
         eventually(lambda: push(first, "logs", "x" * 7 * MIB) == 201, "a push")
     first.connect().call("/api/v1/resources/queues/logs", method="DELETE")
@@ -131,8 +135,12 @@ def replace_the_slow_disk_of_the_leader(lab):
     wait_for_leader(lab, lambda leader: leader == 1, "the preferred node leads")
 
     def wait_under_load(holds, what):
-        eventually(lambda: push(other) == 201 and (leader := lab.cluster.current_leader())
-                   and holds(leader.number), what)
+        eventually(
+            lambda: push(other) == 201
+            and (leader := lab.cluster.current_leader())
+            and holds(leader.number),
+            what,
+        )
 
     slow.slow_syncs(200)
     wait_under_load(lambda leader: leader != 1, "the slow node hands over")

@@ -34,11 +34,8 @@ namespace {
 
 constexpr size_t payload_bytes = 16 << 10;
 constexpr size_t clients = 4;
-// A leader keeps more than this for a node that lacks it, but not for more than
-// 300 ticks, and an election takes ten.
-constexpr uint64_t kept_bytes = 64 << 20;
-constexpr auto election = 500ms;
-constexpr auto kept_for = 30 * election;
+// Only a leader holds its log, so a busy machine must not cause an election.
+constexpr auto election = 3s;
 
 class cluster {
 public:
@@ -99,11 +96,15 @@ public:
       }
   }
 
-  /// It is gone, and its disk with it.
-  void lose(raft::node_id id) {
+  void stop(raft::node_id id) {
     node(id).stop();
     std::unique_lock lock{mutex_};
     nodes_.erase(id);
+  }
+
+  /// It is gone, and its disk with it.
+  void lose(raft::node_id id) {
+    stop(id);
     std::filesystem::remove_all(path(id));
   }
 
@@ -277,11 +278,7 @@ TEST_CASE("a node that comes late gets the store while clients go on writing") {
   wait_for("a leader", [&] { return all.leader() != 0; });
   const auto leader = all.leader();
   load writers{all, leader};
-  wait_for("a log that is too long",
-           [&] { return writers.bytes() > kept_bytes; });
-  const auto kept_until = steady::now() + kept_for + 1s;
   wait_for("a store to send", [&] { return writers.bytes() > store_bytes(); });
-  std::this_thread::sleep_until(kept_until);
   (void)writers.latencies();
   std::this_thread::sleep_for(2s);
   const auto before = writers.latencies();
@@ -297,12 +294,38 @@ TEST_CASE("a node that comes late gets the store while clients go on writing") {
   wait_for("the same rows", [&] {
     return digest(all.node(3).store(0)) == digest(all.node(leader).store(0));
   });
-  // Its own first store has been replaced, once or more often.
+  // Its own first store has been replaced, exactly once.
+  CHECK(std::filesystem::exists(all.path(3) + "/group-0.1"));
   CHECK_FALSE(std::filesystem::exists(all.path(3) + "/group-0"));
   WARN(fmt::format("a store of {} MB in {:.1f} s, {} calls to be sent again\n"
                    "before: {}\nduring: {}",
                    sent.disk_bytes >> 20, took.count(), writers.errors(),
                    before, during));
+}
+
+TEST_CASE("a node that was away over several checkpoints needs no snapshot") {
+  cluster all;
+  for (raft::node_id id : {1, 2, 3})
+    all.boot(id);
+  wait_for("the preferred leader", [&] {
+    if (const auto leader = all.leader(); leader > 1)
+      all.node(leader).transfer_leaderships();
+    return all.leader() == 1;
+  });
+  load writers{all, 1};
+  wait_for("some entries", [&] { return all.applied(3) > 10; });
+  all.stop(3);
+  wait_for("a long log", [&] { return writers.bytes() > store_bytes(); });
+  all.boot(3);
+  const auto missed = all.applied(1);
+  wait_for("the entries", [&] { return all.applied(3) >= missed; });
+  writers.stop();
+  wait_for("the same rows", [&] {
+    return digest(all.node(3).store(0)) == digest(all.node(1).store(0));
+  });
+  CHECK(std::filesystem::exists(all.path(3) + "/group-0"));
+  wait_for("the end of the hold",
+           [&] { return all.node(1).log_stats().segments <= 4; });
 }
 
 } // namespace snapshot_test

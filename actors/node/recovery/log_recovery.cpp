@@ -72,7 +72,8 @@ result<void> log_recovery::replay() {
   options.must_exist = format_.groups() != 0;
   for (const auto& opened : stores_) {
     replays_.emplace_back(opened.state.applied_index(),
-                          opened.state.applied_term(), settings_.retain_bytes);
+                          opened.state.applied_term(),
+                          settings_.retain_bytes / stores_.size());
     // Without the log, the writes since the last checkpoint would be missing.
     options.must_exist |= opened.state.applied_index() != 0;
   }

@@ -16,6 +16,8 @@ namespace {
 // FORMAT are limited.
 constexpr std::chrono::milliseconds write_retry_delay{100};
 constexpr int format_attempts_max = 100;
+// The end of a hold can free gigabytes, and a sync must not wait for all of it.
+constexpr size_t segments_freed_per_write = 4;
 
 class log_writer_impl {
 public:
@@ -75,6 +77,7 @@ private:
   int format_attempts_ = 0;
   bool write_scheduled_ = false;
   bool preallocating_ = false;
+  bool freeing_ = false; // the log may have segments to free
   bool failed_ = false;
 };
 
@@ -158,9 +161,15 @@ result<void> log_writer_impl::append_records() {
 result<void> log_writer_impl::release_segments() {
   ENSURE(records_.empty());
   for (const auto& release : std::exchange(releases_, {})) {
-    TRY(log_.release(release.group, release.index));
-    publish_size();
+    log_.mark_released(release.group, release.index, release.held_after);
+    freeing_ = true;
   }
+  if (!freeing_)
+    return {};
+  freeing_ = TRY(log_.free_segments(segments_freed_per_write));
+  publish_size();
+  if (freeing_)
+    schedule_write();
   return {};
 }
 
@@ -174,6 +183,10 @@ void log_writer_impl::preallocate() {
 
 void log_writer_impl::adjust_reserve() {
   log_.adjust_reserve();
+  if (log_.has_holds()) {
+    freeing_ = true;
+    schedule_write();
+  }
   schedule_preallocation();
 }
 

@@ -36,6 +36,8 @@ struct write_records {
 struct release_log {
   uint32_t group = 0;
   uint64_t index = 0;
+  /// Lagging members still need the entries after this one.
+  std::optional<uint64_t> held_after = std::nullopt;
 };
 
 /// Disk usage has crossed its limit, in either direction.

@@ -8,6 +8,7 @@
 #include "actors/replication/raft/proposals.hpp"
 #include "actors/replication/raft/raft_outbox.hpp"
 #include "actors/replication/raft/status_publisher.hpp"
+#include "actors/replication/raft/stored_log.hpp"
 #include "config/ensure.hpp"
 
 #include <caf/send.hpp>
@@ -34,8 +35,8 @@ public:
     : self_(self), wiring_(std::move(wiring)), core_(*wiring_.core),
       levels_(wiring_.group, wiring_.status, wiring_.formats),
       own_entries_(wiring_, levels_), outbox_(self, wiring_),
-      membership_(wiring_), balancer_(wiring_.group, wiring_.self),
-      publisher_(wiring_),
+      stored_log_(self, wiring_), membership_(wiring_),
+      balancer_(wiring_.group, wiring_.self), publisher_(wiring_),
       inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {}
 
   const raft_inspector& inspector() const { return inspector_; }
@@ -49,6 +50,7 @@ public:
   void on_written(uint64_t token);
   void on_applied(uint64_t index);
   void on_checkpointed(uint64_t index);
+  void on_entries_read(log_entries_read& event);
   void on_peer_message(const raft_message& received);
   void tick();
   void on_transfer(const queen::actors::leadership_transfer& request);
@@ -98,6 +100,7 @@ private:
   entry_levels levels_;
   leader_entries own_entries_;
   raft_outbox outbox_;
+  stored_log stored_log_;
   membership_change membership_;
   leadership_balancer balancer_;
   status_publisher publisher_;
@@ -164,6 +167,7 @@ void raft_impl::tick() {
   if (ticks_ % notice_interval_ticks == 0)
     publisher_.log_waiting();
   run();
+  stored_log_.tick();
   ticking_ = !is_idle();
   publisher_.publish_quorum_time(ticking_);
   if (ticking_)
@@ -293,6 +297,8 @@ void raft_impl::run() {
   if (out.divergence)
     on_log_divergence(*out.divergence);
   outbox_.post(std::move(out.appends));
+  for (const auto& request : out.log_reads)
+    stored_log_.read(request);
   for (auto to : out.needs_snapshot)
     self_->send(actors_->snapshots,
                 send_snapshot{wiring_.group, to, wiring_.links->to(to),
@@ -431,7 +437,13 @@ void raft_impl::on_applied(uint64_t index) {
 }
 
 void raft_impl::on_checkpointed(uint64_t index) {
-  self_->send(wiring_.log, release_log{wiring_.group, index});
+  stored_log_.on_checkpointed(index);
+}
+
+void raft_impl::on_entries_read(log_entries_read& event) {
+  catch_up();
+  stored_log_.on_read(event);
+  schedule_run();
 }
 
 // -- peers --------------------------------------------------------------------
@@ -492,6 +504,7 @@ void raft_impl::on_peer_message(const raft_message& received) {
 void raft_impl::on_snapshot_sent(const snapshot_sent& event) {
   catch_up();
   core_.snapshot_sent(event.to, event.index);
+  stored_log_.on_snapshot_ended(event.to);
   schedule_run();
 }
 
@@ -539,6 +552,7 @@ raft_actor::behavior_type raft_group(raft_actor::pointer self,
     [impl](start_raft& actors) { impl->start(std::move(actors)); },
     [impl](const raft_tick&) { impl->tick(); },
     [impl](const raft_received& a) { impl->on_peer_message(a.message); },
+    [impl](log_entries_read& event) { impl->on_entries_read(event); },
     [impl](const snapshot_sent& m) { impl->on_snapshot_sent(m); },
     [impl](const snapshot_arrived& m) { impl->on_snapshot_arrived(m); },
     [impl](snapshot_installed& m) { impl->on_snapshot_installed(m); },

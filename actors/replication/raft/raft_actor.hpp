@@ -8,6 +8,7 @@
 #include "actors/protocol/format_agreement.hpp"
 #include "actors/protocol/group_status.hpp"
 #include "actors/replication/applier/applier_actor.hpp"
+#include "actors/replication/log_reader/log_reader_actor.hpp"
 #include "actors/replication/log_writer/log_writer_actor.hpp"
 #include "actors/replication/peer/peer_links.hpp"
 #include "actors/replication/raft/fitness.hpp"
@@ -64,6 +65,8 @@ using raft_actor = caf::typed_actor<
   caf::reacts_to<raft_tick>,
   // From the other nodes of the group.
   caf::reacts_to<raft_received>,
+  // The result of a read of the log for a lagging member.
+  caf::reacts_to<log_entries_read>,
   // A snapshot transfer to a peer has finished or failed.
   caf::reacts_to<snapshot_sent>,
   // A complete snapshot has arrived.
@@ -80,6 +83,7 @@ struct raft_wiring {
   raft::node_id self = 1;
   std::shared_ptr<raft::core> core;
   log_writer_actor log;
+  log_reader_actor log_reader; // null: standalone
   std::shared_ptr<group_status> status;
   std::shared_ptr<raft_counters> counters = std::make_shared<raft_counters>();
   environment* env = nullptr;

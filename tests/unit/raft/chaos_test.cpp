@@ -113,6 +113,8 @@ private:
     if (what < 700) {
       for (auto writes = below(3); writes > 0 && !n.writing.empty(); --writes)
         c_.sync(id);
+      if (!n.log_reads.empty())
+        c_.read_log(id);
     } else if (what < 760) {
       auto upto = below(n.applied.size() + 1);
       raft.compact(upto);
@@ -179,12 +181,14 @@ private:
 
 struct tally {
   size_t committed = 0, reads = 0, changes = 0, snapshots = 0, wiped = 0;
+  size_t entries_from_disk = 0;
 };
 
 void survive(uint64_t seed, tally& amid) {
   INFO("seed " << seed);
   cluster c(full_group(3), 5, seed);
-  c.given.retain_bytes_max = seed % 3 * 20;
+  c.given.retain_bytes_max = seed % 3 * 500;
+  c.stalls_log_reads = true;
   c.given.retain_ticks = seed % 2 * 5;
   storm weather(c, seed);
   weather.run(20000);
@@ -195,9 +199,11 @@ void survive(uint64_t seed, tally& amid) {
     for (auto& r : c.at(id).reads)
       amid.reads += r.after ? 1 : 0;
   amid.snapshots += weather.snapshots();
+  amid.entries_from_disk += c.entries_from_disk;
   amid.wiped += weather.wiped();
   // Then the weather clears, and all agree.
   c.heal();
+  c.stalls_log_reads = false;
   for (node_id id = 1; id <= c.size(); ++id)
     if (!c.up(id))
       c.start(id);
@@ -227,6 +233,7 @@ TEST_CASE(
   CHECK(amid.reads > 30000);
   CHECK(amid.changes > 1500);
   CHECK(amid.snapshots > 900);
+  CHECK(amid.entries_from_disk > 3000);
   CHECK(amid.wiped > 100);
 }
 

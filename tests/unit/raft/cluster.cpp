@@ -72,6 +72,7 @@ void cluster::lonely(node_id id) {
 void cluster::crash(node_id id) {
   at(id).raft.reset();
   at(id).writing.clear();
+  at(id).log_reads.clear();
   for (auto& s : shipments)
     if (s.to == id)
       s.installing = false;
@@ -113,6 +114,8 @@ void cluster::take(node_id id) {
   out.committed.clear();
   for (auto& r : out.reads)
     n.reads.push_back(r);
+  n.log_reads.insert(n.log_reads.end(), out.log_reads.begin(),
+                     out.log_reads.end());
   for (auto to : out.needs_snapshot)
     shipments.push_back({id,
                          to,
@@ -120,6 +123,29 @@ void cluster::take(node_id id) {
                           members_at(n.applied.size())}});
   if (out.state || !out.entries.empty() || !out.messages.empty())
     n.writing.push_back(std::move(out));
+  if (!stalls_log_reads && !n.log_reads.empty())
+    read_log(id);
+}
+
+void cluster::read_log(node_id id) {
+  auto& n = at(id);
+  const auto request = n.log_reads.front();
+  n.log_reads.pop_front();
+  std::optional<stored_entries> stored;
+  // Like the real log, it never returns entry 1.
+  if (const auto released = std::max<index_t>(n.base.index, 1);
+      request.first > released) {
+    auto offset = request.first - n.base.index - 1;
+    stored = {
+      released, offset == 0 ? n.base.term : n.disk.at(offset - 1).term, {}};
+    for (size_t size = 0;
+         n.base.index + offset < request.last && size < request.bytes_max;
+         ++offset)
+      size += payload_bytes(stored->entries.emplace_back(n.disk.at(offset)));
+    entries_from_disk += stored->entries.size();
+  }
+  n.raft->entries_read(request, std::move(stored));
+  take(id);
 }
 
 void cluster::sync(node_id id) {

@@ -53,6 +53,7 @@ public:
     std::deque<output> writing;
     std::vector<entry> applied; // from index 1, whatever came by snapshot
     std::vector<read_response> reads;
+    std::deque<log_read> log_reads; // without a result yet
   };
   /// A leader's snapshot for a follower.
   struct shipment {
@@ -92,7 +93,8 @@ public:
   void heal();
 
   void take(node_id id);
-  void sync(node_id id); // the oldest write becomes durable
+  void sync(node_id id);     // the oldest write becomes durable
+  void read_log(node_id id); // the oldest read of its disk gets its result
   void deliver(size_t which);
   void drop(size_t which);
   /// The next step of a snapshot on its way, unless it is lost. Whether that
@@ -116,6 +118,9 @@ public:
   witness seen;
   std::vector<message> net;
   std::vector<shipment> shipments;
+  size_t entries_from_disk = 0;
+  /// Reads then end only by `read_log`, instead of at once.
+  bool stalls_log_reads = false;
   /// What each node is started with; `self` and `seed` are set.
   options given;
 

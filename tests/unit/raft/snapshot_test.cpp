@@ -11,6 +11,8 @@ using namespace queen::raft::testing;
 namespace {
 
 constexpr size_t entry_bytes = 100;
+const size_t entry_footprint =
+  footprint_bytes(command(1, 1, std::string(entry_bytes, 'x')));
 
 /// Node 3 is down while the others write and apply `count` entries.
 void write_without_3(cluster& c, int count) {
@@ -59,11 +61,11 @@ TEST_CASE("what all have leaves memory, but for the last entry") {
 TEST_CASE("a follower keeps what its leader keeps, since it may lead next, but "
           "within a bound") {
   cluster c(3);
-  c.given.retain_bytes_max = 3 * entry_bytes;
+  c.given.retain_bytes_max = 3 * entry_footprint;
   c.start_all();
   c.elect(1);
   write_without_3(c, 5);
-  CHECK(c.raft(1).first_index() == 1);
+  CHECK(c.raft(1).first_index() == 4);
   CHECK(c.raft(2).first_index() == 4);
   c.start(3);
   c.run(5);
@@ -72,18 +74,17 @@ TEST_CASE("a follower keeps what its leader keeps, since it may lead next, but "
 }
 
 TEST_CASE(
-  "a leader waits for who lacks entries, beyond the bound for a while") {
+  "a leader needs its disk's entries for a silent follower for a while") {
   cluster c(3);
-  c.given.retain_bytes_max = 3 * entry_bytes;
+  c.given.retain_bytes_max = 3 * entry_footprint;
   c.given.retain_ticks = 50;
   c.start_all();
   c.elect(1);
   write_without_3(c, 10);
-  CHECK(c.raft(1).first_index() == 1);
+  c.run(10);
+  CHECK(c.raft(1).needed_after() == 1);
   c.run(20);
-  CHECK(c.raft(1).first_index() == 1);
-  // Then it needs a snapshot anyway, and nothing more is kept for it.
-  c.run(20);
+  CHECK(c.raft(1).needed_after() == 11);
   CHECK(c.raft(1).first_index() == 11);
   c.write(1, std::string(entry_bytes, 'x'));
   c.raft(1).compact(c.raft(1).delivered());
@@ -98,6 +99,7 @@ TEST_CASE("a follower that lacks what is gone is named once, hears heartbeats "
   c.start_all();
   c.elect(1);
   write_without_3(c, 10);
+  c.checkpoint(1, 11);
   REQUIRE(c.raft(1).propose(bytes("in memory")));
   c.start(3);
   auto quiet = [&] { // all but the snapshot
@@ -129,13 +131,14 @@ TEST_CASE("a follower that lacks what is gone is named once, hears heartbeats "
 
 TEST_CASE("what comes after a snapshot on its way stays until it is there") {
   cluster c(3);
-  c.given.retain_bytes_max = 3 * entry_bytes;
+  c.given.retain_bytes_max = 3 * entry_footprint;
   c.given.retain_ticks = 5;
   c.start_all();
   c.elect(1);
   write_without_3(c, 10);
   c.run(10);
   REQUIRE(c.raft(1).first_index() == 11);
+  c.checkpoint(1, 11);
   c.start(3);
   auto pass = [&](int ticks) { // all but the snapshot
     for (; ticks > 0; --ticks) {
@@ -156,7 +159,8 @@ TEST_CASE("what comes after a snapshot on its way stays until it is there") {
     pass(2);
     c.raft(1).compact(c.raft(1).delivered());
   }
-  CHECK(c.raft(1).first_index() == 11);
+  CHECK(c.raft(1).log_bytes() <= 3 * entry_bytes);
+  CHECK(c.raft(1).needed_after() == 11);
   CHECK(c.raft(1).last_index() == 21);
   c.settle();
   pass(3);
@@ -172,6 +176,7 @@ TEST_CASE("a snapshot that fails is asked for again") {
   c.start_all();
   c.elect(1);
   write_without_3(c, 10);
+  c.checkpoint(1, 11);
   c.start(3);
   for (int tries = 0; tries < 3; ++tries) {
     for (int i = 0; i < 9 && c.shipments.empty(); ++i) {

@@ -394,6 +394,32 @@ TEST_CASE("above the disk limit, spares are removed and none is made") {
   CHECK(open(disk).records.size() == 1);
 }
 
+TEST_CASE("held segments take at most a quarter of the space below the limit") {
+  constexpr uint64_t segment = 32768;
+  bounded_disk disk{100 * segment};
+  auto options = with_limit(segment);
+  options.spares_max = 0;
+  auto log = open(disk, directory, options).log;
+  for (uint64_t index = 1; index <= 40; ++index) {
+    REQUIRE(append(*log, entry(1, index, std::string(20000, 'x'))));
+    log->mark_released(1, index, 0);
+    REQUIRE(log->free_segments(SIZE_MAX));
+    CHECK(log->segments() == std::min<uint64_t>(index, 1 + 79 / 4));
+  }
+  SECTION("they are freed in slices as the member advances") {
+    log->mark_released(1, 40, 26);
+    CHECK(*log->free_segments(4));
+    CHECK(log->segments() == 16);
+    CHECK_FALSE(*log->free_segments(4));
+    CHECK(log->segments() == 14);
+  }
+  SECTION("they give way to other data") {
+    disk.other_bytes = 78 * segment;
+    REQUIRE(log->free_segments(SIZE_MAX));
+    CHECK(log->segments() == 1);
+  }
+}
+
 TEST_CASE("no spare is made that would take the disk to its limit") {
   constexpr uint64_t segment = 32768;
   bounded_disk disk{100 * segment};

@@ -1,0 +1,76 @@
+#include "persistence/log/entry_index.hpp"
+
+#include <algorithm>
+
+namespace queen::persistence {
+
+void entry_index::group_entries::truncate(uint64_t last_kept) {
+  while (!extents.empty() && extents.back().first > last_kept)
+    extents.pop_back();
+  if (!extents.empty())
+    extents.back().last = last_kept;
+}
+
+void entry_index::add(const log_append& record, const segment_range& bytes) {
+  const std::lock_guard lock{mutex_};
+  newest_sequence_ = bytes.sequence;
+  if (record.kind == record_kind::hard_state)
+    return;
+  auto& group = groups_[record.group];
+  // Entries before a snapshot or a gap may never have been committed.
+  if (record.kind == record_kind::snapshot || group.base_index == 0 ||
+      record.index <= group.base_index || record.index > group.last() + 1) {
+    group = {record.index, record.term, {}};
+    return;
+  }
+  if (record.index <= group.last()) {
+    group.truncate(record.index - 1);
+  } else if (!group.extents.empty()) {
+    auto& open = group.extents.back();
+    if (open.term == record.term && open.bytes.sequence == bytes.sequence &&
+        bytes.end - open.bytes.begin <= extent_bytes_max) {
+      open.last = record.index;
+      open.bytes.end = bytes.end;
+      return;
+    }
+  }
+  group.extents.push_back({record.index, record.index, record.term, bytes});
+}
+
+void entry_index::remove_segment(uint64_t sequence) {
+  const std::lock_guard lock{mutex_};
+  for (auto& [id, group] : groups_)
+    while (!group.extents.empty() &&
+           group.extents.front().bytes.sequence <= sequence) {
+      group.base_index = group.extents.front().last;
+      group.base_term = group.extents.front().term;
+      group.extents.pop_front();
+    }
+}
+
+std::optional<located_entries>
+entry_index::locate(uint32_t group, uint64_t first, size_t extents_max) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = groups_.find(group);
+  if (found == groups_.end())
+    return std::nullopt;
+  const auto& entries = found->second;
+  if (first <= entries.base_index || first > entries.last())
+    return std::nullopt;
+  const auto extent_of = [&](uint64_t index) {
+    return std::partition_point(
+      entries.extents.begin(), entries.extents.end(),
+      [index](const auto& extent) { return extent.last < index; });
+  };
+  located_entries out{
+    entries.base_index, entries.base_term, newest_sequence_, {}};
+  if (first - 1 > entries.base_index)
+    out.before_term = extent_of(first - 1)->term;
+  for (auto extent = extent_of(first);
+       extent != entries.extents.end() && out.extents.size() < extents_max;
+       ++extent)
+    out.extents.push_back(*extent);
+  return out;
+}
+
+} // namespace queen::persistence

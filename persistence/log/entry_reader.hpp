@@ -1,0 +1,47 @@
+// Reads durable entries from the segments of an open log. Any thread may use
+// it. It takes no lock while it reads, so it never delays an append; a segment
+// that is freed meanwhile fails the checks of its records.
+
+#pragma once
+
+#include "persistence/disk/disk.hpp"
+#include "persistence/log/entry_index.hpp"
+
+namespace queen::persistence {
+
+struct entry_range {
+  uint32_t group = 0;
+  uint64_t first = 0;
+  uint64_t last = 0;    // durable, and never to be replaced
+  size_t bytes_max = 0; // of payload, but at least one entry
+};
+
+struct entry_batch {
+  uint64_t released = 0;    // no entry up to here can be read
+  uint64_t before_term = 0; // of the entry before the first
+  std::vector<log_append> records;
+  size_t payload_bytes = 0;
+};
+
+class entry_reader {
+public:
+  entry_reader(disk& storage, std::string directory,
+               std::shared_ptr<const entry_index> index)
+    : disk_(&storage), directory_(std::move(directory)),
+      index_(std::move(index)) {}
+
+  /// Returns the start of the range, at least one entry. Errors: not_found if
+  /// the log no longer has it, io_failed, damaged.
+  result<entry_batch> read(const entry_range& range) const;
+
+private:
+  /// Returns whether the batch can take more entries.
+  result<bool> read_extent(const entry_extent& extent, buffering mode,
+                           const entry_range& range, entry_batch& batch) const;
+
+  disk* disk_;
+  std::string directory_;
+  std::shared_ptr<const entry_index> index_;
+};
+
+} // namespace queen::persistence
