@@ -22,6 +22,9 @@ add_library(sim_world STATIC ${world})
 queen_unity_build(sim_world)
 target_link_libraries(sim_world PUBLIC sim_workloads queen_actors test_storage)
 target_link_libraries(sim_workloads PUBLIC sim_world)
+# See held_mutexes.hpp.
+target_link_options(sim_world PUBLIC
+  LINKER:--wrap=pthread_mutex_lock,--wrap=pthread_mutex_trylock,--wrap=pthread_mutex_unlock)
 
 add_executable(queen_sim queen_sim.cpp)
 target_link_libraries(queen_sim PRIVATE sim_world)

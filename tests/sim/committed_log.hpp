@@ -30,6 +30,11 @@ public:
   /// Call for every entry that a node applies.
   complaints add(uint32_t group, const committed_record& record);
 
+  /// Inside a listener, the index of its entry.
+  uint64_t last_index(uint32_t group) const {
+    return groups_.at(group).last_index;
+  }
+
 private:
   struct followed_group {
     uint64_t last_index = 0;

@@ -170,7 +170,7 @@ void disaster::hinder(node_id id) {
   switch (chance_() % 6) {
   case 0:
     tell(id, "has a slow disk");
-    return host.sync_takes(second / 5, 2 * second);
+    return host.scheduler().sync_takes(second / 5, 2 * second);
   case 1:
     tell(id, "has a full disk");
     host.set_disk_high(true);

@@ -184,9 +184,9 @@ void begin(world& in, const fault& f) {
         in.wires().reset(who, other);
     return;
   case fault_kind::slow:
-    m.sync_takes(second / 100,
-                 static_cast<int64_t>(second / 100 + more % second));
-    return in.at(ends, [&m] { m.sync_takes(50, 400); });
+    m.scheduler().sync_takes(
+      second / 100, static_cast<int64_t>(second / 100 + more % second));
+    return in.at(ends, [&m] { m.scheduler().sync_takes(50, 400); });
   case fault_kind::jump:
     return in.jump_wall_clock(who, clock_error(more));
   case fault_kind::drift:
@@ -202,9 +202,9 @@ void begin(world& in, const fault& f) {
   case fault_kind::depose:
     return depose(in, f);
   case fault_kind::crowd:
-    m.crowd(static_cast<uint32_t>(2 + more % 50),
-            static_cast<int64_t>(10 + more / 50 % 3000));
-    return in.at(ends, [&m] { m.crowd(0, 0); });
+    m.scheduler().crowd(static_cast<uint32_t>(2 + more % 50),
+                        static_cast<int64_t>(10 + more / 50 % 3000));
+    return in.at(ends, [&m] { m.scheduler().crowd(0, 0); });
   case fault_kind::stop:
     return in.stop(who, f.lasts);
   case fault_kind::wipe:

@@ -119,10 +119,13 @@ machine::open_store(const std::string& directory) {
                                     " rows was erased as one, in table " +
                                     begin.front());
   };
-  who.touched = &rows_touched_;
+  who.touched = &turn_.rows_touched;
   if (state == store_state::fails_verification)
     who.verify_error = corrupt;
-  who.read_error = [this] { return next_read_error(); };
+  who.read_error = [this] {
+    switch_point();
+    return next_read_error();
+  };
   const auto buffer_bytes = buffer_sizes[chance_() % std::size(buffer_sizes)];
   const auto cache_bytes = cache_sizes[chance_() % std::size(cache_sizes)];
   return std::unique_ptr<persistence::store>(new watched_store(
@@ -132,7 +135,12 @@ machine::open_store(const std::string& directory) {
 
 // Only actors meet it, not the checks that look at the store from outside.
 std::optional<error> machine::next_read_error() {
-  if (!in_turn_ || failing_read_ == 0 || --failing_read_ != 0)
+  // A real process ends before the exception is thrown. Here it would end a
+  // tenant group and leave the actors that it loaded behind, or be caught where
+  // a received snapshot is compared with the store.
+  if (turn_.kind == actor_kind::tenant_group ||
+      turn_.kind == actor_kind::other || failing_read_ == 0 ||
+      --failing_read_ != 0)
     return std::nullopt;
   read_failed_ = true;
   return error{chance_() % 2 == 0 ? errc::damaged : errc::io_failed,
@@ -199,7 +207,7 @@ void machine::boot() {
   // As on machines with few and with many cores.
   if (auto lanes = chance_() % 6; lanes > 0)
     parts.lanes = actors::lane_plan{lanes};
-  lanes_ = parts.lanes.tables();
+  queue_.attach(*scheduler_, parts.lanes.tables());
   parts.open_store = [this](const std::string& directory) {
     return open_store(directory);
   };
@@ -331,10 +339,7 @@ void machine::kill() {
   disk_.fail_from(0);
   if (node_)
     node_->abandon();
-  for (auto& w : waiting_)
-    scheduler_->jobs.push_back(w.who);
-  waiting_.clear();
-  served_ = nullptr;
+  queue_.release_all();
   // What waits for a time will not see it.
   for (int round = 0; round < 2; ++round) {
     while (scheduler_->has_job())
@@ -415,6 +420,7 @@ void machine::kill_after(uint64_t disk_operations) {
 }
 
 int64_t machine::steady_us() {
+  switch_point();
   auto now = around_.now_us();
   auto leaps =
     options_.broken == sabotage::clock_leaps ? now / (3 * second) : 0;
@@ -432,41 +438,6 @@ size_t machine::ready() const {
   return scheduler_->jobs.size();
 }
 
-// A sync takes its time while the log writer's mailbox fills up.
-bool machine::waits_for_disk(caf::resumable* who) {
-  if (who == served_) {
-    served_ = nullptr;
-    return false;
-  }
-  if (sync_most_us_ == 0 || kind_of(*who) != actor_kind::log_writer)
-    return false;
-  auto next = static_cast<caf::scheduled_actor*>(who)->mailbox().peek();
-  if (!next || !next->content().match_elements<actors::write_now>())
-    return false;
-  auto span = static_cast<uint64_t>(sync_most_us_ - sync_least_us_ + 1);
-  waiting_.push_back(
-    {who,
-     around_.now_us() + sync_least_us_ + static_cast<int64_t>(chance_() % span),
-     true});
-  return true;
-}
-
-// Without this no actor would ever be slower than a disk.
-bool machine::waits_for_core(caf::resumable* who) {
-  if (held_back_ && held_back_->first == kind_of(*who)) {
-    waiting_.push_back({who, around_.now_us() + held_back_->second, false});
-    held_back_.reset();
-    return true;
-  }
-  if (crowd_one_in_ == 0 || chance_() % crowd_one_in_ != 0)
-    return false;
-  auto most = static_cast<uint64_t>(crowd_most_us_);
-  waiting_.push_back(
-    {who, around_.now_us() + 1 + static_cast<int64_t>(chance_() % most),
-     false});
-  return true;
-}
-
 void machine::maybe_fail(caf::resumable& who) {
   if (fails_after_ > 1)
     --fails_after_;
@@ -480,72 +451,70 @@ void machine::maybe_fail(caf::resumable& who) {
                 nullptr);
 }
 
-void machine::run(size_t which, std::string* what) {
+void machine::run(size_t which) {
   set_clock();
   read_announcements();
-  auto& jobs = scheduler_->jobs;
-  auto chosen = jobs.begin() + static_cast<long>(which);
-  // To look moves messages inside the mailbox, so it is always done.
-  if ((*chosen)->subtype() == caf::resumable::scheduled_actor)
-    static_cast<caf::scheduled_actor&>(**chosen).mailbox().peek();
-  if (what)
-    *what = name_of(**chosen);
-  if (waits_for_disk(*chosen) || waits_for_core(*chosen)) {
-    if (what)
-      what->clear();
-    jobs.erase(chosen);
+  auto* actor = queue_.take(which, around_.now_us());
+  if (!actor)
     return;
-  }
-  maybe_fail(**chosen);
-  std::rotate(jobs.begin(), chosen, chosen + 1);
-  take_turn();
+  if (around_.is_tracing())
+    around_.tell("n" + std::to_string(id()) + " " + name_of(*actor));
+  maybe_fail(*actor);
+  take_turn(*actor);
+}
+
+void machine::switch_point() {
+  if (!uses_shared_rows(turn_.kind))
+    return;
+  queue_.maybe_suspend(*turn_.actor, [this](int64_t us) {
+    const auto suspended = std::exchange(turn_, {});
+    around_.suspend_handler(us);
+    turn_ = suspended;
+    set_clock();
+  });
 }
 
 // Entries are copied from the applier's mailbox, because a node that is alone
 // sends them nowhere.
 void machine::note_committed(caf::resumable& applier) {
-  applier_ = &applier;
   auto next = static_cast<caf::scheduled_actor&>(applier).mailbox().peek();
   if (!next || !next->content().match_elements<actors::committed>())
     return;
   for (auto& entry : next->content().get_as<actors::committed>(0).entries)
     if (!entry.barrier)
-      unwritten_[applier_].push_back({entry.index, entry.entry, entry.bytes});
+      unwritten_[&applier].push_back({entry.index, entry.entry, entry.bytes});
 }
 
 // The store that an applier writes tells which group it belongs to.
 void machine::report_committed(uint32_t group, uint64_t applied) {
-  for (auto& records = unwritten_[applier_];
+  const auto applier = std::exchange(turn_, {}); // listeners are not part of it
+  for (auto& records = unwritten_[applier.actor];
        !records.empty() && records.front().index <= applied;
        records.pop_front())
     around_.committed(options_.id, group, records.front());
+  turn_ = applier;
 }
 
-void machine::take_turn() {
-  auto actor = kind_of(*scheduler_->jobs.front());
-  if (actor == actor_kind::applier)
-    note_committed(*scheduler_->jobs.front());
-  rows_touched_ = 0;
+void machine::take_turn(caf::resumable& actor) {
+  const auto kind = kind_of(actor);
+  if (kind == actor_kind::applier)
+    note_committed(actor);
   auto begun = measures_ ? processor_ns() : 0;
-  // A real process ends before the exception is thrown. Here it would end a
-  // tenant group and leave the actors that it loaded behind, or be caught where
-  // a received snapshot is compared with the store.
-  in_turn_ = actor != actor_kind::tenant_group && actor != actor_kind::other;
-  scheduler_->run_once();
-  in_turn_ = false;
-  applier_ = nullptr;
+  turn_ = {&actor, kind};
+  queue_.run(actor);
+  const auto rows_touched = std::exchange(turn_, {}).rows_touched;
   if (read_failed_ && !reported_failure_)
     around_.fell(options_.id, "it went on after a read of its store failed");
   if (measures_)
     cpu_ns_ += processor_ns() - begun;
   auto now = around_.now_us();
   // Who reads for one client is as long as that client wants.
-  if (rows_touched_ > turn_rows_max && now > booted_at_ + second &&
-      actor != actor_kind::query)
-    around_.object(options_.id, std::string{"one turn of "} + name_of(actor) +
-                                  " touched " + std::to_string(rows_touched_) +
+  if (rows_touched > turn_rows_max && now > booted_at_ + second &&
+      kind != actor_kind::query)
+    around_.object(options_.id, std::string{"one turn of "} + name_of(kind) +
+                                  " touched " + std::to_string(rows_touched) +
                                   " rows");
-  busy_us_ += turn_us + row_us_ * static_cast<int64_t>(rows_touched_);
+  busy_us_ += turn_us + row_us_ * static_cast<int64_t>(rows_touched);
   if (busy_us_ >= busy_least_us)
     busy_until_ = now + std::exchange(busy_us_, 0);
   // Not every actor that hears of it ends the node.
@@ -556,9 +525,7 @@ void machine::take_turn() {
 int64_t machine::due() const {
   if (!up())
     return never;
-  auto first = never;
-  for (auto& w : waiting_)
-    first = std::min(first, w.until);
+  auto first = queue_.due();
   auto& timers = scheduler_->clock().schedule();
   if (!timers.empty()) {
     auto at = std::chrono::ceil<std::chrono::microseconds>(
@@ -573,32 +540,12 @@ int64_t machine::due() const {
 void machine::wake() {
   set_clock();
   scheduler_->clock().trigger_expired_timeouts();
-  auto now = around_.now_us();
-  for (auto i = waiting_.begin(); i != waiting_.end();) {
-    if (i->until > now) {
-      ++i;
-      continue;
-    }
-    if (i->disk)
-      served_ = i->who;
-    scheduler_->jobs.push_front(i->who);
-    i = waiting_.erase(i);
-  }
-}
-
-void machine::sync_takes(int64_t least_us, int64_t most_us) {
-  sync_least_us_ = least_us;
-  sync_most_us_ = most_us;
-}
-
-void machine::crowd(uint32_t one_in, int64_t most_us) {
-  crowd_one_in_ = one_in;
-  crowd_most_us_ = most_us;
+  queue_.wake(around_.now_us());
 }
 
 void machine::heal() {
-  sync_takes(50, 400);
-  crowd(0, 0);
+  queue_.sync_takes(50, 400);
+  queue_.crowd(0, 0);
   drift(0);
   paused_until_ = 0;
   disk_.fail_from(UINT64_MAX);
@@ -647,9 +594,7 @@ void machine::tick() {
       repair_->finish();
     scrub();
   }
-  // One thread has all lanes, or several share them.
-  if (lanes_)
-    lanes_->single_threaded = chance_() % 2 == 0;
+  queue_.reassign_threads();
   if (!paused()) {
     read_announcements();
     node_->tick();

@@ -16,6 +16,7 @@
 #include "tests/sim/faulty_disk.hpp"
 #include "tests/sim/names.hpp"
 #include "tests/sim/repairing_process.hpp"
+#include "tests/sim/run_queue.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/surroundings.hpp"
 #include "tests/support/memory_store.hpp"
@@ -83,8 +84,8 @@ public:
 
   /// How many actors could run now.
   size_t ready() const;
-  /// Lets one of them handle one message; says which, if anybody wants to know.
-  void run(size_t which, std::string* what);
+  /// Lets one of them handle one message.
+  void run(size_t which);
   /// When something is due by itself; never, if nothing is.
   int64_t due() const;
   void wake();
@@ -109,11 +110,8 @@ public:
   bool released() const { return options_.released; }
 
   // -- trouble ----------------------------------------------------------------
-  void sync_takes(int64_t least_us, int64_t most_us);
-  /// One in so many messages finds no core free for up to so long; 0: none.
-  void crowd(uint32_t one_in, int64_t most_us);
-  /// The next actor of that kind that has mail finds no core for so long.
-  void hold_back(actor_kind who, int64_t us) { held_back_ = {who, us}; }
+  /// For faults that delay its actors.
+  run_queue& scheduler() { return queue_; }
   /// What its node sees of its disk.
   faulty_disk& view_of_disk() { return view_of_disk_; }
   /// Each row that a turn touches takes so long.
@@ -204,11 +202,11 @@ private:
   uint64_t random() override { return chance_(); }
   bool has_threads() const override { return false; }
 
-  /// An actor that waits for the disk, or for a core.
-  struct waiting {
-    caf::resumable* who;
-    int64_t until;
-    bool disk;
+  /// The handler that is running.
+  struct turn {
+    caf::resumable* actor = nullptr;
+    actor_kind kind = actor_kind::other;
+    uint64_t rows_touched = 0;
   };
 
   static actors::peer_link_actor::behavior_type
@@ -223,34 +221,30 @@ private:
   void must_refuse(const actors::node_settings& settings,
                    const actors::node_parts& parts, const std::string& why);
   void set_clock();
-  void take_turn();
+  void take_turn(caf::resumable& actor);
+  void switch_point();
   void note_committed(caf::resumable& applier);
   void report_committed(uint32_t group, uint64_t applied);
   void read_announcements();
   std::optional<error> next_read_error();
   void move_in_others();
   int64_t busy_until() const { return std::max(paused_until_, busy_until_); }
-  bool waits_for_disk(caf::resumable* who);
-  bool waits_for_core(caf::resumable* who);
   void maybe_fail(caf::resumable& who);
 
   surroundings& around_;
   options options_;
   std::mt19937_64 chance_;
-  std::shared_ptr<actors::lane_tables> lanes_;
+  run_queue queue_{chance_(), [this] { switch_point(); }};
   drifting_clock steady_;
   int64_t wall_ahead_ = 0;
   int64_t paused_until_ = 0;
   int64_t booted_at_ = 0, disk_high_since_ = never;
   // What turns have taken, and until when the next one waits for them.
   int64_t busy_us_ = 0, busy_until_ = 0, row_us_ = 3;
-  uint64_t rows_touched_ = 0;
+  turn turn_;
   bool measures_ = false;
   int64_t cpu_ns_ = 0;
-  int64_t sync_least_us_ = 50, sync_most_us_ = 400;
-  uint32_t crowd_one_in_ = 0;
-  int64_t crowd_most_us_ = 0;
-  std::optional<std::pair<actor_kind, int64_t>> held_back_;
+
   persistence::simulated_disk disk_;
   faulty_disk view_of_disk_{disk_};
   std::shared_ptr<persistence::memory_volume> volume_ =
@@ -262,14 +256,12 @@ private:
   std::shared_ptr<edge> edge_;
   std::unique_ptr<repairing_process> repair_;
   std::set<std::string> warnings_;
-  std::vector<waiting> waiting_;
-  caf::resumable* served_ = nullptr; // its wait for the disk is over
+
   // The entries that each applier has received and not yet written.
   std::map<const caf::resumable*, std::deque<committed_record>> unwritten_;
-  const caf::resumable* applier_ = nullptr; // whose turn it is, if any
+
   bool doomed_ = false; // its disk is about to fail, and it with it
   bool dying_ = false;
-  bool in_turn_ = false; // of an actor
   bool read_failed_ = false, reported_failure_ = false;
   bool stopping_ = false;
   bool off_ = false, recover_ = false, lost_tail_ = false;

@@ -1,6 +1,7 @@
 #include "tests/sim/names.hpp"
 
 #include "actors/consumer_group/consumer_group_actor.hpp"
+#include "actors/dead_letter/dead_letter_actor.hpp"
 #include "actors/kv/kv_actor.hpp"
 #include "actors/lease/lease_actor.hpp"
 #include "actors/node/node.hpp"
@@ -51,9 +52,10 @@ std::string plain_name(const std::type_info& type) {
 
 const char* name_of(actor_kind kind) {
   static constexpr const char* names[] = {
-    "other",          "tenant_group", "transaction", "partition", "lease",
-    "consumer_group", "kv",           "timer_wheel", "raft",      "log_writer",
-    "applier",        "query",        "peer_link"};
+    "other",     "tenant_group",   "transaction", "partition",
+    "lease",     "consumer_group", "kv",          "timer_wheel",
+    "raft",      "log_writer",     "applier",     "query",
+    "peer_link", "janitor",        "dead_letter"};
   return names[static_cast<size_t>(kind)];
 }
 
@@ -68,13 +70,15 @@ actor_kind kind_of(const caf::resumable& ready) {
     on_lane<partition_actor>(partition),
     on_lane<lease_actor>(lease),
     on_lane<consumer_group_actor>(consumer_group),
-    is<kv_actor>(kv),
-    is<timer_wheel_actor>(timer_wheel),
+    on_lane<kv_actor>(kv),
+    on_lane<timer_wheel_actor>(timer_wheel),
     on_lane<raft_actor>(raft),
     {&typeid(io_actor<log_writer_actor>), log_writer},
     on_lane<applier_actor>(applier),
     is<query_actor>(query),
     is<peer_link_actor>(peer_link),
+    is<janitor_actor>(janitor),
+    is<dead_letter_actor>(dead_letter),
   };
   if (ready.subtype() != caf::resumable::scheduled_actor &&
       ready.subtype() != caf::resumable::io_actor)
@@ -96,6 +100,12 @@ bool can_be_loaded_again(actor_kind kind) {
   default:
     return false;
   }
+}
+
+bool uses_shared_rows(actor_kind kind) {
+  using enum actor_kind;
+  return kind != other && kind != raft && kind != log_writer &&
+         kind != peer_link;
 }
 
 std::string name_of(caf::resumable& ready) {

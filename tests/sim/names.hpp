@@ -22,7 +22,9 @@ enum class actor_kind : uint8_t {
   log_writer,
   applier,
   query,
-  peer_link
+  peer_link,
+  janitor,
+  dead_letter
 };
 const char* name_of(actor_kind kind);
 actor_kind kind_of(const caf::resumable& ready);
@@ -32,5 +34,8 @@ std::string name_of(caf::resumable& ready);
 
 /// One that a leader loads when it is needed.
 bool can_be_loaded_again(actor_kind kind);
+
+/// Whether it reads or writes the rows that requests are planned from.
+bool uses_shared_rows(actor_kind kind);
 
 } // namespace queen::sim

@@ -17,7 +17,33 @@ constexpr uint32_t candidate_limits[] = {4, 16, 0, 0};
 // One seed in so many runs a given extra workload.
 constexpr uint64_t extra_one_in = 16;
 
+void draw_modes(std::mt19937_64& random, const choice& options, plan& out) {
+  const auto uses = [&](const char* mode, uint64_t one_in) {
+    const bool drawn = random() % one_in == 0;
+    return options.modes ? options.modes->contains(mode) : drawn;
+  };
+  const auto switch_one_in = 32U << random() % 5;
+  out.schedule.priorities = uses("priorities", 2);
+  out.schedule.switch_one_in = uses("switches", 2) ? switch_one_in : 0;
+  out.small_limits = uses("limits", 2);
+  out.checks_liveness = uses("liveness", 3);
+}
+
+std::string modes_of(const plan& p) {
+  const auto list = std::string{p.schedule.priorities ? ",priorities" : ""} +
+                    (p.schedule.switch_one_in != 0 ? ",switches" : "") +
+                    (p.small_limits ? ",limits" : "") +
+                    (p.checks_liveness ? ",liveness" : "");
+  return list.empty() ? "none" : list.substr(1);
+}
+
 } // namespace
+
+const std::vector<std::string>& mode_names() {
+  static const std::vector<std::string> names{"none", "priorities", "switches",
+                                              "limits", "liveness"};
+  return names;
+}
 
 bool plan::has(const char* workload) const {
   return std::count(workloads.begin(), workloads.end(), workload) != 0;
@@ -55,13 +81,15 @@ plan draw_plan(uint64_t seed, const choice& options) {
   auto& extras = extra_workload_names();
   if (auto extra = random() % extra_one_in; extra < extras.size())
     out.workloads = {names[first], extras[extra]};
+  draw_modes(random, options, out);
   if (options.nodes)
     out.nodes = options.nodes;
   if (!options.workloads.empty())
     out.workloads = options.workloads;
   // These need a format level that an older or a rejected node would prevent.
   const bool needs_level =
-    out.has("jobs") || out.has("flow") || out.has("cancels");
+    std::any_of(extras.begin(), extras.end(),
+                [&](auto& name) { return out.has(name.c_str()); });
   if (needs_level)
     out.released = 0;
   // Replacing a disk is one failure too many in clusters of up to two nodes, or
@@ -158,7 +186,7 @@ std::string command_of(const plan& p) {
              " --workload ";
   for (auto& w : p.workloads)
     out += (&w == &p.workloads.front() ? "" : ",") + w;
-  out += " --only-faults 0";
+  out += " --modes " + modes_of(p) + " --only-faults 0";
   for (auto& f : p.faults)
     out += "," + std::to_string(f.number);
   return out;

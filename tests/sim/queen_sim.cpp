@@ -29,6 +29,8 @@ constexpr const char* usage =
                       %W
   --faults F,...      what may go wrong: all (default), none, or some of
                       %F
+  --modes M,...       without it, as the seed says; none, or some of
+                      priorities switches limits liveness
   --only-faults N,... of the faults that the seed drew, these numbers
   --calls N           how much the clients ask for, roughly (200)
   --steps N           a run that takes more messages than this has failed
@@ -137,6 +139,10 @@ arguments parse(const std::vector<std::string>& words) {
       out.from.workloads = split(value);
     } else if (name == "--faults") {
       out.faults = value;
+    } else if (name == "--modes") {
+      out.from.modes.emplace();
+      for (auto& mode : split(value))
+        out.from.modes->insert(mode_names()[place_in(mode_names(), mode)]);
     } else if (name == "--only-faults") {
       for (auto& n : split(value))
         out.from.only_faults.insert(static_cast<uint32_t>(number(n)));

@@ -102,7 +102,7 @@ private:
 TEST_CASE("a claim from an earlier leadership takes nothing in the next") {
   race run;
   run.cluster.insist(run.push("q"));
-  run.node().hold_back(actor_kind::consumer_group, held_us);
+  run.node().scheduler().hold_back(actor_kind::consumer_group, held_us);
   auto pop = run.pop();
   pop.partition = "p";
   run.send(pop);
@@ -127,7 +127,7 @@ TEST_CASE(
   pop.timeout_ms = 5000;
   auto waits = run.send(pop);
   run.pass(4 * second);
-  run.node().hold_back(actor_kind::log_writer, 8 * second);
+  run.node().scheduler().hold_back(actor_kind::log_writer, 8 * second);
   run.send(run.push("q"));
   run.hang_up(waits);
   run.pass(8 * second + moment_us);
@@ -163,7 +163,7 @@ TEST_CASE("a watch misses no version that commits after a later one") {
   follow();
   auto slow = run.put("slow");
   slow.pushes = run.push("q").pushes;
-  run.node().hold_back(actor_kind::partition, held_us);
+  run.node().scheduler().hold_back(actor_kind::partition, held_us);
   run.send(slow);
   run.cluster.insist(run.put("quick"));
   follow();
@@ -201,7 +201,7 @@ TEST_CASE("a node is healthy when it has applied what it missed") {
   run.cluster.insist(run.push("q"));
   auto missed = run.cluster.leader_of(0)->node()->status(0).commit.load();
   REQUIRE(!late.up());
-  late.hold_back(actor_kind::log_writer, 3 * second);
+  late.scheduler().hold_back(actor_kind::log_writer, 3 * second);
   for (int n = 0; n < 1000 && !late.healthy(); ++n)
     run.pass(moment_us);
   REQUIRE(late.healthy());
@@ -215,7 +215,7 @@ TEST_CASE("a commit waits for one round trip and for two syncs that overlap") {
   run.pass(10 * second); // leadership settles on the preferred node
   run.cluster.wires().set({.delay_least_us = hop_us, .delay_most_us = hop_us});
   for (raft::node_id id = 1; id <= 3; ++id)
-    run.cluster.at_node(id).sync_takes(sync_us, sync_us);
+    run.cluster.at_node(id).scheduler().sync_takes(sync_us, sync_us);
   run.pass(second);
   auto& leader = *run.cluster.leader_of(0);
   auto& commit = leader.node()->status(0).commit;

@@ -107,6 +107,11 @@ private:
 
 } // namespace
 
+std::vector<std::string>
+deliverable_to(const pop& pop, const persistence::store& store, time_us now) {
+  return deliverable_finder{store, now, pop}.find();
+}
+
 complaints ready_check::poll(world& cluster) {
   complaints out;
   std::set<std::string> now;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/commands.hpp"
+#include "persistence/store/store.hpp"
 #include "tests/sim/checkers/history.hpp"
 
 #include <set>
@@ -12,6 +13,11 @@
 namespace queen::sim {
 
 class world;
+
+/// Describes the positions from which the pop could be served.
+std::vector<std::string> deliverable_to(const domain::pop& pop,
+                                        const persistence::store& store,
+                                        domain::time_us now);
 
 /// Polled periodically. A message that is deliverable at two consecutive polls
 /// was missed.

@@ -4,6 +4,7 @@
 #include "tests/sim/counts.hpp"
 #include "tests/sim/idle.hpp"
 #include "tests/sim/leftovers.hpp"
+#include "tests/sim/liveness.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/ready.hpp"
 #include "tests/sim/workloads/workload.hpp"
@@ -22,6 +23,7 @@ constexpr int64_t free_us = 2 * second;
 // So long after the last fault nothing of it is left.
 constexpr int64_t quiet_end_us = 3 * second;
 constexpr uint32_t calls_in_calm = 50;
+constexpr int quiet_periods_max = 30;
 // Nodes have what is committed, and apply it, within this time.
 constexpr int64_t whole_us = 30 * second;
 constexpr int64_t look_every_us = 300'000;
@@ -85,9 +87,15 @@ private:
     for (auto& wrong : all)
       world_.complain(wrong);
   }
+  // Restarts and membership changes hand over, and a foreign node keeps trying.
+  bool leaders_keep_changing() const {
+    return world_.members_change() || plan_.has("restarts") ||
+           plan_.begins == beginning::foreign;
+  }
   client raise_format();
   void in_trouble();
   void until_finished();
+  void with_quiet_periods();
   void in_calm();
   void look();
   void afterwards();
@@ -106,6 +114,7 @@ void cluster::in_trouble() {
     last = std::max(last, begun + f.at + f.lasts);
     world_.at(begun + f.at, [this, &f] { begin(world_, f); });
   }
+  world_.set_schedule(plan_.schedule);
   for (auto& w : workloads_)
     w->start();
   if (plan_.raises_format)
@@ -142,6 +151,25 @@ void cluster::until_finished() {
                     " seconds after the last fault");
 }
 
+// If a majority remains without it, the last node's disk stalls throughout.
+void cluster::with_quiet_periods() {
+  world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
+  world_.run_until_whole(whole_us);
+  auto& last = world_.at_node(plan_.nodes);
+  last.scheduler().stall_disk(plan_.nodes > 2 && plan_.left_down.empty() &&
+                              last.up() && !last.node()->leads_others());
+  for (auto& w : workloads_)
+    w->start_again(plan_.calls / 2);
+  for (int n = 0; n < quiet_periods_max && fine() && !finished(); ++n) {
+    world_.run_until(world_.now_us() +
+                     static_cast<int64_t>(world_.random_below(second / 2)));
+    complain(check_liveness(world_));
+  }
+  last.scheduler().stall_disk(false);
+  until_finished();
+  world_.run_until(world_.now_us() + quiet_end_us);
+}
+
 // Everybody works a little longer while nothing is wrong, and is looked at more
 // strictly.
 void cluster::in_calm() {
@@ -151,10 +179,7 @@ void cluster::in_calm() {
     w->start_again(calls_in_calm);
   look();
   until_finished();
-  // Whoever goes by the book hands over, and a stranger may go on trying.
-  bool hands_over = world_.members_change() || plan_.has("restarts") ||
-                    plan_.begins == beginning::foreign;
-  if (!hands_over)
+  if (!leaders_keep_changing())
     complain(world_.elections_in_calm());
 }
 
@@ -167,6 +192,9 @@ void cluster::look() {
 
 void cluster::afterwards() {
   until_finished();
+  if (fine() && plan_.checks_liveness && !leaders_keep_changing())
+    with_quiet_periods();
+  world_.set_schedule({});
   if (fine())
     in_calm();
   complain(check_answered(world_.waits(), healed_, answer_us, world_.now_us()));
@@ -203,6 +231,7 @@ void cluster::afterwards() {
 }
 
 report cluster::run() {
+  world_.check_effects();
   for (auto& w : workloads_)
     w->prepare();
   if (fine())

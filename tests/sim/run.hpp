@@ -4,6 +4,7 @@
 #pragma once
 
 #include "tests/sim/faults.hpp"
+#include "tests/sim/schedule_policy.hpp"
 
 namespace queen::sim {
 
@@ -33,6 +34,12 @@ struct plan {
   /// A minority that does not come back before the clients have gone home.
   std::set<raft::node_id> left_down;
   std::vector<fault> faults;
+  schedule_modes schedule;
+  /// After the faults, clients work on and are stopped several times: see
+  /// liveness.hpp.
+  bool checks_liveness = false;
+  /// Slices and in-memory tables have random sizes, down to 1.
+  bool small_limits = false;
   uint64_t steps_max = 20'000'000;
   sabotage broken = sabotage::none;
 
@@ -55,7 +62,11 @@ struct choice {
   std::set<fault_kind> faults;        // to draw from
   std::set<uint32_t> only_faults;     // by number; empty: all that are drawn
   uint32_t calls = 200;
+  /// Exactly these of `mode_names`.
+  std::optional<std::set<std::string>> modes;
 };
+
+const std::vector<std::string>& mode_names();
 plan draw_plan(uint64_t seed, const choice& from);
 
 /// `trace` gets a line a message.

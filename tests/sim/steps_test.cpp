@@ -29,7 +29,7 @@ public:
     world_.insist(push);
     batch_ = std::get<domain::pop_reply>(world_.insist(new_pop()));
     for (raft::node_id node = 1; node <= nodes; ++node)
-      world_.at_node(node).sync_takes(sync_us, sync_us);
+      world_.at_node(node).scheduler().sync_takes(sync_us, sync_us);
     world_.run_until(world_.now_us() + second);
   }
 

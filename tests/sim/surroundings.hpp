@@ -27,6 +27,11 @@ public:
   /// A node has applied this entry.
   virtual void committed(raft::node_id where, uint32_t group,
                          const committed_record& record) = 0;
+  /// Called inside a handler: runs everything else for at most this long.
+  virtual void suspend_handler(int64_t us) = 0;
+  /// Whether `tell` writes its line to a trace.
+  virtual bool is_tracing() const = 0;
+  virtual void tell(const std::string& line) = 0;
   /// Something that cannot be.
   virtual void object(raft::node_id who, const std::string& to) = 0;
   virtual void answered(uint64_t request, domain::reply what) = 0;

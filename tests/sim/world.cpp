@@ -163,18 +163,19 @@ bool world::step() {
         chosen -= its;
         continue;
       }
-      if (options_.trace) {
-        std::string what;
-        m->run(chosen, &what);
-        if (!what.empty())
-          tell("n" + std::to_string(m->id()) + " " + what);
-      } else {
-        m->run(chosen, nullptr);
-      }
+      m->run(chosen);
       break;
     }
   }
   note(static_cast<uint64_t>(now_));
+  if (!handler_suspended_)
+    end_fallen_machines();
+  return true;
+}
+
+void world::end_fallen_machines() {
+  for (const auto& deferred : std::exchange(deferred_crashes_, {}))
+    deferred();
   for (auto fallen = std::exchange(fallen_, {}); auto id : fallen) {
     // In the end, an operator leaves a node with another cluster's data down.
     // If a node with a torn log waits for it, clients cannot finish, so it gets
@@ -189,7 +190,27 @@ bool world::step() {
     if (awaited)
       at_node(id).wipe();
   }
-  return true;
+}
+
+// The other actors run on top of the handler's stack, so only one handler is
+// suspended at a time.
+void world::suspend_handler(int64_t us) {
+  if (std::exchange(handler_suspended_, true))
+    return;
+  tell("the handler is suspended");
+  const auto until = now_ + us;
+  at(until, [] {});
+  while (now_ < until && fallen_.empty() && deferred_crashes_.empty() &&
+         step()) {
+  }
+  tell("the handler resumes");
+  handler_suspended_ = false;
+}
+
+void world::set_schedule(schedule_modes modes) {
+  schedule_ = modes;
+  for (auto m : order_)
+    m->scheduler().set_modes(modes);
 }
 
 void world::run_until(int64_t us) {

@@ -11,6 +11,7 @@
 #include "tests/sim/committed_log.hpp"
 #include "tests/sim/holders.hpp"
 #include "tests/sim/sabotage.hpp"
+#include "tests/sim/schedule_policy.hpp"
 #include "tests/sim/surroundings.hpp"
 
 #include <functional>
@@ -73,7 +74,7 @@ public:
   uint64_t random_below(uint64_t bound) { return clients_chance_() % bound; }
   domain::uuid fresh_uuid();
   /// Adds a line to the trace.
-  void tell(const std::string& line);
+  void tell(const std::string& line) override;
   /// Something cannot be: the run has failed.
   void complain(std::string what);
 
@@ -81,6 +82,8 @@ public:
   /// Passes on every entry that the group commits from now on. All nodes must
   /// be up.
   void follow_log(uint32_t group, committed_log::listener on_entry);
+  /// Judges every entry from now on: see effect_check.hpp.
+  void check_effects();
   /// The time on the clock of the group's leader; none if it has no leader.
   std::optional<domain::time_us> cluster_time(uint32_t group) const;
   /// Precondition: the group has a leader.
@@ -92,6 +95,10 @@ public:
   bool step();
   void run_until(int64_t us);
   void at(int64_t us, std::function<void()> then);
+  void set_schedule(schedule_modes modes);
+  schedule_modes schedule() const { return schedule_; }
+  /// New requests stay on the wire for this long.
+  void hold_requests(int64_t us) { requests_held_until_ = now_ + us; }
   /// Asks until there is a verdict. For after the faults.
   domain::reply insist(const domain::command& what);
   /// The power of a machine fails; it boots on what is left after a while.
@@ -153,6 +160,9 @@ public:
   /// cluster says at /health that it is not to be asked.
   std::vector<std::shared_ptr<const domain::command>>
   waiting_pops(int64_t for_us) const;
+  /// The unanswered requests at healthy nodes, each under a unique name.
+  std::map<std::string, std::shared_ptr<const domain::command>>
+  open_requests() const;
   const std::vector<abandoned_pop>& abandoned_pops() const {
     return abandoned_;
   }
@@ -189,6 +199,12 @@ private:
   void answered(uint64_t request, domain::reply what) override;
   void fell(raft::node_id who, const std::string& why) override;
 
+  void suspend_handler(int64_t us) override;
+  bool is_tracing() const override { return options_.trace != nullptr; }
+
+  /// The store with the most entries of the group; null if no node is up.
+  const persistence::store* newest_store(uint32_t group) const;
+  void end_fallen_machines();
   raft::members all_members() const;
   void begin_with_one();
   void begin_with_foreign_data();
@@ -199,6 +215,8 @@ private:
   void finish(uint64_t request, std::optional<domain::reply> what);
   void abandon(const call& what, bool node_died);
   void check_batch(const domain::pop& asked, const domain::pop_reply& got);
+  void check_fetch(const domain::fetch& request,
+                   const domain::fetch_reply& reply);
   void check_answer(const call& of, const domain::reply& answer);
   raft::node_id any_door();
   void transfer_leadership(raft::node_id who, std::function<void()> then);
@@ -232,6 +250,11 @@ private:
   size_t most_calls_ = 0;
   std::map<uint64_t, std::coroutine_handle<>> sleepers_;
   std::vector<raft::node_id> fallen_;
+  schedule_modes schedule_;
+  int64_t requests_held_until_ = 0;
+  bool handler_suspended_ = false;
+  /// Crashes wait until the suspended handler has returned.
+  std::vector<std::function<void()>> deferred_crashes_;
   std::vector<waited> waits_;
   std::vector<abandoned_pop> abandoned_;
   complaints complaints_;

@@ -126,7 +126,8 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
   });
   calls_.emplace(id, std::move(c));
   most_calls_ = std::max(most_calls_, calls_.size());
-  at(client_wire(), [this, id] { arrive(id); });
+  const auto held_us = std::max<int64_t>(0, requests_held_until_ - now_);
+  at(client_wire() + held_us, [this, id] { arrive(id); });
 }
 
 void world::arrive(uint64_t id) {
@@ -165,6 +166,16 @@ world::waiting_pops(int64_t for_us) const {
   return out;
 }
 
+std::map<std::string, std::shared_ptr<const domain::command>>
+world::open_requests() const {
+  std::map<std::string, std::shared_ptr<const domain::command>> out;
+  for (auto& [id, c] : calls_)
+    if (c.sent && !c.answered && machines_.at(c.entry_node)->healthy())
+      out[name_of_call(*c.what) + " " + std::to_string(id) + " at node " +
+          std::to_string(c.entry_node)] = c.what;
+  return out;
+}
+
 void world::answered(uint64_t id, domain::reply what) {
   auto i = calls_.find(id);
   if (i == calls_.end())
@@ -192,7 +203,20 @@ void world::check_batch(const domain::pop& asked,
              std::to_string(got.partitions.size()));
 }
 
+void world::check_fetch(const domain::fetch& request,
+                        const domain::fetch_reply& reply) {
+  for (size_t i = 0; i < reply.entries.size(); ++i) {
+    auto expected = request.entries.at(i).offset;
+    for (const auto& record : reply.entries[i].records)
+      if (record.offset != expected++ ||
+          record.offset >= reply.entries[i].high_watermark)
+        return complain("a fetch has a gap, or exceeds its high watermark");
+  }
+}
+
 void world::check_answer(const call& of, const domain::reply& answer) {
+  if (auto fetched = std::get_if<domain::fetch_reply>(&answer))
+    check_fetch(std::get<domain::fetch>(*of.what), *fetched);
   auto leader = leader_of(group_of(*of.what));
   // In a term between two of this node's, another leader may have accepted it.
   if (leader &&

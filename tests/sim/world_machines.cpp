@@ -1,6 +1,7 @@
 // How simulated machines crash, stop and restart.
 
 #include "config/ensure.hpp"
+#include "tests/sim/effect_check.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
 #include "tests/sim/watch.hpp"
@@ -74,12 +75,32 @@ void world::committed(raft::node_id where, uint32_t group,
       complain(std::move(wrong));
 }
 
-void world::follow_log(uint32_t group, committed_log::listener on_entry) {
-  uint64_t applied = 0;
+const persistence::store* world::newest_store(uint32_t group) const {
+  const persistence::store* newest = nullptr;
   for (auto m : order_)
-    if (m->up() && !m->foreign())
-      applied = std::max(applied, applied_index(m->node()->store(group)));
-  log_.follow(group, applied, std::move(on_entry));
+    if (m->up() && !m->foreign() &&
+        (!newest ||
+         applied_index(m->node()->store(group)) > applied_index(*newest)))
+      newest = &m->node()->store(group);
+  return newest;
+}
+
+void world::follow_log(uint32_t group, committed_log::listener on_entry) {
+  const auto* store = newest_store(group);
+  log_.follow(group, store ? applied_index(*store) : 0, std::move(on_entry));
+}
+
+void world::check_effects() {
+  const persistence::memory_store empty{
+    std::make_shared<persistence::memory_volume>(), "empty"};
+  for (uint32_t group = 0; group < options_.groups; ++group) {
+    const auto* store = newest_store(group);
+    auto replica = std::make_shared<effect_check>(store ? *store : empty);
+    follow_log(group, [this, group, replica](const domain::log_entry& entry) {
+      for (auto& violation : replica->add(log_.last_index(group), entry))
+        complain(std::move(violation));
+    });
+  }
 }
 
 std::optional<domain::time_us> world::cluster_time(uint32_t group) const {
@@ -104,6 +125,9 @@ void world::fell(raft::node_id machine_id, const std::string& cause) {
 }
 
 void world::crash(raft::node_id machine_id, int64_t down_us) {
+  if (handler_suspended_)
+    return deferred_crashes_.push_back(
+      [=, this] { crash(machine_id, down_us); });
   auto& m = at_node(machine_id);
   if (!m.running())
     return;
@@ -143,6 +167,9 @@ void world::switch_on(raft::node_id machine_id) {
 // A disk is never replaced while another node lacks data, because a majority
 // could then be lost.
 void world::wipe(raft::node_id machine_id, int64_t down_us) {
+  if (handler_suspended_)
+    return deferred_crashes_.push_back(
+      [=, this] { wipe(machine_id, down_us); });
   crash(machine_id, down_us);
   if (!others_whole(machine_id))
     return;
@@ -159,6 +186,9 @@ bool world::others_whole(raft::node_id machine_id) const {
 
 void world::corrupt_tail(raft::node_id machine_id, uint64_t which,
                          int64_t down_us) {
+  if (handler_suspended_)
+    return deferred_crashes_.push_back(
+      [=, this] { corrupt_tail(machine_id, which, down_us); });
   crash(machine_id, down_us);
   if (!others_whole(machine_id))
     return;

@@ -46,8 +46,14 @@ constexpr named all[] = {
   {"steps", step_batches},
 };
 
-constexpr named extra[] = {
-  {"jobs", jobs}, {"flow", flow_policies}, {"cancels", cancellations}};
+constexpr named extra[] = {{"jobs", jobs},
+                           {"flow", flow_policies},
+                           {"cancels", cancellations},
+                           {"deletions", deletions},
+                           {"trims", trims},
+                           {"sweeps", sweeps},
+                           {"hot-keys", hot_keys},
+                           {"hot-leases", hot_leases}};
 
 // Seeds do not draw these: each backup is read and restored whole.
 constexpr named rare[] = {{"backups", backups}};

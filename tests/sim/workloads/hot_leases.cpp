@@ -1,0 +1,81 @@
+// Workers compete for a few partitions, whose leases are kept busy by steps,
+// retries with short delays, seeks and late acks. Some pops always wait, so a
+// partition that the consumer group forgets is noticed.
+
+#include "tests/sim/workloads/bursts.hpp"
+
+namespace queen::sim {
+
+namespace {
+
+class hot_leases_workload : public burst_workload {
+  static constexpr const char *queue = "hot", *group = "workers";
+
+public:
+  using burst_workload::burst_workload;
+
+  void prepare() override {
+    in_.insist(configuration(
+      queue, {{"retryDelay", between(1, 4)}, {"retryLimit", 100}}));
+  }
+
+private:
+  int64_t begin_round() override { return between(0, 200'000); }
+
+  domain::command next_request() override {
+    switch (below(12)) {
+    case 0:
+      return configuration(queue, {{"retryDelay", between(1, 4)}});
+    case 1: {
+      auto seek = rewind(queue, group);
+      seek.at = last_push_at_;
+      return seek;
+    }
+    case 2:
+      return domain::fetch{options_.tenant,
+                           {{queue, any_name("p", partitions_)}}};
+    case 3:
+    case 4:
+    case 5:
+    case 6: {
+      auto pop = pop_from(queue, group);
+      pop.wait = true;
+      return pop;
+    }
+    default:
+      return push_to(queue, any_name("p", partitions_));
+    }
+  }
+
+  void on_reply(const domain::command&, const domain::reply& reply) override {
+    const auto* batch = domain::pop_reply_of(reply);
+    if (!batch || batch->partitions.empty())
+      return;
+    last_push_at_ = batch->partitions.front().messages.front().created_at;
+    domain::commit_steps steps;
+    steps.tenant = options_.tenant;
+    steps.steps.emplace_back().body =
+      ack_of(*batch, below(3) ? domain::ack_status::completed
+                              : domain::ack_status::failed);
+    if (below(2))
+      steps.next = pop_from(queue, group);
+    send(std::move(steps));
+    if (below(3) == 0) {
+      auto repeat = ack_of(*batch, domain::ack_status::completed);
+      repeat.kind = domain::request_kind::ack;
+      send(std::move(repeat), between(0, 1000));
+    }
+  }
+
+  const uint32_t partitions_ = between(2, 8);
+  domain::time_us last_push_at_ = 0;
+};
+
+} // namespace
+
+std::unique_ptr<workload> hot_leases(world& cluster,
+                                     const workload_options& options) {
+  return std::make_unique<hot_leases_workload>(cluster, options);
+}
+
+} // namespace queen::sim
