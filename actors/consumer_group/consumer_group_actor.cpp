@@ -98,7 +98,8 @@ private:
   void load_subscription();
   void subscribe(const domain::pop& first);
   void store_subscription(subscription_tracker::write effect,
-                          std::shared_ptr<const in_flight> waiting = nullptr);
+                          applied_listener creator = {});
+  void on_subscribed(const applied_entry* entry);
   const domain::pop* oldest_long_poll() const;
   const domain::pop* resubscribing_pop() const;
   void on_queue_deleted();
@@ -166,6 +167,7 @@ void consumer_group_impl::start() {
   register_queue();
   if (identity_.queue_id == 0)
     state_.forget_all();
+  subscription_.ignore_rows_of(identity_.deleted_queue_id);
   state_.pause(subscription_.default_group_paused());
   last_used_ = context_->now();
 }
@@ -182,16 +184,34 @@ void consumer_group_impl::load_subscription() {
 }
 
 void consumer_group_impl::subscribe(const domain::pop& first) {
-  store_subscription(subscription_.create(first, context_->now()),
-                     notifying(self_, subscription_sequence));
+  store_subscription(subscription_.create(first, context_->now()), self_);
 }
 
-void consumer_group_impl::store_subscription(
-  subscription_tracker::write effect,
-  std::shared_ptr<const in_flight> waiting) {
+void consumer_group_impl::store_subscription(subscription_tracker::write effect,
+                                             applied_listener creator) {
   if (effect)
-    self_->send(context_->raft,
-                own_entry(*context_, {std::move(*effect)}, std::move(waiting)));
+    self_->send(tenant_group_,
+                propose_subscription{context_->epoch, std::move(*effect),
+                                     std::move(creator)});
+}
+
+void consumer_group_impl::on_subscribed(const applied_entry* entry) {
+  if (!entry) {
+    subscription_.rejected();
+    for (auto& pop : std::exchange(before_subscription_, {})) {
+      if (pop.label_group)
+        send_empty_reply(pop);
+      else
+        pop.client(too_many_groups(context_->limits.groups_per_queue_max));
+    }
+    return;
+  }
+  subscription_.created(entry->index);
+  // A policy makes it collect candidates before it knows where it starts.
+  if (state_.flow())
+    state_.rescan();
+  for (auto& pop : std::exchange(before_subscription_, {}))
+    open(std::move(pop));
 }
 
 const domain::pop* consumer_group_impl::oldest_long_poll() const {
@@ -237,6 +257,7 @@ void consumer_group_impl::on_queue_deleted() {
     return;
   context_->consumers->remove(identity_.queue_id, self_, identity_.group);
   publish_waiting(false);
+  subscription_.ignore_rows_of(identity_.queue_id);
   identity_.queue_id = 0;
   flow_.set_queue(0);
   state_.forget_all();
@@ -713,12 +734,7 @@ void consumer_group_impl::on_entry(const applied_entry& entry) {
 void consumer_group_impl::on_applied(const applied& notification) {
   for (auto& item : notification.items) {
     if (item.sequence == subscription_sequence) {
-      subscription_.created(item.entry->index);
-      // A policy makes it collect candidates before it knows where it starts.
-      if (state_.flow())
-        state_.rescan();
-      for (auto& pop : std::exchange(before_subscription_, {}))
-        open(std::move(pop));
+      on_subscribed(item.entry.get());
     } else if (item.sequence == foreign_sequence) {
       on_entry(*item.entry);
     } else if (auto pops = skips_.on_applied(item.sequence); !pops.empty()) {

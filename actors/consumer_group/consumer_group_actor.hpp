@@ -20,7 +20,8 @@ struct continue_scan {
 /// The tenant group's interface for a consumer group.
 using claim_router =
   caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>,
-                   caf::reacts_to<route_claim>>;
+                   caf::reacts_to<route_claim>,
+                   caf::reacts_to<propose_subscription>>;
 
 using consumer_group_actor = caf::typed_actor<
   // A pop to serve now or to park.
@@ -57,6 +58,7 @@ struct consumer_group_identity {
   labels queue_labels;
   std::string key; // its key in the tenant group's registry
   domain::queue_options options;
+  domain::queue_id deleted_queue_id = 0; // whose rows may still be stored
 };
 
 consumer_group_actor::behavior_type

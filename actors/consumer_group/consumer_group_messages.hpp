@@ -51,6 +51,7 @@ struct claim {
   /// What the claims of its round have read so far; null if it is alone. None
   /// starts to read once that reaches `bytes`.
   std::shared_ptr<std::atomic<uint64_t>> round_bytes = nullptr;
+  row_pin pin = nullptr; // tells retention that the group is claiming
 };
 
 struct claim_target {
@@ -66,6 +67,15 @@ struct route_claim {
   boost::container::small_vector<claim_target, 1> targets;
   std::string group;
   claim request;
+};
+
+/// To the tenant group: log this subscription, in order with retention.
+struct propose_subscription {
+  uint64_t epoch = 0;
+  domain::put_group effect;
+  /// Set for a new group. It is notified under `own_sequence_base`, without an
+  /// entry if there are too many groups.
+  applied_listener creator = {};
 };
 
 // -- label groups -------------------------------------------------------------
@@ -148,6 +158,7 @@ struct report_flow {
 QUEEN_MESSAGE(queen::actors::claim_reply)
 QUEEN_MESSAGE(queen::actors::claim)
 QUEEN_MESSAGE(queen::actors::route_claim)
+QUEEN_MESSAGE(queen::actors::propose_subscription)
 QUEEN_MESSAGE(queen::actors::queue_status)
 QUEEN_MESSAGE(queen::actors::pop_finished)
 QUEEN_MESSAGE(queen::actors::watch_queue)

@@ -2,7 +2,6 @@
 
 #include "actors/consumer_group/label_group_state.hpp"
 #include "actors/consumer_group/lease_release.hpp"
-#include "actors/protocol/own_entries.hpp"
 #include "actors/runtime/inspection.hpp"
 
 #include <caf/send.hpp>
@@ -29,7 +28,7 @@ public:
   void on_pop_finished(const pop_finished& message);
   void on_queue_labelled(const queue_labelled& queue);
   void on_queues_listed(const labelled_queues& page);
-  void on_applied();
+  void on_subscribed(bool accepted);
   void
   on_subscription_changed(const queen::actors::subscription_changed& event);
   void wake(time_us scheduled_at);
@@ -51,8 +50,7 @@ private:
   void list(std::optional<std::string> after);
   void all_listed();
   void subscribe(const domain::pop& first);
-  void store(domain::group_record subscription,
-             std::shared_ptr<const in_flight> waiting);
+  void store(domain::group_record subscription, applied_listener creator);
   void open(serve_pop pop);
   void run_actions();
   void send_to_queue(domain::queue_id queue,
@@ -109,7 +107,7 @@ void label_group_impl::all_listed() {
   // A subscription that matches no queue may be about to be collected, so it is
   // written again: see unused_subscriptions.
   if (stored_subscription_ && state_.queues() == 0)
-    store(*stored_subscription_, nullptr);
+    store(*stored_subscription_, {});
   stored_subscription_.reset();
 }
 
@@ -135,21 +133,27 @@ void label_group_impl::serve(serve_pop pop) {
 // One subscription covers all queues that match now or later.
 void label_group_impl::subscribe(const domain::pop& first) {
   store(first_subscription(first, name_of(identity_.selector), context_->now()),
-        notifying(self_, own_sequence_base));
+        self_);
 }
 
 void label_group_impl::store(domain::group_record subscription,
-                             std::shared_ptr<const in_flight> waiting) {
-  domain::put_group effect{identity_.tenant, std::move(subscription)};
-  self_->send(context_->raft,
-              own_entry(*context_, {std::move(effect)}, std::move(waiting)));
+                             applied_listener creator) {
+  self_->send(tenant_group_,
+              propose_subscription{context_->epoch,
+                                   {identity_.tenant, std::move(subscription)},
+                                   std::move(creator)});
 }
 
-void label_group_impl::on_applied() {
-  subscribed_ = true;
+void label_group_impl::on_subscribed(bool accepted) {
+  subscribed_ = accepted;
   subscribing_ = false;
-  for (auto& pop : std::exchange(before_subscription_, {}))
-    open(std::move(pop));
+  for (auto& pop : std::exchange(before_subscription_, {})) {
+    if (accepted)
+      open(std::move(pop));
+    else
+      pop.client(too_many_groups(context_->limits.groups_per_queue_max));
+  }
+  schedule_wakeup();
 }
 
 // After the subscription is deleted, the oldest waiting pop creates a new one.
@@ -330,7 +334,9 @@ label_group_actor::behavior_type label_group(label_group_actor::pointer self,
       impl->count_message();
       impl->on_queues_listed(page);
     },
-    [impl](const applied&) { impl->on_applied(); },
+    [impl](const applied& notification) {
+      impl->on_subscribed(notification.items.front().entry != nullptr);
+    },
     [impl](const queen::actors::subscription_changed& event) {
       impl->count_message();
       impl->on_subscription_changed(event);

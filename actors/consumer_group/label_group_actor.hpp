@@ -41,7 +41,8 @@ struct list_labelled {
 using label_router =
   caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>,
                    caf::reacts_to<route_to_queue>,
-                   caf::reacts_to<list_labelled>>;
+                   caf::reacts_to<list_labelled>,
+                   caf::reacts_to<propose_subscription>>;
 
 using label_group_actor = caf::typed_actor<
   // A pop to serve from any of the queues.

@@ -24,7 +24,7 @@ subscription_tracker::subscription_tracker(const persistence::store& store,
 
 // The default group has a stored subscription only while it is paused.
 bool subscription_tracker::default_group_paused() const {
-  if (!default_group_)
+  if (!default_group_ || has_deleted_rows())
     return false;
   auto stored = stored_subscription(store_, tenant_, queue_, group_);
   return stored && stored->paused;
@@ -32,7 +32,8 @@ bool subscription_tracker::default_group_paused() const {
 
 subscription_tracker::write
 subscription_tracker::load(const labels& queue_labels, bool queue_exists) {
-  subscription_ = stored_subscription(store_, tenant_, queue_, group_);
+  if (!has_deleted_rows())
+    subscription_ = stored_subscription(store_, tenant_, queue_, group_);
   // Without a queue it may be about to be collected: see unused_subscriptions.
   if (subscription_ && !awaits_first_pop(subscription_))
     return queue_exists ? write{} : to_effect();
@@ -53,8 +54,14 @@ subscription_tracker::load(const labels& queue_labels, bool queue_exists) {
 }
 
 std::optional<domain::queue_record> subscription_tracker::stored_queue() const {
-  return domain::read_row<domain::queue_record>(
+  auto queue = domain::read_row<domain::queue_record>(
     store_, domain::key::queue(tenant_, queue_));
+  return queue && queue->id == deleted_queue_ ? std::nullopt : queue;
+}
+
+bool subscription_tracker::has_deleted_rows() const {
+  return deleted_queue_ != 0 &&
+         store_.get(domain::key::queue_by_id(deleted_queue_));
 }
 
 domain::put_group subscription_tracker::create(const domain::pop& first,
@@ -72,6 +79,11 @@ void subscription_tracker::created(uint64_t index) {
   creating_ = false;
   if (subscription_->since_index == 0)
     subscription_->since_index = index;
+}
+
+void subscription_tracker::rejected() {
+  creating_ = false;
+  subscription_.reset();
 }
 
 subscription_tracker::write subscription_tracker::take_unstored() {
@@ -137,6 +149,8 @@ subscription_tracker::restart(uint64_t since_index, const domain::pop* waiting,
 // Raft groups below the format level of that mark.
 bool subscription_tracker::read_deleted_queue(domain::time_us now) const {
   return now < former_until_ ||
+         (has_deleted_rows() &&
+          stored_subscription(store_, tenant_, queue_, group_)) ||
          former_groups::contains(store_, tenant_, queue_, group_, now);
 }
 

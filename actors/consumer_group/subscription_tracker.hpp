@@ -40,6 +40,9 @@ public:
   /// `created`, because the entry's index defines which messages are new.
   domain::put_group create(const domain::pop& first, domain::time_us now);
   void created(uint64_t index);
+  void rejected();
+  /// The deletion of this queue is in the log, but may not have applied.
+  void ignore_rows_of(domain::queue_id deleted) { deleted_queue_ = deleted; }
   /// An adopted subscription is written with the first batch.
   write take_unstored();
 
@@ -54,6 +57,7 @@ public:
 
 private:
   std::optional<domain::queue_record> stored_queue() const;
+  bool has_deleted_rows() const;
   domain::put_group to_effect();
   write restart(uint64_t since_index, const domain::pop* waiting,
                 domain::time_us now);
@@ -64,6 +68,7 @@ private:
   std::string queue_, group_;
   bool default_group_;
   std::optional<domain::group_record> subscription_;
+  domain::queue_id deleted_queue_ = 0;
   bool creating_ = false;
   bool unstored_ = false;
   domain::time_us former_until_ = 0; // see former_groups.hpp

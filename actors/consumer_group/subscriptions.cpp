@@ -79,6 +79,13 @@ subscription_of(const persistence::store& store,
   return own ? own : labelled;
 }
 
+error too_many_groups(uint32_t limit) {
+  return {errc::bad_request,
+          "a queue or label selector can have at most " +
+            std::to_string(limit) +
+            " consumer groups; delete those that are no longer used"};
+}
+
 bool may_have_messages(const std::optional<domain::group_record>& subscription,
                        const domain::partition_row& row) {
   using domain::subscription_mode;

@@ -30,6 +30,9 @@ bool has_default_start(const domain::group_record& subscription);
 domain::group_record with_start_of(const domain::group_record& source,
                                    domain::group_record subscription);
 
+/// The error for a new group beyond the limit.
+error too_many_groups(uint32_t limit);
+
 /// None if the group has no subscription under this name.
 std::optional<domain::group_record>
 stored_subscription(const persistence::store& store, const domain::uuid& tenant,

@@ -19,7 +19,6 @@ using queries::dead_letter_search;
 
 namespace {
 
-constexpr size_t replay_rows_per_step = 1024; // about a millisecond
 constexpr size_t inflight_max = 64;
 // Dead letters not started by then are left for the next request.
 constexpr domain::time_us replay_duration_max = 20'000'000;
@@ -97,7 +96,8 @@ void bulk_replay_impl::list_other_groups() {
 }
 
 void bulk_replay_impl::search() {
-  size_t budget = replay_rows_per_step;
+  const auto rows_max = context_->limits.slices.dead_letter_rows;
+  size_t budget = rows_max;
   bool searched = search_.step(*context_->store, budget);
   failure_ = search_.failure();
   if (failure_)
@@ -112,7 +112,7 @@ void bulk_replay_impl::search() {
     list_other_groups();
     return send_reply();
   }
-  if (!searched || !order_.step(*context_->store, replay_rows_per_step))
+  if (!searched || !order_.step(*context_->store, rows_max))
     return self_->send(self_, continue_search{});
   for (auto& [name, letters] : order_.take())
     partitions_.push_back({std::move(letters), {}});
@@ -201,7 +201,9 @@ void bulk_replay_impl::on_write_done(dead_letter_write_done& message) {
   if (writing_event_)
     return send_reply();
   auto reply = std::get_if<domain::transaction_reply>(&message.reply);
-  if (!reply || reply->reason != domain::abort_reason::none) {
+  if (queries::removed_concurrently(message.reply)) {
+    --reply_.matched;
+  } else if (!reply || reply->reason != domain::abort_reason::none) {
     auto failure = std::get_if<error>(&message.reply);
     failure_ = failure ? *failure
                : reply ? queries::replay_failure(*reply)

@@ -15,7 +15,6 @@ using queries::found_dead_letter;
 
 namespace {
 
-constexpr size_t search_rows_per_step = 1024; // about a millisecond
 constexpr size_t purge_batch_size = 1000;
 
 class dead_letter_reply_port : public domain::reply_port {
@@ -86,7 +85,7 @@ dead_letter_impl::event_for(const found_dead_letter& letter) const {
 }
 
 void dead_letter_impl::search() {
-  size_t budget = search_rows_per_step;
+  size_t budget = context_->limits.slices.dead_letter_rows;
   search_done_ = search_.step(*context_->store, budget);
   if (replay_)
     for (auto& letter : search_.take())
@@ -169,6 +168,8 @@ void dead_letter_impl::write(domain::transaction transaction) {
 }
 
 void dead_letter_impl::on_write_done(dead_letter_write_done& message) {
+  if (queries::removed_concurrently(message.reply))
+    return finish(domain::replay_reply{});
   auto outcome = std::get_if<domain::transaction_reply>(&message.reply);
   if (!outcome)
     return finish(std::move(message.reply));

@@ -30,6 +30,12 @@ inline bool replayed_concurrently(const domain::transaction_reply& reply,
   return !reply.first_request_id.nil() && reply.first_request_id != request_id;
 }
 
+/// Whether a purge or the queue's deletion has preceded the replay.
+inline bool removed_concurrently(const domain::reply& reply) {
+  const auto* failure = std::get_if<error>(&reply);
+  return failure && failure->code == errc::not_found;
+}
+
 /// The target's partition, or the one that an unordered queue makes of it.
 std::string partition_of_copy(const persistence::store& store,
                               const found_dead_letter& letter,

@@ -29,15 +29,27 @@ struct operation;
     static constexpr uint8_t number = on_the_wire;                             \
     static constexpr format_level since = first;                               \
   };
-#define EFFECT(type, on_the_wire, first, needs_rows)                           \
+#define EFFECT(type, on_the_wire, first, needs_rows, guarded_by)               \
   template <>                                                                  \
   struct operation<type> {                                                     \
     static constexpr std::string_view name = #type;                            \
     static constexpr uint8_t number = on_the_wire;                             \
     static constexpr format_level since = first;                               \
     static constexpr extent reads_written_rows = extent::needs_rows;           \
+    static constexpr effect_guard guard = effect_guard::guarded_by;            \
   };
 enum class extent : uint8_t { no, yes, partly };
+
+/// Entries in flight can change the rows from which an effect was planned.
+enum class effect_guard : uint8_t {
+  /// A participant or the tenant group keeps conflicting entries away. The
+  /// simulator does not compile without a rule that checks this.
+  reservation,
+  /// Apply reads the rows that it depends on, and skips what no longer holds.
+  precondition,
+  /// It is true whatever is stored.
+  unconditional
+};
 #include "actors/domain/operations.def"
 
 /// Whether the command adds data, and so is rejected when the disk is full.

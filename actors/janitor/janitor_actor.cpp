@@ -3,9 +3,9 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/janitor/tally_planner.hpp"
-#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
+#include "config/ensure.hpp"
 
 #include <caf/send.hpp>
 
@@ -19,15 +19,17 @@ namespace {
 class janitor_impl {
 public:
   janitor_impl(janitor_actor::pointer self, context_ptr context,
-               removal_proposer tenant_group)
+               cleanup_proposer tenant_group)
     : self_(self), context_(std::move(context)),
       tenant_group_(std::move(tenant_group)),
       state_(*context_->store, context_->limits.retention_interval_us,
-             context_->now()),
+             context_->now(), context_->limits.slices.trimmed_partitions,
+             context_->limits.slices.expired_rows),
       tallies_(*context_->store, context_->limits.tally_partitions_min) {}
 
   void step();
   void on_applied(const applied& batch);
+  void on_finished(const cleanup_finished& result);
   void wake() {
     armed_ = false;
     step();
@@ -53,7 +55,7 @@ private:
 
   janitor_actor::pointer self_;
   context_ptr context_;
-  removal_proposer tenant_group_;
+  cleanup_proposer tenant_group_;
   janitor_state state_;
   tally_planner tallies_;
   bool armed_ = false;
@@ -94,38 +96,37 @@ void janitor_impl::step() {
 }
 
 void janitor_impl::submit(domain::log_entry planned) {
+  ENSURE(!in_flight_ && !planned.effects.empty());
   in_flight_ = true;
-  auto proposal = own_entry(*context_, std::move(planned.effects),
-                            notifying(self_, own_sequence_base), planned.level);
-  const auto& entry = proposal.entry;
-  const bool removes =
-    std::any_of(entry->effects.begin(), entry->effects.end(), [](auto& effect) {
-      return std::holds_alternative<domain::erase_partitions>(effect);
-    });
-  if (removes)
-    self_->send(tenant_group_, propose_removal{std::move(proposal)});
-  else
-    self_->send(context_->raft, std::move(proposal));
+  planned.stamp = context_->now();
+  propose_cleanup cleanup{
+    context_->epoch, std::make_shared<domain::log_entry>(std::move(planned))};
+  for (const auto& effect : cleanup.entry->effects)
+    if (const auto* trim = std::get_if<domain::trim_partition>(&effect))
+      cleanup.options.try_emplace(trim->queue, state_.options_of(trim->queue));
+  self_->send(tenant_group_, std::move(cleanup));
 }
 
 void janitor_impl::on_applied(const applied& batch) {
   for (auto& item : batch.items) {
-    if (item.entry) {
-      state_.applied(*item.entry, context_->now());
-      tallies_.applied(*item.entry);
-    }
-    if (item.sequence != own_sequence_base)
-      continue;
-    in_flight_ = false;
-    catching_up_ ? step() : schedule();
+    state_.applied(*item.entry, context_->now());
+    tallies_.applied(*item.entry);
   }
+}
+
+void janitor_impl::on_finished(const cleanup_finished& result) {
+  ENSURE(in_flight_);
+  in_flight_ = false;
+  for (const auto queue : result.unfinished_queues)
+    state_.scan_again(queue);
+  catching_up_ ? step() : schedule();
 }
 
 } // namespace
 
 janitor_actor::behavior_type janitor(janitor_actor::pointer self,
                                      context_ptr context,
-                                     removal_proposer tenant_group) {
+                                     cleanup_proposer tenant_group) {
   auto impl = std::make_shared<janitor_impl>(self, std::move(context),
                                              std::move(tenant_group));
   self->send(self, wake{});
@@ -135,6 +136,7 @@ janitor_actor::behavior_type janitor(janitor_actor::pointer self,
       [actor = janitor_actor{self}] { caf::anon_send(actor, time_moved{}); });
   return {
     [impl](const applied& batch) { impl->on_applied(batch); },
+    [impl](const cleanup_finished& result) { impl->on_finished(result); },
     [impl](const wake&) { impl->wake(); },
     [impl](const time_moved&) { impl->time_moved(); },
   };

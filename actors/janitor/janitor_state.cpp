@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 
@@ -13,17 +14,14 @@ namespace {
 
 constexpr time_us second = 1000000;
 
-// A step takes a few milliseconds. If more is due, the next one follows after
-// `busy_interval`.
-constexpr size_t partitions_per_step = 128;
 // A step's budget is counted in jobs: partitions with a single message.
 constexpr size_t jobs_per_partition = 4;
 // Reading this many bytes of messages counts as examining one more job.
 constexpr uint64_t bytes_per_job = 4 << 10;
 // Of a partition that is erased in part, to learn the size of that part.
 constexpr uint64_t counted_bytes_max = 4 << 20;
-constexpr uint32_t rows_per_step = 1024;
 constexpr size_t leases_per_step = 256;
+// The pause between steps while more is due.
 constexpr time_us busy_interval = 10000;
 
 // Most lease rows are erased by the last ack or the next claim. Few are left
@@ -75,6 +73,11 @@ bool empties_job(const trim_partition& trim, const partition_row& row,
          });
 }
 
+// The tenant group reads the cursors again, and requests wait meanwhile.
+size_t cost_of_partition(bool is_job, size_t groups) {
+  return (is_job ? 1 : jobs_per_partition) + groups / 4;
+}
+
 void spend_budget(size_t& budget, uint64_t cost) {
   budget -= std::min<uint64_t>(budget, cost);
 }
@@ -117,6 +120,24 @@ retention_policy retention_of(const queue_options& options) {
   return out;
 }
 
+offset_t consumed_by_all(const std::vector<group_progress>& groups,
+                         const partition_row& row, const block_reader& blocks) {
+  auto consumed = groups.empty() ? row.cancelled_end : row.next;
+  for (auto& group : groups)
+    consumed = std::min(
+      consumed, consumed_offset(group.subscription, group.cursor, row, blocks));
+  return consumed;
+}
+
+offset_t first_leased(const std::vector<group_progress>& groups, time_us now) {
+  offset_t first = UINT64_MAX;
+  for (auto& group : groups)
+    if (group.cursor && !group.cursor->lease_id.nil() &&
+        group.cursor->expires_at + lease_grace > now)
+      first = std::min(first, group.cursor->batch_start);
+  return first;
+}
+
 trim_partition janitor_state::plan_trim(
   const block_reader& blocks, message_times& times, const partition_row& row,
   const retention_policy& policy, const std::vector<group_progress>& groups,
@@ -131,10 +152,7 @@ trim_partition janitor_state::plan_trim(
     out.upto = first_younger(policy.max_age, out.upto, row.next);
   time_us readable_until = 0; // of a finished job
   if (policy.consumed_age != 0) {
-    auto consumed = groups.empty() ? row.cancelled_end : row.next;
-    for (auto& group : groups)
-      consumed = std::min(consumed, consumed_offset(group.subscription,
-                                                    group.cursor, row, blocks));
+    auto consumed = consumed_by_all(groups, row, blocks);
     const auto finished_at =
       policy.keeps_finished_jobs ? job_finished_at(row, groups) : 0;
     if (finished_at != 0 && consumed == row.next && consumed > out.upto)
@@ -144,16 +162,14 @@ trim_partition janitor_state::plan_trim(
     if (consumed > out.upto)
       out.upto = first_younger(policy.consumed_age, out.upto, consumed);
   }
-  // Keep the rows of leased batches: their messages may become dead letters.
-  auto erasable = out.upto;
-  for (auto& group : groups)
-    if (group.cursor && !group.cursor->lease_id.nil() &&
-        group.cursor->expires_at + lease_grace > now)
-      erasable = std::min(erasable, group.cursor->batch_start);
+  const auto erasable = std::min(out.upto, first_leased(groups, now));
   out.rows_from = row.rows_from;
   if (erasable > row.rows_from)
     out.rows_from = first_younger(policy.dedup_window, row.rows_from, erasable);
 
+  // A trim only moves forward, and erases no row that can still be read.
+  ENSURE(row.log_start <= out.upto && out.upto <= row.next);
+  ENSURE(row.rows_from <= out.rows_from && out.rows_from <= out.upto);
   time_us revisit_at = INT64_MAX;
   auto consider = [&](offset_t oldest, time_us age) {
     const auto created_at = times.created_at(oldest);
@@ -175,8 +191,11 @@ trim_partition janitor_state::plan_trim(
 }
 
 janitor_state::janitor_state(const persistence::store& store, time_us interval,
-                             time_us now)
-  : store_(store), interval_(interval), next_step_(now) {
+                             time_us now, uint32_t partitions_per_step,
+                             uint32_t rows_per_step)
+  : store_(store), interval_(interval),
+    partitions_per_step_(partitions_per_step), rows_per_step_(rows_per_step),
+    next_step_(now) {
   const auto rows = scan_prefix(store_, key::all_queues());
   for (; rows->valid(); rows->next())
     configure(stored_row<queue_record>(rows->value()), now, false);
@@ -220,7 +239,7 @@ std::vector<effect> janitor_state::step(time_us now) {
   if (next_lease_scan_ <= now)
     more = expire_leases(now, out) || more;
   // Round robin: a queue that exhausts the budget goes last in the next step.
-  size_t budget = partitions_per_step * jobs_per_partition;
+  size_t budget = partitions_per_step_ * jobs_per_partition;
   auto current = queues_.lower_bound(next_queue_);
   for (size_t i = 0; i < queues_.size(); ++i, ++current) {
     if (current == queues_.end())
@@ -233,6 +252,11 @@ std::vector<effect> janitor_state::step(time_us now) {
   }
   next_step_ = now + (more ? std::min(busy_interval, interval_) : interval_);
   return out;
+}
+
+void janitor_state::scan_again(queue_id id) {
+  if (const auto found = queues_.find(id); found != queues_.end())
+    found->second.next_scan = found->second.next_hidden_scan = 0;
 }
 
 void janitor_state::step_soon(time_us now) {
@@ -353,7 +377,7 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
     }
     if (budget == 0)
       return false;
-    spend_budget(budget, state.unordered ? 1 : jobs_per_partition);
+    spend_budget(budget, cost_of_partition(state.unordered, groups.size()));
     stored_blocks blocks{store_, id, partition};
     auto row = blocks.row();
     if (!row)
@@ -414,7 +438,7 @@ bool janitor_state::review_queue(queue_id id, queue& state,
     pass.from = rows->key();
     if (budget == 0)
       return false;
-    spend_budget(budget, state.unordered ? 1 : jobs_per_partition);
+    spend_budget(budget, cost_of_partition(state.unordered, groups.size()));
     queue_id queue = 0;
     time_us since = 0;
     partition_id partition = 0;
@@ -504,10 +528,10 @@ bool janitor_state::expire_rows(time_us now, std::vector<effect>& out) const {
   rows->seek(prefix);
   if (!rows->valid())
     return false;
-  out.push_back(domain::end_rows{rows_per_step});
+  out.push_back(domain::end_rows{rows_per_step_});
   // An index entry with a value stands for many rows of a deleted queue.
   for (uint32_t i = 0;
-       i < rows_per_step && rows->valid() && rows->value().empty(); ++i)
+       i < rows_per_step_ && rows->valid() && rows->value().empty(); ++i)
     rows->next();
   return rows->valid();
 }

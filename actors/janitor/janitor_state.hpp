@@ -35,11 +35,20 @@ struct group_progress {
   std::optional<domain::cursor_record> cursor;
 };
 
+/// No group needs a message below this offset.
+domain::offset_t consumed_by_all(const std::vector<group_progress>& groups,
+                                 const domain::partition_row& row,
+                                 const block_reader& blocks);
+/// Rows from here on must stay, because their messages may become dead letters.
+domain::offset_t first_leased(const std::vector<group_progress>& groups,
+                              domain::time_us now);
+
 class janitor_state {
 public:
   /// When nothing is due, steps are `interval` apart.
   janitor_state(const persistence::store& store, domain::time_us interval,
-                domain::time_us now);
+                domain::time_us now, uint32_t partitions_per_step = 128,
+                uint32_t rows_per_step = 1024);
 
   /// Tracks queues that were written or erased, or have new idle partitions.
   void applied(const applied_entry& entry, domain::time_us now);
@@ -50,6 +59,12 @@ public:
   /// The effects to propose now, if any. Do not call again until they are
   /// applied.
   std::vector<domain::effect> step(domain::time_us now);
+  /// Precondition: the last step has trimmed the queue.
+  const domain::queue_options& options_of(domain::queue_id id) const {
+    return queues_.at(id).record.options;
+  }
+  /// Some trims of the queue were shortened, so their partitions are still due.
+  void scan_again(domain::queue_id id);
   /// Other work waits for the next step.
   void step_soon(domain::time_us now);
   domain::time_us next_step() const { return next_step_; }
@@ -111,6 +126,8 @@ private:
 
   const persistence::store& store_;
   domain::time_us interval_;
+  size_t partitions_per_step_;
+  uint32_t rows_per_step_;
   std::map<domain::queue_id, queue> queues_; // those that need any work
   domain::queue_id next_queue_ = 0;          // round-robin position
   domain::time_us next_step_;

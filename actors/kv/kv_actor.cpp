@@ -6,6 +6,7 @@
 #include "actors/protocol/reservations.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
+#include "config/ensure.hpp"
 
 #include <caf/send.hpp>
 
@@ -22,14 +23,14 @@ bool intersect(const key_hashes& a, const key_hashes& b) {
 class running_kv : public direct_receiver {
 public:
   running_kv(kv_actor::pointer self, context_ptr context,
-             tenant_group_handle door, const domain::uuid& tenant,
+             tenant_group_handle tenant_group, const domain::uuid& tenant,
              binding_ptr binding)
     : direct_receiver(context->lanes.of_kv(context->group).dispatch_table,
                       self),
       self_(self), context_(std::move(context)),
       state_(tenant, *context_->store),
       watches_(self, context_, tenant, state_.last_version()),
-      idle_(context_, std::move(door), std::move(binding)) {}
+      idle_(context_, std::move(tenant_group), std::move(binding)) {}
 
   using direct_receiver::take;
   void take(prepare& request) override { asked(std::move(request)); }
@@ -75,6 +76,9 @@ private:
   std::map<sequence_number, open_call> calls_;
   /// The calls that have yet to read by prefix, with their namespaces.
   std::map<sequence_number, key_hashes> prefix_readers_;
+  domain::time_us sequenced_at_ = 0; // of the latest request
+  /// When the lock operations were sequenced that have not applied or aborted.
+  std::map<sequence_number, domain::time_us> open_locks_;
   watch_service watches_;
   idle_passivation idle_;
 };
@@ -93,6 +97,11 @@ void running_kv::asked(prepare&& b) {
   idle_.count();
   idle_.used();
   auto id = b.sequence;
+  sequenced_at_ = b.now;
+  const auto& operations = b.transaction().kv;
+  if (std::any_of(operations.begin(), operations.end(),
+                  [](auto& op) { return op.lock.has_value(); }))
+    open_locks_[id] = b.now;
   auto footprint = footprint_of(b.transaction(), b.items);
   // A read by prefix waits for those who write there and came before it.
   auto after = writers_to(footprint.read_spaces);
@@ -111,6 +120,7 @@ void running_kv::asked(prepare&& b) {
 }
 
 std::optional<sequence_number> running_kv::judge(const prepare& b) {
+  ENSURE(keys_.contains(b.sequence));
   prefix_readers_.erase(b.sequence);
   auto verdict =
     state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
@@ -136,9 +146,12 @@ void running_kv::leave(sequence_number id) {
   calls_.erase(id);
   prefix_readers_.erase(id);
   keys_.leave(id, [this](const prepare& next) { return judge(next); });
+  ENSURE(keys_.size() == calls_.size());
 }
 
 void running_kv::decided(const queen::actors::decided& d) {
+  if (!d.committed)
+    open_locks_.erase(d.sequence);
   auto i = calls_.find(d.sequence);
   if (i == calls_.end())
     return;
@@ -154,6 +167,7 @@ void running_kv::on_applied(const applied& a) {
       state_.applied(*call.entry);
     // Should this have come before `decided`, there is nothing left to fold.
     leave(call.sequence);
+    open_locks_.erase(call.sequence);
     watches_.on_applied(call);
   }
   idle_.used();
@@ -165,6 +179,8 @@ void running_kv::on_applied(const applied& a) {
 void running_kv::watch(start_watch what) {
   idle_.count();
   idle_.used();
+  sequenced_at_ = what.now;
+  const auto pin = std::move(what.pin);
   watches_.start(std::move(what));
   tell_watches();
 }
@@ -175,14 +191,23 @@ void running_kv::watch_on() {
 }
 
 void running_kv::tell_watches() {
-  auto upto = [this] {
-    domain::version_t open = UINT64_MAX;
+  if (!watches_.has_watches())
+    return;
+  for (const auto& ns : watches_.needing_index()) {
+    auto unapplied = state_.planned_deletions(ns);
     for (auto& [id, call] : calls_)
-      for (auto& [where, planned] : call.writes)
-        open = std::min(open, planned.version);
-    return state_.settled_upto(open);
-  };
-  watches_.notify(upto, [this] { return state_.version_for_watch(); });
+      state_.list_deletions(ns, call.writes, unapplied);
+    watches_.build_index(ns, state_.version_for_watch(), unapplied);
+  }
+  domain::version_t open = UINT64_MAX;
+  for (auto& [id, call] : calls_)
+    for (auto& [where, planned] : call.writes)
+      open = std::min(open, planned.version);
+  // An extension keeps its version, so a watch that took the lock for expired
+  // would never hear of it.
+  const auto now =
+    open_locks_.empty() ? sequenced_at_ : open_locks_.begin()->second;
+  watches_.poll(state_.settled_upto(open), now);
 }
 
 void running_kv::wake() {
@@ -203,10 +228,11 @@ actor_status running_kv::inspect(bool whole) const {
 } // namespace
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
-                           tenant_group_handle door, domain::uuid tenant,
-                           binding_ptr binding) {
-  auto run = std::make_shared<running_kv>(
-    self, std::move(context), std::move(door), tenant, std::move(binding));
+                           tenant_group_handle tenant_group,
+                           domain::uuid tenant, binding_ptr binding) {
+  auto run = std::make_shared<running_kv>(self, std::move(context),
+                                          std::move(tenant_group), tenant,
+                                          std::move(binding));
   enable_inspection(self, run.get());
   return {
     [run](prepare& b) { run->asked(std::move(b)); },

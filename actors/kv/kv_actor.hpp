@@ -14,6 +14,8 @@ namespace queen::actors {
 struct start_watch {
   std::shared_ptr<const domain::watch_keys> request;
   domain::reply_to client;
+  domain::time_us now = 0; // when it was sequenced
+  row_pin pin = nullptr;   // until a missing change index is proposed
 };
 /// To itself: the watch has waited long enough, or there is more to look at.
 struct watch_timeout {
@@ -37,8 +39,8 @@ using kv_actor = caf::typed_actor<
   caf::reacts_to<passivate>>;
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
-                           tenant_group_handle door, domain::uuid tenant,
-                           binding_ptr binding);
+                           tenant_group_handle tenant_group,
+                           domain::uuid tenant, binding_ptr binding);
 
 } // namespace queen::actors
 

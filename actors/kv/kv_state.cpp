@@ -489,9 +489,28 @@ kv_state::decision kv_state::evaluate(const transaction& call,
 void kv_state::fold(overlay writes) {
   while (!writes.empty()) {
     auto write = writes.extract(writes.begin());
+    const auto version = write.mapped().version;
+    ENSURE(version == no_new_version || version <= last_version_);
     planned_.insert_or_assign(std::move(write.key()),
                               std::move(write.mapped()));
   }
+}
+
+void kv_state::list_deletions(const std::string& ns, const overlay& writes,
+                              std::vector<erase_kv>& out) const {
+  for (const auto& [where, write] : writes)
+    if (!write.row && where.first == ns)
+      out.push_back({tenant_, ns, where.second, write.version});
+}
+
+std::vector<erase_kv> kv_state::planned_deletions(const std::string& ns) const {
+  overlay sorted;
+  std::copy_if(planned_.begin(), planned_.end(),
+               std::inserter(sorted, sorted.end()),
+               [](const auto& write) { return !write.second.row; });
+  std::vector<erase_kv> out;
+  list_deletions(ns, sorted, out);
+  return out;
 }
 
 // Extensions of a permit share its version; their rising expiries order them.

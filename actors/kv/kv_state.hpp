@@ -73,6 +73,10 @@ public:
   void fold(overlay writes);
   void applied(const applied_entry& entry);
 
+  /// Adds the deletions in `ns` among `writes`.
+  void list_deletions(const std::string& ns, const overlay& writes,
+                      std::vector<domain::erase_kv>& out) const;
+  std::vector<domain::erase_kv> planned_deletions(const std::string& ns) const;
   bool settled() const { return planned_.empty(); }
   size_t planned() const { return planned_.size(); }
 

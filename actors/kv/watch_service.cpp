@@ -10,13 +10,6 @@
 
 namespace queen::actors {
 
-namespace {
-
-constexpr uint32_t keys_per_entry = 1024; // indexed in a few milliseconds
-constexpr size_t rows_per_poll = 1024;    // about a millisecond
-
-} // namespace
-
 watch_service::watch_service(kv_actor::pointer self, context_ptr context,
                              const domain::uuid& tenant, domain::version_t last)
   : self_(self), context_(std::move(context)), tenant_(tenant),
@@ -70,17 +63,26 @@ domain::version_t watch_service::forgotten(domain::time_us now,
   return std::max({expired, deletions_.forgotten(), gap_end.value_or(1) - 1});
 }
 
-void watch_service::build_index(const std::string& ns,
-                                domain::version_t version,
-                                domain::time_us now) {
+std::vector<std::string> watch_service::needing_index() const {
+  auto spaces = watches_.needing_index(context_->now());
+  std::erase_if(spaces, [this](auto& ns) { return indexing_.contains(ns); });
+  return spaces;
+}
+
+void watch_service::build_index(
+  const std::string& ns, domain::version_t version,
+  const std::vector<domain::erase_kv>& unapplied) {
+  const auto now = context_->now();
   domain::watch_space effect;
   effect.tenant = tenant_;
   effect.ns = ns;
   effect.version = version;
   effect.forgotten = forgotten(now, version - 1);
   effect.until = now + index_ttl_us;
-  effect.limit = keys_per_entry;
+  effect.limit = context_->limits.slices.indexed_keys;
   effect.deleted = deletions_.in_namespace(ns);
+  effect.deleted.insert(effect.deleted.end(), unapplied.begin(),
+                        unapplied.end());
   indexing_.insert(ns);
   self_->send(context_->raft,
               own_entry(*context_, {std::move(effect)}, await(ns)));
@@ -89,7 +91,8 @@ void watch_service::build_index(const std::string& ns,
 // -- replies ------------------------------------------------------------------
 
 void watch_service::poll(domain::version_t upto, domain::time_us now) {
-  for (auto& completed : watches_.poll(upto, now, rows_per_poll))
+  for (auto& completed :
+       watches_.poll(upto, now, context_->limits.slices.watch_rows))
     reply(std::move(completed));
   if (watches_.any_behind() && !std::exchange(resume_scheduled_, true))
     self_->send(self_, resume_watches{});

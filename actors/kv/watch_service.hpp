@@ -20,17 +20,15 @@ public:
   void on_resume() { resume_scheduled_ = false; }
   /// An entry was applied, possibly one that this class proposed.
   void on_applied(const applied_item& update);
-  /// Completes the watches that have changes. See kv_state::settled_upto.
-  template <class Upto, class Version>
-  void notify(Upto settled_upto, Version take_version) {
-    if (watches_.empty())
-      return;
-    auto now = context_->now();
-    for (auto& ns : watches_.needing_index(now))
-      if (!indexing_.count(ns))
-        build_index(ns, take_version(), now);
-    poll(settled_upto(), now);
-  }
+  bool has_watches() const { return !watches_.empty(); }
+  /// The namespaces for which the caller must call `build_index`.
+  std::vector<std::string> needing_index() const;
+  /// `unapplied` are the deletions that may precede this entry in the log.
+  void build_index(const std::string& ns, domain::version_t version,
+                   const std::vector<domain::erase_kv>& unapplied);
+  /// Completes the watches that have changes. See kv_state::settled_upto. Keys
+  /// that have expired at `now` are left out.
+  void poll(domain::version_t upto, domain::time_us now);
   bool idle() const { return watches_.empty() && proposals_.empty(); }
   size_t size() const { return watches_.size(); }
 
@@ -38,9 +36,6 @@ private:
   /// Why something was proposed: to index a namespace, or to send a reply.
   using purpose = std::variant<std::string, key_watches::completion>;
 
-  void build_index(const std::string& ns, domain::version_t version,
-                   domain::time_us now);
-  void poll(domain::version_t upto, domain::time_us now);
   void reply(key_watches::completion completed);
   std::shared_ptr<in_flight> await(purpose goal);
   domain::version_t forgotten(domain::time_us now,

@@ -26,6 +26,19 @@
 
 namespace queen::actors {
 
+/// How much work one activation or entry takes on; each is about a millisecond.
+/// No result depends on these, and the simulator varies them.
+struct slice_limits {
+  uint32_t participants = 128; // of a transaction that is being planned
+  uint32_t steps = 32;
+  uint32_t timer_fires = 256; // in flight
+  uint32_t watch_rows = 1024;
+  uint32_t indexed_keys = 1024; // at least 2
+  uint32_t dead_letter_rows = 1024;
+  uint32_t trimmed_partitions = 128;
+  uint32_t expired_rows = 1024;
+};
+
 /// Limits that participants enforce, taken from the settings.
 struct group_limits {
   uint64_t max_entry_bytes = 100663296;
@@ -54,6 +67,11 @@ struct group_limits {
   int64_t idempotency_window_us = 600ll * 1000000;
   // Default for new queues.
   uint32_t retry_delay_ms = 0;
+  // Subscriptions to one queue or label selector.
+  uint32_t groups_per_queue_max = 65536;
+  // Timers that are due soon and kept in memory.
+  uint32_t near_timers_max = 65536;
+  slice_limits slices;
 };
 
 /// An append that has been proposed but not yet applied.

@@ -6,6 +6,7 @@
 #include "actors/domain/applied_entry.hpp"
 #include "actors/domain/participants.hpp"
 #include "actors/domain/vote.hpp"
+#include "actors/protocol/row_pin.hpp"
 #include "actors/runtime/local_message.hpp"
 
 #include <caf/replies_to.hpp>
@@ -75,6 +76,7 @@ struct in_flight {
   boost::container::small_vector<participant, 4> participants;
   sequence_number sequence = 0;
   applied_listener listener;
+  row_pin pin;
 };
 
 /// Appends `entry` to the log.

@@ -24,7 +24,7 @@ actor_registry::actor_registry(tenant_group_actor::pointer self,
         return actors::timer_wheel(wheel, context, parent);
       });
   directory_.janitor =
-    self_->spawn<caf::monitored>(janitor, context_, removal_proposer{self_});
+    self_->spawn<caf::monitored>(janitor, context_, cleanup_proposer{self_});
 }
 
 // -- find or spawn ------------------------------------------------------------
@@ -150,6 +150,7 @@ consumer_group_actor actor_registry::consumer_group(const domain::uuid& tenant,
     identity.queue = queue;
     identity.group = name;
     identity.key = source + name;
+    identity.deleted_queue_id = queues_.erasing_id(tenant, queue);
     if (auto known = queues_.find(tenant, queue)) {
       identity.queue_id = known->record.id;
       identity.options = known->record.options;
@@ -193,6 +194,9 @@ void actor_registry::forward_applied(const applied_item& item) {
     self_->send(directory_.wheel, queue_space_changed{});
   for (auto& change : entry.changed_groups) {
     auto& group = change.group;
+    // The group may have heard of the deletion that follows already.
+    if (queues_.erasing(change.tenant, group.queue))
+      continue;
     subscription_changed event{
       change.erased ? std::nullopt : std::optional{group}, entry.index};
     if (auto selector = parse_label_name(group.queue))

@@ -39,7 +39,9 @@ public:
     return std::exchange(partitions_, {});
   }
   /// The effects on the subscriptions.
-  std::vector<domain::effect> take_changes() { return std::move(changes_); }
+  std::vector<domain::effect> take_changes() {
+    return std::exchange(changes_, {});
+  }
 
 private:
   bool deletes() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/operations.hpp"
+#include "config/ensure.hpp"
 
 #include <functional>
 #include <map>
@@ -12,6 +13,12 @@
 #include <vector>
 
 namespace queen::actors {
+
+inline domain::uuid mix_into(domain::uuid key, uint64_t hash) {
+  for (size_t i = 0; i < sizeof hash; ++i)
+    key.bytes[i] ^= static_cast<uint8_t>(hash >> (8 * i));
+  return key;
+}
 
 /// The key of a command that changes a consumer group. Such a command reads the
 /// subscription and writes all of it back. A collision only causes waiting.
@@ -23,12 +30,8 @@ group_change_key(const domain::command& command) {
   const auto key_of =
     []<class Command>([[maybe_unused]] const Command& change) {
       std::optional<domain::uuid> key;
-      if constexpr (domain::group_change_command<Command>) {
-        auto& bytes = key.emplace(change.tenant).bytes;
-        const auto hash = domain::id_hash(change.group);
-        for (size_t i = 0; i < sizeof hash; ++i)
-          bytes[i] ^= static_cast<uint8_t>(hash >> (8 * i));
-      }
+      if constexpr (domain::group_change_command<Command>)
+        key = mix_into(change.tenant, domain::id_hash(change.group));
       return key;
     };
   return std::visit(key_of, command);
@@ -41,6 +44,14 @@ public:
   bool try_lock(const domain::uuid& key) {
     return locked_.try_emplace(key).second;
   }
+  void lock(const domain::uuid& key) {
+    const bool was_free = try_lock(key);
+    ENSURE(was_free);
+  }
+  bool is_locked(const domain::uuid& key) const {
+    return locked_.contains(key);
+  }
+
   /// Precondition: the key is locked. `retry` should try to lock it again.
   void wait(const domain::uuid& key, waiter retry) {
     locked_.at(key).push_back(std::move(retry));

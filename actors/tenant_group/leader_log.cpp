@@ -27,6 +27,13 @@ void leader_log::reply_after_barrier(domain::reply_to client,
     read_barrier{context_->epoch, await(std::move(client), std::move(reply))});
 }
 
+void leader_log::append_entry(std::shared_ptr<domain::log_entry> entry,
+                              domain::reply_to client, domain::reply reply) {
+  self_->send(context_->raft,
+              propose{context_->epoch, std::move(entry),
+                      await(std::move(client), std::move(reply))});
+}
+
 void leader_log::on_applied(sequence_number sequence) {
   if (auto found = pending_.extract(sequence))
     found.mapped().client(std::move(found.mapped().reply));

@@ -24,6 +24,9 @@ public:
   /// Raft group to `level`.
   void append(std::vector<domain::effect> effects, domain::reply_to client,
               domain::reply reply, format_level level = first_level);
+  /// The same for an entry that already has its stamp.
+  void append_entry(std::shared_ptr<domain::log_entry> entry,
+                    domain::reply_to client, domain::reply reply);
   /// Replies when all earlier proposals have applied and leadership is
   /// confirmed. Otherwise a deposed leader could reply from stale state.
   void reply_after_barrier(domain::reply_to client, domain::reply reply);

@@ -113,9 +113,30 @@ pop_router::block_claims(domain::partition_id partition) {
   return token;
 }
 
+bool pop_router::meets_trim(const route_claim& claims,
+                            domain::partition_id partition) const {
+  const auto trim = trims_.find(partition);
+  if (trim == trims_.end() || claims.request.probe)
+    return false;
+  const auto cursor = domain::read_row<domain::cursor_record>(
+    *context_->store,
+    domain::key::cursor(claims.queue, claims.group, partition));
+  return (cursor ? cursor->cursor : 0) < trim->second;
+}
+
+void pop_router::resume_claims() {
+  trims_.clear();
+  for (const auto& claims : std::exchange(deferred_, {}))
+    route(claims);
+}
+
 void pop_router::route(const route_claim& claims) {
-  for (const auto& target : claims.targets)
-    route(claims, target);
+  for (const auto& target : claims.targets) {
+    if (meets_trim(claims, target.partition))
+      deferred_.emplace_back(claims).targets = {target};
+    else
+      route(claims, target);
+  }
 }
 
 void pop_router::route(const route_claim& claims, const claim_target& target) {
@@ -144,6 +165,7 @@ void pop_router::route(const route_claim& claims, const claim_target& target) {
   if (!partition && !reads_store)
     return decline(false); // it has been deleted
   message.sequence = log_.next_sequence();
+  message.pin = locks_.pin(lock_key::claims(claims.queue, claims.group));
   if (partition)
     message.partition = partition->handle;
   message.options = queue->record.options;

@@ -6,6 +6,7 @@
 #include "actors/tenant_group/actor_registry.hpp"
 #include "actors/tenant_group/leader_log.hpp"
 #include "actors/tenant_group/lease_index.hpp"
+#include "actors/tenant_group/lock_keys.hpp"
 
 namespace queen::actors {
 
@@ -19,9 +20,10 @@ class pop_router {
 public:
   pop_router(tenant_group_actor::pointer self, context_ptr context,
              queue_table& queues, actor_registry& registry, leader_log& log,
-             std::shared_ptr<lease_index> leases)
+             row_locks& locks, std::shared_ptr<lease_index> leases)
     : self_(self), context_(std::move(context)), queues_(queues),
-      registry_(registry), log_(log), leases_(std::move(leases)) {}
+      registry_(registry), log_(log), locks_(locks),
+      leases_(std::move(leases)) {}
 
   /// `released` and `hold` come from the steps that precede the pop.
   void serve(const pop_ptr& pop, domain::reply_to client,
@@ -37,9 +39,18 @@ public:
   void list(const list_labelled& query);
   /// Claims of the partition are declined as busy while the result lives.
   std::shared_ptr<const void> block_claims(domain::partition_id partition);
+  /// A trim is in flight, so claims that could reach below `offset` wait for
+  /// `resume_claims`.
+  void defer_claims_below(domain::partition_id partition,
+                          domain::offset_t offset) {
+    trims_[partition] = offset;
+  }
+  void resume_claims();
 
 private:
   void route(const route_claim& claims, const claim_target& target);
+  bool meets_trim(const route_claim& claims,
+                  domain::partition_id partition) const;
   domain::reply_to with_completion(const pop_ptr& pop, domain::reply_to client);
   const dispatch_table_ptr& dispatch_table() const;
 
@@ -48,8 +59,11 @@ private:
   queue_table& queues_;
   actor_registry& registry_;
   leader_log& log_;
+  row_locks& locks_;
   std::shared_ptr<lease_index> leases_;
   std::map<domain::partition_id, std::weak_ptr<const void>> blocked_;
+  boost::unordered_flat_map<domain::partition_id, domain::offset_t> trims_;
+  std::vector<route_claim> deferred_;
 };
 
 } // namespace queen::actors

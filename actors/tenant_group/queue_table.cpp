@@ -185,11 +185,12 @@ void queue_table::abandon(domain::queue_id id, bool reserve_id) {
     reserved_ids_[address] = id;
 }
 
-bool queue_table::erasing(const domain::uuid& tenant,
-                          std::string_view name) const {
-  return std::any_of(erasing_.begin(), erasing_.end(), [&](auto& queue) {
-    return queue.second.first == tenant && queue.second.second == name;
-  });
+domain::queue_id queue_table::erasing_id(const domain::uuid& tenant,
+                                         std::string_view name) const {
+  for (const auto& [id, address] : erasing_)
+    if (address.first == tenant && address.second == name)
+      return id;
+  return 0;
 }
 
 labelled_queues queue_table::labelled(const domain::uuid& tenant,

@@ -65,7 +65,12 @@ public:
   /// The entry that erases the queue has applied.
   void erased(domain::queue_id id) { erasing_.erase(id); }
   /// Whether the rows stored under this name are about to be erased.
-  bool erasing(const domain::uuid& tenant, std::string_view name) const;
+  bool erasing(const domain::uuid& tenant, std::string_view name) const {
+    return erasing_id(tenant, name) != 0;
+  }
+  /// The queue that those rows belong to, or 0.
+  domain::queue_id erasing_id(const domain::uuid& tenant,
+                              std::string_view name) const;
 
   /// Whether `asked` would find any.
   bool has(const domain::uuid& tenant, const labels& asked) const {

@@ -22,6 +22,15 @@ domain::reply_to on_reply(Handler handler) {
   return {std::make_shared<port>(std::move(handler)), 0};
 }
 
+/// Holds the pins until `client` gets its reply.
+inline domain::reply_to holding(row_pins pins, domain::reply_to client) {
+  return on_reply([pins = std::move(pins),
+                   client = std::move(client)](domain::reply reply) mutable {
+    pins.clear();
+    client(std::move(reply));
+  });
+}
+
 /// Sends `message` to the tenant group just before `client` gets its reply, so
 /// the tenant group handles it before that client's next request.
 template <class Message>

@@ -8,7 +8,7 @@
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
-#include "actors/tenant_group/partition_removal.hpp"
+#include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
 #include <limits>
@@ -44,6 +44,12 @@ void raise_level_for(const domain::command& command,
     log.append({}, {}, {}, level);
 }
 
+bool has_dead_letter(const persistence::store& store, queue_table& queues,
+                     const domain::dead_letter_ref& letter) {
+  return queues.by_id(letter.queue) &&
+         store.get(domain::key::dead_letter(letter.queue, letter.id));
+}
+
 /// The rest of a transaction with more participants than fit in one slice.
 class planning_task : public sliced_task {
 public:
@@ -71,20 +77,26 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
                      std::shared_ptr<recent_transactions> recent,
                      domain::time_us event_retention_us)
   : self_(self), context_(std::move(context)),
+    keys_([tenant_group = caf::actor_cast<caf::weak_actor_ptr>(self->ctrl()),
+           epoch = context_->epoch](const domain::uuid& key) {
+      if (auto actor = tenant_group.lock())
+        caf::anon_send(caf::actor_cast<caf::actor>(actor),
+                       keyed_request_finished{epoch, key});
+    }),
     work_([this](request received) { dispatch(std::move(received)); },
           [this] { schedule_resume(); }),
     queues_(load_queue_table(*context_, start)),
     log_(self, context_, event_retention_us),
     registry_(self, context_, queues_),
     queue_admin_(context_, queues_, registry_, log_),
-    gc_(context_, queues_, registry_, log_),
+    gc_(context_, queues_, registry_, log_, keys_),
     launcher_(self, context_, log_, std::move(recent)),
     planner_({self, context_, registry_, queue_admin_, log_, launcher_,
-              *leases_, gc_}),
+              *leases_, keys_}),
     subscriptions_(
-      {self, context_, queues_, registry_, log_, launcher_, work_}),
+      {self, context_, queues_, registry_, log_, launcher_, work_, keys_}),
     flows_(self, context_, queues_, registry_, log_),
-    pops_(self, context_, queues_, registry_, log_, leases_),
+    pops_(self, context_, queues_, registry_, log_, keys_, leases_),
     steps_({self, context_, planner_, launcher_, pops_, keys_, work_}) {}
 
 // -- ordering -----------------------------------------------------------------
@@ -100,15 +112,43 @@ sequencer::find_stored_reply(const domain::command& command) const {
   return std::nullopt;
 }
 
-bool sequencer::lock_key(const domain::uuid& key, request& received) {
-  if (!keys_.try_lock(key)) {
-    keys_.wait(key, [this, waiting = std::move(received)] { submit(waiting); });
-    return false;
-  }
+void sequencer::lock_until_reply(const domain::uuid& key, request& received) {
+  keys_.lock(key);
   received.client =
     notify_before_reply(self_, keyed_request_finished{context_->epoch, key},
                         std::move(received.client));
-  return true;
+}
+
+void sequencer::wait_for(const domain::uuid& key, request received) {
+  keys_.wait(key, [this, waiting = std::move(received)] { submit(waiting); });
+}
+
+// A request takes nothing until it can take everything, so none waits here
+// while it holds a key.
+std::optional<domain::uuid> sequencer::reserve(request& received) {
+  const auto& command = *received.command;
+  if (const auto* transaction = std::get_if<domain::transaction>(&command)) {
+    if (const auto blocking = planner_.blocking_key(*transaction))
+      return blocking;
+    if (!transaction->key_id.nil())
+      lock_until_reply(transaction->key_id, received);
+  } else if (const auto* deletion =
+               std::get_if<domain::delete_queue>(&command)) {
+    const auto key = lock_key::queue(deletion->tenant, deletion->queue);
+    if (!keys_.drain(key))
+      return key;
+    lock_until_reply(key, received);
+  } else if (const auto key = group_change_key(command)) {
+    for (const auto& needed : {*key, lock_key::cleanup()})
+      if (keys_.is_locked(needed))
+        return needed;
+    lock_until_reply(*key, received);
+    // A seek can be long, so each of its parts has a pin of its own.
+    if (!std::holds_alternative<domain::move_group>(command))
+      received.client =
+        holding({keys_.pin(lock_key::cleanup())}, std::move(received.client));
+  }
+  return std::nullopt;
 }
 
 void sequencer::cancel(const domain::pop& pop, domain::reply_to done) {
@@ -141,8 +181,10 @@ void sequencer::handle(const resume&) {
 
 void sequencer::handle(const applied& notification) {
   for (auto& item : notification.items) {
-    if (item.entry)
+    if (item.entry) {
       queue_admin_.on_applied(*item.entry);
+      subscriptions_.on_applied(*item.entry);
+    }
     if (item.sequence == foreign_sequence)
       registry_.forward_applied(item);
     else
@@ -153,15 +195,6 @@ void sequencer::handle(const applied& notification) {
 void sequencer::handle(const queue_creator_finished& message) {
   for (auto queue : message.queues)
     queue_admin_.on_creator_finished(queue);
-}
-
-void sequencer::handle(propose_removal& removal) {
-  if (confirm_removals(*removal.entry, *context_->store, queues_, registry_,
-                       queue_admin_))
-    self_->send(context_->raft, propose{std::move(removal)});
-  else
-    self_->send(context_->raft,
-                read_barrier{context_->epoch, std::move(removal.waiting)});
 }
 
 void sequencer::sweep() {
@@ -185,6 +218,11 @@ void sequencer::spawn_query(request received) {
 
 template <>
 void sequencer::execute(const domain::transaction& command, request received) {
+  if (command.is_replay() &&
+      !has_dead_letter(*context_->store, queues_, command.removed.front()))
+    return log_.reply_after_barrier(
+      std::move(received.client),
+      error{errc::not_found, "the dead letter has been removed"});
   if (command.strict && !command.explain)
     raise_level_for(*received.command, *context_, log_);
   auto state = planner_.begin(share_command(received, command),
@@ -295,9 +333,18 @@ void sequencer::execute(const domain::replay_dead_letters&, request received) {
 
 template <>
 void sequencer::execute(const domain::watch_keys& command, request received) {
+  const auto now = context_->now();
+  const auto index = domain::read_row<domain::namespace_row>(
+    *context_->store,
+    domain::key::watched_namespace(command.tenant, command.ns));
+  // A new change index must know of every sweep that precedes it.
+  const bool starts_index = !index || index->until <= now;
+  if (starts_index && keys_.is_locked(lock_key::cleanup()))
+    return wait_for(lock_key::cleanup(), std::move(received));
   self_->send(
     registry_.kv(command.tenant),
-    start_watch{share_command(received, command), std::move(received.client)});
+    start_watch{share_command(received, command), std::move(received.client),
+                now, starts_index ? keys_.pin(lock_key::cleanup()) : nullptr});
 }
 
 template <>
@@ -352,10 +399,8 @@ void sequencer::dispatch(request received) {
   if (received.is_retry || keyed)
     if (auto stored = find_stored_reply(*command))
       return received.client(std::move(*stored));
-  auto key =
-    keyed ? std::optional{transaction->key_id} : group_change_key(*command);
-  if (key && !lock_key(*key, received))
-    return;
+  if (const auto blocking = reserve(received))
+    return wait_for(*blocking, std::move(received));
   std::visit(
     [&]<class Command>(const Command& typed) {
       if constexpr (domain::read_only_command<Command>)

@@ -6,11 +6,13 @@
 #pragma once
 
 #include "actors/query/query_registry.hpp"
+#include "actors/tenant_group/cleanup_gate.hpp"
 #include "actors/tenant_group/flow_admin.hpp"
 #include "actors/tenant_group/job_admin.hpp"
 #include "actors/tenant_group/loaded_actors.hpp"
 #include "actors/tenant_group/step_runner.hpp"
 #include "actors/tenant_group/subscription_admin.hpp"
+#include "actors/tenant_group/subscription_gc.hpp"
 
 namespace queen::actors {
 
@@ -46,7 +48,10 @@ public:
   }
   void handle(part_finished& part) { subscriptions_.on_part_finished(part); }
   void handle(series_decided& series) { steps_.on_decided(series); }
-  void handle(propose_removal& removal);
+  void handle(propose_cleanup& cleanup) { cleanups_.start(std::move(cleanup)); }
+  void handle(propose_subscription& proposal) {
+    subscriptions_.store(std::move(proposal));
+  }
   void handle(const offer_passivation& offer) { registry_.on_offer(offer); }
   void handle(route_claim& claim) { pops_.route(claim); }
   void handle(route_to_queue& routed) { pops_.route(std::move(routed)); }
@@ -68,8 +73,11 @@ public:
 
 private:
   void dispatch(request received);
-  /// Returns false if the request has to wait for the key.
-  bool lock_key(const domain::uuid& key, request& received);
+  /// Locks or pins what the request needs until its reply. Returns the key that
+  /// it has to wait for instead, if any.
+  std::optional<domain::uuid> reserve(request& received);
+  void lock_until_reply(const domain::uuid& key, request& received);
+  void wait_for(const domain::uuid& key, request received);
   void schedule_resume();
   void spawn_query(request received);
 
@@ -83,7 +91,7 @@ private:
   bool resume_scheduled_ = false;
   std::shared_ptr<lease_index> leases_ = std::make_shared<lease_index>();
   query_registry queries_;
-  key_locks keys_;
+  row_locks keys_;
   work_queue work_;
   queue_table queues_;
   leader_log log_;
@@ -97,6 +105,8 @@ private:
   pop_router pops_;
   step_runner steps_;
   job_admin jobs_{{self_, context_, log_, pops_, work_}};
+  cleanup_gate cleanups_{
+    {self_, context_, registry_, queue_admin_, log_, pops_, keys_}};
 };
 
 } // namespace queen::actors

@@ -22,8 +22,7 @@ public:
   }
 
   bool run_slice() override {
-    constexpr size_t steps_per_slice = 32;
-    const auto slice_end = next_ + steps_per_slice;
+    const auto slice_end = next_ + parts_.context->limits.slices.steps;
     for (; next_ < command_->steps.size(); ++next_) {
       if (next_ == slice_end)
         return false;
@@ -95,7 +94,7 @@ private:
   }
 
   /// Delivers the step's result or starts `planning_`. Returns false if the
-  /// step must wait for its idempotency key.
+  /// step must wait for a key.
   bool begin_step() {
     const auto& step = command_->steps[next_];
     if (auto result = result_without_running(step)) {
@@ -103,18 +102,21 @@ private:
       return true;
     }
     const auto& key = step.body.key_id;
-    if (!key.nil() && !parts_.keys.try_lock(key)) {
-      parts_.keys.wait(
-        key, [self = shared_from_this()] { self->parts_.work.submit(self); });
+    if (const auto blocking = parts_.planner.blocking_key(step.body)) {
+      parts_.keys.wait(*blocking, [self = shared_from_this()] {
+        self->parts_.work.submit(self);
+      });
       if (coordinator_)
         parts_.self->send(coordinator_, pause_series{});
       return false;
     }
     domain::reply_to client{results_, next_};
-    if (!key.nil())
+    if (!key.nil()) {
+      parts_.keys.lock(key);
       client = notify_before_reply(
         parts_.self, keyed_request_finished{parts_.context->epoch, key},
         std::move(client));
+    }
     planning_ = parts_.planner.begin(transaction_ptr{command_, &step.body},
                                      std::move(client));
     planning_->set_next_pop(command_->pop_part());

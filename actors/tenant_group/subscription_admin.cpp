@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/protocol/own_entries.hpp"
 #include "actors/tenant_group/audit_events.hpp"
 #include "actors/tenant_group/filter_change.hpp"
 #include "actors/tenant_group/group_scan.hpp"
@@ -45,9 +46,10 @@ public:
   bool run_slice() override {
     if (counting_scan_ && !choose_part_size())
       return false;
-    if (!draft_)
-      draft_ = parts_.launcher.new_draft(command_, {});
+    if (!draft_ && !begin_part())
+      return true; // resubmitted when the janitor's entry has applied
     scan_done_ = advance(scan_);
+    collect_changes();
     for (auto& found : scan_.take_partitions())
       add_lease(found);
     if (!scan_done_ && draft_->size() < part_size_)
@@ -70,6 +72,29 @@ public:
   }
 
 private:
+  bool begin_part() {
+    const auto key = lock_key::cleanup();
+    if (parts_.locks.is_locked(key)) {
+      parts_.locks.wait(
+        key, [self = shared_from_this()] { self->parts_.work.submit(self); });
+      return false;
+    }
+    draft_ = parts_.launcher.new_draft(command_, {});
+    draft_->plan->pins.push_back(parts_.locks.pin(key));
+    return true;
+  }
+
+  // A subscription that was read must not be written after its queue's
+  // deletion.
+  void collect_changes() {
+    for (auto& effect : scan_.take_changes()) {
+      if (const auto* change = std::get_if<domain::change_group>(&effect))
+        queue_pins_.push_back(parts_.locks.pin(
+          lock_key::queue(change->tenant, change->group.queue)));
+      changes_.push_back(std::move(effect));
+    }
+  }
+
   bool advance(group_scan& scan) const {
     return scan.step(*parts_.context->store, parts_.queues,
                      std::min(subscription_rows_per_slice, part_size_));
@@ -99,8 +124,10 @@ private:
   void launch_part() {
     auto draft = *std::exchange(draft_, std::nullopt);
     auto& plan = *draft.plan;
-    if (scan_done_)
-      plan.preamble = scan_.take_changes();
+    if (scan_done_) {
+      plan.preamble = std::move(changes_);
+      client_ = holding(std::move(queue_pins_), std::move(client_));
+    }
     if (event_ && (draft.size() > 0 || !plan.preamble.empty()))
       plan.preamble.push_back(parts_.log.record(
         command_->tenant, *std::exchange(event_, std::nullopt)));
@@ -130,6 +157,8 @@ private:
   size_t counted_ = 0;                      // partitions
   size_t part_size_;
   std::optional<transaction_draft> draft_; // of the current part
+  std::vector<domain::effect> changes_;    // for the last part
+  row_pins queue_pins_;
   bool scan_done_ = false;
   bool is_split_ = false;
   uint64_t moved_ = 0; // partitions, by finished parts
@@ -139,6 +168,13 @@ void subscription_admin::move(move_group_ptr command, domain::reply_to client) {
   if (command->queue && !parts_.queues.find(command->tenant, *command->queue))
     return parts_.log.reply_after_barrier(std::move(client),
                                           domain::count_reply{});
+  const bool subscribes = command->queue && !command->partition &&
+                          command->to != domain::group_target::nowhere;
+  if (subscribes &&
+      !quota_.admit(command->tenant, *command->queue, command->group))
+    return parts_.log.reply_after_barrier(
+      std::move(client),
+      too_many_groups(parts_.context->limits.groups_per_queue_max));
   parts_.work.submit(
     std::make_shared<move_task>(*this, std::move(command), std::move(client)));
 }
@@ -147,6 +183,31 @@ void subscription_admin::on_part_finished(part_finished& part) {
   auto waiting = between_parts_.extract(part.number);
   if (waiting && waiting.mapped()->on_part_reply(std::move(part.reply)))
     parts_.work.submit(std::move(waiting.mapped()));
+}
+
+// -- first pops ---------------------------------------------------------------
+
+void subscription_admin::store(propose_subscription proposal) {
+  const auto& context = *parts_.context;
+  const auto& [tenant, group] = proposal.effect;
+  auto waiting = notifying(proposal.creator, own_sequence_base);
+  if (proposal.creator && !quota_.admit(tenant, group.queue, group.group))
+    return parts_.self->send(context.raft,
+                             read_barrier{context.epoch, std::move(waiting)});
+  const bool starts_at_entry =
+    group.mode == domain::subscription_mode::from_new &&
+    group.since_index == 0 && !has_default_start(group);
+  if (!starts_at_entry)
+    waiting->pin =
+      parts_.locks.pin(lock_key::subscription(tenant, group.queue));
+  parts_.self->send(
+    context.raft,
+    own_entry(context, {std::move(proposal.effect)}, std::move(waiting)));
+}
+
+void subscription_admin::on_applied(const applied_entry& entry) {
+  if (!entry.erased_queues.empty() || !entry.changed_groups.empty())
+    quota_.on_erased();
 }
 
 // -- start time and filter ----------------------------------------------------

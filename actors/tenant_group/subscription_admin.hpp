@@ -4,6 +4,8 @@
 #pragma once
 
 #include "actors/tenant_group/actor_registry.hpp"
+#include "actors/tenant_group/group_quota.hpp"
+#include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/transaction_launcher.hpp"
 #include "actors/tenant_group/work_queue.hpp"
 
@@ -19,6 +21,7 @@ public:
     leader_log& log;
     transaction_launcher& launcher;
     work_queue& work;
+    row_locks& locks;
   };
 
   explicit subscription_admin(dependencies parts) : parts_(std::move(parts)) {}
@@ -28,6 +31,9 @@ public:
                  domain::reply_to client);
   void pause(const domain::pause_group& command, domain::reply_to client);
   void on_part_finished(part_finished& part);
+  /// Logs the subscription of a loaded consumer group.
+  void store(propose_subscription proposal);
+  void on_applied(const applied_entry& entry);
 
 private:
   class move_task;
@@ -40,6 +46,8 @@ private:
   subscription_to_pause(const domain::pause_group& command);
 
   dependencies parts_;
+  group_quota quota_{*parts_.context->store,
+                     parts_.context->limits.groups_per_queue_max};
   // Seeks that wait for one of their parts to apply.
   std::map<uint64_t, std::shared_ptr<move_task>> between_parts_;
   uint64_t last_part_ = 0;

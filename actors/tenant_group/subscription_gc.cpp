@@ -1,5 +1,7 @@
 #include "actors/tenant_group/subscription_gc.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 #include <algorithm>
 
 namespace queen::actors {
@@ -11,14 +13,6 @@ void subscription_gc::run_slice() {
                  [this](auto& source) { return is_needed(source); });
   for (auto& source : expired)
     log_.append({domain::erase_queue{source.tenant, 0, source.name}}, {}, {});
-}
-
-void subscription_gc::track_timers(const transaction_ptr& command) {
-  constexpr size_t prune_size_min = 1024;
-  if (with_timers_.size() == with_timers_.capacity() &&
-      with_timers_.size() >= prune_size_min)
-    std::erase_if(with_timers_, [](auto& weak) { return weak.expired(); });
-  with_timers_.push_back(command);
 }
 
 bool subscription_gc::is_needed(const unused_subscriptions::subject& source) {
@@ -33,17 +27,11 @@ bool subscription_gc::is_needed(const unused_subscriptions::subject& source) {
 
 bool subscription_gc::has_timers(const domain::uuid& tenant,
                                  const std::string& queue) const {
-  auto prefix = domain::key::timers_of(tenant, queue);
-  auto stored = context_->store->scan(prefix, domain::key::prefix_end(prefix));
-  stored->seek(prefix);
-  auto targets_queue = [&](auto& weak) {
-    auto command = weak.lock();
-    return command &&
-           std::any_of(command->timers.begin(), command->timers.end(),
-                       [&](auto& op) { return op.queue == queue; });
-  };
-  return stored->valid() ||
-         std::any_of(with_timers_.begin(), with_timers_.end(), targets_queue);
+  // In this order: a transaction drops its pin after it has applied.
+  return locks_.is_in_use(lock_key::queue(tenant, queue)) ||
+         domain::scan_prefix(*context_->store,
+                             domain::key::timers_of(tenant, queue))
+           ->valid();
 }
 
 } // namespace queen::actors

@@ -5,6 +5,7 @@
 
 #include "actors/tenant_group/actor_registry.hpp"
 #include "actors/tenant_group/leader_log.hpp"
+#include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/unused_subscriptions.hpp"
 
 namespace queen::actors {
@@ -12,16 +13,14 @@ namespace queen::actors {
 class subscription_gc {
 public:
   subscription_gc(context_ptr context, queue_table& queues,
-                  const actor_registry& registry, leader_log& log)
+                  const actor_registry& registry, leader_log& log,
+                  const row_locks& locks)
     : context_(std::move(context)), queues_(queues), registry_(registry),
-      log_(log), unused_(*context_->store) {}
+      log_(log), locks_(locks), unused_(*context_->store) {}
 
   /// Starts or continues a pass over all subscriptions.
   void run_slice();
   bool pass_in_progress() const { return !unused_.at_start(); }
-
-  /// Protects the queues of the transaction's timers while it is in flight.
-  void track_timers(const transaction_ptr& command);
 
 private:
   bool is_needed(const unused_subscriptions::subject& source);
@@ -31,8 +30,8 @@ private:
   queue_table& queues_;
   const actor_registry& registry_;
   leader_log& log_;
+  const row_locks& locks_;
   unused_subscriptions unused_;
-  std::vector<std::weak_ptr<const domain::transaction>> with_timers_;
 };
 
 } // namespace queen::actors

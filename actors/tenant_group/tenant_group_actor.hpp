@@ -39,7 +39,7 @@ struct peer_lost {
   raft::node_id with = 0;
 };
 
-/// To itself: the request that held this key has its reply.
+/// To itself: the work that held this key has finished.
 struct keyed_request_finished {
   uint64_t epoch = 0;
   domain::uuid key;
@@ -94,8 +94,8 @@ using tenant_group_actor = caf::typed_actor<
   caf::reacts_to<queue_creator_finished>,
   // A loaded actor has been idle.
   caf::reacts_to<offer_passivation>,
-  // The janitor has found idle partitions.
-  caf::reacts_to<propose_removal>,
+  // Entries that must be ordered with commands.
+  caf::reacts_to<propose_cleanup>, caf::reacts_to<propose_subscription>,
   // A consumer group's claim, to be routed to the lease actor.
   caf::reacts_to<route_claim>,
   // Requests of label groups.

@@ -1,6 +1,8 @@
 #include "actors/tenant_group/transaction_launcher.hpp"
 
 #include "actors/runtime/lane_actor.hpp"
+#include "actors/tenant_group/reply_hooks.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 
@@ -127,6 +129,7 @@ void transaction_launcher::finish_without_votes(transaction_plan& plan) {
   transaction_state state{plan.command, {}, {}};
   const bool commits = state.decide().commit; // a required lease may be lost
   auto reply = state.reply(nullptr);
+  plan.client = holding(std::move(plan.pins), std::move(plan.client));
   if (!commits || plan.preamble.empty())
     log_.reply_after_barrier(std::move(plan.client), std::move(reply));
   else
@@ -139,6 +142,10 @@ void transaction_launcher::finish_without_votes(transaction_plan& plan) {
 void transaction_launcher::send_prepares(transaction_draft draft,
                                          const transaction_actor& coordinator) {
   const auto& plan = *draft.plan;
+  // Every participant votes once, and all see transactions in one order.
+  ENSURE(draft.prepares.size() + draft.rejections.size() == draft.size());
+  ENSURE(plan.sequence > last_launched_);
+  last_launched_ = plan.sequence;
   for (auto& [recipient, message] : draft.prepares) {
     message.sequence = plan.sequence;
     message.command = plan.command;

@@ -62,6 +62,7 @@ private:
   std::shared_ptr<recent_transactions> recent_;
   std::vector<std::shared_ptr<transaction_pool>> pools_; // by lane
   spawned_actors coordinators_;
+  sequence_number last_launched_ = 0;
 };
 
 } // namespace queen::actors

@@ -13,8 +13,6 @@ namespace queen::actors {
 
 namespace {
 
-// Loading a participant takes a few microseconds.
-constexpr uint32_t participants_per_slice = 128;
 // The slot of an unknown partition on a route that reports each item.
 constexpr uint32_t no_slot = UINT32_MAX;
 
@@ -48,6 +46,9 @@ transaction_planner::progress
 transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
   auto draft = parts_.launcher.new_draft(command, std::move(client));
   auto& plan = *draft.plan;
+  pin_rows(*command, parts_.queues.table(), parts_.locks, plan.pins);
+  if (auto due = with_due_message(*command, *parts_.context->store, plan.now))
+    command = std::move(due);
   if (auto sorted = with_sorted_leases(*command))
     command = std::move(sorted);
   auto fired =
@@ -88,7 +89,7 @@ transaction_ptr transaction_planner::extract_events(
 
 bool transaction_planner::plan_slice(progress& state) {
   const auto& command = *state.command_;
-  auto limit = state.draft_.size() + participants_per_slice;
+  auto limit = state.draft_.size() + parts_.context->limits.slices.participants;
   auto has_capacity = [&] { return state.draft_.size() < limit; };
   while (state.next_ack_ < command.acks.size()) {
     if (!has_capacity())
@@ -203,7 +204,7 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     draft.plan->preamble.emplace_back(domain::put_queue{queue.record, true});
   }
   auto partition = parts_.registry.partition(queue, push.partition);
-  auto& tokens = draft.plan->push_tokens;
+  auto& tokens = draft.plan->pins;
   if (!partition.was_stored &&
       (tokens.empty() || tokens.back() != queue.push_token))
     tokens.push_back(queue.push_token);
@@ -282,10 +283,16 @@ void transaction_planner::add_timers(progress& state) {
       "in an unordered queue, a timer's partition and txn together must be "
       "shorter than " +
         std::to_string(domain::name_bytes_max) + " bytes");
-  parts_.gc.track_timers(state.command_);
+  domain::queue_options options;
+  options.encryption_enabled =
+    std::any_of(command.timers.begin(), command.timers.end(), [&](auto& op) {
+      const auto* queue = parts_.queues.table().find(command.tenant, op.queue);
+      return op.kind != domain::timer_op_kind::cancel && queue &&
+             queue->record.options.encryption_enabled;
+    });
   state.draft_.add(
     {participant_kind::timer_wheel, all_items(command.timers.size())},
-    parts_.registry.timer_wheel());
+    parts_.registry.timer_wheel(), options);
 }
 
 void transaction_planner::finish(progress& state) {

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "actors/tenant_group/lease_index.hpp"
+#include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/queue_admin.hpp"
-#include "actors/tenant_group/subscription_gc.hpp"
 #include "actors/tenant_group/transaction_launcher.hpp"
 #include "actors/timer_wheel/manual_fires.hpp"
 
@@ -28,7 +28,7 @@ public:
     leader_log& log;
     transaction_launcher& launcher;
     lease_index& leases;
-    subscription_gc& gc;
+    row_locks& locks;
   };
 
   /// The planning of one transaction, which may take several slices.
@@ -65,6 +65,10 @@ public:
 
   explicit transaction_planner(dependencies parts) : parts_(std::move(parts)) {}
 
+  /// The key that the transaction must wait for before `begin`, if any.
+  std::optional<domain::uuid> blocking_key(const domain::transaction& command) {
+    return find_blocking_key(command, parts_.queues.table(), parts_.locks);
+  }
   progress begin(transaction_ptr command, domain::reply_to client);
   /// Adds a bounded number of participants. Returns true when all are found.
   bool plan_slice(progress& state);

@@ -1,13 +1,13 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
 #include "actors/domain/stored_rows.hpp"
-#include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/protocol/reservations.hpp"
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "actors/timer_wheel/parked_timers.hpp"
+#include "config/ensure.hpp"
 
 #include <caf/send.hpp>
 
@@ -17,8 +17,6 @@ namespace queen::actors {
 
 namespace {
 
-constexpr size_t fires_max = 256; // in flight
-constexpr size_t near_max = 65536;
 constexpr domain::time_us for_ever = 100ll * 365 * 86400 * domain::second_us;
 constexpr domain::time_us backoff_max = 60 * domain::second_us;
 constexpr uint32_t attempts_max = 5;
@@ -37,12 +35,13 @@ private:
 class running_wheel : public direct_receiver {
 public:
   running_wheel(timer_wheel_actor::pointer self, context_ptr context,
-                tenant_group_handle door)
+                tenant_group_handle tenant_group)
     : direct_receiver(
         context->lanes.of_timer_wheel(context->group).dispatch_table, self),
-      self_(self), context_(std::move(context)), door_(std::move(door)),
+      self_(self), context_(std::move(context)),
+      tenant_group_(std::move(tenant_group)),
       // Where time is moved by hand, only what is due needs a step.
-      state_(*context_->store, near_max,
+      state_(*context_->store, context_->limits.near_timers_max,
              context_->env->manual() ? for_ever
                                      : timer_wheel_state::usual_horizon) {}
 
@@ -72,39 +71,31 @@ private:
     domain::time_us due = 0;
     bool was_parked = false;
   };
-  struct refused_fire {
-    sequence_number call;
-    fire what;
-    std::string why;
-    bool queue_full = false; // that is no reason to give up
-  };
-
-  /// What waits for its timers.
-  using job = std::variant<prepare, refused_fire>;
 
   bool start_fire(const timer_ref& which, bool was_parked = false);
   /// Returns true if it has stopped early to let other actors run.
   bool release_parked(domain::time_us now);
-  void go_on(const job& what);
-  /// These return the transaction if it needs its timers no longer; the caller
+  domain::transaction transaction_for(const fire& subject) const;
+  void submit_own(domain::transaction command, domain::reply_to client);
+  /// Returns the transaction if it needs its timers no longer; the caller
   /// releases them.
-  std::optional<sequence_number> run_job(const job& next);
   std::optional<sequence_number> judge(const prepare& b);
-  std::optional<sequence_number> record_refusal(const refused_fire& what);
-  bool seals(const domain::transaction& call,
-             const std::vector<domain::effect>& effects) const;
+  std::optional<domain::timer_record>
+  timer_to_mark(const domain::transaction& command) const;
+  timer_wheel_state::decision
+  record_failure(const domain::transaction& command) const;
   void leave(sequence_number call);
 
   timer_wheel_actor::pointer self_;
   context_ptr context_;
-  tenant_group_handle door_;
+  tenant_group_handle tenant_group_;
   timer_wheel_state state_;
   parked_timers parked_{*context_->store};
-  reservations<uint64_t, job> timers_;
+  reservations<uint64_t, prepare> timers_;
   std::map<uint64_t, fire> fires_; // in flight
   std::shared_ptr<fire_port> port_;
   uint64_t last_fire_ = 0;
-  sequence_number last_call_ = own_sequence_base;
+  const size_t fires_max_ = context_->limits.slices.timer_fires;
   domain::time_us armed_at_ = 0;
 };
 
@@ -114,37 +105,17 @@ void running_wheel::asked(prepare&& b) {
   auto call = b.sequence;
   auto timers = timers_of(b.transaction(), b.items);
   if (auto now = timers_.enter(call, std::move(timers), std::move(b)))
-    go_on(*now);
-}
-
-void running_wheel::go_on(const job& what) {
-  if (auto finished = run_job(what))
-    leave(*finished);
-}
-
-std::optional<sequence_number> running_wheel::run_job(const job& next) {
-  if (auto request = std::get_if<prepare>(&next))
-    return judge(*request);
-  return record_refusal(std::get<refused_fire>(next));
-}
-
-/// Whether one of the timers is for an encrypted queue.
-bool running_wheel::seals(const domain::transaction& call,
-                          const std::vector<domain::effect>& effects) const {
-  return std::any_of(effects.begin(), effects.end(), [&](auto& effect) {
-    auto put = std::get_if<domain::put_timer>(&effect);
-    if (!put)
-      return false;
-    auto queue = domain::read_row<domain::queue_record>(
-      *context_->store, domain::key::queue(call.tenant, put->timer.queue));
-    return queue && queue->options.encryption_enabled;
-  });
+    if (auto finished = judge(*now))
+      leave(*finished);
 }
 
 std::optional<sequence_number> running_wheel::judge(const prepare& b) {
-  auto verdict =
-    state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
-  if (seals(b.transaction(), verdict.effects))
+  ENSURE(timers_.contains(b.sequence));
+  auto verdict = b.transaction().failed_fire
+                   ? record_failure(b.transaction())
+                   : state_.evaluate(b.transaction(), b.items, b.now,
+                                     context_->clock_lag_us());
+  if (b.options.encryption_enabled && !verdict.effects.empty())
     if (auto sealed = encrypt_payloads(verdict.effects, *context_); !sealed) {
       verdict = {};
       verdict.reason = domain::abort_reason::internal;
@@ -158,7 +129,7 @@ std::optional<sequence_number> running_wheel::judge(const prepare& b) {
 }
 
 void running_wheel::leave(sequence_number call) {
-  timers_.leave(call, [this](const job& next) { return run_job(next); });
+  timers_.leave(call, [this](const prepare& next) { return judge(next); });
 }
 
 void running_wheel::decided(const queen::actors::decided& d) {
@@ -188,11 +159,11 @@ void running_wheel::wake(domain::time_us requested) {
 
 void running_wheel::turn() {
   auto now = context_->now();
-  if (fires_.size() < fires_max)
-    for (auto& which : state_.take_due(now, fires_max - fires_.size()))
+  if (fires_.size() < fires_max_)
+    for (auto& which : state_.take_due(now, fires_max_ - fires_.size()))
       start_fire(which);
   const bool yielded = release_parked(now);
-  if (fires_.size() >= fires_max)
+  if (fires_.size() >= fires_max_)
     return; // the end of one goes on
   auto next = yielded ? now : state_.next_wakeup(now);
   if (armed_at_ != 0 && armed_at_ <= next)
@@ -205,8 +176,8 @@ void running_wheel::turn() {
 
 bool running_wheel::release_parked(domain::time_us now) {
   size_t skipped = 0;
-  while (fires_.size() < fires_max && skipped < fires_max) {
-    const auto released = parked_.release(now, fires_max - fires_.size());
+  while (fires_.size() < fires_max_ && skipped < fires_max_) {
+    const auto released = parked_.release(now, fires_max_ - fires_.size());
     if (released.empty())
       break;
     for (const auto& timer : released)
@@ -215,11 +186,34 @@ bool running_wheel::release_parked(domain::time_us now) {
         ++skipped;
       }
   }
-  return skipped >= fires_max;
+  return skipped >= fires_max_;
+}
+
+domain::transaction running_wheel::transaction_for(const fire& subject) const {
+  domain::transaction command;
+  // A message that is there already is no failure: the timer is done.
+  command.kind = domain::request_kind::timers;
+  command.request_id = context_->env->new_uuid();
+  command.tenant = subject.which.tenant;
+  auto& op = command.timers.emplace_back();
+  op.queue = subject.which.queue;
+  op.timer_key = subject.which.timer_key;
+  op.message_id = subject.message_id;
+  return command;
+}
+
+void running_wheel::submit_own(domain::transaction command,
+                               domain::reply_to client) {
+  submit out{{}, context_->epoch};
+  out.requests.push_back(
+    {std::make_shared<const domain::command>(std::move(command)),
+     std::move(client)});
+  self_->send(tenant_group_, std::move(out));
 }
 
 // A fire is a call like any other: the push and the end of the timer are one
-// entry, judged against cancels and dedup on the way.
+// entry, judged against cancels and dedup on the way. The tenant group adds the
+// message: see `with_due_message`.
 bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
   auto record = state_.stored(which);
   if (!record || (!was_parked && parked_.defer(which, record->deliver_at)))
@@ -227,13 +221,10 @@ bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
   if (!port_)
     port_ = std::make_shared<fire_port>(self_);
   auto now = context_->now();
-  auto command = std::make_shared<domain::command>(domain::transaction{});
-  auto& call = std::get<domain::transaction>(*command);
-  // A message that is there already is no refusal: the timer is done.
-  call.kind = domain::request_kind::timers;
-  call.request_id = context_->env->new_uuid();
-  call.tenant = which.tenant;
-  domain::timer_op op;
+  fire started{which, record->message_id, record->deliver_at, was_parked};
+  auto command = transaction_for(started);
+  auto& op = command.timers.front();
+  op.fire = true;
   if (record->runs)
     op.next_id = context_->env->new_uuid();
   // Without its time zone, it is for a node that has it.
@@ -241,20 +232,15 @@ bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
     state_.again(which, now + backoff_max);
     return false;
   }
-  add_fire(call, *record, std::move(op), now);
-  auto id = ++last_fire_;
-  fires_[id] = {which, record->message_id, record->deliver_at, was_parked};
-  submit out;
-  out.epoch = context_->epoch;
-  out.requests.push_back({std::move(command), {port_, id}});
-  self_->send(door_, std::move(out));
+  ENSURE(fires_.size() < fires_max_);
+  fires_[++last_fire_] = std::move(started);
+  submit_own(std::move(command), {port_, last_fire_});
   return true;
 }
 
 void running_wheel::ended(const fire_ended& what) {
   auto i = fires_.find(what.fire);
-  if (i == fires_.end())
-    return;
+  ENSURE(i != fires_.end()); // every fire gets exactly one reply
   auto fire = std::move(i->second);
   fires_.erase(i);
   auto reply = std::get_if<domain::transaction_reply>(&what.answer);
@@ -269,37 +255,51 @@ void running_wheel::ended(const fire_ended& what) {
     if (auto record = state_.stored(fire.which))
       state_.again(fire.which, record->deliver_at);
   } else if (reply->reason != domain::abort_reason::none) {
-    auto call = ++last_call_;
-    const auto which =
-      reservation_of(fire.which.tenant, fire.which.queue, fire.which.timer_key);
-    if (auto now = timers_.enter(
-          call, {which},
-          refused_fire{call, std::move(fire), reply->error,
-                       reply->reason == domain::abort_reason::queue_full}))
-      go_on(*now);
+    auto command = transaction_for(fire);
+    command.timers.front().kind =
+      domain::timer_op_kind::cancel; // has no contents
+    command.failed_fire =
+      std::make_shared<domain::fire_failure>(domain::fire_failure{
+        reply->error, reply->reason == domain::abort_reason::queue_full});
+    if (timer_to_mark(command))
+      submit_own(std::move(command), {});
   } else if (!reply->pushes.empty() && !reply->pushes[0].duplicate) {
     context_->status->own_pushes.add(fire.which.tenant, fire.which.queue);
   }
   turn();
 }
 
+std::optional<domain::timer_record>
+running_wheel::timer_to_mark(const domain::transaction& command) const {
+  const auto& op = command.timers.front();
+  auto record = state_.stored({command.tenant, op.queue, op.timer_key});
+  if (!record || record->message_id != op.message_id)
+    return std::nullopt; // cancelled or scheduled again meanwhile
+  // A parked timer is written once, to show why it is late.
+  if (command.failed_fire->queue_full &&
+      record->last_error == command.failed_fire->error)
+    return std::nullopt;
+  return record;
+}
+
 // Counts the attempt in the timer itself, so that it survives the node; after
 // the last one the timer becomes a dead letter of its queue.
-std::optional<sequence_number>
-running_wheel::record_refusal(const refused_fire& what) {
-  auto record = state_.stored(what.what.which);
-  if (!record || record->message_id != what.what.message_id)
-    return what.call; // cancelled or scheduled anew meanwhile
-  if (what.queue_full && record->last_error == what.why)
-    return what.call; // a parked timer is written once, to show why it is late
+timer_wheel_state::decision
+running_wheel::record_failure(const domain::transaction& command) const {
+  timer_wheel_state::decision out;
+  out.results.emplace_back();
+  auto record = timer_to_mark(command);
+  if (!record)
+    return out;
+  const auto& failure = *command.failed_fire;
   auto now = context_->now();
   auto next = after_run(*record, now, context_->env->new_uuid());
   ++record->attempts;
-  record->last_error = what.why;
-  auto& which = what.what.which;
+  record->last_error = failure.error;
+  const timer_ref which{command.tenant, record->queue, record->timer_key};
   auto queue = find_queue_id(*context_->store, which.tenant, which.queue);
-  std::vector<domain::effect> effects;
-  if (record->attempts >= attempts_max && queue != 0 && !what.queue_full) {
+  auto& effects = out.effects;
+  if (record->attempts >= attempts_max && queue != 0 && !failure.queue_full) {
     domain::file_timer_dead_letter letter;
     letter.tenant = which.tenant;
     letter.id = context_->env->new_uuid();
@@ -315,14 +315,12 @@ running_wheel::record_refusal(const refused_fire& what) {
       effects.push_back(domain::put_timer{which.tenant, std::move(**next)});
   } else {
     auto shift = std::min<uint32_t>(record->attempts - 1, 6);
-    if (!what.queue_full)
+    if (!failure.queue_full)
       record->deliver_at =
         now + std::min(backoff_max, domain::second_us << shift);
     effects.push_back(domain::put_timer{which.tenant, std::move(*record)});
   }
-  self_->send(context_->raft, own_entry(*context_, std::move(effects),
-                                        notifying(self_, what.call)));
-  return std::nullopt;
+  return out;
 }
 
 actor_status running_wheel::inspect(bool whole) const {
@@ -342,9 +340,9 @@ actor_status running_wheel::inspect(bool whole) const {
 
 timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
                                              context_ptr context,
-                                             tenant_group_handle door) {
-  auto run =
-    std::make_shared<running_wheel>(self, std::move(context), std::move(door));
+                                             tenant_group_handle tenant_group) {
+  auto run = std::make_shared<running_wheel>(self, std::move(context),
+                                             std::move(tenant_group));
   self->send(self, wake{});
   enable_inspection(self, run.get());
   return {

@@ -33,7 +33,7 @@ using timer_wheel_actor = caf::typed_actor<
 
 timer_wheel_actor::behavior_type timer_wheel(timer_wheel_actor::pointer self,
                                              context_ptr context,
-                                             tenant_group_handle door);
+                                             tenant_group_handle tenant_group);
 
 } // namespace queen::actors
 

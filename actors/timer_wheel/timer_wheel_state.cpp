@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/slew.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 
@@ -122,6 +123,26 @@ void add_fire(transaction& call, const timer_record& timer, timer_op op,
   op.message_id = timer.message_id;
   op.fire = true;
   call.timers.push_back(std::move(op));
+}
+
+std::shared_ptr<const transaction>
+with_due_message(const transaction& request, const persistence::store& store,
+                 time_us now) {
+  if (request.timers.empty() || !request.timers.front().fire ||
+      request.timers.front().manual)
+    return nullptr;
+  const auto& op = request.timers.front();
+  auto out = std::make_shared<transaction>(request);
+  const auto timer =
+    read_timer(store, {request.tenant, op.queue, op.timer_key});
+  if (timer && timer->message_id == op.message_id) {
+    out->timers.clear();
+    add_fire(*out, *timer, op, now);
+  } else {
+    // The wheel rejects this. A push would have planned a deleted queue again.
+    out->timers.front().message_id = request.request_id;
+  }
+  return out;
 }
 
 uint64_t reservation_of(const uuid& tenant, std::string_view queue,
@@ -256,6 +277,7 @@ void timer_wheel_state::set(const timer_ref& which, time_us due) {
   forget(which);
   near_[which] = due;
   due_.insert({due, which});
+  ENSURE(due_.size() == near_.size());
 }
 
 void timer_wheel_state::on_changed(const applied_timer& timer) {

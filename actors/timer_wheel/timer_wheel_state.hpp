@@ -42,6 +42,12 @@ std::optional<domain::timer_record> read_timer(const persistence::store& from,
 void add_fire(domain::transaction& call, const domain::timer_record& timer,
               domain::timer_op op, domain::time_us now);
 
+/// If the transaction is the fire of a due timer, a copy with its message;
+/// otherwise null. No `ensure` of the timer may be in flight.
+std::shared_ptr<const domain::transaction>
+with_due_message(const domain::transaction& request,
+                 const persistence::store& store, domain::time_us now);
+
 class timer_wheel_state {
 public:
   // How far the near part reaches.

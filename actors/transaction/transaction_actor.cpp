@@ -199,8 +199,10 @@ void transaction_impl::advance() {
 
 void transaction_impl::decide(open_transaction& open) {
   auto decision = open.state.decide();
+  // A timer that is too large to fire must still record that failure.
+  const auto* command = open.state.transaction();
   const bool too_large =
-    !open.explains() &&
+    !open.explains() && !(command && command->failed_fire) &&
     estimated_entry_bytes(decision.effects) > context_->limits.max_entry_bytes;
   const bool over_budget = decision.commit && !too_large && !fits_reply(open);
   if (!decision.effects.empty() && !too_large && !over_budget &&
@@ -342,7 +344,7 @@ void transaction_impl::reply(open_transaction& open, domain::reply&& result) {
   }
   open.replied = true;
   ++replied_;
-  open.plan->push_tokens.clear();
+  open.plan->pins.clear();
   open.plan->client(std::move(result));
 }
 

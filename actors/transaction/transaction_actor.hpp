@@ -33,8 +33,10 @@ struct transaction_plan {
   bool in_series = false;
   /// The partitions that it both acks and pushes to, if a pop follows.
   std::vector<domain::partition_id> refilled;
-  /// Held until the reply, for each queue in which it may create a partition.
-  boost::container::small_vector<std::shared_ptr<const void>, 1> push_tokens;
+  /// Held until the reply. Includes the push token of each queue in which it
+  /// may
+  /// create a partition.
+  row_pins pins;
 };
 
 struct begin_transaction {
@@ -55,7 +57,7 @@ struct end_series {
   series_listener listener = {}; // null: nothing follows the series
 };
 
-/// The next step of the series waits for its idempotency key.
+/// The next step of the series waits for a key of the tenant group.
 struct pause_series {};
 
 using transaction_actor =

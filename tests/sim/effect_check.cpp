@@ -3,6 +3,7 @@
 #include "actors/consumer_group/labels.hpp"
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/message_state.hpp"
+#include "actors/domain/operations.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
 
@@ -73,7 +74,11 @@ private:
   }
 
   template <class Effect>
-  void check(const Effect&) {}
+  void check(const Effect&) {
+    static_assert(domain::operation<Effect>::guard !=
+                    domain::effect_guard::reservation,
+                  "add a rule for what this effect's reservation protects");
+  }
 
   // -- timers -----------------------------------------------------------------
 

@@ -42,6 +42,16 @@ constexpr struct {
 } files_of_others[] = {{"node/snapshots", "mine"}, {"node", "room"}};
 constexpr std::string_view too_many_files = "Too many open files";
 
+void shrink_limits(actors::group_limits& limits, std::mt19937_64& random) {
+  auto& slices = limits.slices;
+  for (auto* limit : {&limits.near_timers_max, &slices.participants,
+                      &slices.steps, &slices.timer_fires, &slices.watch_rows,
+                      &slices.indexed_keys, &slices.dead_letter_rows,
+                      &slices.trimmed_partitions, &slices.expired_rows})
+    *limit = 1U << random() % 4;
+  ++slices.indexed_keys;
+}
+
 int64_t processor_ns() {
   timespec now{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
@@ -180,6 +190,8 @@ void machine::boot() {
     settings.tail_bytes = 8 << 10;
   // Some load and unload their actors all the time.
   settings.limits.idle_unload_us = chance_() % 4 == 0 ? 200'000 : 3'000'000;
+  if (options_.small_limits)
+    shrink_limits(settings.limits, chance_);
   settings.limits.dedup_load_rows = 2;
   settings.limits.partitions_per_part = 2;
   settings.limits.tally_partitions_min = options_.tally_partitions_min;

@@ -48,6 +48,7 @@ public:
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see group_limits; 0: the default
     uint64_t tally_partitions_min = 1024;
+    bool small_limits = false; // see plan
     /// Its data may decay for good. It repairs itself, or stops and says why.
     bool repairs = false;
   };

@@ -1,6 +1,7 @@
 // Interleavings that random seeds rarely produce, forced by holding one actor
 // back while the others run. The seed chooses everything else.
 
+#include "actors/domain/operations.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
 #include "tests/sim/world.hpp"
@@ -78,6 +79,30 @@ public:
     out.lease_seconds = 600;
     return out;
   }
+  /// A step that completes the batch's message and pushes to its partition. The
+  /// disk becomes slow, so the push is still in flight when `next` is served.
+  domain::commit_steps refill(const domain::pop& first) {
+    const auto batch = std::get<domain::pop_reply>(cluster.insist(first));
+    domain::commit_steps out;
+    auto& body = out.steps.emplace_back().body = push("q");
+    auto& ack = body.acks.emplace_back();
+    ack.transaction_id = batch.partitions.at(0).messages.at(0).transaction_id;
+    ack.partition = batch.partitions[0].id;
+    ack.group = first.group;
+    ack.lease_id = to_string(batch.lease_id);
+    out.next = first;
+    out.next->request_id = cluster.fresh_uuid();
+    node().scheduler().sync_takes(moment_us, moment_us);
+    return out;
+  }
+  /// The batch that follows the steps, from another pop if they leased none.
+  domain::popped_partition next_batch(const domain::commit_steps& steps) {
+    auto reply = cluster.insist(steps);
+    if (domain::pop_reply_of(reply)->partitions.empty())
+      reply = cluster.insist(pop(steps.next->group));
+    return domain::pop_reply_of(reply)->partitions.at(0);
+  }
+
   bool delivers(const domain::pop& command) {
     return !std::get<domain::pop_reply>(cluster.insist(command))
               .partitions.empty();
@@ -190,6 +215,32 @@ TEST_CASE("a consumer group that waits while its queue is deleted gets all "
   auto later = run.pop("g");
   later.mode = waits.mode;
   CHECK(run.delivers(later));
+}
+
+TEST_CASE("a chain that names its partition gives up its flow slot") {
+  race run;
+  run.cluster.insist(run.push("q"));
+  domain::set_flow flow;
+  flow.queue = "q";
+  flow.group = domain::queue_mode_group;
+  flow.policy.emplace().group.concurrency = 1;
+  run.cluster.insist(flow);
+  auto chain = run.pop();
+  chain.partition = "p";
+  const auto steps = run.refill(chain);
+  run.cluster.insist(run.push("q", "other"));
+  CHECK(run.next_batch(steps).partition == "other");
+}
+
+TEST_CASE("a conflating group skips a push that a later step supersedes") {
+  race run;
+  run.cluster.insist(run.push("q"));
+  auto conflating = run.pop("g");
+  conflating.mode = domain::subscription_mode::all;
+  conflating.conflation = true;
+  auto steps = run.refill(conflating);
+  steps.steps.emplace_back().body = run.push("q");
+  CHECK(run.next_batch(steps).messages.at(0).offset == 2);
 }
 
 TEST_CASE("a node is healthy when it has applied what it missed") {

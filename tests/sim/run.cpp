@@ -70,6 +70,7 @@ private:
     out.tally_partitions_min =
       what.seed % 3; // above 0, a new leader starts them
     out.candidates_max = what.candidates_max;
+    out.small_limits = what.small_limits;
     out.members_change = what.has("members");
     out.keeps_log = what.has("restarts");
     out.trace = trace;

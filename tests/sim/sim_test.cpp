@@ -96,6 +96,7 @@ TEST_CASE("what seeds have shown once") {
     auto from = everything();
     from.workloads = s.workloads;
     std::erase_if(from.faults, [](auto kind) { return kind >= depose; });
+    from.modes.emplace();
     if (!s.faults.empty())
       from.faults = s.faults;
     try_it(draw_plan(s.seed, from));
@@ -137,6 +138,17 @@ TEST_CASE("job queues and flow policies keep their guarantees under faults") {
     auto from = everything();
     from.workloads = {name};
     for (uint64_t seed = 1; seed <= 50; ++seed)
+      try_it(draw_plan(seed, from));
+  }
+}
+
+TEST_CASE("conflicting requests keep every effect true under any schedule") {
+  for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases"}) {
+    auto from = everything();
+    from.workloads = {name};
+    from.nodes = 1;
+    from.modes.emplace(mode_names().begin(), mode_names().end());
+    for (uint64_t seed = 1; seed <= 20; ++seed)
       try_it(draw_plan(seed, from));
   }
 }

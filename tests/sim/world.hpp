@@ -58,6 +58,7 @@ public:
     bool keeps_log = false;
     uint32_t candidates_max = 0; // see machine
     uint64_t tally_partitions_min = 1024;
+    bool small_limits = false; // see plan
     /// Histories may end and fork, so only clients judge: see disaster.hpp.
     bool beyond_fault_model = false;
   };

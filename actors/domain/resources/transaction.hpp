@@ -24,6 +24,12 @@ struct dead_letter_ref {
   bool operator==(const dead_letter_ref&) const = default;
 };
 
+/// Why the fire of a timer was rolled back.
+struct fire_failure {
+  std::string error;
+  bool queue_full = false; // that is no reason to give up
+};
+
 struct transaction {
   uuid request_id; // shared by resubmissions; the response's transactionId
   uuid tenant;
@@ -42,6 +48,7 @@ struct transaction {
   uint64_t fingerprint = 0;
   /// Dead letters that the entry removes along with its pushes.
   std::vector<dead_letter_ref> removed;
+  bool is_replay() const { return !removed.empty() && !pushes.empty(); }
 
   /// The id under which the log deduplicates resubmissions.
   const uuid& log_id() const { return key_id.nil() ? request_id : key_id; }
@@ -56,6 +63,8 @@ struct transaction {
   // Only in the leader's own transactions, so these are not encoded.
   std::optional<job_change> job = std::nullopt;
   std::shared_ptr<const kv_op> audit_event = nullptr; // nobody votes on it
+  /// Records this failure in the transaction's only timer.
+  std::shared_ptr<const fire_failure> failed_fire = nullptr;
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {

@@ -1,0 +1,101 @@
+#include "actors/tenant_group/lock_keys.hpp"
+
+namespace queen::actors {
+
+namespace {
+
+enum class locked_rows : uint8_t {
+  queue = 1,
+  timer,
+  subscription,
+  claims,
+  expiry,
+  cleanup
+};
+
+domain::uuid make_lock_key(locked_rows kind, const domain::uuid& tenant = {},
+                           uint64_t hash = 0) {
+  auto key = mix_into(tenant, hash);
+  key.bytes[sizeof hash] ^= static_cast<uint8_t>(kind);
+  return key;
+}
+
+// A purge shares the ids of its dead letters. A replay has its letter's id as
+// its idempotency key, and so holds it alone.
+template <class Visitor>
+void for_each_shared_key(const domain::transaction& command,
+                         queue_table& queues, Visitor visit) {
+  const std::string* previous = nullptr;
+  for (const auto& op : command.timers) {
+    if (!previous || *previous != op.queue)
+      visit(lock_key::queue(command.tenant, op.queue));
+    previous = &op.queue;
+    if (op.ensure)
+      visit(lock_key::timer(command.tenant, op));
+  }
+  for (const auto& letter : command.removed)
+    if (!command.is_replay())
+      visit(letter.id);
+    else if (const auto* source = queues.by_id(letter.queue))
+      visit(lock_key::queue(command.tenant, source->record.name));
+}
+
+} // namespace
+
+domain::uuid lock_key::queue(const domain::uuid& tenant,
+                             std::string_view name) {
+  return make_lock_key(locked_rows::queue, tenant, domain::id_hash(name));
+}
+
+domain::uuid lock_key::timer(const domain::uuid& tenant,
+                             const domain::timer_op& op) {
+  return make_lock_key(locked_rows::timer, tenant,
+                       domain::id_hash(op.queue, op.timer_key));
+}
+
+domain::uuid lock_key::subscription(const domain::uuid& tenant,
+                                    std::string_view source) {
+  return make_lock_key(locked_rows::subscription, tenant,
+                       domain::id_hash(source));
+}
+
+domain::uuid lock_key::claims(domain::queue_id queue, std::string_view group) {
+  return make_lock_key(locked_rows::claims, {}, domain::id_hash(group) + queue);
+}
+
+domain::uuid lock_key::expiry() {
+  return make_lock_key(locked_rows::expiry);
+}
+
+domain::uuid lock_key::cleanup() {
+  return make_lock_key(locked_rows::cleanup);
+}
+
+std::optional<domain::uuid>
+find_blocking_key(const domain::transaction& command, queue_table& queues,
+                  row_locks& locks) {
+  std::optional<domain::uuid> locked;
+  for_each_shared_key(command, queues, [&](const domain::uuid& key) {
+    if (locks.is_locked(key))
+      locked = key;
+  });
+  if (locked)
+    return locked;
+  for (const auto& op : command.timers)
+    if (op.fire && !locks.drain(lock_key::timer(command.tenant, op)))
+      return lock_key::timer(command.tenant, op);
+  if (!command.key_id.nil() && !locks.drain(command.key_id))
+    return command.key_id;
+  return std::nullopt;
+}
+
+void pin_rows(const domain::transaction& command, queue_table& queues,
+              row_locks& locks, row_pins& pins) {
+  for_each_shared_key(command, queues, [&](const domain::uuid& key) {
+    pins.push_back(locks.pin(key));
+  });
+  if (!command.kv.empty())
+    pins.push_back(locks.pin(lock_key::expiry()));
+}
+
+} // namespace queen::actors
