@@ -615,6 +615,7 @@ void consumer_group_impl::propose_claims(sequence_number sequence,
   auto waiting = notifying(self_, sequence);
   auto proposal = own_entry(*context_, {}, waiting);
   const auto& entry = proposal.entry;
+  entry->stamp = state_.decided_at(); // when a rate limit has counted them
   entry->effects.reserve(claims.size());
   waiting->participants.reserve(claims.size());
   for (auto& granted : claims)

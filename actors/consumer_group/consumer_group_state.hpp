@@ -164,6 +164,8 @@ public:
 
   /// Everything that can be started now. Deterministic.
   std::vector<group_action> next(domain::time_us now);
+  /// The time of the last `next`.
+  domain::time_us decided_at() const { return now_; }
   /// When next() may have more to do without a new fact; 0: never.
   domain::time_us next_wakeup() const;
 

@@ -265,6 +265,9 @@ void partition_state::applied(const applied_entry& entry) {
   }
   entry.for_each_append(subject_.queue, subject_.partition,
                         [&](const applied_append& appended) {
+                          // Leases may have been granted on the plan.
+                          ENSURE(!planned_ || !appended.block ||
+                                 planned_->first() == appended.first);
                           planned_.reset();
                           if (!appended.block)
                             return;

@@ -2,6 +2,7 @@
 
 #include "actors/node/backup/restore.hpp"
 #include "actors/node/buffered_store.hpp"
+#include "actors/query/long_read.hpp"
 #include "actors/replication/applier/applier_actor.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
@@ -50,6 +51,7 @@ void shrink_limits(actors::group_limits& limits, std::mt19937_64& random) {
                       &slices.trimmed_partitions, &slices.expired_rows})
     *limit = 1U << random() % 4;
   ++slices.indexed_keys;
+  slices.dead_letter_rows += actors::queries::seek_cost;
 }
 
 int64_t processor_ns() {

@@ -23,7 +23,7 @@ constexpr int64_t free_us = 2 * second;
 // So long after the last fault nothing of it is left.
 constexpr int64_t quiet_end_us = 3 * second;
 constexpr uint32_t calls_in_calm = 50;
-constexpr int quiet_periods_max = 30;
+constexpr uint32_t calls_per_quiet_period = 6;
 // Nodes have what is committed, and apply it, within this time.
 constexpr int64_t whole_us = 30 * second;
 constexpr int64_t look_every_us = 300'000;
@@ -104,7 +104,8 @@ private:
   const plan& plan_;
   world world_;
   std::vector<std::unique_ptr<workload>> workloads_;
-  int64_t healed_ = 0; // when the faults were over
+  int64_t healed_ = 0;      // when the faults were over
+  int64_t liveness_us_ = 0; // spent on the extra requests of that mode
   ready_check ready_;
 };
 
@@ -143,7 +144,8 @@ client cluster::raise_format() {
 }
 
 void cluster::until_finished() {
-  while (fine() && !finished() && world_.now_us() < healed_ + finish_us &&
+  while (fine() && !finished() &&
+         world_.now_us() < healed_ + finish_us + liveness_us_ &&
          world_.step()) {
   }
   if (!finished())
@@ -154,6 +156,7 @@ void cluster::until_finished() {
 
 // If a majority remains without it, the last node's disk stalls throughout.
 void cluster::with_quiet_periods() {
+  const auto begun = world_.now_us();
   world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.run_until_whole(whole_us);
   auto& last = world_.at_node(plan_.nodes);
@@ -161,14 +164,17 @@ void cluster::with_quiet_periods() {
                               last.up() && !last.node()->leads_others());
   for (auto& w : workloads_)
     w->start_again(plan_.calls / 2);
-  for (int n = 0; n < quiet_periods_max && fine() && !finished(); ++n) {
+  for (uint32_t n = 0;
+       n < plan_.calls / calls_per_quiet_period && fine() && !finished(); ++n) {
     world_.run_until(world_.now_us() +
                      static_cast<int64_t>(world_.random_below(second / 2)));
     complain(check_liveness(world_));
   }
   last.scheduler().stall_disk(false);
+  liveness_us_ = finish_us;
   until_finished();
   world_.run_until(world_.now_us() + quiet_end_us);
+  liveness_us_ = world_.now_us() - begun;
 }
 
 // Everybody works a little longer while nothing is wrong, and is looked at more

@@ -155,6 +155,12 @@ void run_queue::wake(int64_t now_us) {
     scheduler_->jobs.push_front(waiting_.extract(waiting_.begin()).mapped());
 }
 
+void run_queue::set_modes(schedule_modes modes) {
+  if (policy_.uses_priorities())
+    wake(never);
+  policy_.set_modes(modes);
+}
+
 void run_queue::sync_takes(int64_t least_us, int64_t most_us) {
   sync_least_us_ = least_us;
   sync_most_us_ = most_us;

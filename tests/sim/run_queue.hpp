@@ -47,7 +47,8 @@ public:
   int64_t due() const;
   void wake(int64_t now_us);
 
-  void set_modes(schedule_modes modes) { policy_.set_modes(modes); }
+  /// Ends the waits that the previous modes have caused.
+  void set_modes(schedule_modes modes);
   void sync_takes(int64_t least_us, int64_t most_us);
   /// No sync returns while the disk is stalled.
   void stall_disk(bool stalled);

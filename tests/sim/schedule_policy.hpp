@@ -18,8 +18,6 @@ struct schedule_modes {
   bool priorities = false;
   /// A handler is suspended at one in so many reads and sends; 0: never.
   uint32_t switch_one_in = 0;
-
-  bool is_fair() const { return !priorities && switch_one_in == 0; }
 };
 
 class schedule_policy {

@@ -25,8 +25,9 @@ client burst_workload::run_rounds() {
   client_scope scope{*this};
   while (more()) {
     co_await in_.sleep(begin_round());
+    const auto earliest_us = below(2) ? 0 : burst_us - 100;
     for (auto count = between(2, 12); count > 0 && more(); --count) {
-      const auto delay_us = between(0, burst_us);
+      const auto delay_us = between(earliest_us, burst_us);
       send(next_request(), delay_us);
     }
     co_await in_.sleep(10 * burst_us);

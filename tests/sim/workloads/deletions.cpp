@@ -30,8 +30,11 @@ private:
     switch (below(10)) {
     case 0:
       return domain::delete_queue{options_.tenant, queue, {}};
-    case 1:
-      return for_queue<domain::replay_dead_letters>();
+    case 1: {
+      auto replay = for_queue<domain::replay_dead_letters>();
+      replay.to = never;
+      return replay;
+    }
     case 2:
       return for_queue<domain::remove_dead_letters>();
     case 3:

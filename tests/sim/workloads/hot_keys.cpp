@@ -9,7 +9,6 @@ namespace {
 
 class hot_keys_workload : public burst_workload {
   static constexpr const char* ns = "pairs";
-  static constexpr uint32_t pairs = 4;
 
 public:
   using burst_workload::burst_workload;
@@ -18,11 +17,12 @@ private:
   int64_t begin_round() override { return between(0, 200'000); }
 
   domain::command next_request() override {
-    switch (below(6)) {
+    switch (below(9)) {
     case 0:
-      return read();
     case 1:
+      return read();
     case 2:
+    case 3:
       return watch();
     default:
       return write();
@@ -41,7 +41,7 @@ private:
     domain::watch_keys out;
     out.tenant = options_.tenant;
     out.ns = ns;
-    out.prefix = any_name("", pairs) + "a";
+    out.prefix = any_name("", pairs_) + "a";
     out.after = below(4) ? newest_version_ : 0;
     out.timeout_ms = 2000;
     return out;
@@ -56,7 +56,7 @@ private:
     op.kind = below(4) ? domain::kv_op_kind::put : domain::kv_op_kind::erase;
     op.ns = ns;
     op.value = domain::slice::own("1");
-    const auto pair = any_name("", pairs);
+    const auto pair = any_name("", pairs_);
     if (op.kind == domain::kv_op_kind::erase || below(2))
       out.kv.emplace_back(op).key = pair + "b";
     out.kv.emplace_back(op).key = pair + "a";
@@ -76,6 +76,7 @@ private:
         in_.complain("a prefix read saw only " + row.key + " of its pair");
   }
 
+  const uint32_t pairs_ = between(2, 4);
   domain::version_t newest_version_ = 0;
 };
 

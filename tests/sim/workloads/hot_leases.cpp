@@ -14,10 +14,7 @@ class hot_leases_workload : public burst_workload {
 public:
   using burst_workload::burst_workload;
 
-  void prepare() override {
-    in_.insist(configuration(
-      queue, {{"retryDelay", between(1, 4)}, {"retryLimit", 100}}));
-  }
+  void prepare() override { in_.insist(new_retry_delay()); }
 
 private:
   int64_t begin_round() override { return between(0, 200'000); }
@@ -25,7 +22,7 @@ private:
   domain::command next_request() override {
     switch (below(12)) {
     case 0:
-      return configuration(queue, {{"retryDelay", between(1, 4)}});
+      return new_retry_delay();
     case 1: {
       auto seek = rewind(queue, group);
       seek.at = last_push_at_;
@@ -37,28 +34,44 @@ private:
     case 3:
     case 4:
     case 5:
-    case 6: {
-      auto pop = pop_from(queue, group);
-      pop.wait = true;
-      return pop;
-    }
+      return new_pop(true);
     default:
       return push_to(queue, any_name("p", partitions_));
     }
   }
 
-  void on_reply(const domain::command&, const domain::reply& reply) override {
+  domain::configure_queue new_retry_delay() {
+    return configuration(queue,
+                         {{"retryDelay", between(1, 4)}, {"retryLimit", 100}});
+  }
+
+  domain::pop new_pop(bool waits) {
+    auto pop = pop_from(queue, group);
+    pop.wait = waits;
+    pop.per_partition = between(0, 2);
+    if (below(2))
+      pop.batch = pop.partitions = 64;
+    return pop;
+  }
+
+  void on_reply(const domain::command& request,
+                const domain::reply& reply) override {
     const auto* batch = domain::pop_reply_of(reply);
     if (!batch || batch->partitions.empty())
       return;
     last_push_at_ = batch->partitions.front().messages.front().created_at;
+    if (std::holds_alternative<domain::pop>(request))
+      send(new_pop(true));
+    const bool fails = below(3) == 0;
+    if (fails)
+      send(new_retry_delay(), between(0, 3000));
     domain::commit_steps steps;
     steps.tenant = options_.tenant;
     steps.steps.emplace_back().body =
-      ack_of(*batch, below(3) ? domain::ack_status::completed
-                              : domain::ack_status::failed);
+      ack_of(*batch, fails ? domain::ack_status::failed
+                           : domain::ack_status::completed);
     if (below(2))
-      steps.next = pop_from(queue, group);
+      steps.next = new_pop(false);
     send(std::move(steps));
     if (below(3) == 0) {
       auto repeat = ack_of(*batch, domain::ack_status::completed);

@@ -22,11 +22,13 @@ public:
                                          {"dedupWindowSeconds", 1},
                                          {"idlePartitionSeconds", 1}}));
       for (const auto* partition : {"p0", "p0", "p1"})
-        in_.insist(push_to(queue(), partition));
+        send(push_to(queue(), partition));
+      until_done();
       auto pop = pop_from(queue(), "first");
       pop.auto_ack = true;
       pop.batch = pop.partitions = 8;
-      in_.insist(pop);
+      send(pop);
+      until_done();
     }
     in_.skip_time(rows_kept_us);
   }
@@ -38,6 +40,8 @@ private:
 
   int64_t begin_round() override {
     ++round_;
+    for (int n = 0; n < 6; ++n) // so that the queues last for the whole run
+      more();
     const auto delay_us = until_janitor_step();
     const auto* age =
       below(3) ? "completedRetentionSeconds" : "retentionSeconds";
@@ -77,12 +81,13 @@ private:
   domain::pop waiting_pop(const std::string& group) {
     auto pop = pop_from(queue(), group);
     pop.wait = true;
+    pop.batch = between(1, 2);
     return pop;
   }
 
   void on_reply(const domain::command&, const domain::reply& reply) override {
     if (const auto* batch = domain::pop_reply_of(reply);
-        batch && !batch->partitions.empty())
+        batch && !batch->lease_id.nil())
       send(ack_of(*batch, below(2) ? domain::ack_status::dlq
                                    : domain::ack_status::completed));
   }

@@ -69,14 +69,18 @@ TEST_CASE_METHOD(slow_node,
   auto request = pop_of_group("g");
   request.auto_ack = false;
   dead_letter(std::get<pop_reply>(execute(request)));
+  auto all = command_for_queue<replay_dead_letters>();
+  all.to = INT64_MAX;
+  all.dry_run = true;
+  REQUIRE(std::get<replays_reply>(execute(all)).matched == 1);
+  all.dry_run = false;
   SECTION("after a deletion") {
     begin(command_for_queue<delete_queue>());
   }
   SECTION("after a purge") {
     begin(command_for_queue<remove_dead_letters>());
   }
-  const auto replay =
-    finish<replays_reply>(begin(command_for_queue<replay_dead_letters>()));
+  const auto replay = finish<replays_reply>(begin(all));
   CHECK(replay.matched == 0);
   CHECK(replay.moved == 0);
   CHECK(consume("g").empty());
