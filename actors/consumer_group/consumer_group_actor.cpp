@@ -177,8 +177,11 @@ void consumer_group_impl::start() {
 void consumer_group_impl::load_subscription() {
   if (!subscription_.needs_load())
     return;
-  store_subscription(
-    subscription_.load(identity_.queue_labels, identity_.queue_id != 0));
+  if (auto effect =
+        subscription_.load(identity_.queue_labels, identity_.queue_id != 0))
+    self_->send(tenant_group_,
+                propose_subscription{
+                  context_->epoch, std::move(*effect), {}, identity_.queue_id});
   auto& current = subscription_.current();
   state_.pause(current && current->paused);
 }
@@ -489,6 +492,7 @@ route_claim consumer_group_impl::route_for(ticket_id ticket) const {
   route.epoch = context_->epoch;
   route.queue = identity_.queue_id;
   route.group = identity_.group;
+  route.subscribes = subscription_.is_unstored();
   route.request.ticket = ticket;
   route.request.claimant = self_;
   return route;

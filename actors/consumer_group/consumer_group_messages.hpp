@@ -51,7 +51,7 @@ struct claim {
   /// What the claims of its round have read so far; null if it is alone. None
   /// starts to read once that reaches `bytes`.
   std::shared_ptr<std::atomic<uint64_t>> round_bytes = nullptr;
-  row_pin pin = nullptr; // tells retention that the group is claiming
+  row_pins pins = {}; // the lease holds them while it is busy
 };
 
 struct claim_target {
@@ -67,6 +67,8 @@ struct route_claim {
   boost::container::small_vector<claim_target, 1> targets;
   std::string group;
   claim request;
+  /// Its entry would store a subscription that the group has adopted.
+  bool subscribes = false;
 };
 
 /// To the tenant group: log this subscription, in order with retention.
@@ -76,6 +78,8 @@ struct propose_subscription {
   /// Set for a new group. It is notified under `own_sequence_base`, without an
   /// entry if there are too many groups.
   applied_listener creator = {};
+  /// If set, it was adopted from this queue's labels, and ends with the queue.
+  domain::queue_id adopted_for = 0;
 };
 
 // -- label groups -------------------------------------------------------------

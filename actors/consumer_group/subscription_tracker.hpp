@@ -45,6 +45,7 @@ public:
   void ignore_rows_of(domain::queue_id deleted) { deleted_queue_ = deleted; }
   /// An adopted subscription is written with the first batch.
   write take_unstored();
+  bool is_unstored() const { return subscription_ && unstored_; }
 
   /// `waiting` is the oldest long poll, or null. It subscribes again, so that
   /// it misses nothing of a recreated queue.

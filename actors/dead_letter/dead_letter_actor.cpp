@@ -2,6 +2,7 @@
 
 #include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/replay_origin.hpp"
+#include "actors/domain/rows.hpp"
 #include "actors/protocol/events.hpp"
 
 #include <caf/send.hpp>
@@ -50,7 +51,8 @@ public:
 
 private:
   void replay(found_dead_letter letter);
-  void remove(const std::vector<found_dead_letter>& letters);
+  void remove(std::vector<found_dead_letter> letters);
+  void remove_remaining();
   events::event event_for(const found_dead_letter& letter) const;
   void confirm_leadership();
   void write(domain::transaction transaction);
@@ -67,7 +69,8 @@ private:
   bool confirming_ = false;
   std::optional<found_dead_letter> newest_;
   domain::replay_reply replayed_;
-  uint64_t removed_ = 0, removing_ = 0;
+  uint64_t removed_ = 0;
+  std::vector<found_dead_letter> removing_;
   domain::uuid event_id_;
   domain::time_us started_at_;
 };
@@ -127,19 +130,30 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   write(std::move(*transaction));
 }
 
-void dead_letter_impl::remove(const std::vector<found_dead_letter>& letters) {
+void dead_letter_impl::remove_remaining() {
+  std::erase_if(removing_, [this](const auto& letter) {
+    return !context_->store->get(
+      domain::key::dead_letter(letter.ref.queue, letter.ref.id));
+  });
+  if (removing_.empty() && !search_done_)
+    search();
+  else
+    remove(std::exchange(removing_, {}));
+}
+
+void dead_letter_impl::remove(std::vector<found_dead_letter> letters) {
   if (letters.empty())
     return confirm_leadership();
-  removing_ = letters.size();
+  removing_ = std::move(letters);
   domain::transaction transaction;
   transaction.kind = domain::request_kind::push;
   transaction.request_id = context_->env->new_uuid();
-  for (auto& letter : letters)
+  for (auto& letter : removing_)
     transaction.removed.push_back(letter.ref);
   // Every batch overwrites the same event with the running total.
-  auto event = event_for(letters.front());
+  auto event = event_for(removing_.front());
   event.text =
-    events::pluralize(removed_ + removing_, "dead letter") + " removed";
+    events::pluralize(removed_ + removing_.size(), "dead letter") + " removed";
   transaction.audit_event =
     std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
   write(std::move(transaction));
@@ -169,7 +183,7 @@ void dead_letter_impl::write(domain::transaction transaction) {
 
 void dead_letter_impl::on_write_done(dead_letter_write_done& message) {
   if (queries::removed_concurrently(message.reply))
-    return finish(domain::replay_reply{});
+    return replay_ ? finish(domain::replay_reply{}) : remove_remaining();
   auto outcome = std::get_if<domain::transaction_reply>(&message.reply);
   if (!outcome)
     return finish(std::move(message.reply));
@@ -189,7 +203,7 @@ void dead_letter_impl::on_write_done(dead_letter_write_done& message) {
       context_->status->own_pushes.add(replay_->tenant, replayed_.queue);
     return finish(std::move(replayed_));
   }
-  removed_ += removing_;
+  removed_ += std::exchange(removing_, {}).size();
   if (search_done_)
     finish(domain::count_reply{true, removed_});
   else

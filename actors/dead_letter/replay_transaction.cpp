@@ -148,8 +148,7 @@ result<transaction> replay_transaction(const persistence::store& store,
   out.tenant = target.tenant;
   out.request_id = request_id;
   out.key_id = letter.ref.id;
-  // Independent of the target, so that a dead letter is replayed only once.
-  out.fingerprint = 1;
+  out.fingerprint = replay_fingerprint;
   out.pushes.push_back(std::move(item));
   out.removed.push_back(letter.ref);
   return out;

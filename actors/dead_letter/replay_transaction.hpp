@@ -7,6 +7,9 @@
 
 namespace queen::actors::queries {
 
+/// Independent of the target, so that a dead letter is replayed only once.
+inline constexpr uint64_t replay_fingerprint = 1;
+
 struct replay_target {
   domain::uuid tenant;
   std::string queue, partition;
@@ -30,7 +33,7 @@ inline bool replayed_concurrently(const domain::transaction_reply& reply,
   return !reply.first_request_id.nil() && reply.first_request_id != request_id;
 }
 
-/// Whether a purge or the queue's deletion has preceded the replay.
+/// Whether another request has removed a dead letter of the transaction first.
 inline bool removed_concurrently(const domain::reply& reply) {
   const auto* failure = std::get_if<error>(&reply);
   return failure && failure->code == errc::not_found;

@@ -202,7 +202,7 @@ void running_kv::tell_watches() {
   domain::version_t open = UINT64_MAX;
   for (auto& [id, call] : calls_)
     for (auto& [where, planned] : call.writes)
-      open = std::min(open, planned.version);
+      open = std::min(open, planned.open_version());
   // An extension keeps its version, so a watch that took the lock for expired
   // would never hear of it.
   const auto now =

@@ -162,7 +162,7 @@ version_t kv_state::version_for_watch() {
 
 version_t kv_state::settled_upto(version_t open) {
   for (auto& [where, planned] : planned_)
-    open = std::min(open, planned.version);
+    open = std::min(open, planned.open_version());
   auto upto = std::min(open - 1, stored_version(store_, tenant_));
   last_version_ = std::max(last_version_, upto);
   return upto;
@@ -368,7 +368,14 @@ std::optional<time_us> kv_state::extend_permit(reading& at,
   row->updated_at = at.now;
   at.effects.push_back(put_kv{tenant_, lock_space, key, slice::own(row->value),
                               row->version, expires_at, row->renewed});
-  at.own[{lock_space, key}] = {std::move(row), no_new_version};
+  // This write replaces the planned one, which watches are waiting for.
+  const place_view where{lock_space, key};
+  auto replaced = no_new_version;
+  if (const auto own = at.own.find(where); own != at.own.end())
+    replaced = own->second.open_version();
+  else if (const auto planned = planned_.find(where); planned != planned_.end())
+    replaced = planned->second.open_version();
+  at.own[{lock_space, key}] = {std::move(row), no_new_version, replaced};
   return expires_at;
 }
 
@@ -530,6 +537,8 @@ void kv_state::applied(const applied_entry& entry) {
     auto i = planned_.find(place_view{row.ns, row.key});
     if (i != planned_.end() && i->second.is_covered_by(row.version, row.row))
       planned_.erase(i);
+    else if (i != planned_.end() && i->second.extends_planned <= row.version)
+      i->second.extends_planned = no_new_version;
   }
   constexpr size_t kept_buckets_max = 4096; // more came with a burst
   if (planned_.empty() && planned_.bucket_count() > kept_buckets_max)

@@ -42,6 +42,13 @@ public:
   struct planned_row {
     std::optional<domain::kv_row> row; // none: erased
     domain::version_t version = 0;     // that the write has taken
+    /// Of an extension: the version of the permit, if that was only planned.
+    domain::version_t extends_planned = no_new_version;
+
+    /// Watches must not pass this version until the write has applied.
+    domain::version_t open_version() const {
+      return std::min(version, extends_planned);
+    }
 
     /// Whether an applied write is this one or a later one.
     bool is_covered_by(domain::version_t applied_version,

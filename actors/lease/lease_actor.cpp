@@ -127,7 +127,7 @@ private:
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
   std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
-  row_pin claim_pin_;     // until it is idle
+  row_pins claim_pins_;   // until it is idle
   claimant_actor prober_; // waits until no write is in flight
   bool is_job_ = false;   // its queue is unordered
   uint64_t last_token_ = 0;
@@ -382,7 +382,7 @@ bool lease_impl::dead_letter_if_exhausted(
 }
 
 void lease_impl::on_claim(claim&& request) {
-  claim_pin_ = std::move(request.pin);
+  claim_pins_ = std::move(request.pins);
   idle_.count();
   idle_.used();
   is_job_ = request.options.unordered;
@@ -582,7 +582,7 @@ void lease_impl::wake() {
 }
 
 void lease_impl::on_idle() {
-  claim_pin_.reset();
+  claim_pins_.clear();
   // A job's lease is rarely used again once it has ended.
   const auto& row = state_.row();
   if (is_job_ && (!row || row->lease_id.nil()))

@@ -59,9 +59,11 @@ cleanup_finished cleanup_gate::confirm_trims() {
       check.emplace(*parts_.context->store, parts_.registry.tables(),
                     parts_.locks, queue->record,
                     cleanup_.options.at(trim->queue), cleanup_.entry->stamp);
-    if (!check->confirm(*trim))
+    const auto verdict = check->confirm(*trim);
+    if (verdict.shortened)
       result.unfinished_queues.insert(trim->queue);
-    parts_.pops.defer_claims_below(trim->partition, trim->upto);
+    if (verdict.advances)
+      parts_.pops.defer_claims_below(trim->partition, trim->upto);
   }
   return result;
 }

@@ -15,8 +15,8 @@ bool group_quota::admit(const domain::uuid& tenant, const std::string& source,
   const auto [position, is_new] =
     counts_.try_emplace(domain::key::groups_of(tenant, source));
   auto& count = position->second;
-  if (is_new || (count.groups >= limit_ && count.erasures != erasures_)) {
-    count = {0, erasures_};
+  if (is_new || (count.groups >= limit_ && count.generation != generation_)) {
+    count = {0, generation_};
     for (auto rows = domain::scan_prefix(store_, position->first);
          rows->valid() && count.groups < limit_; rows->next())
       ++count.groups;

@@ -19,18 +19,18 @@ public:
   /// Whether the group is subscribed, or may be; it is then counted.
   [[nodiscard]] bool admit(const domain::uuid& tenant,
                            const std::string& source, const std::string& group);
-  /// Call when subscriptions have been erased.
-  void on_erased() { ++erasures_; }
+  /// Call when there may be fewer subscriptions than were counted.
+  void invalidate() { ++generation_; }
 
 private:
   struct source_count {
     uint32_t groups = 0;
-    uint64_t erasures = 0; // at the last scan
+    uint64_t generation = 0; // at the last scan
   };
 
   const persistence::store& store_;
   uint32_t limit_;
-  uint64_t erasures_ = 0;
+  uint64_t generation_ = 0;
   std::map<std::string, source_count> counts_; // by the prefix of their rows
 };
 

@@ -9,6 +9,7 @@ enum class locked_rows : uint8_t {
   timer,
   subscription,
   claims,
+  all_claims,
   expiry,
   cleanup
 };
@@ -63,6 +64,11 @@ domain::uuid lock_key::claims(domain::queue_id queue, std::string_view group) {
   return make_lock_key(locked_rows::claims, {}, domain::id_hash(group) + queue);
 }
 
+domain::uuid lock_key::all_claims(const domain::uuid& tenant,
+                                  std::string_view group) {
+  return make_lock_key(locked_rows::all_claims, tenant, domain::id_hash(group));
+}
+
 domain::uuid lock_key::expiry() {
   return make_lock_key(locked_rows::expiry);
 }
@@ -86,6 +92,20 @@ find_blocking_key(const domain::transaction& command, queue_table& queues,
       return lock_key::timer(command.tenant, op);
   if (!command.key_id.nil() && !locks.drain(command.key_id))
     return command.key_id;
+  return std::nullopt;
+}
+
+std::optional<domain::uuid> deletion_key(const domain::command& command,
+                                         queue_table& queues) {
+  if (const auto* deletion = std::get_if<domain::delete_queue>(&command))
+    return lock_key::queue(deletion->tenant, deletion->queue);
+  const auto* move = std::get_if<domain::move_group>(&command);
+  if (!move || move->dry_run || move->to != domain::group_target::nowhere)
+    return std::nullopt;
+  if (!move->queue)
+    return lock_key::all_claims(move->tenant, move->group);
+  if (const auto* queue = queues.find(move->tenant, *move->queue))
+    return lock_key::claims(queue->record.id, move->group);
   return std::nullopt;
 }
 

@@ -18,8 +18,10 @@ domain::uuid timer(const domain::uuid& tenant, const domain::timer_op& op);
 /// Pinned by a subscription in flight that may reach back to stored messages.
 /// `source` is the name of a queue or of a label selector.
 domain::uuid subscription(const domain::uuid& tenant, std::string_view source);
-/// Pinned by a consumer group's claims in flight.
+/// Pinned by a consumer group's claims in flight, in one queue and in all.
+/// Exclusive for the deletion of the group, which finds only stored cursors.
 domain::uuid claims(domain::queue_id queue, std::string_view group);
+domain::uuid all_claims(const domain::uuid& tenant, std::string_view group);
 /// Pinned by every KV transaction. A sweep follows those that preceded it.
 domain::uuid expiry();
 /// Pinned by seeks, changes of subscriptions and new change indexes. Exclusive
@@ -27,6 +29,10 @@ domain::uuid expiry();
 domain::uuid cleanup();
 
 } // namespace lock_key
+
+/// The key that the deletion of a queue or consumer group must hold alone.
+std::optional<domain::uuid> deletion_key(const domain::command& command,
+                                         queue_table& queues);
 
 /// The key that the transaction must wait for before it is planned, if any.
 [[nodiscard]] std::optional<domain::uuid>

@@ -124,6 +124,21 @@ bool pop_router::meets_trim(const route_claim& claims,
   return (cursor ? cursor->cursor : 0) < trim->second;
 }
 
+// Such a claim cannot wait, because the deletion needs the leases that its pop
+// has already reserved.
+bool pop_router::pin_claim(const route_claim& claims,
+                           const domain::queue_record& queue, row_pins& pins) {
+  for (const auto& key : {lock_key::claims(queue.id, claims.group),
+                          lock_key::all_claims(queue.tenant, claims.group)}) {
+    if (locks_.is_locked(key) && !claims.request.probe)
+      return false;
+    pins.push_back(locks_.pin(key));
+  }
+  if (claims.subscribes)
+    pins.push_back(locks_.pin(lock_key::queue(queue.tenant, queue.name)));
+  return true;
+}
+
 void pop_router::resume_claims() {
   trims_.clear();
   for (const auto& claims : std::exchange(deferred_, {}))
@@ -152,6 +167,8 @@ void pop_router::route(const route_claim& claims, const claim_target& target) {
       block != blocked_.end() && !block->second.expired() && !message.probe)
     return decline(true);
   auto queue = queues_.by_id(claims.queue);
+  if (queue && !pin_claim(claims, queue->record, message.pins))
+    return decline(true);
   // Without an actor, no push is in flight, and the lease can read the store.
   // An actor is worth loading only if more batches follow.
   const bool reads_store =
@@ -165,7 +182,6 @@ void pop_router::route(const route_claim& claims, const claim_target& target) {
   if (!partition && !reads_store)
     return decline(false); // it has been deleted
   message.sequence = log_.next_sequence();
-  message.pin = locks_.pin(lock_key::claims(claims.queue, claims.group));
   if (partition)
     message.partition = partition->handle;
   message.options = queue->record.options;

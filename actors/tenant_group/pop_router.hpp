@@ -49,6 +49,9 @@ public:
 
 private:
   void route(const route_claim& claims, const claim_target& target);
+  /// Returns false if the consumer group is being deleted.
+  bool pin_claim(const route_claim& claims, const domain::queue_record& queue,
+                 row_pins& pins);
   bool meets_trim(const route_claim& claims,
                   domain::partition_id partition) const;
   domain::reply_to with_completion(const pop_ptr& pop, domain::reply_to client);

@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/dead_letter/bulk_replay_actor.hpp"
 #include "actors/dead_letter/dead_letter_actor.hpp"
+#include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
@@ -44,10 +45,23 @@ void raise_level_for(const domain::command& command,
     log.append({}, {}, {}, level);
 }
 
-bool has_dead_letter(const persistence::store& store, queue_table& queues,
-                     const domain::dead_letter_ref& letter) {
-  return queues.by_id(letter.queue) &&
-         store.get(domain::key::dead_letter(letter.queue, letter.id));
+// A purge has many large rows, so it reads only those for which a replay has
+// stored its result.
+bool names_removed_letter(const domain::transaction& command,
+                          const group_context& context, queue_table& queues) {
+  const auto& store = *context.store;
+  return std::any_of(
+    command.removed.begin(), command.removed.end(), [&](auto& letter) {
+      const auto is_stored = [&] {
+        return store.get(domain::key::dead_letter(letter.queue, letter.id))
+          .has_value();
+      };
+      if (command.is_replay())
+        return !queues.by_id(letter.queue) || !is_stored();
+      return queries::find_stored_result(store, context.now(), letter.id,
+                                         queries::replay_fingerprint) &&
+             !is_stored();
+    });
 }
 
 /// The rest of a transaction with more participants than fit in one slice.
@@ -132,17 +146,20 @@ std::optional<domain::uuid> sequencer::reserve(request& received) {
       return blocking;
     if (!transaction->key_id.nil())
       lock_until_reply(transaction->key_id, received);
-  } else if (const auto* deletion =
-               std::get_if<domain::delete_queue>(&command)) {
-    const auto key = lock_key::queue(deletion->tenant, deletion->queue);
-    if (!keys_.drain(key))
-      return key;
-    lock_until_reply(key, received);
-  } else if (const auto key = group_change_key(command)) {
-    for (const auto& needed : {*key, lock_key::cleanup()})
+    return std::nullopt;
+  }
+  const auto group_key = group_change_key(command);
+  if (group_key)
+    for (const auto& needed : {*group_key, lock_key::cleanup()})
       if (keys_.is_locked(needed))
         return needed;
+  if (const auto key = deletion_key(command, queues_)) {
+    if (!keys_.drain(*key))
+      return key;
     lock_until_reply(*key, received);
+  }
+  if (group_key) {
+    lock_until_reply(*group_key, received);
     // A seek can be long, so each of its parts has a pin of its own.
     if (!std::holds_alternative<domain::move_group>(command))
       received.client =
@@ -218,8 +235,7 @@ void sequencer::spawn_query(request received) {
 
 template <>
 void sequencer::execute(const domain::transaction& command, request received) {
-  if (command.is_replay() &&
-      !has_dead_letter(*context_->store, queues_, command.removed.front()))
+  if (names_removed_letter(command, *context_, queues_))
     return log_.reply_after_barrier(
       std::move(received.client),
       error{errc::not_found, "the dead letter has been removed"});

@@ -84,14 +84,25 @@ private:
     return true;
   }
 
-  // A subscription that was read must not be written after its queue's
-  // deletion.
   void collect_changes() {
     for (auto& effect : scan_.take_changes()) {
-      if (const auto* change = std::get_if<domain::change_group>(&effect))
-        queue_pins_.push_back(parts_.locks.pin(
-          lock_key::queue(change->tenant, change->group.queue)));
-      changes_.push_back(std::move(effect));
+      const auto* change = std::get_if<domain::change_group>(&effect);
+      const auto* queue =
+        change ? parts_.queues.find(change->tenant, change->group.queue)
+               : nullptr;
+      changes_.emplace_back(queue ? queue->record.id : 0, std::move(effect));
+    }
+  }
+
+  // A subscription must not be written after its queue's deletion.
+  void add_changes(transaction_plan& plan) {
+    for (auto& [id, effect] : changes_) {
+      const auto* queue = parts_.queues.by_id(id);
+      if (queue)
+        plan.pins.push_back(parts_.locks.pin(
+          lock_key::queue(command_->tenant, queue->record.name)));
+      if (queue || id == 0)
+        plan.preamble.push_back(std::move(effect));
     }
   }
 
@@ -124,10 +135,8 @@ private:
   void launch_part() {
     auto draft = *std::exchange(draft_, std::nullopt);
     auto& plan = *draft.plan;
-    if (scan_done_) {
-      plan.preamble = std::move(changes_);
-      client_ = holding(std::move(queue_pins_), std::move(client_));
-    }
+    if (scan_done_)
+      add_changes(plan);
     if (event_ && (draft.size() > 0 || !plan.preamble.empty()))
       plan.preamble.push_back(parts_.log.record(
         command_->tenant, *std::exchange(event_, std::nullopt)));
@@ -157,8 +166,8 @@ private:
   size_t counted_ = 0;                      // partitions
   size_t part_size_;
   std::optional<transaction_draft> draft_; // of the current part
-  std::vector<domain::effect> changes_;    // for the last part
-  row_pins queue_pins_;
+  // For the last part, with the id of a subscription's queue or else 0.
+  std::vector<std::pair<domain::queue_id, domain::effect>> changes_;
   bool scan_done_ = false;
   bool is_split_ = false;
   uint64_t moved_ = 0; // partitions, by finished parts
@@ -175,6 +184,7 @@ void subscription_admin::move(move_group_ptr command, domain::reply_to client) {
     return parts_.log.reply_after_barrier(
       std::move(client),
       too_many_groups(parts_.context->limits.groups_per_queue_max));
+  quota_.invalidate(); // a seek does not always store a subscription
   parts_.work.submit(
     std::make_shared<move_task>(*this, std::move(command), std::move(client)));
 }
@@ -190,6 +200,8 @@ void subscription_admin::on_part_finished(part_finished& part) {
 void subscription_admin::store(propose_subscription proposal) {
   const auto& context = *parts_.context;
   const auto& [tenant, group] = proposal.effect;
+  if (proposal.adopted_for != 0 && !parts_.queues.by_id(proposal.adopted_for))
+    return;
   auto waiting = notifying(proposal.creator, own_sequence_base);
   if (proposal.creator && !quota_.admit(tenant, group.queue, group.group))
     return parts_.self->send(context.raft,
@@ -207,7 +219,7 @@ void subscription_admin::store(propose_subscription proposal) {
 
 void subscription_admin::on_applied(const applied_entry& entry) {
   if (!entry.erased_queues.empty() || !entry.changed_groups.empty())
-    quota_.on_erased();
+    quota_.invalidate();
 }
 
 // -- start time and filter ----------------------------------------------------

@@ -59,11 +59,11 @@ bool trim_check::may_hide(const domain::trim_partition& trim,
                                    trim.upto - 1) <= now_ - policy_.max_age;
 }
 
-bool trim_check::confirm(domain::trim_partition& trim) {
+trim_check::verdict trim_check::confirm(domain::trim_partition& trim) {
   const stored_blocks blocks{store_, queue_, trim.partition};
   const auto row = blocks.row();
   if (!row || (trim.upto <= row->log_start && trim.rows_from <= row->rows_from))
-    return true;
+    return {};
   const bool erases = trim.rows_from > row->rows_from;
   auto erasable = trim.rows_from;
   for (auto& group : groups_) {
@@ -81,13 +81,13 @@ bool trim_check::confirm(domain::trim_partition& trim) {
   if (!may_hide(trim, *row, blocks))
     trim.upto = row->log_start;
   else if (!erases || erasable == trim.rows_from)
-    return true;
+    return {.advances = true};
   trim.rows_from = row->rows_from;
   trim.erased_bytes = 0;
   trim.list_at =
     std::clamp<domain::time_us>(now_ - policy_.shortest_age(), 1,
                                 std::max<domain::time_us>(row->listed, 1));
-  return false;
+  return {.shortened = true, .advances = trim.upto > row->log_start};
 }
 
 } // namespace queen::actors

@@ -19,9 +19,11 @@ public:
              const domain::queue_options& assumed, domain::time_us now);
 
   domain::queue_id queue() const { return queue_; }
-  /// Returns false if it had to shorten the trim. The partition is then due
-  /// again at once.
-  bool confirm(domain::trim_partition& trim);
+  struct verdict {
+    bool shortened = false; // so the partition is due again at once
+    bool advances = false;  // it still hides messages or erases rows
+  };
+  verdict confirm(domain::trim_partition& trim);
 
 private:
   bool may_hide(const domain::trim_partition& trim,

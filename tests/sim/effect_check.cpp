@@ -201,6 +201,20 @@ private:
         has_row(domain::key::group(effect.tenant, group.queue, group.group)) ||
         domain::scan_prefix(store_, by_labels)->valid(),
       "changes a deleted subscription");
+    const auto queue = domain::read_row<domain::queue_record>(
+      store_, domain::key::queue(effect.tenant, group.queue));
+    if (!effect.erased || !queue || group.group == domain::queue_mode_group)
+      return;
+    for (auto rows = domain::scan_prefix(
+           store_, domain::key::cursors_of(queue->id, group.group),
+           domain::key::cursor(queue->id, group.group, 1));
+         rows->valid(); rows->next())
+      require(entry_has<domain::erase_cursor>([&](auto& erase) {
+                return domain::key::cursor(erase.queue, erase.group,
+                                           erase.partition)
+                         .str() == rows->key();
+              }),
+              "deletes a consumer group but leaves one of its cursors");
   }
 
   void check(const domain::put_cursor& effect) {

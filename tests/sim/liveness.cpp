@@ -94,7 +94,7 @@ private:
         store_, domain::key::partition_by_name(queue->id, entry.partition));
       const auto row =
         actors::stored_blocks{store_, queue->id, id.value_or(0)}.row();
-      if (row && row->next > entry.offset)
+      if (row && row->log_start <= entry.offset && entry.offset < row->next)
         found_.insert(name + " does not receive the messages of " +
                       entry.queue + "/" + entry.partition);
     }

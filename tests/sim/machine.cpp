@@ -60,6 +60,15 @@ int64_t processor_ns() {
   return now.tv_sec * 1'000'000'000 + now.tv_nsec;
 }
 
+/// Null unless that is the actor's next message.
+template <class Message>
+const Message* next_message(caf::resumable& actor) {
+  auto* next = static_cast<caf::scheduled_actor&>(actor).mailbox().peek();
+  return next && next->content().match_elements<Message>()
+           ? &next->content().get_as<Message>(0)
+           : nullptr;
+}
+
 // A founding member can be caught up before its first write is durable. If it
 // crashes then, it restarts like a node with a new disk.
 bool has_applied_entries(actors::node& node, uint32_t groups) {
@@ -491,10 +500,10 @@ void machine::switch_point() {
 // Entries are copied from the applier's mailbox, because a node that is alone
 // sends them nowhere.
 void machine::note_committed(caf::resumable& applier) {
-  auto next = static_cast<caf::scheduled_actor&>(applier).mailbox().peek();
-  if (!next || !next->content().match_elements<actors::committed>())
+  const auto* batch = next_message<actors::committed>(applier);
+  if (!batch)
     return;
-  for (auto& entry : next->content().get_as<actors::committed>(0).entries)
+  for (auto& entry : batch->entries)
     if (!entry.barrier)
       unwritten_[&applier].push_back({entry.index, entry.entry, entry.bytes});
 }
@@ -513,6 +522,10 @@ void machine::take_turn(caf::resumable& actor) {
   const auto kind = kind_of(actor);
   if (kind == actor_kind::applier)
     note_committed(actor);
+  if (kind == actor_kind::tenant_group)
+    if (const auto* claims = next_message<actors::route_claim>(actor);
+        claims && !claims_.add(*claims))
+      around_.object(options_.id, "a pop keeps claiming instead of committing");
   auto begun = measures_ ? processor_ns() : 0;
   turn_ = {&actor, kind};
   queue_.run(actor);

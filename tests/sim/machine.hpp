@@ -9,6 +9,7 @@
 #include "actors/replication/peer/peer_messages.hpp"
 #include "raft/membership.hpp"
 #include "tests/sim/checkers/history.hpp"
+#include "tests/sim/claim_counter.hpp"
 #include "tests/sim/clock.hpp"
 #include "tests/sim/committed_log.hpp"
 #include "tests/sim/disk_contents.hpp"
@@ -243,6 +244,7 @@ private:
   // What turns have taken, and until when the next one waits for them.
   int64_t busy_us_ = 0, busy_until_ = 0, row_us_ = 3;
   turn turn_;
+  claim_counter claims_;
   bool measures_ = false;
   int64_t cpu_ns_ = 0;
 

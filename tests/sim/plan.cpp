@@ -26,7 +26,9 @@ void draw_modes(std::mt19937_64& random, const choice& options, plan& out) {
   out.schedule.priorities = uses("priorities", 2);
   out.schedule.switch_one_in = uses("switches", 2) ? switch_one_in : 0;
   out.small_limits = uses("limits", 2);
-  out.checks_liveness = uses("liveness", 3);
+  // The simulated network needs longer for large messages than the check
+  // allows.
+  out.checks_liveness = uses("liveness", 3) && !out.large;
 }
 
 std::string modes_of(const plan& p) {

@@ -15,7 +15,8 @@ constexpr uint64_t starved_per_schedule = 2;
 
 schedule_policy::schedule_policy(uint64_t seed) : random_(seed) {
   for (auto& lane : lanes_)
-    lane.turn_us = random_() % 2 == 0 ? 0 : draw_duration(1, 10);
+    lane.turn_us =
+      random_() % 2 == 0 ? 0 : std::min<int64_t>(1000, draw_duration(1, 13));
 }
 
 int64_t schedule_policy::draw_duration(int64_t least, uint64_t doublings) {

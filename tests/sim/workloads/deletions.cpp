@@ -37,8 +37,12 @@ private:
     }
     case 2:
       return for_queue<domain::remove_dead_letters>();
-    case 3:
-      return rewind(queue, any_group());
+    case 3: {
+      auto move = rewind(queue, any_group());
+      if (below(2))
+        move.to = domain::group_target::nowhere;
+      return move;
+    }
     case 4:
       return pause_request();
     case 5:

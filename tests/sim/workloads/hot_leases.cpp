@@ -26,6 +26,8 @@ private:
     case 1: {
       auto seek = rewind(queue, group);
       seek.at = last_push_at_;
+      if (below(2))
+        seek.partition = any_name("p", partitions_);
       return seek;
     }
     case 2:

@@ -102,6 +102,35 @@ TEST_CASE_METHOD(slow_node, "sequencer: a pause ends with its queue, even for "
   CHECK(consume(pause.group).size() == 1);
 }
 
+TEST_CASE_METHOD(slow_node,
+                 "sequencer: a purge does not count a replayed letter") {
+  push("q", {"p"});
+  auto request = pop_of_group("g");
+  request.auto_ack = false;
+  dead_letter(std::get<pop_reply>(execute(request)));
+  auto all = command_for_queue<replay_dead_letters>();
+  all.to = INT64_MAX;
+  const auto replay = begin(all);
+  CHECK(finish<count_reply>(begin(command_for_queue<remove_dead_letters>()))
+          .count == 0);
+  CHECK(finish<replays_reply>(replay).moved == 1);
+}
+
+TEST_CASE_METHOD(
+  slow_node,
+  "sequencer: a deleted group keeps no cursor of a claim in flight") {
+  consume("g");
+  push("q", {"p"});
+  begin(pop_of_group("g"));
+  auto deletion = command_for_queue<move_group>();
+  deletion.group = "g";
+  deletion.to = group_target::nowhere;
+  if (GENERATE(false, true))
+    deletion.queue.reset();
+  CHECK(finish<count_reply>(begin(deletion)).count == 1);
+  CHECK_FALSE(has_rows("c"));
+}
+
 TEST_CASE("sequencer: a queue has a bounded number of consumer groups") {
   slow_node node{1, [](node_settings& settings) {
                    settings.limits.groups_per_queue_max = 2;
