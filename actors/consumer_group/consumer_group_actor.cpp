@@ -29,6 +29,10 @@ namespace {
 // The sequence number of the entry that stores the subscription.
 constexpr sequence_number subscription_sequence = own_sequence_base;
 
+// The time of a wakeup that retries busy leases under a manual clock, which may
+// never reach the end of their short delay.
+constexpr time_us retry_busy_leases = -1;
+
 struct open_pop {
   serve_pop request;
   bool cancelled = false; // the client has disconnected
@@ -150,6 +154,7 @@ private:
   label_watchers watchers_{self_, state_};
   pending_skips skips_;
   size_t open_claims_ = 0;
+  bool busy_retry_pending_ = false;
   ticket_id last_ticket_ = 0;
   domain::time_us wakeup_at_ = 0;
   domain::time_us last_used_ = 0;
@@ -544,6 +549,10 @@ size_t consumer_group_impl::send_round(std::span<const group_action> actions,
 bool consumer_group_impl::record_claim(open_pop& pop, claim_reply& reply) {
   --open_claims_;
   const auto outcome = reply.outcome;
+  if (outcome.busy && context_->env->manual() &&
+      !std::exchange(busy_retry_pending_, true))
+    self_->delayed_send(self_, std::chrono::milliseconds{1},
+                        actors::wake{retry_busy_leases});
   const bool fits =
     state_.claimed(reply.ticket, reply.partition, outcome, context_->now());
   if (!fits)
@@ -802,6 +811,10 @@ void consumer_group_impl::wake(domain::time_us scheduled_at) {
   if (scheduled_at == wakeup_at_)
     wakeup_at_ = 0; // the wakeup may be early: see wake_at
   auto now = context_->now();
+  if (scheduled_at == retry_busy_leases) {
+    busy_retry_pending_ = false;
+    state_.end_delays(now);
+  }
   if (idle() && now - last_used_ >= context_->limits.idle_unload_us) {
     rest();
     last_used_ = now; // if refused, offer again after another idle period
