@@ -154,7 +154,7 @@ inline constexpr size_t members_of_7<domain::trim_partition> = 1;
 template <class T>
 inline constexpr size_t members_of_8 = 0;
 template <>
-inline constexpr size_t members_of_8<domain::transaction> = 3;
+inline constexpr size_t members_of_8<domain::transaction> = 4; // 3 unencoded
 template <>
 inline constexpr size_t members_of_8<domain::cursor_record> = 1;
 template <>
