@@ -2,6 +2,7 @@
 // back while the others run. The seed chooses everything else.
 
 #include "actors/domain/operations.hpp"
+#include "actors/tenant_group/reply_hooks.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
 #include "tests/sim/world.hpp"
@@ -79,10 +80,23 @@ public:
     out.lease_seconds = 600;
     return out;
   }
+  /// Runs the command exactly once; `insist` sometimes disconnects and resends.
+  domain::reply execute(const domain::command& command) {
+    const auto reply = std::make_shared<std::optional<domain::reply>>();
+    actors::submit message;
+    message.requests.push_back(
+      {std::make_shared<const domain::command>(command),
+       actors::on_reply(
+         [reply](domain::reply value) { *reply = std::move(value); })});
+    caf::anon_send(node().node()->tenant_group_of(0), std::move(message));
+    for (int n = 0; n < 100 && !*reply; ++n)
+      pass(moment_us);
+    return reply->value();
+  }
   /// A step that completes the batch's message and pushes to its partition. The
   /// disk becomes slow, so the push is still in flight when `next` is served.
   domain::commit_steps refill(const domain::pop& first) {
-    const auto batch = std::get<domain::pop_reply>(cluster.insist(first));
+    const auto batch = std::get<domain::pop_reply>(execute(first));
     domain::commit_steps out;
     auto& body = out.steps.emplace_back().body = push("q");
     auto& ack = body.acks.emplace_back();
@@ -97,9 +111,9 @@ public:
   }
   /// The batch that follows the steps, from another pop if they leased none.
   domain::popped_partition next_batch(const domain::commit_steps& steps) {
-    auto reply = cluster.insist(steps);
+    auto reply = execute(steps);
     if (domain::pop_reply_of(reply)->partitions.empty())
-      reply = cluster.insist(pop(steps.next->group));
+      reply = execute(pop(steps.next->group));
     return domain::pop_reply_of(reply)->partitions.at(0);
   }
 

@@ -232,6 +232,7 @@ private:
   void fill(std::shared_ptr<const void>&) {} // keeps views alive, is no value
   void fill(std::optional<domain::job_change>&) {}    // never leaves the leader
   void fill(std::shared_ptr<const domain::kv_op>&) {} // likewise
+  void fill(std::shared_ptr<const domain::fire_failure>&) {}
   template <class... Ts>
   void fill(std::variant<Ts...>& x) {
     constexpr size_t all = std::variant_size_v<std::variant<Ts...>>;
