@@ -29,7 +29,7 @@ uint64_t schedule_policy::priority_of(uint64_t actor) const {
   return (mixed ^ mixed >> 32) * 0xd6e8feb86659fd93;
 }
 
-// Time stands still while any actor is ready, so the lowest priority would
+// Time is frozen while any actor is ready, so the lowest priority would
 // still outrun every disk. A starved actor therefore waits for a few commits.
 int64_t schedule_policy::start_of_turn(size_t lane, int64_t now_us) {
   if (!modes_.priorities)

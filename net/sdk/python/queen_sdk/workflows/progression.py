@@ -179,7 +179,7 @@ class Progression:
         run, operations = self._run, self._replay.operations
         if self._outcome or "cancelling" in run.record or not run.budget.fits_functions:
             return []
-        # A task or a child is given up durably before the functions start that compensate for it.
+        # A task or a child is dropped durably before the functions start that compensate for it.
         if run.has_outside_work(apart_from=operations.open):
             return []
         return [

@@ -12,7 +12,7 @@ async def purge(run: Run, message: JsonObject, send: Send) -> None:
     """Deletes as many keys as one transaction can, and requests a turn for the rest."""
     uid, pages, prefix = message["uid"], message["pages"], message.get("values")
     current = run.record["uid"] or ""
-    # A run keeps its journal until it has ended, whoever sent this.
+    # A run keeps its journal until it has ended, for any sender.
     if not has_ended(run.record) and (uid == current or (prefix and current.startswith(prefix))):
         return
     if message.get("remainingMs"):

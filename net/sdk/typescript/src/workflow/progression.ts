@@ -165,7 +165,7 @@ export class Progression {
     const ready: Ready = []
     if (this.#outcome.status !== 'running' || run.record.cancelling || !run.budget.fitsFunctions)
       return ready
-    // A task or a child is given up durably before the functions start that compensate for it.
+    // A task or a child is dropped durably before the functions start that compensate for it.
     if (run.hasOutsideWork(operations.open)) return ready
     for (const { id, request } of operations.active)
       if (request.kind === 'run' && run.isReady(id)) ready.push([id, request])

@@ -10,7 +10,7 @@ const keysPerTurn = 50
 export async function purge(run: Run, message: MessageOf<'purge'>, send: Send): Promise<void> {
   const { uid, pages, values: prefix, remainingMs } = message
   const { record, resources, step } = run
-  // A run keeps its journal until it has ended, whoever sent this.
+  // A run keeps its journal until it has ended, for any sender.
   if (!hasEnded(record) && (uid === record.uid || (prefix && record.uid?.startsWith(prefix))))
     return
   if (remainingMs) return run.schedule(message, remainingMs)
