@@ -275,6 +275,7 @@ def create_worker(command):
     options = present(
         state=command.state and sdk.State(**command.state, forever=True),
         where=command.where,
+        once_field=command.onceField,
         concurrency=command.concurrency,
         batch=command.batch,
         lease=duration(command.leaseMs),

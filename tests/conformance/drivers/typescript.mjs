@@ -186,6 +186,7 @@ function createWorker(command) {
     group: command.group,
     state: command.state && { ...command.state, ...forever },
     where: command.where,
+    onceField: command.onceField,
     concurrency: command.concurrency,
     batch: command.batch,
     lease: duration(command.leaseMs),

@@ -28,6 +28,15 @@ class Response:
     def status(self):
         return int(self.raw.split(b" ", 2)[1])
 
+    @property
+    def json(self):
+        return json.loads(self.raw.partition(b"\r\n\r\n")[2] or "null")
+
+    def with_headers(self, headers):
+        status_line, _, rest = self.raw.partition(b"\r\n")
+        lines = [f"{name}: {value}".encode() for name, value in headers.items()]
+        return Response(b"\r\n".join([status_line, *lines, rest]))
+
 
 def foreign(status, body=b"<html>upstream unavailable</html>"):
     """A response of a load balancer, not of the broker."""
@@ -75,6 +84,12 @@ class Request:
         # Of the broker's response to a request that passed.
         self.status = None
         self.finished = False
+        # A rule may set this function, whose headers are added to the broker's response.
+        self.response_headers = dict
+
+    def header(self, name):
+        found = re.search(rb"\r\n%b: *([^\r]*)" % name.encode(), self.head, re.IGNORECASE)
+        return found and found[1].decode()
 
     @property
     def json(self):
@@ -229,10 +244,10 @@ def _relay(request, client, upstream):
     while request.status is None:
         for descriptor, events in poller.poll():
             if descriptor == upstream.fileno():
-                response += (chunk := _receive_some(upstream))
+                response += _receive_some(upstream)
                 if _is_complete(response):
                     request.status = Response(response).status
-                client.sendall(chunk)
+                    client.sendall(Response(response).with_headers(request.response_headers()).raw)
             elif events & (select.POLLERR | select.POLLHUP):
                 raise ConnectionResetError
             else:

@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import pytest
 from harness.brokers import GROUP
-from harness.proxy import is_commit
+from harness.proxy import is_commit, on_first
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
 
@@ -66,6 +66,64 @@ def test_payments_with_once_share_their_requests(
     routes = dict(Counter(request.route for request in proxy.requests))
     print(f"{len(proxy.requests)} requests for {count} payments of {accounts} accounts: {routes}")
     assert len(proxy.requests) < count / 10 + allowance
+
+
+@pytest.mark.parametrize("hinted", [True, False])
+def test_the_requests_of_one_step_from_its_push_to_its_commit(
+    sdk, broker, proxy, queue, out, counter, hinted
+):
+    def run_step(number):
+        before, started = len(proxy.requests), time.monotonic()
+        # Every other customer is new.
+        sdk.push(queue, [payment(queue, out, number)], partition=f"p{number // 2}")
+        worker.wait_for("committed", number + 1)
+        eventually(lambda: proxy.requests[-1].route == "pop")
+        return [each.route for each in proxy.requests[before:]], time.monotonic() - started
+
+    options = {"onceField": "paymentId"} if hinted else {}
+    worker = sdk.worker(queue, state=counter, concurrency=1, **options)
+    run_step(0)
+    for number in range(1, 7):
+        routes, seconds = run_step(number)
+        # A marker that has waited for 250 ms is read again.
+        reads = not hinted or (seconds > 0.25 and "kv" in routes)
+        assert routes == ["push", *["kv"] * reads, "steps", "pop"]
+
+
+@pytest.mark.parametrize("field", ["id", "other", "absent"])
+def test_once_field_changes_no_result(sdk, broker, queue, out, field):
+    """Facts repeat within a batch and in the next one, and one is marked after its pop."""
+
+    def handler(message, step):
+        if step.once(message.data["id"]):
+            step.push(out, message.data["id"])
+        if message.data["id"] == queue + "a":
+            broker.put("queen-once", f"{MARKERS}/{queue}b", True)
+
+    broker.push(queue, [{"id": queue + name, "other": queue + "c"} for name in "abcccd"])
+    source = defined(queue, retryLimit=0)
+    sdk.worker(source, handler, onceField=field, batch=4, concurrency=1).wait_for("committed", 6)
+    assert broker.payloads(out) == [queue + name for name in "acd"]
+
+
+def test_the_next_batch_sees_the_marker_of_the_commit_that_leased_it(sdk, broker, queue):
+    results = []
+    broker.push(queue, [{"id": queue}] * 2)
+    options = {"onceField": "id", "batch": 1, "concurrency": 1}
+    worker = sdk.worker(queue, lambda message, step: results.append(step.once(queue)), **options)
+    worker.wait_for("committed", 2)
+    assert results == [True, False]
+
+
+def test_a_read_does_not_wait_for_that_of_another_partition(connect, broker, proxy, queue, gate):
+    proxy.rule = on_first(lambda request: request.route == "kv", lambda request: gate.hold())
+    worker = connect(proxy, timeoutMs=3600_000).worker(queue)
+    broker.push(queue, [once(queue + "a")], partition="a")
+    gate.wait_for_arrivals()
+    broker.push(queue, [once(queue + "b")], partition="b")
+    worker.wait_for("committed")
+    gate.open()
+    worker.wait_for("committed", 2)
 
 
 def once(key, **fields):

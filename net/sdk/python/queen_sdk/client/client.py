@@ -16,7 +16,7 @@ from ..queues import Queue, as_queue
 from ..runtime.base import Asyncio, Blocking, M, Runtime, operation
 from ..runtime.blocking import BlockingRuntime
 from ..session import Session, SessionBound, with_query
-from ..transport.endpoints import Endpoints, Strategy
+from ..transport.endpoints import DEFAULT_STRATEGY, Endpoints, Strategy
 from ..transport.retry import Retry429, RetryPolicy
 from ..transport.tokens import TokenSource
 from ..transport.transport import Transport
@@ -50,7 +50,7 @@ class Client(SessionBound[M]):
         retry_attempts: int = 3,
         retry_delay_millis: int = 1000,
         retry_429: Retry429 = Retry429(),
-        load_balancing_strategy: Strategy = "affinity",
+        load_balancing_strategy: Strategy = DEFAULT_STRATEGY,
         enable_failover: bool = True,
         health_retry_after_millis: int = 5000,
         handle_signals: bool = True,
@@ -109,6 +109,7 @@ class Client(SessionBound[M]):
         retry: Retry = "limit",
         on_dead_letter: Callable[[Message[Any], BaseException, StepContext[M, S]], object]
         | None = None,
+        once_field: str | None = None,
     ) -> Callable[[Callable[[Message[T], StepContext[M, S]], Awaitable[None] | None]], Worker[M]]:
         """Decorates a handler. Whatever the handler stages commits once, with the ack.
 
@@ -117,6 +118,9 @@ class Client(SessionBound[M]):
 
         With `retry="forever"`, only `NonRetryable` dead-letters a message. What `on_dead_letter`
         stages commits with the ack that dead-letters one.
+
+        `once_field` names the top-level member of the payload that the handler passes to
+        `step.once`. It only saves a request: markers then come with the batch.
         """
         if not (backoff in (None, "queue") or isinstance(backoff, Backoff)):
             raise TypeError(f'backoff must be a Backoff or "queue", not {backoff!r}')
@@ -136,6 +140,7 @@ class Client(SessionBound[M]):
             uses_queue_backoff=None if backoff is None else backoff == "queue",
             retry=retry,
             on_dead_letter=on_dead_letter,
+            once_field=once_field,
         )
         return lambda handler: Worker(self._session, options, handler)
 

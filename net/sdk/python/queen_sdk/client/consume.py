@@ -15,7 +15,7 @@ from ..message import Message
 from ..runtime.base import Event
 from ..transport.retry import is_transient
 from . import acks
-from .pop import PopSource
+from .pop import PopName, PopSource
 
 _PAUSE_AFTER_ERROR_SECONDS = 1.0
 _PAUSE_AFTER_EMPTY_POP_SECONDS = 0.1
@@ -108,14 +108,15 @@ class Consumer:
     async def _loop(self) -> None:
         allowance = math.inf if self._options.limit is None else self._options.limit
         idle_since = time.monotonic()
+        name = None
         while allowance > 0 and not self._stop.aborted:
             max_wait_ms = None
             if self._options.idle_millis is not None:
                 idle_ms = (time.monotonic() - idle_since) * 1000
                 max_wait_ms = max(1, math.ceil(self._options.idle_millis - idle_ms))
-            requested_at = time.monotonic()
+            name = name or PopName()
             try:
-                messages = (await self._source.pop(self._stop, max_wait_ms)).messages
+                messages = (await self._source.pop(self._stop, max_wait_ms, name)).messages
             except Aborted:
                 return
             except QueenError as error:
@@ -124,6 +125,7 @@ class Consumer:
                 self._session.logger.warning("pop failed, trying again: %s", error)
                 await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
                 continue
+            requested_at, name = name.requested_at, None
             if messages:
                 allowance -= await self._process_under_lease(messages, allowance, requested_at)
                 idle_since = time.monotonic()

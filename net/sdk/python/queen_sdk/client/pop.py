@@ -1,7 +1,9 @@
 """Builds pop requests and decodes their responses."""
 
+import math
 import os
 import socket
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
@@ -13,7 +15,7 @@ from ..message import Message
 from ..queues import Queue
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler, with_query
-from ..transport.transport import Request
+from ..transport.transport import Attempts, Request
 
 T = TypeVar("T")
 
@@ -60,10 +62,28 @@ def worker_header() -> dict[str, str]:
     return {"Queen-Worker": f"{host}:{os.getpid()}"}
 
 
+class PopName:
+    """Names a pop until it gets a response, so that a repeat returns the batch that it leased."""
+
+    def __init__(self) -> None:
+        self.header = {"Queen-Pop-Id": os.urandom(16).hex()}
+        self.attempts = Attempts()
+        self._created_at = time.monotonic()
+
+    @property
+    def requested_at(self) -> float:
+        """See `Lease`. A repeat extends no lease, so its batch must be confirmed by a renewal."""
+        return -math.inf if self.attempts.in_doubt else self._created_at
+
+
 def pop_request(
-    queue: str | None, partition: str | None, parameters: codec.JsonObject, named: bool = False
+    queue: str | None,
+    partition: str | None,
+    parameters: codec.JsonObject,
+    name: PopName | None = None,
+    of_worker: bool = False,
 ) -> Request:
-    """Builds a pop. With `named`, the broker shows this process as the lease's holder."""
+    """Builds a pop. With `of_worker`, the broker shows this process as the lease's holder."""
     segments = ["pop"] if queue is None else ["pop", "queue", queue]
     if queue is not None and partition not in (None, "Default"):
         segments += ["partition", str(partition)]
@@ -71,10 +91,12 @@ def pop_request(
     return Request(
         "GET",
         with_query(path, parameters),
-        headers=worker_header() if named else {},
+        headers={**(name.header if name else {}), **(worker_header() if of_worker else {})},
         affinity=queue or "",
         long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
         expects=b'"partitions"' if parameters.get("explain") else b'"messages"',
+        attempts=name.attempts if name else Attempts(),
+        follows_leader=of_worker,
     )
 
 
@@ -88,7 +110,10 @@ class PopSource(Generic[M, T]):
     parameters: codec.JsonObject
 
     async def pop(
-        self, signal: AbortSignal | None = None, max_wait_ms: int | None = None
+        self,
+        signal: AbortSignal | None = None,
+        max_wait_ms: int | None = None,
+        name: PopName | None = None,
     ) -> PopResult[M, T]:
         """Pops once. A failure raises, so it never looks like an empty queue."""
         self.session.check_open()
@@ -98,7 +123,10 @@ class PopSource(Generic[M, T]):
             parameters["timeout"] = min(parameters["timeout"], max_wait_ms)
         if self.queue is not None:
             parameters.update(namespace=None, task=None)
-        request = pop_request(self.queue.name if self.queue else None, self.partition, parameters)
+        # Without a lease there is no batch to return again.
+        name = None if parameters.get("autoAck") else name or PopName()
+        queue = self.queue.name if self.queue else None
+        request = pop_request(queue, self.partition, parameters, name)
         response = await self.session.transport.send(request, signal=signal)
         if not response.body:
             return PopResult([], None)

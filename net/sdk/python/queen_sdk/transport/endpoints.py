@@ -1,12 +1,30 @@
 """Chooses the order in which a request tries the cluster's nodes."""
 
 import itertools
+import re
 import zlib
-from collections.abc import Sequence
-from typing import Literal, TypeAlias, get_args
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Literal, TypeAlias, cast, get_args
 from urllib.parse import urlsplit
 
+from .. import forks
+from ..abort import AbortSignal
+from ..runtime.base import HttpResponse
+from .leaders import Leaders
+
 Strategy: TypeAlias = Literal["affinity", "session", "round-robin"]
+
+# A node that sends its id at all does so on these routes.
+_COMMAND_ROUTE = re.compile(r"/api/v1/(push|pop|ack|steps|transaction|kv$)")
+
+
+class _Default(str):
+    """Tells a default from the same value given explicitly."""
+
+
+# The leader, and `affinity` while no URL is known to reach it.
+DEFAULT_STRATEGY = cast(Strategy, _Default("affinity"))
 
 
 class Endpoints:
@@ -31,9 +49,14 @@ class Endpoints:
         self._session = 0
         # When each node that is down is probed next.
         self._down: dict[str, float] = {}
+        self.follows_leader = isinstance(strategy, _Default) and failover and len(self.urls) > 1
+        self._leaders = Leaders(self.urls)
+        # The URL and the caller of each named long poll in flight.
+        self._waiting_pops: dict[AbortSignal, tuple[str, str]] = {}
+        forks.watch(self)
 
-    def candidates(self, affinity: str) -> list[str]:
-        """Returns the URLs to try, with those that are down at the end."""
+    def candidates(self, affinity: str, caller: str = "", now: float = 0) -> list[str]:
+        """Returns the URLs to try, from the leader to those that are down."""
         if self._strategy == "round-robin":
             first = next(self._turns) % len(self.urls)
         elif self._strategy == "affinity" and affinity:
@@ -43,7 +66,50 @@ class Endpoints:
         if not self._failover:
             return [self.urls[first]]
         rotated = self.urls[first:] + self.urls[:first]
-        return sorted(rotated, key=lambda url: url in self._down)
+        preferred = self._leaders.preferred(caller, now)
+        return sorted(rotated, key=lambda url: (url in self._down, url not in preferred))
+
+    def observe(
+        self, url: str, caller: str, target: str, response: HttpResponse, now: float
+    ) -> set[str]:
+        """Learns the ids of a node and of its leader. Returns the URLs to probe."""
+        if not self.follows_leader:
+            return set()
+        node_id, succeeded = response.headers.get("queen-node"), response.status < 300
+        if node_id or (succeeded and _COMMAND_ROUTE.match(target)):
+            self._leaders.record_node(url, node_id, now)
+        if not (leader_id := response.headers.get("queen-leader")):
+            return set()
+        # A new leader may have failed a request during its election.
+        down = self._down.copy() if self._leaders.record_leader(caller, leader_id) else {}
+        if succeeded:
+            self._move_waiting_pops(now)
+        return {*down, *self._leaders.take_due_probes(now)}
+
+    @contextmanager
+    def waiting_pop(self, url: str, caller: str) -> Iterator[AbortSignal]:
+        """Yields a signal that aborts when the pop should be repeated at the leader."""
+        moved = AbortSignal()
+        self._waiting_pops[moved] = url, caller
+        try:
+            yield moved
+        finally:
+            self._waiting_pops.pop(moved, None)
+
+    def after_fork(self) -> None:
+        """A forked child must not close the sockets of its parent's pops."""
+        self._waiting_pops = {}
+
+    def _move_waiting_pops(self, now: float) -> None:
+        for moved, (url, caller) in self._waiting_pops.copy().items():
+            if (leader := self._leaders.better_url(url, caller, now)) and leader not in self._down:
+                moved.abort()
+
+    def record_healthy(self, url: str, now: float) -> None:
+        """Records a successful probe."""
+        self.record_success(url)
+        self._leaders.record_healthy(url)
+        self._move_waiting_pops(now)
 
     def take_due_probes(self, now: float) -> list[str]:
         """Returns the nodes to probe now. Time alone brings no node back."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from .. import codec
-from ..abort import AbortSignal
+from ..abort import AbortSignal, any_of
 from ..errors import HttpError, NetworkError, QueenError
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .endpoints import Endpoints
@@ -17,6 +17,8 @@ from .tokens import TokenSource
 
 _MAX_REMEMBERED_WARNINGS = 1000
 _MAX_PROBE_SECONDS = 2
+# Older brokers may ignore these fields without a warning.
+_HINTS = "onceField", "next.onceField"
 
 
 @dataclass(slots=True)
@@ -43,6 +45,12 @@ class Request:
     # A field that older brokers may ignore without a warning.
     optional_field: str = ""
     attempts: Attempts = field(default_factory=Attempts)
+    # For a named long poll: it is repeated at a new leader.
+    follows_leader: bool = False
+
+
+class _MovedToLeader(Exception):
+    """A long poll was given up, in order to repeat it at the leader."""
 
 
 @dataclass(frozen=True)
@@ -73,6 +81,9 @@ class Transport:
         while True:
             try:
                 return await self._try_nodes(request, signal)
+            except _MovedToLeader:
+                request.attempts.in_doubt = True
+                continue
             except (HttpError, NetworkError) as error:
                 if not is_transient(error):
                     raise
@@ -91,13 +102,17 @@ class Transport:
         errors: list[QueenError] = []
         for url in self.endpoints.take_due_probes(time.monotonic()):
             self.background.spawn(self._probe(url))
-        for url in self.endpoints.candidates(request.affinity):
+        token = await self._token(request, signal)
+        for url in self.endpoints.candidates(
+            request.affinity, self._caller(token), time.monotonic()
+        ):
             if signal:
                 signal.raise_if_aborted()
             try:
-                response = await self._exchange(url, request, signal)
+                response = await self._exchange(url, request, signal, token)
                 if response.status == 401 and self.tokens.refreshable:
-                    response = await self._exchange(url, request, signal, refresh_token=True)
+                    token = await self._token(request, signal, refresh=True)
+                    response = await self._exchange(url, request, signal, token)
                 if not _is_success(response, request):
                     raise _http_error(response)
             except (HttpError, NetworkError) as error:
@@ -122,29 +137,47 @@ class Transport:
         probe = HttpRequest(url, "GET", "/health", {**self.headers}, None, timeout)
         try:
             response = await self.background.send(probe, None)
+            healthy = response.status == 200 and response.body.startswith(b"{")
         except NetworkError:
-            return
-        if response.status == 200 and response.body.startswith(b"{"):
-            self.endpoints.record_success(url)
+            healthy = False
+        if healthy:
+            self.endpoints.record_healthy(url, time.monotonic())
+        else:
+            self.endpoints.record_failure(url, time.monotonic())
 
     def _warn_ignored(self, ignored: str, request: Request) -> None:
         """Logs each ignored field once, since a busy worker would repeat it with every commit."""
         names = {name.strip() for name in re.sub(r"\[\d+\]", "[]", ignored).split(",")}
-        if not names - {request.optional_field} <= self._warned:
+        if not names - {request.optional_field, *_HINTS} <= self._warned:
             if len(self._warned) >= _MAX_REMEMBERED_WARNINGS:
                 self._warned.clear()
             self._warned.update(names)
             route = request.target.partition("?")[0]
             self.logger.warning("the broker ignored %s in %s", ignored, route)
 
+    async def _token(
+        self, request: Request, signal: AbortSignal | None, refresh: bool = False
+    ) -> str | None:
+        if signal:
+            signal.raise_if_aborted()
+        timeout = request.timeout_seconds or self.timeout_seconds
+        try:
+            return await self.tokens.get(self.runtime, refresh, timeout, signal)
+        except NetworkError:
+            if signal:
+                signal.raise_if_aborted()
+            raise
+
+    def _caller(self, token: str | None) -> str:
+        return "" if self.tokens.shared else token or ""
+
     async def _exchange(
-        self, url: str, request: Request, signal: AbortSignal | None, refresh_token: bool = False
+        self, url: str, request: Request, signal: AbortSignal | None, token: str | None
     ) -> HttpResponse:
         headers = {**self.headers, **request.headers}
         if request.body is not None:
             headers["Content-Type"] = "application/json"
         timeout = request.timeout_seconds or self.timeout_seconds
-        token = await self.tokens.get(self.runtime, refresh_token, timeout, signal)
         if token is not None:
             headers["Authorization"] = f"Bearer {token}"
         attempt = HttpRequest(
@@ -156,7 +189,26 @@ class Transport:
             timeout + request.long_poll_seconds,
             long_poll=request.long_poll_seconds > 0,
         )
-        return await self.runtime.send(attempt, signal)
+        caller = self._caller(token)
+        if signal and request.follows_leader and self.endpoints.follows_leader:
+            response = await self._send_movable(attempt, caller, signal)
+        else:
+            response = await self.runtime.send(attempt, signal)
+        for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
+            self.background.spawn(self._probe(due))
+        return response
+
+    async def _send_movable(
+        self, attempt: HttpRequest, caller: str, signal: AbortSignal
+    ) -> HttpResponse:
+        with self.endpoints.waiting_pop(attempt.url, caller) as moved:
+            try:
+                with any_of(signal, moved) as ended:
+                    return await self.runtime.send(attempt, ended)
+            except NetworkError as error:
+                if moved.aborted:
+                    raise _MovedToLeader from error
+                raise
 
 
 def _is_success(response: HttpResponse, request: Request) -> bool:

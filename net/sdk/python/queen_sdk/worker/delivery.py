@@ -17,6 +17,7 @@ from .ledger import Row
 from .next_pop import Handover, batch_of
 from .outcomes import HANDED_BACK, Outcome
 from .partition import PartitionRun
+from .read_ahead import MarkerHints
 from .services import Services
 from .slots import Slots
 from .suspects import Suspect, suspect_gate
@@ -36,7 +37,7 @@ class LeasedBatch:
 
     body: bytes
     partitions: dict[str, list[Message[Any]]]
-    state: list[JsonObject] | None
+    decoded: JsonObject
     requested_at: float
     handover: Handover | None = None
 
@@ -72,6 +73,7 @@ class Delivery:
         assert lease_id is not None
         seconds = context.options.lease_seconds
         self._lease = Lease(lease_id, seconds, seconds / 3, batch.requested_at, self._should_renew)
+        self._hints = MarkerHints(context.options.group, batch.decoded, time.monotonic())
         self._admissions = {
             name: self._admit(index, name, slots) for index, name in enumerate(batch.partitions)
         }
@@ -79,7 +81,7 @@ class Delivery:
 
     def _admit(self, index: int, name: str, slots: Slots) -> _Admission:
         context, handover, slot = self._context, self._batch.handover, slots.take(name)
-        run = PartitionRun(context, self._services, self._lease, slot)
+        run = PartitionRun(context, self._services, self._lease, slot, self._hints)
         self._lease.partitions_lost[self._batch.partitions[name][0].partition_id] = run.lost
         admission = _Admission(run, slot.hold())
         if handover and (beyond := index - len(handover.committed)) >= 0:
@@ -124,7 +126,7 @@ class Delivery:
                 admission.run.leave_gate()
 
     async def _load_state(self) -> dict[Key, Row]:
-        state, included = self._context.options.state, self._batch.state
+        state, included = self._context.options.state, self._batch.decoded.get("state")
         if state is None:
             return {}
         if included is not None:

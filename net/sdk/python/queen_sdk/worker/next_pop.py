@@ -8,6 +8,7 @@ from ..codec import JsonObject
 from ..ids import uuid7
 from ..runtime.base import Event
 from ..session import parameter_text
+from ..transport.transport import Attempts
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +28,7 @@ class NextPop:
 
     parameters: JsonObject
     headers: dict[str, str]
+    attempts: Attempts
     deliver: Callable[[bytes, JsonObject, Handover], None]
 
 

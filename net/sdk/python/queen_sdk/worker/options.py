@@ -86,12 +86,15 @@ class WorkerOptions:
     uses_queue_backoff: bool | None = None
     retry: Retry = "limit"
     on_dead_letter: Callable[..., object] | None = None
+    once_field: str | None = None
 
     def __post_init__(self) -> None:
         if not self.group:
             raise ValueError("group must not be empty")
         if self.retry not in get_args(Retry):
             raise ValueError(f'retry must be "limit" or "forever", not {self.retry!r}')
+        if self.once_field == "" or not isinstance(self.once_field, str | None):
+            raise ValueError("once_field must be the name of a member of the payload")
         empty_batch = self.batch is not None and self.batch < 1
         if self.concurrency < 1 or empty_batch or self.timeout_seconds <= 0:
             raise ValueError("concurrency, batch and timeout must be greater than zero")

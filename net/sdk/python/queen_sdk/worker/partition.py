@@ -21,6 +21,7 @@ from .effects import Effects, Key
 from .ledger import Batch, FinishedStep, Row
 from .outcomes import HANDED_BACK, NO_ROOM, Outcome, Reaction, react
 from .plan import Committed, Rejection, plan_commit
+from .read_ahead import MarkerHints
 from .runner import Pass, Runner
 from .services import Services
 from .slots import Slot
@@ -57,13 +58,19 @@ class PartitionRun:
     """Takes one partition's messages from their pop to their last commit."""
 
     def __init__(
-        self, context: WorkerContext, services: Services, lease: Lease, slot: Slot
+        self,
+        context: WorkerContext,
+        services: Services,
+        lease: Lease,
+        slot: Slot,
+        hints: MarkerHints,
     ) -> None:
         self._context = context
         self._services = services
         self._lease = lease
         self.lost = AbortSignal()
         self._slot = slot
+        self._hints = hints
         self._contention = Contention(context, services.claims)
         self._wake = context.runtime.event()
         self.ended = context.runtime.event()
@@ -179,7 +186,9 @@ class PartitionRun:
         if not await self._pass_gate(work.messages[work.start]):
             return _Next.END
         self._check_lease()
-        runner = self._runner = Runner(self._context, self._services.reader, work, self._wake)
+        runner = self._runner = Runner(
+            self._context, self._services.reader, self._hints, work, self._wake
+        )
         self._context.runtime.spawn(runner.run(self._slot.hold()), cancel_on=runner.signal)
         while True:
             self._wake.clear()

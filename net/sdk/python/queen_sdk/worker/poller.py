@@ -6,7 +6,7 @@ from collections.abc import Awaitable
 from typing import Any
 
 from .. import codec, wire
-from ..client.pop import pop_request, worker_header
+from ..client.pop import PopName, pop_request, worker_header
 from ..errors import Aborted, HttpError, QueenError
 from ..message import Message
 from ..runtime.base import Event
@@ -52,6 +52,7 @@ class Poller:
         )
         self._batch = context.options.batch
         self._ping_pending = False
+        self._unanswered_pop: PopName | None = None
 
     def _busy_slots(self) -> int:
         return min(len(self.slots.occupied), self._context.options.concurrency)
@@ -83,22 +84,23 @@ class Poller:
             **options.subscription(),
             **pop_sizes(self._batch, slots, context.traits.unordered, context.broker_has_steps),
             "leaseSeconds": options.lease_seconds,
+            "onceField": options.once_field,
             "state": options.state.ns if options.state and context.broker_has_steps else None,
         }
 
     def _next_pop(self, slots: int) -> NextPop | None:
         """A pop for the slots that a commit frees. It is dispatched before they become free."""
-        context, requested_at = self._context, time.monotonic()
+        context, name = self._context, PopName()
         if context.stopping.aborted or suspect_gate.pause_seconds():
             return None
 
         def deliver(body: bytes, response: codec.JsonObject, handover: Handover) -> None:
             batch = batch_of(response)
             partitions = decode_partitions(context, batch)
-            self._start(LeasedBatch(body, partitions, batch.get("state"), requested_at, handover))
+            self._start(LeasedBatch(body, partitions, batch, name.requested_at, handover))
 
         parameters = {"queue": context.options.queue.name, **self._pop_parameters(slots)}
-        return NextPop(parameters, worker_header(), deliver)
+        return NextPop(parameters, worker_header() | name.header, name.attempts, deliver)
 
     async def _poll(self) -> None:
         context, options = self._context, self._context.options
@@ -114,9 +116,9 @@ class Poller:
             "wait": self.subscribed and context.vitals.connected,
             "timeout": _LONG_POLL_MS,
         }
-        request = pop_request(options.queue.name, None, parameters, named=True)
+        name = self._unanswered_pop = self._unanswered_pop or PopName()
+        request = pop_request(options.queue.name, None, parameters, name, of_worker=True)
         needs_steps = parameters["state"] is not None or "perPartition" in parameters
-        requested_at = time.monotonic()
         with suspect_gate.popping():
             try:
                 body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
@@ -125,8 +127,9 @@ class Poller:
                     raise
                 context.note_steps_refused()
                 return
+            self._unanswered_pop = None
             if body:
-                await self._dispatch(body, requested_at)
+                await self._dispatch(body, name.requested_at)
         self.subscribed = True
         context.contacted.set()
 
@@ -147,7 +150,7 @@ class Poller:
                 name,
                 context.options.queue.name,
             )
-        self._start(LeasedBatch(body, partitions, batch.get("state"), requested_at))
+        self._start(LeasedBatch(body, partitions, batch, requested_at))
 
     def _start(self, batch: LeasedBatch) -> None:
         context = self._context

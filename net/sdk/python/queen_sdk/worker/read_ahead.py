@@ -11,6 +11,7 @@ from typing import Any
 from ..codec import JsonObject
 from .effects import Key
 from .ledger import Row
+from .step import once_key
 
 _MAX_FIELDS = 128
 _MAX_DEPTH = 4
@@ -77,3 +78,19 @@ class ReadAhead:
         """Returns the row if it was read recently."""
         row, fresh_until = self._rows.pop(key, (None, 0.0))
         return row if now <= fresh_until else None
+
+
+class MarkerHints:
+    """The `once` markers that came with a batch."""
+
+    def __init__(self, group: str, batch: JsonObject, now: float) -> None:
+        ns, prefix = once_key(group, "")
+        self._rows = {
+            (ns, prefix + each["key"]): Row(b"true" if each["version"] else None, each["version"])
+            for each in batch.get("markers", ())
+        }
+        self._fresh_until = now + _FRESH_SECONDS
+
+    def take(self, key: Key, now: float) -> Row | None:
+        """Returns each only once, to any thread, since the step that takes it probably sets it."""
+        return self._rows.pop(key, None) if now <= self._fresh_until else None

@@ -13,7 +13,7 @@ from .context import WorkerContext
 from .effects import MAX_KV_OPERATIONS, Key
 from .ledger import Row
 
-_PACING = Pacing(in_flight=1, patience_seconds=0.25, quiet_seconds=0.001)
+_PACING = Pacing(in_flight=8, patience_seconds=0.25, quiet_seconds=0.001)
 _MAX_KEYS = 256
 
 

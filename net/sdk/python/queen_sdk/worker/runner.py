@@ -21,7 +21,7 @@ from .effects import MAX_KV_OPERATIONS, ONCE_NAMESPACE, Delete, Effects, Key, Pu
 from .effects import exceeded_limit
 from .ledger import FinishedStep, Ledger, Row
 from .outcomes import COMPLETED, HANDED_BACK, Outcome, outcome_of
-from .read_ahead import ReadAhead
+from .read_ahead import MarkerHints, ReadAhead
 from .reader import Reader
 from .state_migration import hint_at_old_state, migrate_state
 from .step import Staging, StepContext
@@ -49,7 +49,12 @@ class Runner:
     """
 
     def __init__(
-        self, context: WorkerContext, reader: Reader, work: Pass, wake_committer: Event
+        self,
+        context: WorkerContext,
+        reader: Reader,
+        hints: MarkerHints,
+        work: Pass,
+        wake_committer: Event,
     ) -> None:
         self.mutex = threading.Lock()
         self.work = work
@@ -66,6 +71,7 @@ class Runner:
         self._progress = context.runtime.event()
         self._closed = False
         self._span = NO_SPAN
+        self._hints = hints
         self._read_ahead = ReadAhead()
         self._reads_in_flight = 0
         self._stored_state: bytes | None = None
@@ -258,7 +264,8 @@ class Runner:
         """See `StepHost`."""
         while True:
             with self.mutex:
-                if row := self._read_ahead.take(key, time.monotonic()):
+                now = time.monotonic()
+                if row := self._read_ahead.take(key, now) or self._hints.take(key, now):
                     self.ledger.remember(key, row)
                 if key in self.ledger.values:
                     return self.ledger.values[key]

@@ -7,6 +7,7 @@ import { type ClientContext, tracked } from './context.js'
 import { Delivery } from './deliveries.js'
 import { byPartition } from './message.js'
 import { pop, type PopSettings, type TracedMessage } from './pop.js'
+import { PopName } from './pop-name.js'
 
 export interface ConsumeSettings {
   each: boolean
@@ -79,6 +80,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const { signal } = this.#stop
     let remaining = consume.limit
     let idleAt = performance.now() + consume.idleMillis
+    let name = new PopName()
     while (remaining > 0 && !signal.aborted) {
       const timeout = Math.max(1, Math.ceil(Math.min(settings.timeout, idleAt - performance.now())))
       // Messages that are committed on delivery cannot be handed back, so none may be left over.
@@ -88,17 +90,21 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       const batch = wanted === undefined ? undefined : Math.min(wanted, remaining)
       let messages: TracedMessage[]
       try {
-        messages = (await pop(this.context.transport, { ...settings, timeout, batch }, signal))
-          .messages
+        messages = (
+          await pop(this.context.transport, { ...settings, timeout, batch }, signal, name)
+        ).messages
       } catch (error) {
         if (signal.aborted) return
         if (!isTransient(error) || performance.now() >= idleAt) throw error
         this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
+        name.repeated = true
         await sleep(outageMillis, signal)
         continue
       }
+      const { repeated } = name
+      name = new PopName()
       if (messages.length > 0) {
-        remaining -= await this.#process(messages, remaining)
+        remaining -= await this.#process(messages, remaining, repeated)
         idleAt = performance.now() + consume.idleMillis
       } else if (performance.now() >= idleAt) return
       else if (!settings.wait) await sleep(pollMillis, signal)
@@ -106,7 +112,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   }
 
   /** Returns the number of messages that the handler received. */
-  async #process(messages: TracedMessage[], limit: number): Promise<number> {
+  async #process(messages: TracedMessage[], limit: number, repeated: boolean): Promise<number> {
     const { leaseId } = messages[0]!
     const delivery = new Delivery(messages)
     const finished = new AbortController()
@@ -116,7 +122,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     if (leaseId) this.context.deliveries.set(leaseId, delivery)
     if (leaseId && this.subscription.consume.renew)
-      void this.#keepLease(leaseId, delivery, finished.signal)
+      void this.#keepLease(leaseId, delivery, finished.signal, repeated)
     try {
       for (const unit of this.subscription.consume.each
         ? messages.map((message) => [message])
@@ -207,10 +213,11 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     leaseId: string,
     delivery: Delivery<TracedMessage>,
     finished: AbortSignal,
+    renewsAtOnce: boolean,
   ): Promise<void> {
     const { renewMillis } = this.subscription.consume
-    for (let delay = minRenewMillis; ;) {
-      await sleep(renewMillis ?? delay, finished)
+    for (let delay = minRenewMillis; ; renewsAtOnce = false) {
+      if (!renewsAtOnce) await sleep(renewMillis ?? delay, finished)
       if (finished.aborted) return
       const { newExpiresAt } = await renewLease(this.context, leaseId, (kept) =>
         delivery.keepOnly(kept),

@@ -16,7 +16,7 @@ export interface QueenOptions {
   retryAttempts?: number
   /** The first delay between attempts; it doubles. Default 1000. */
   retryDelayMillis?: number
-  /** Default `affinity`. */
+  /** By default requests go to the leader, and by `affinity` while no URL is known to reach it. */
   loadBalancingStrategy?: Strategy
   /** Whether a failed request moves to the next URL. Default true. */
   enableFailover?: boolean
@@ -77,8 +77,8 @@ export function toTransportSettings(options: QueenOptions): TransportSettings {
   rejectUnknown(options.tls ?? {}, ['ca', 'cert', 'key'], 'tls')
   const urls = [...(options.url ? [options.url] : []), ...(options.urls ?? [])]
   if (urls.length === 0) throw new TypeError('new Queen() needs the URL of a broker')
-  const strategy = options.loadBalancingStrategy ?? 'affinity'
-  if (!['affinity', 'session', 'round-robin'].includes(strategy)) {
+  const strategy = options.loadBalancingStrategy ?? undefined
+  if (!['affinity', 'session', 'round-robin'].includes(strategy ?? 'affinity')) {
     throw new TypeError(
       `loadBalancingStrategy must be affinity, session or round-robin, not "${strategy}"`,
     )

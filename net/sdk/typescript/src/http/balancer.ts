@@ -30,6 +30,10 @@ export class Balancer {
     return this.#firstUp(node + 1)
   }
 
+  isUp(node: number): boolean {
+    return !this.#probeAt.has(node)
+  }
+
   markDown(node: number, now: number): void {
     if (this.nodes > 1) this.#probeAt.set(node, now + this.probeMillis)
   }
@@ -48,7 +52,7 @@ export class Balancer {
   #firstUp(preferred: number): number {
     for (let step = 0; step < this.nodes; step++) {
       const node = (preferred + step) % this.nodes
-      if (!this.#probeAt.has(node)) return node
+      if (this.isUp(node)) return node
     }
     return preferred % this.nodes
   }

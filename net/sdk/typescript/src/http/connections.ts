@@ -24,6 +24,8 @@ export interface Exchange {
    * way then still arrives, and its lease can be handed back.
    */
   drainOnAbort?: boolean
+  /** Resets the connection, unless the request is draining or its response has begun. */
+  superseded?: AbortSignal
   /** The request does not keep the process alive. */
   background?: boolean
 }
@@ -74,6 +76,7 @@ export class Connections {
     timeoutMillis,
     signal,
     drainOnAbort,
+    superseded,
     background,
   }: Exchange): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
@@ -102,7 +105,9 @@ export class Connections {
         clearTimeout(timer)
         timer = setTimeout(expire, drainMillis)
       }
+      const supersede = () => signal?.aborted || expire()
       const finish = () => {
+        superseded?.removeEventListener('abort', supersede)
         clearTimeout(timer)
         this.#draining.delete(expire)
         signal?.removeEventListener('abort', abort)
@@ -116,12 +121,14 @@ export class Connections {
         )
       }
       signal?.addEventListener('abort', abort)
+      superseded?.addEventListener('abort', supersede)
       if (background) {
         timer.unref()
         request.on('socket', (socket) => socket.unref())
       }
       request.on('error', fail)
       request.on('response', (response) => {
+        superseded?.removeEventListener('abort', supersede)
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))
         response.on('error', fail)

@@ -14,10 +14,11 @@ import { decode, encode } from '../support/json.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
-import { Balancer, type Strategy } from './balancer.js'
+import type { Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
+import { Router } from './router.js'
 import { type BearerToken, variesByCaller } from './token.js'
 
 /** Plain data, so that it can be sent to the lease keeper's thread. */
@@ -25,7 +26,8 @@ export interface TransportSettings {
   urls: string[]
   timeoutMillis: number
   retry: RetryPolicy
-  strategy: Strategy
+  /** Without one, requests go to the leader. */
+  strategy?: Strategy
   failover: boolean
   healthRetryAfterMillis: number
   headers: Record<string, string>
@@ -61,14 +63,17 @@ export interface Request {
   untraced?: boolean
   /** Called after each failed attempt that will be repeated. */
   onRetry?: (error: Error) => void
+  /** Lets a named long poll move to a new leader, and is called when it does. */
+  onMove?: () => void
 }
 
 const probeTimeoutMillis = 2000
+const movedToLeader = Symbol('moved to the leader')
 
 /** Sends requests with authentication, retries and failover. */
 export class Transport {
   readonly #nodes: Connections[]
-  readonly #balancer: Balancer
+  readonly #router: Router
   readonly #closed = sharedController()
   /** The token of the latest request. */
   token: string | undefined
@@ -78,14 +83,10 @@ export class Transport {
     private readonly bearerToken: BearerToken | undefined,
     readonly log: Log,
   ) {
-    const { urls, strategy, healthRetryAfterMillis } = settings
-    this.#nodes = urls.map((url) => new Connections(url, settings.tls, settings.hostHeader))
-    this.#balancer = new Balancer(
-      urls.length,
-      strategy,
-      healthRetryAfterMillis,
-      Math.floor(Math.random() * urls.length),
+    this.#nodes = settings.urls.map(
+      (url) => new Connections(url, settings.tls, settings.hostHeader),
     )
+    this.#router = new Router(settings, (node) => this.#isHealthy(node))
   }
 
   get probe(): Probe | undefined {
@@ -150,13 +151,22 @@ export class Transport {
     const counts = { throttled: 0, failed: 0 }
     // By node: when its `Retry-After` ends.
     const notBefore: number[] = []
-    let node = this.#balancer.first(request.affinity)
+    const { balancer } = this.#router
+    let node: number | undefined
     for (let refresh = false; ;) {
       this.assertOpen()
-      for (const due of this.#balancer.takeDueProbes(performance.now())) void this.#probeNode(due)
+      this.#router.probeFailedNodes()
       try {
-        const result = await this.#attempt(this.#nodes[node]!, request, body, refresh)
-        this.#balancer.markUp(node)
+        const token = await this.resolveToken(refresh, request.signal)
+        node ??= this.#router.first(this.#callerOf(token), request.affinity)
+        const result = await this.#attempt(node, request, body, token)
+        if (result === movedToLeader) {
+          request.onMove!()
+          node = undefined
+          refresh = false
+          continue
+        }
+        balancer.markUp(node)
         return result as T
       } catch (error) {
         request.signal?.throwIfAborted()
@@ -168,10 +178,11 @@ export class Transport {
         const throttled = response?.status === 429
         const count = throttled ? ++counts.throttled : ++counts.failed
         const now = performance.now()
+        node ??= balancer.first(request.affinity)
         notBefore[node] = now + (response?.retryAfterSeconds ?? 0) * 1000
         if (failover && !throttled) {
-          if (blamesNode(error)) this.#balancer.markDown(node, now)
-          node = this.#balancer.after(node)
+          if (blamesNode(error)) balancer.markDown(node, now)
+          node = balancer.after(node)
         }
         const retryAfterSeconds = Math.max(0, (notBefore[node] ?? 0) - now) / 1000
         const failure = { throttled, count, retryAfterSeconds }
@@ -188,8 +199,11 @@ export class Transport {
     }
   }
 
-  /** Requests return to a failed node only after this has succeeded, so that none waits for it. */
-  async #probeNode(node: number): Promise<void> {
+  #callerOf(token: string | undefined): string {
+    return (this.tokenVariesByCaller && token) || ''
+  }
+
+  async #isHealthy(node: number): Promise<boolean> {
     try {
       const exchange = {
         method: 'GET',
@@ -200,9 +214,9 @@ export class Transport {
       }
       const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
       parseResponse(response, false, { method: 'GET', expects: 'status' })
-      this.#balancer.markUp(node)
+      return true
     } catch {
-      this.#balancer.markDown(node, performance.now())
+      return false
     }
   }
 
@@ -222,16 +236,21 @@ export class Transport {
   }
 
   async #attempt(
-    node: Connections,
+    node: number,
     request: Request,
     body: string | undefined,
-    refresh: boolean,
+    token: string | undefined,
   ): Promise<unknown> {
-    const token = await this.resolveToken(refresh, request.signal)
     request.signal?.throwIfAborted()
     this.assertOpen()
     const headers = this.#headers(token, request.headers)
     if (body !== undefined) headers['content-type'] = 'application/json'
+    const router = this.#router
+    const caller = this.#callerOf(token)
+    const waiting =
+      request.onMove && router.followsLeader
+        ? { node, caller, moved: new AbortController() }
+        : undefined
     const exchange = {
       method: request.method,
       path: withQuery(request.path, request.query),
@@ -241,13 +260,29 @@ export class Transport {
         (request.timeoutMillis ?? this.settings.timeoutMillis) + (request.waitMillis ?? 0),
       signal: request.signal,
       drainOnAbort: request.drainOnAbort,
+      superseded: waiting?.moved.signal,
     }
-    const response = await withoutNewTrace(() => node.send(exchange), request.untraced)
+    let response: RawResponse
+    try {
+      if (waiting) router.waitingPops.add(waiting)
+      response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), request.untraced)
+    } catch (error) {
+      if (waiting?.moved.signal.aborted) return movedToLeader
+      throw error
+    } finally {
+      if (waiting) router.waitingPops.delete(waiting)
+    }
+    router.observe(node, caller, request.path, response)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
     const ignored = response.headers['queen-ignored']
-    if (ignored && ignored !== request.optionalField)
+    if (
+      ignored &&
+      !String(ignored)
+        .split(', ')
+        .every((name) => mayBeIgnored(name, request))
+    )
       this.log.warnOnce(
         `the broker ignored ${String(ignored)} in ${request.method} ${request.path}`,
       )
@@ -271,6 +306,10 @@ const blamesNode = (error: unknown): boolean =>
   error instanceof HttpError
     ? error.status !== 507 || isForeign(error)
     : (error as QueenError).code !== 'TOKEN_UNAVAILABLE'
+
+/** `onceField` is only a hint. */
+const mayBeIgnored = (name: string, { optionalField }: Request): boolean =>
+  name === optionalField || name.endsWith('onceField')
 
 const hasShape = (body: object, expects: string | undefined): boolean =>
   expects === undefined || (expects === 'array' ? Array.isArray(body) : expects in body)

@@ -1,17 +1,19 @@
 // A leased batch, and the request that leases the next one together with a commit.
 import type { Message } from '../client/message.js'
+import type { PopName } from '../client/pop-name.js'
 import { StoredKey } from './stored-key.js'
 
 /** The parts of a pop's response that a worker uses. */
 export interface Batch {
   messages: Message[]
   state?: { partitionId: string; found: boolean; value: unknown; version: number }[]
+  markers?: { key: string; version: number }[]
 }
 
 /** A pop that travels with a commit. */
 export interface NextPop {
   parameters: object
-  headers: Record<string, string>
+  name: PopName
   /** Must be called exactly once, without a batch if nothing was leased. */
   deliver(batch: Batch | undefined): void
 }

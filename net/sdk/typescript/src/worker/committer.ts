@@ -260,10 +260,13 @@ export class Committer {
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
-      headers: next?.headers,
+      headers: next?.name.headers,
       body: `"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
-      onRetry: () => attempts.forEach((attempt) => (attempt.repeated = true)),
+      onRetry: () => {
+        for (const attempt of attempts) attempt.repeated = true
+        if (next) next.name.repeated = true
+      },
     })
   }
 

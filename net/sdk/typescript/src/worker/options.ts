@@ -48,6 +48,11 @@ export interface WorkerOptions<S = undefined> {
   onDeadLetter?: DeadLetterHandler<NoInfer<S>>
   where?: Where
   state?: StateOptions<S>
+  /**
+   * The top-level member of the payload that the handler passes to `step.once`. It only saves a
+   * request: markers then come with the batch.
+   */
+  onceField?: string
   /** Replaces the default logging. */
   onEvent?: (event: WorkerEvent) => void
 }
@@ -75,6 +80,7 @@ export interface WorkerSettings {
   retryLimit: number
   deliveryLimit: number
   unordered: boolean
+  onceField?: string
   state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry; migrate?: Migration }
 }
 
@@ -116,11 +122,12 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
       'onDeadLetter',
       'where',
       'state',
+      'onceField',
       'onEvent',
     ],
     'worker()',
   )
-  const { group, from = 'all', retry = 'limit', onDeadLetter, where, state } = options
+  const { group, from = 'all', retry = 'limit', onDeadLetter, where, state, onceField } = options
   if (typeof group !== 'string' || group === '') throw new TypeError('worker() needs a group')
   if (from !== 'all' && from !== 'new' && !(from instanceof Date))
     throw new TypeError("from must be 'all', 'new' or a Date")
@@ -128,6 +135,8 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     throw new TypeError("retry must be 'limit' or 'forever'")
   if (onDeadLetter !== undefined && typeof onDeadLetter !== 'function')
     throw new TypeError('onDeadLetter must be a function')
+  if (onceField !== undefined && (typeof onceField !== 'string' || onceField === ''))
+    throw new TypeError('onceField must be the name of a member of the payload')
   if (state) {
     rejectUnknown(
       state,
@@ -175,6 +184,7 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     retryLimit: queue.retryLimit ?? Infinity,
     deliveryLimit: queue.deliveryLimit ?? 0,
     unordered: queue.unordered ?? false,
+    onceField,
     state: state && {
       ns: state.ns,
       initialJson: state.initial === undefined ? undefined : encode(state.initial),

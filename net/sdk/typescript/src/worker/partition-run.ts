@@ -20,7 +20,7 @@ import { applyWrite, isMarker, type KeyId, noEffects } from './effects.js'
 import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
 import { KeyCache } from './key-cache.js'
-import { ReadAhead } from './read-ahead.js'
+import { type MarkerHints, ReadAhead } from './read-ahead.js'
 import type { Reader } from './reader.js'
 import { type RunnerContext, StepRunner } from './step-runner.js'
 import { StoredKey } from './stored-key.js'
@@ -77,6 +77,7 @@ export class PartitionRun {
   constructor(
     private readonly context: RunContext,
     readonly messages: Message[],
+    private readonly hints: MarkerHints | undefined,
     /** Tells the lease keeper whether a handler is running. */
     markRunning: (running: boolean, extraMillis?: number) => void,
   ) {
@@ -164,7 +165,7 @@ export class PartitionRun {
 
   /** The key as the pending steps leave it. */
   #read(id: KeyId): StoredKey | Promise<StoredKey> {
-    let stored = this.#stored.get(id) ?? this.#readAhead?.take(id)
+    let stored = this.#stored.get(id) ?? this.#readAhead?.take(id) ?? this.hints?.take(id)
     if (!stored) return this.#load(id).then(() => this.#read(id))
     this.#stored.set(id, stored)
     for (const { effects } of this.#pending) {

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { PopName } from '../client/pop-name.js'
 import { hasCode, toError } from '../errors.js'
 import { route } from '../http/path.js'
 import { type Batch, type NextPop, supportsSteps } from './batch.js'
@@ -12,12 +13,13 @@ export interface BatchConsumer {
   /** The partitions that occupy a slot or wait for one. */
   partitions(): number
   /** Must count the batch's partitions before it returns. */
-  process(batch: Batch, sentAt: number): Promise<void>
+  process(batch: Batch, sentAt: number, repeated: boolean): Promise<void>
   fail(error: Error): void
 }
 
 interface Reservation {
   slots: number
+  name: PopName
 }
 
 const longPollMillis = 30_000
@@ -67,8 +69,8 @@ export class Poller {
       const slots = Math.min(this.#freeSlots(), slotsPerPop)
       // Slots become free one by one. Waiting for the open pop keeps each from getting its own.
       if (slots <= 0 || (slots < slotsPerPop && this.#openPops > 0)) return
-      this.#reservedSlots += slots
-      this.#track(this.#accept(this.#poll(slots), { slots }))
+      const reservation = this.#reserve(slots)
+      this.#track(this.#accept(this.#poll(reservation), reservation))
     }
   }
 
@@ -89,15 +91,14 @@ export class Poller {
     if (slotsFreed <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
     const idle = this.chainsSteps ? this.#freeSlots() : 0
     const slots = Math.min(slotsFreed + idle, this.#slotsPerPop())
-    this.#reservedSlots += slots
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
-    const reservation = { slots }
+    const reservation = this.#reserve(slots)
     if (slots > slotsFreed) this.#releaseIfLate(reservation, delivered)
     this.#track(this.#accept(delivered, reservation))
     return {
       parameters: { queue: this.queue, ...this.#parameters(slots) },
-      headers: popHeaders,
+      name: reservation.name,
       deliver,
     }
   }
@@ -109,6 +110,11 @@ export class Poller {
   /** After `stopping` has aborted: resolves when every pop has ended and its batch is finished. */
   async drained(): Promise<void> {
     await Promise.all(this.#work)
+  }
+
+  #reserve(slots: number): Reservation {
+    this.#reservedSlots += slots
+    return { slots, name: new PopName(popHeaders) }
   }
 
   /** A slow commit must not stop new work. Its batch may then have to wait for slots. */
@@ -140,16 +146,16 @@ export class Poller {
   }
 
   #parameters(slots: number) {
-    const { subscription, leaseSeconds, state } = this.worker.settings()
+    const { subscription, leaseSeconds, state, onceField } = this.worker.settings()
     const batch = this.#batchSize()
     const size = this.#scalesBatch()
       ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
       : { batch }
     const ns = this.brokerHasSteps ? state?.ns : undefined
-    return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns }
+    return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns, onceField }
   }
 
-  async #poll(slots: number): Promise<Batch | undefined> {
+  async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {
     const usesSteps = this.brokerHasSteps
     const query = { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis }
     this.#openPops++
@@ -158,13 +164,17 @@ export class Poller {
         method: 'GET',
         path: route`/pop/queue/${this.queue}`,
         query,
-        headers: popHeaders,
+        headers: name.headers,
         waitMillis: longPollMillis,
         expects: 'messages',
         signal: this.stopping,
         drainOnAbort: true,
-        // A pop that does not wait shows at once that an outage has ended.
-        onRetry: () => (query.wait = false),
+        onRetry: () => {
+          name.repeated = true
+          // A pop that does not wait shows at once that an outage has ended.
+          query.wait = false
+        },
+        onMove: () => (name.repeated = true),
       })
       this.subscribed = true
       return batch
@@ -184,7 +194,7 @@ export class Poller {
     const batch = await response.finally(quarantine.trackPop())
     const first = batch?.messages[0]
     if (first) this.#sawRetryCount = supportsSteps(first)
-    const processing = first && this.worker.process(batch, sentAt)
+    const processing = first && this.worker.process(batch, sentAt, reservation.name.repeated)
     this.#reservedSlots -= reservation.slots
     if (first && this.chainsSteps) this.fillSoon()
     else this.fill()

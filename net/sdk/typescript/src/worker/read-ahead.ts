@@ -1,7 +1,8 @@
 import type { Message } from '../client/message.js'
-import { type KeyId, splitMarkerId } from './effects.js'
+import type { Batch } from './batch.js'
+import { type KeyId, markerId, splitMarkerId } from './effects.js'
 import type { Reader } from './reader.js'
-import type { StoredKey } from './stored-key.js'
+import { StoredKey } from './stored-key.js'
 
 /** An older marker is read again, so that a handler rarely runs for a fact that was marked since. */
 const maxAgeMillis = 250
@@ -104,5 +105,26 @@ export class ReadAhead {
 
   clear(): void {
     this.#markers.clear()
+  }
+}
+
+/** The `once` markers that came with a batch. */
+export class MarkerHints {
+  readonly #versions = new Map<string, number>()
+  readonly #prefix: string
+  readonly #freshUntil = performance.now() + maxAgeMillis
+
+  constructor(group: string, { markers = [] }: Batch) {
+    this.#prefix = markerId(group, '')
+    for (const { key, version } of markers) this.#versions.set(key, version)
+  }
+
+  /** Each is returned only once, because the step that takes it probably sets it. */
+  take(id: KeyId): StoredKey | undefined {
+    if (!id.startsWith(this.#prefix) || performance.now() > this.#freshUntil) return undefined
+    const key = id.slice(this.#prefix.length)
+    const version = this.#versions.get(key)
+    if (!this.#versions.delete(key)) return undefined
+    return version ? new StoredKey(version, true) : StoredKey.absent
   }
 }

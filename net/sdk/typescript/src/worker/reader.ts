@@ -13,7 +13,7 @@ export interface Read {
   reject(error: unknown): void
 }
 
-const limits = { keys: 256, namespaces: 64 }
+const limits = { keys: 256, namespaces: 64, requests: 8 }
 
 /** The keys of the longest prefix of `reads` that fits in one request, by namespace. */
 function planRead(reads: Read[]): { count: number; keys: Map<string, Set<string>> } {
@@ -29,12 +29,13 @@ function planRead(reads: Read[]): { count: number; keys: Map<string, Set<string>
 }
 
 /**
- * Merges the reads of concurrent callers. One request is in flight at a time, and the next takes
- * all reads that have gathered by the end of the tick. No read joins a request that has been sent.
+ * Merges the reads of concurrent callers. A request takes the reads that have gathered by the end
+ * of the tick, and waits for others only at the limit. No read joins a request that has been sent.
  */
 export class Reader {
   readonly #waiting: Read[] = []
-  #busy = false
+  #scheduled = false
+  #inFlight = 0
 
   constructor(
     private readonly session: Pick<Session, 'send'>,
@@ -47,15 +48,19 @@ export class Reader {
   }
 
   #schedule(): void {
-    if (this.#busy || this.#waiting.length === 0) return
-    this.#busy = true
-    setImmediate(() => void this.#dispatch())
+    if (this.#scheduled || this.#waiting.length === 0) return
+    this.#scheduled = true
+    setImmediate(() => {
+      this.#scheduled = false
+      while (this.#waiting.length > 0 && this.#inFlight < limits.requests) void this.#dispatch()
+    })
   }
 
   async #dispatch(): Promise<void> {
     const { count, keys } = planRead(this.#waiting)
+    this.#inFlight++
     await this.#send(this.#waiting.splice(0, count), keys)
-    this.#busy = false
+    this.#inFlight--
     this.#schedule()
   }
 

@@ -24,6 +24,7 @@ import { toSettings, type WorkerOptions, type WorkerSettings } from './options.j
 import { PartitionRun, type RunContext } from './partition-run.js'
 import { Poller } from './poller.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
+import { MarkerHints } from './read-ahead.js'
 import { Reader } from './reader.js'
 import { Session } from './session.js'
 import { Slots } from './slots.js'
@@ -120,7 +121,7 @@ export class Worker {
       {
         settings: () => this.#settings,
         partitions: () => this.#runs.size,
-        process: (batch, sentAt) => this.#process(batch, sentAt),
+        process: (batch, sentAt, repeated) => this.#process(batch, sentAt, repeated),
         fail,
       },
       extension?.chainsSteps,
@@ -269,14 +270,17 @@ export class Worker {
       .finally(() => (this.#optionsRead = undefined)))
   }
 
-  async #process(batch: Batch, sentAt: number): Promise<void> {
+  async #process(batch: Batch, sentAt: number, repeated: boolean): Promise<void> {
     const leaseId = batch.messages[0]!.leaseId!
     const leased = byPartition(batch.messages)
     const partitions = leased.filter((partition) => !repeatsId(partition))
     if (partitions.length < leased.length) this.#poller.popSingly()
-    const runs = this.#keep(leaseId, partitions)
+    const { group, leaseSeconds } = this.#settings
+    const mayBeOld = repeated || this.#loop.maxWaitMillis(sentAt) > (leaseSeconds * 1000) / 3
+    const hints = batch.markers && !mayBeOld ? new MarkerHints(group, batch) : undefined
+    const runs = this.#keep(leaseId, partitions, hints)
     try {
-      const prepared = this.#prepare(batch, partitions, runs, sentAt)
+      const prepared = this.#prepare(batch, partitions, runs, mayBeOld)
       await Promise.all(runs.map((run, index) => this.#admit(run, prepared, index)))
     } finally {
       this.keeper.drop(leaseId)
@@ -285,14 +289,14 @@ export class Worker {
   }
 
   /** Creates a run for each partition, and has the keeper renew their lease. */
-  #keep(leaseId: string, partitions: Message[][]): PartitionRun[] {
+  #keep(leaseId: string, partitions: Message[][], hints?: MarkerHints): PartitionRun[] {
     const { leaseSeconds, timeoutMillis } = this.#settings
     const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
     const deadline = (extraMillis: number) =>
       process.hrtime.bigint() + BigInt(timeoutMillis + extraMillis) * 1_000_000n
     const runs = partitions.map(
       (partition, index) =>
-        new PartitionRun(this.#context, partition, (running, extraMillis = 0) =>
+        new PartitionRun(this.#context, partition, hints, (running, extraMillis = 0) =>
           Atomics.store(deadlines, index, running ? deadline(extraMillis) : 0n),
         ),
     )
@@ -310,19 +314,18 @@ export class Worker {
     batch: Batch,
     partitions: Message[][],
     runs: PartitionRun[],
-    sentAt: number,
+    mayBeOld: boolean,
   ): Promise<(StoredKey | undefined)[]> {
-    if (this.#loop.maxWaitMillis(sentAt) > (this.#settings.leaseSeconds * 1000) / 3)
-      await this.#confirmLease(batch.messages[0]!.leaseId!, runs)
+    if (mayBeOld) await this.#confirmLease(batch.messages[0]!.leaseId!, runs)
     // A queue can become unordered after the worker has started, but only before its first message.
     if (!this.#settings.unordered && batch.messages.every(looksLikeJob))
       await (this.#checkedUnordered ??= this.#refreshOptions())
     return statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
   }
 
-  /** A batch that arrived while the process was blocked may already belong to another worker. */
+  /** After a repeated pop or a blocked event loop, the batch may belong to another worker. */
   async #confirmLease(leaseId: string, runs: PartitionRun[]): Promise<void> {
-    const reason = 'it expired while the process was blocked'
+    const reason = 'it ended before its batch could start'
     try {
       const { success, partitionIds } = await this.#extend(leaseId, this.#settings.leaseSeconds)
       if (!success || partitionIds) loseLeases(runs, reason, success ? partitionIds : [])

@@ -1,0 +1,73 @@
+"""A pop whose response is lost is repeated under its name, and gets its batch."""
+
+import pytest
+from harness.brokers import GROUP
+from harness.proxy import DROP, foreign, is_commit, is_pop, lose_response, on_first
+from harness.waiting import eventually
+
+
+def names(proxy, route):
+    return [request.header("queen-pop-id") for request in proxy.requests if request.route == route]
+
+
+def test_a_name_lasts_through_an_outage_and_ends_with_a_response(sdk, broker, proxy, queue):
+    faults = iter([DROP, foreign(502), foreign(504)])
+    proxy.rule = on_first(is_pop, lambda request: next(faults), count=3)
+    broker.push(queue, [{"ops": []}])
+    sdk.worker(queue, concurrency=1).wait_for("committed")
+    eventually(lambda: proxy.count("pop") >= 5)
+    pops = names(proxy, "pop")
+    assert len(set(pops[:4])) == 1
+    assert len({pops[0], pops[4], *names(proxy, "steps")} - {None}) == 3
+
+
+@pytest.mark.parametrize("lost, affected", [(is_pop, 0), (is_commit, 1)], ids=["pop", "next"])
+def test_a_worker_recovers_its_batch_and_renews_it_first(sdk, broker, proxy, queue, lost, affected):
+    """The clock does not advance, so no lease expires."""
+    calls = []
+
+    def handler(message, step):
+        calls.append((message.deliveryAttempt, proxy.count("lease", 200)))
+
+    proxy.rule = on_first(lost, lose_response)
+    broker.push_spread(queue, range(2), partitions=2)
+    sdk.worker(queue, handler, concurrency=1).wait_for("committed", 2)
+    assert calls == [(1, int(index >= affected)) for index in range(2)]
+
+
+def test_no_handler_runs_for_a_recovered_batch_whose_lease_has_ended(sdk, broker, proxy, queue):
+    attempts = []
+
+    def expire_in_transit(request):
+        response = request.forward()
+        broker.expire_leases(queue)
+        return response
+
+    faults = iter([lambda request: DROP, expire_in_transit])
+    proxy.rule = on_first(is_pop, lambda request: next(faults)(request), count=2)
+    broker.push(queue, [1])
+    worker = sdk.worker(
+        queue, lambda message, step: attempts.append(message.deliveryAttempt), concurrency=1
+    )
+    worker.wait_for("committed")
+    assert attempts == [2]
+
+
+def test_a_plain_pop_recovers_its_batch(sdk, broker, proxy, queue):
+    proxy.rule = on_first(is_pop, lose_response)
+    broker.push(queue, [7])
+    [message] = sdk.send("pop", queue=queue, group=GROUP, batch=10)
+    assert (message["data"], message["deliveryAttempt"]) == (7, 1)
+    assert sdk.send("pop", queue=queue, group=GROUP, batch=10) == []
+
+
+@pytest.mark.feature("queue.consume")
+def test_a_consumer_recovers_its_batch_after_a_call_has_given_up(sdk, broker, proxy, queue):
+    attempts = []
+    proxy.rule = on_first(is_pop, lose_response, count=3)
+    broker.push(queue, [7])
+    consumer = sdk.consume(
+        queue, lambda message, call: attempts.append(message.deliveryAttempt), limit=1
+    )
+    consumer.run.wait()
+    assert attempts == [1]

@@ -1,0 +1,128 @@
+"""Finding the leader. Proxies of one broker play the nodes of a cluster."""
+
+import itertools
+
+import pytest
+from harness.proxy import DROP, foreign, is_pop
+from harness.waiting import eventually
+
+
+class Nodes(list):
+    """A node's id is its position plus one."""
+
+    def __init__(self, proxies):
+        super().__init__(proxies)
+        self.leader = self[0]
+        for proxy in self:
+            self.serve(proxy)
+
+    def serve(self, proxy, ids=None):
+        ids = itertools.cycle(ids or [self.index(proxy) + 1])
+
+        def headers():
+            return {"Queen-Node": next(ids), "Queen-Leader": self.index(self.leader) + 1}
+
+        def rule(request):
+            if request.route != "health":
+                request.response_headers = headers
+
+        proxy.rule = rule
+
+
+@pytest.fixture
+def nodes(broker, new_proxy):
+    return Nodes(new_proxy(broker) for _ in range(3))
+
+
+def share_of(node, client, queue):
+    """How many of five pushes go to the node."""
+    before = node.count("push")
+    for number in range(5):
+        client.push(queue, [number])
+    return node.count("push") - before
+
+
+def settle_on(node, client, queue):
+    eventually(lambda: share_of(node, client, queue) == 5)
+
+
+def test_requests_follow_the_leader(connect, nodes, queue):
+    client = connect(*nodes)
+    for nodes.leader in nodes[::-1]:
+        settle_on(nodes.leader, client, queue)
+    # All ids are known now, so one response is enough.
+    nodes.leader = nodes[1]
+    assert share_of(nodes.leader, client, queue) == 4
+
+
+def test_an_unreachable_leader_is_avoided_and_its_successor_is_found(connect, nodes, queue):
+    client = connect(*nodes)
+    settle_on(nodes[0], client, queue)
+    nodes[0].rule = lambda request: DROP
+    share_of(nodes[0], client, queue)
+    assert share_of(nodes[0], client, queue) == 0
+    nodes.leader = nodes[2]
+    settle_on(nodes[2], client, queue)
+
+
+def test_a_node_that_failed_during_its_election_is_used_again(connect, nodes, queue):
+    client = connect(*nodes)
+    settle_on(nodes[0], client, queue)
+    nodes[0].rule, nodes.leader = lambda request: foreign(503), nodes[1]
+    settle_on(nodes[1], client, queue)
+    nodes.serve(nodes[0])
+    nodes.leader = nodes[0]
+    settle_on(nodes[0], client, queue)
+
+
+def test_a_client_stays_with_its_urls_if_none_reaches_the_leader(connect, nodes, queue):
+    client = connect(*nodes[1:])
+    eventually(lambda: client.push(queue, [1]) and all(node.count("push") for node in nodes[1:]))
+    assert share_of(nodes[1], client, queue) in (0, 5)
+    assert nodes[0].requests == []
+
+
+def test_an_older_node_does_not_end_the_search(connect, nodes, queue):
+    for nodes.leader, older in (nodes[1], nodes[2]), (nodes[2], nodes[1]):
+        # A client whose first node is the older one learns nothing, so that one fails at first.
+        nodes.serve(nodes.leader)
+        older.rule = lambda request: None if request.route == "health" else DROP
+        client = connect(*nodes)
+        client.push(queue, [0])
+        older.rule = None
+        settle_on(nodes.leader, client, queue)
+
+
+def test_a_load_balancer_is_not_taken_for_the_leader(connect, nodes, queue):
+    balancer, nodes.leader = nodes[0], nodes[2]
+    nodes.serve(balancer, ids=[3, 1, 3, 2])
+    client = connect(*nodes)
+    settle_on(nodes.leader, client, queue)
+    assert share_of(balancer, client, queue) == 0
+
+
+def test_a_waiting_pop_moves_to_the_new_leader_under_its_name(
+    connect, broker, nodes, queue, out, gate
+):
+    """The old leader never responds to it."""
+
+    def waiting_names(node):
+        return {pop.header("queen-pop-id") for pop in node.requests if "wait=true" in pop.target}
+
+    def freeze_polls(request):
+        if is_pop(request) and "wait=true" in request.target:
+            gate.hold()
+            return DROP
+        return serve(request)
+
+    client, serve = connect(*nodes, timeoutMs=3600_000), nodes[0].rule
+    settle_on(nodes[0], client, out)
+    nodes[0].rule = freeze_polls
+    worker = client.worker(queue, concurrency=1)
+    gate.wait_for_arrivals()
+    nodes.leader = nodes[2]
+    settle_on(nodes[2], client, out)
+    eventually(lambda: waiting_names(nodes[0]) & waiting_names(nodes[2]) - {None})
+    broker.push(queue, [{"ops": []}])
+    worker.wait_for("committed")
+    assert worker.kinds() == {"committed"}
