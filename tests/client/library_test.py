@@ -126,3 +126,34 @@ def test_after_commit_timeout_a_step_without_room_spends_no_retry(library, broke
     broker.configure(queue + ".out", maxStoredBytes=0)
     eventually(lambda: "committed" in program.lines())
     assert broker.payloads(queue + ".out", queue) == [1]
+
+
+@pytest.mark.parametrize(
+    "stored, added, seen, left",
+    [
+        (5, 2, [5, 7], {"cents": 7}),
+        ({"cents": 5}, 2, [5, 7], {"cents": 7}),
+        (5, 0, [5, 5], 5),
+        (None, 0, [0, 0], None),
+    ],
+    ids=["old row", "current row", "only set_state stores it", "initial is not migrated"],
+)
+def test_a_handler_sees_migrated_state(library, broker, queue, stored, added, seen, left):
+    if stored:
+        broker.kv("put", queue, queue, value=stored, forever=True)
+    broker.push(queue, [added])
+    program = library("migrate")
+    outputs = eventually(lambda: broker.payloads(queue + ".out", queue))
+    assert outputs == [[{"cents": cents} for cents in seen]]
+    assert broker.value(queue, queue) == left
+    assert bool(program.lines()) == bool(stored)
+
+
+def test_a_failing_migration_fails_the_message_and_keeps_the_row(library, broker, queue):
+    broker.kv("put", queue, queue, value=[5], forever=True)
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    library("migrate")
+    [letter] = eventually(lambda: broker.api("dlq", queue=queue)["messages"])
+    assert "the row has a known form" in letter["errorMessage"]
+    assert (broker.value(queue, queue), broker.payloads(queue + ".out", queue)) == ([5], [])

@@ -1,7 +1,7 @@
 // An application of the client library, for what only the C++ SDK offers. The
 // behaviour that all SDKs share is in tests/conformance.
 //
-//   library_user <url> <queue> calls|jobs|flow|pushes|forward
+//   library_user <url> <queue> calls|jobs|flow|pushes|forward|migrate
 //   library_user <url> <queue> token <file>
 //   library_user <url> <queue> tenants <token>...
 
@@ -188,6 +188,33 @@ void run_forwarder(const client& broker, const std::string& name) {
     .run();
 }
 
+/// Old rows are a bare number of cents. Outputs show what the handler saw
+/// before and after it added the payload, unless that is 0.
+void run_migrating_worker(const client& broker, const std::string& name) {
+  auto account = [](int64_t cents) {
+    return R"({"cents":)" + std::to_string(cents) + "}";
+  };
+  auto migrate = [&](const std::string& stored) {
+    print("migrating " + stored);
+    const json_view row{stored};
+    expect(row.is_object() || row.integer(), "the row has a known form");
+    return row.is_object() ? stored : account(row.integer().value());
+  };
+  const worker_options options{
+    .group = "g", .state = state_options{name, forever, account(0), migrate}};
+  worker{broker, name, options,
+         [&](const message& input, step& current) {
+           const auto before = current.state().value();
+           if (input.data != "0")
+             current.set_state(
+               account(json_view{before}["cents"].integer().value() +
+                       std::stoll(input.data)));
+           current.push(name + ".out", {.data = "[" + before + "," +
+                                                current.state().value() + "]"});
+         }}
+    .run();
+}
+
 /// Prints the number and the offset of each push. One is malformed.
 void push_concurrently(const client& broker, const std::string& name) {
   std::vector<std::jthread> threads;
@@ -253,6 +280,8 @@ int main(int argc, char** argv) try {
     check_flow_calls(broker, name);
   else if (mode == "pushes")
     push_concurrently(broker, name);
+  else if (mode == "migrate")
+    run_migrating_worker(broker, name);
   else if (mode == "token")
     check_token_file(arguments.at(0), name, arguments.at(3));
   else if (mode == "tenants")

@@ -29,20 +29,24 @@ constexpr uint32_t header_bytes_max = 1U << 16U;
 /// Tracks the stop flag and the grace period of one request.
 class connection::interruption {
 public:
-  interruption(const std::atomic<bool>* stop, milliseconds grace)
-    : stop_(stop), grace_(grace) {}
+  interruption(const std::atomic<bool>* stop, const request& req)
+    : stop_(stop), grace_(req.grace), is_superseded_(req.is_superseded) {}
 
   bool due() {
-    if (!stop_ || !*stop_)
-      return false;
+    // The push that revealed a new leader may be about to complete the pop.
+    constexpr milliseconds superseded_grace{250};
     auto now = clock::now();
-    deadline_ = std::min(deadline_, now + grace_);
+    if (is_superseded_ && is_superseded_())
+      deadline_ = std::min(deadline_, now + superseded_grace);
+    if (stop_ && *stop_)
+      deadline_ = std::min(deadline_, now + grace_);
     return now >= deadline_;
   }
 
 private:
   const std::atomic<bool>* stop_;
   milliseconds grace_;
+  const std::function<bool()>& is_superseded_;
   clock::time_point deadline_ = clock::time_point::max();
 };
 
@@ -226,7 +230,7 @@ static http::request<http::string_body> to_beast_request(const server& address,
 }
 
 response connection::send(const request& req) {
-  interruption interrupt{req.stop ? req.stop : options_.stop, req.grace};
+  interruption interrupt{req.stop ? req.stop : options_.stop, req};
   auto deadline = clock::now() + req.patience;
   if (interrupt.due())
     return interrupted_response(attempt::end::not_sent, to_);

@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -42,6 +43,10 @@ struct request {
   bool accepts_text = false;
   /// A field of the body that an older broker may ignore without a warning.
   std::string_view optional_field = {};
+  /// For a named long poll: `sdk::channel` repeats it at a new leader.
+  bool follows_leader = false;
+  /// Polled like the stop flag, and ends the request after 250 ms.
+  std::function<bool()> is_superseded = {};
 };
 
 struct response {

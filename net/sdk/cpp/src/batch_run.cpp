@@ -14,7 +14,8 @@ batch_run::batch_run(worker_context& worker, channel& connection, size_t slot,
     messages_(std::move(batch.messages)), link_{worker, connection, slot,
                                                 lease_lost_,
                                                 std::move(on_wait_for_room)},
-    ledger_(link_, messages_, std::move(batch.rows), std::move(on_next)) {
+    ledger_(link_, messages_, std::move(batch.rows), std::move(batch.markers),
+            std::move(on_next)) {
   worker_.core.renewer().keep(messages_.front(), worker_.options.lease, [this] {
     lease_lost_ = true;
     abort(abort_reason::lease_lost);

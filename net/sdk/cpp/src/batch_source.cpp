@@ -1,5 +1,6 @@
 #include "net/sdk/cpp/src/batch_source.hpp"
 
+#include "net/sdk/cpp/client.hpp"
 #include "net/sdk/cpp/src/suspect_gate.hpp"
 
 #include <fmt/format.h>
@@ -49,6 +50,9 @@ http::request batch_pop_request(const worker_context& worker, size_t partitions,
     request.target += fmt::format("&perPartition={}", worker.batch.load());
   if (options.state && has_steps)
     request.target += "&state=" + http::percent_encode(options.state->ns);
+  if (!options.once_field.empty())
+    request.target += "&onceField=" + http::percent_encode(options.once_field);
+  request.follows_leader = waits;
   name_worker(request);
   // An in-flight response holds a lease that must be released, so a stop waits
   // briefly for it before resetting the connection.
@@ -57,30 +61,67 @@ http::request batch_pop_request(const worker_context& worker, size_t partitions,
   return request;
 }
 
+/// Keeps one name until the broker responds or the worker stops.
+http::response send_named_pop(worker_context& worker, channel& connection,
+                              size_t partitions, bool has_steps) {
+  const auto name = http::new_idempotency_key();
+  auto send = [&](bool waits) {
+    auto request = batch_pop_request(worker, partitions, has_steps, waits);
+    request.headers[pop_name_header] = name;
+    return worker.send(connection, std::move(request),
+                       [&](const http::response& failed) {
+                         return !waits || failed.status == 429;
+                       });
+  };
+  // A long poll could not tell that an outage has ended.
+  auto first = send(!worker.in_outage());
+  if (!is_transient(first))
+    return first;
+  const milliseconds pause{connection.server_count() == 1 ? 100 : 0};
+  if (!sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
+    return first;
+  auto repeat = send(false);
+  repeat.may_have_applied = repeat.may_have_applied || first.may_have_applied;
+  return repeat;
+}
+
+/// Only one batch gets each marker, because its step probably sets it.
+void add_markers(const worker_options& options, json_view markers,
+                 std::vector<leased_batch>& batches) {
+  std::map<std::string, stored_row> by_key;
+  for (auto marker : markers.elements())
+    if (auto version = marker["version"].integer())
+      by_key[marker["key"].string()] =
+        *version == 0 ? stored_row{} : stored_row{"true", *version};
+  if (by_key.empty())
+    return;
+  for (auto& batch : batches) {
+    row_cache rows;
+    for (auto& input : batch.messages)
+      if (auto marker =
+            by_key.extract(json_view{input.data}[options.once_field].string()))
+        rows[once_marker(options.group, marker.key())] = marker.mapped();
+    batch.markers.store(std::move(rows), steady::now());
+  }
+}
+
 /// Returns how many calls are complete: those with a batch, and the first.
 size_t send_pop(worker_context& worker, channel& connection,
                 const std::vector<pop_call*>& calls) {
-  auto stopping = [&] { return worker.stopping.load(); };
-  if (stopping())
+  if (worker.stopping)
     return calls.size();
   const bool has_steps = worker.broker_has_steps;
-  // A long poll could not tell that an outage has ended.
-  const bool waits = !worker.in_outage();
-  auto response = worker.send(
-    connection,
-    batch_pop_request(worker, has_steps ? calls.size() : 1, has_steps, waits),
-    [&](const http::response& failed) {
-      return !waits || failed.status == 429;
-    });
+  auto response =
+    send_named_pop(worker, connection, has_steps ? calls.size() : 1, has_steps);
   if (has_steps && rejects_format(response)) {
     worker.suspend_steps();
     return calls.size();
   }
-  if (is_transient(response))
-    sleep_unless(with_jitter(milliseconds{100}), stopping);
   if (is_transient(response) || response.status == 204)
     return 1;
   auto batches = read_batches(worker, body_of(response));
+  if (response.may_have_applied)
+    confirm_lease(worker, connection, batches);
   for (size_t i = 0; i < batches.size(); ++i) {
     calls.at(i)->batch = std::move(batches[i]);
     worker.pacer.enter(calls[i]->slot, slot_pacer::phase::running);
@@ -140,7 +181,8 @@ http::request steps_request(const worker_context& worker,
       .number("perPartition", worker.batch.load())
       .number("leaseSeconds", options.lease.count())
       .optional_text(start_parameter(options.from), options.from)
-      .optional_text("where", options.where);
+      .optional_text("where", options.where)
+      .optional_text("onceField", options.once_field);
     if (options.state)
       next.text("state", options.state->ns);
     body.json("next", next.finish());
@@ -150,6 +192,8 @@ http::request steps_request(const worker_context& worker,
                         .body = body.finish(),
                         .expected_member = "results",
                         .optional_field = "strict"};
+  if (partitions > 0)
+    request.headers[pop_name_header] = http::new_idempotency_key();
   name_worker(request);
   return request;
 }
@@ -165,6 +209,8 @@ std::vector<leased_batch> read_batches(const worker_context& worker,
       batches.emplace_back();
     batches[position->second].messages.push_back(std::move(input));
   }
+  if (!worker.options.once_field.empty())
+    add_markers(worker.options, pop["markers"], batches);
   if (!worker.options.state)
     return batches;
   for (auto row : pop["state"].elements()) {
@@ -178,6 +224,36 @@ std::vector<leased_batch> read_batches(const worker_context& worker,
                 row["version"].integer().value()};
   }
   return batches;
+}
+
+void confirm_lease(worker_context& worker, channel& connection,
+                   std::vector<leased_batch>& batches) {
+  if (batches.empty())
+    return;
+  const auto length = worker.options.lease;
+  auto request =
+    renew_request(batches.front().messages.front().lease_id, length);
+  request.stop = &worker.aborting;
+  auto response =
+    worker.send(connection, std::move(request),
+                [&, until = steady::now() + length](const http::response&) {
+                  return !worker.stopping && steady::now() < until;
+                });
+  json_view body;
+  if (response.good() && !is_transient(response))
+    body = json_view{response.body};
+  const auto kept = body["partitionIds"].elements();
+  std::erase_if(batches, [&](const leased_batch& batch) {
+    const auto& first = batch.messages.front();
+    if (body["success"].is_true() &&
+        (!body["partitionIds"].is_array() ||
+         std::ranges::find(kept, first.partition_id, &json_view::string) !=
+           kept.end()))
+      return false;
+    worker.emit({worker_event::kind::lease_lost, &first, ack_status::retry,
+                 "the lease ended before its batch arrived"});
+    return true;
+  });
 }
 
 http::request hand_back_request(const message& first,

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "net/sdk/cpp/src/read_ahead.hpp"
 #include "net/sdk/cpp/src/worker_context.hpp"
 
 namespace queen::sdk {
@@ -10,14 +11,15 @@ namespace queen::sdk {
 /// The most partitions that one request can lease.
 constexpr size_t leased_partitions_max = 64;
 
-/// One partition's leased messages, and the state that came with them.
+/// One partition's leased messages, and the rows that came with them.
 struct leased_batch {
   std::vector<message> messages;
   row_cache rows;
+  read_ahead markers;
 };
 
 /// Waits for a batch, in one long poll with the worker's other idle slots. The
-/// batch is empty after a stop, a timeout or an outage.
+/// batch is empty after a stop or a timeout, and may be after an outage.
 leased_batch pop_batch(worker_context& worker, channel& connection,
                        size_t slot);
 /// Commits `steps`, which are separated by commas, and then leases up to
@@ -28,6 +30,10 @@ http::request steps_request(const worker_context& worker,
 /// Reads the response of a pop, or the `next` of steps.
 std::vector<leased_batch> read_batches(const worker_context& worker,
                                        json_view pop);
+/// For batches of a repeated request, whose lease may be about to expire.
+/// Renews it, and removes the batches that it no longer covers.
+void confirm_lease(worker_context& worker, channel& connection,
+                   std::vector<leased_batch>& batches);
 /// Ends the lease of `first`'s partition, and spends no retry.
 http::request hand_back_request(const message& first,
                                 std::optional<milliseconds> delay = {});

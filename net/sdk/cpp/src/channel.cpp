@@ -42,16 +42,26 @@ channel::channel(const client_options& options, node_selector& nodes,
 
 void channel::log_ignored_fields(const http::request& request,
                                  const http::response& response) const {
-  if (auto ignored = response.header("queen-ignored");
-      !ignored.empty() && ignored != request.optional_field)
-    options_.logger("the broker ignored " + ignored);
+  const auto ignored = response.header("queen-ignored");
+  for (std::string_view rest = ignored; !rest.empty();) {
+    const auto name = rest.substr(0, rest.find(", "));
+    // `onceField` is only a hint.
+    if (name != request.optional_field && !name.ends_with("onceField"))
+      return options_.logger("the broker ignored " + ignored);
+    rest.remove_prefix(std::min(rest.size(), name.size() + 2));
+  }
 }
 
 http::response channel::send_once(http::request request) {
   request.headers.insert(options_.headers.begin(), options_.headers.end());
   auto deadline = steady::now() + request.patience;
   auto stopped = [&] { return request.stop && *request.stop; };
-  auto node = nodes_.current();
+  size_t node = 0;
+  std::string caller;
+  if (request.follows_leader)
+    request.is_superseded = [&] {
+      return !stopped() && nodes_.should_move(node, caller);
+    };
   http::response response;
   std::string token;
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -73,6 +83,9 @@ http::response channel::send_once(http::request request) {
     if (attempt > 0 && fresh == token)
       break;
     token = fresh;
+    if (options_.token)
+      caller = token;
+    node = nodes_.choose(caller);
     if (!token.empty())
       request.headers["Authorization"] = "Bearer " + token;
     request.patience =
@@ -84,6 +97,7 @@ http::response channel::send_once(http::request request) {
   response.is_foreign = is_foreign(request, response);
   if (!response.was_interrupted)
     nodes_.report(node, !is_transient(response) || is_throttled(response));
+  nodes_.observe(node, caller, request, response);
   log_ignored_fields(request, response);
   return response;
 }
@@ -101,6 +115,8 @@ http::response channel::send(http::request request,
     auto response = send_once(request);
     may_have_applied = may_have_applied || has_unknown_outcome(response);
     response.may_have_applied = may_have_applied;
+    if (request.follows_leader && response.was_interrupted && !stopped())
+      continue; // it has moved to the leader, which is no outage
     if (!is_transient(response) || stopped() || !should_retry(response))
       return response;
     if (attempts % connections_.size() != 0 && !is_throttled(response))

@@ -54,7 +54,7 @@ void client_core::apply_attempt_timeout(http::request& request) const {
                       http::request{}.patience;
 }
 
-http::response client_core::read(http::request request,
+http::response client_core::send(http::request request,
                                  const retry_condition& is_final,
                                  token_thread thread) {
   std::unique_ptr<channel> link;
@@ -96,7 +96,7 @@ void client_core::require_outside_handler() const {
 
 http::response client_core::write(http::request request) {
   require_outside_handler();
-  return read(std::move(request));
+  return send(std::move(request));
 }
 
 std::string client_core::caller_identity() const {

@@ -27,7 +27,7 @@ public:
   explicit client_core(client_options options);
 
   /// Resends within the client's timeout, unless `is_final` returns true.
-  http::response read(http::request request,
+  http::response send(http::request request,
                       const retry_condition& is_final = {},
                       token_thread thread = token_thread::caller);
   /// The same, but throws std::logic_error inside a handler.

@@ -1,5 +1,6 @@
 #include "net/sdk/cpp/src/effects.hpp"
 
+#include "net/sdk/cpp/address.hpp"
 #include "net/sdk/cpp/json_text.hpp"
 
 namespace queen::sdk {
@@ -35,6 +36,15 @@ size_t estimated_bytes(const effects& staged) {
 }
 
 } // namespace
+
+row_id once_marker(std::string_view group, const std::string& key) {
+  std::string encoded;
+  for (const char& byte : group)
+    encoded += std::string_view{"!'()*"}.find(byte) == group.npos
+                 ? queen::client::percent_encode({&byte, 1})
+                 : std::string(1, byte);
+  return {once_namespace, encoded + "/" + key};
+}
 
 std::optional<row_write> collapse(const row_write& first,
                                   const row_write& second) {

@@ -23,6 +23,10 @@ inline bool is_valid_kv_key(const std::string& key) {
          key.find('\0') == key.npos;
 }
 
+/// The same row in every SDK. The group is encoded as by JavaScript's
+/// encodeURIComponent, so that it holds no slash.
+row_id once_marker(std::string_view group, const std::string& key);
+
 inline bool is_once_marker(const row_id& row) {
   return row.first == once_namespace;
 }

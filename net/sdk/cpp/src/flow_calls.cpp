@@ -81,7 +81,7 @@ flow_policy client::set_flow(const std::string& queue_name,
 
 flow_status client::get_flow(const std::string& queue_name,
                              const std::string& group) const {
-  auto response = core_->read({"GET", flow_path(queue_name, group)});
+  auto response = core_->send({"GET", flow_path(queue_name, group)});
   auto body = body_of(response);
   flow_status status;
   if (!body["flow"].is_null())

@@ -58,7 +58,7 @@ int64_t end_backoffs(client_core& core, const std::string& queue_name,
 } // namespace
 
 std::optional<job_info> job_handle::status() const {
-  auto response = core_->read(job_request("GET", queue_, name_));
+  auto response = core_->send(job_request("GET", queue_, name_));
   if (is_missing_job(response))
     return std::nullopt;
   return read_job(body_of(response));
@@ -98,7 +98,7 @@ job_page client::jobs(const std::string& queue_name,
     .add("limit", options.limit)
     .add("after", options.after);
   auto response =
-    core_->read({.method = "GET", .target = target, .expected_member = "jobs"});
+    core_->send({.method = "GET", .target = target, .expected_member = "jobs"});
   auto body = body_of(response);
   job_page page;
   for (auto row : body["jobs"].elements())

@@ -17,10 +17,10 @@ namespace queen::sdk {
 class ledger {
 public:
   ledger(const batch_link& link, const std::vector<message>& messages,
-         row_cache rows, next_batch_handler on_next)
+         row_cache rows, read_ahead markers, next_batch_handler on_next)
     : worker_(link.worker), link_(link), messages_(messages),
       sender_(link, std::move(on_next)), access_(link), hook_(link),
-      rows_(std::move(rows)) {}
+      rows_(std::move(rows)), read_ahead_(std::move(markers)) {}
 
   /// Whether nothing more can be committed under this lease.
   bool is_closed() const { return closed_; }

@@ -1,6 +1,19 @@
 #include "net/sdk/cpp/src/node_selector.hpp"
 
+#include <algorithm>
+#include <array>
+
 namespace queen::sdk {
+
+/// Whether a node that sends its id at all does so on this route.
+static bool is_command_route(std::string_view target) {
+  constexpr std::array routes{"/api/v1/push", "/api/v1/pop", "/api/v1/ack",
+                              "/api/v1/steps", "/api/v1/transaction"};
+  return target == "/api/v1/kv" ||
+         std::ranges::any_of(routes, [&](const char* route) {
+           return target.starts_with(route);
+         });
+}
 
 node_selector::node_selector(const client_options& options)
   : options_(options) {
@@ -13,6 +26,7 @@ node_selector::node_selector(const client_options& options)
   if (servers_.empty())
     throw std::invalid_argument("a client needs the URL of a broker");
   is_down_.resize(servers_.size());
+  leaders_ = leader_table{servers_.size()};
 }
 
 node_selector::~node_selector() {
@@ -20,7 +34,7 @@ node_selector::~node_selector() {
     std::lock_guard lock{mutex_};
     closing_ = true;
   }
-  closed_.notify_one();
+  changed_.notify_one();
   if (prober_.joinable())
     prober_.join();
 }
@@ -30,8 +44,11 @@ http::connection node_selector::connect(size_t node) const {
           {.insecure = options_.insecure, .ca_file = options_.ca_file}};
 }
 
-size_t node_selector::current() {
+size_t node_selector::choose(const std::string& caller) {
   std::lock_guard lock{mutex_};
+  for (auto node : leaders_.preferred(caller, steady::now()))
+    if (!is_down_[node])
+      return node;
   for (size_t i = 0; i < size(); ++i)
     if (auto node = (current_ + i) % size(); !is_down_[node])
       return current_ = node;
@@ -47,26 +64,70 @@ void node_selector::report(size_t node, bool is_up) {
     return;
   if (node == current_) // if all are down, they take turns
     current_ = (node + 1) % size();
-  if (!prober_.joinable())
-    prober_ = std::thread{[this] { probe_down_nodes(); }};
+  start_prober();
 }
 
-void node_selector::probe_down_nodes() {
+void node_selector::observe(size_t node, const std::string& caller,
+                            const http::request& request,
+                            const http::response& response) {
+  if (size() == 1)
+    return;
+  const auto id = response.header("queen-node");
+  const auto leader = response.header("queen-leader");
+  const auto now = steady::now();
+  std::lock_guard lock{mutex_};
+  if (!id.empty() || (response.good() && is_command_route(request.target)))
+    leaders_.record_node(node, id, now);
+  if (leader.empty())
+    return;
+  // The new leader may have failed a request during its election.
+  if (leaders_.record_leader(caller, leader))
+    for (size_t other = 0; other < size(); ++other)
+      if (is_down_[other])
+        request_probe(other);
+  for (auto due : leaders_.take_due_probes(now))
+    request_probe(due);
+}
+
+bool node_selector::should_move(size_t node, const std::string& caller) {
+  std::lock_guard lock{mutex_};
+  auto leader = leaders_.better_node(node, caller, steady::now());
+  return leader && !is_down_[*leader];
+}
+
+void node_selector::start_prober() {
+  if (!prober_.joinable())
+    prober_ = std::thread{[this] { run_probes(); }};
+}
+
+void node_selector::request_probe(size_t node) {
+  requested_probes_.insert(node);
+  start_prober();
+  changed_.notify_one();
+}
+
+void node_selector::run_probes() {
   constexpr std::chrono::seconds interval{5};
   http::request probe{"GET", "/health", {}, options_.headers};
   probe.patience = std::chrono::seconds{2};
   probe.stop = &closing_;
   std::unique_lock lock{mutex_};
-  while (!closed_.wait_for(lock, interval, [this] { return closing_.load(); }))
-    for (size_t node = 0; node < size(); ++node) {
-      if (!is_down_[node])
+  while (!closing_) {
+    changed_.wait_for(lock, interval, [this] {
+      return closing_ || !requested_probes_.empty();
+    });
+    for (size_t node = 0; node < size() && !closing_; ++node) {
+      if (requested_probes_.erase(node) == 0 && !is_down_[node])
         continue;
       lock.unlock();
       auto response = connect(node).send(probe);
       lock.lock();
-      if (response.status == 200 && http::is_json(response.body))
-        is_down_[node] = false;
+      const bool is_healthy =
+        response.status == 200 && http::is_json(response.body);
+      is_down_[node] = !is_healthy;
+      leaders_.record_probe(node, is_healthy);
     }
+  }
 }
 
 } // namespace queen::sdk

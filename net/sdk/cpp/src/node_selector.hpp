@@ -1,13 +1,15 @@
-// Chooses the node for each request of a client. A node that has failed gets
-// none while another is up, until a probe in the background succeeds.
-// Thread-safe.
+// Chooses the node for each request of a client: the leader, if a URL reaches
+// it. A node that has failed gets none while another is up, until a probe in
+// the background succeeds. Thread-safe.
 
 #pragma once
 
+#include "net/sdk/cpp/src/leader_table.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
 #include <condition_variable>
 #include <mutex>
+#include <set>
 #include <thread>
 
 namespace queen::sdk {
@@ -23,20 +25,31 @@ public:
 
   size_t size() const { return servers_.size(); }
   http::connection connect(size_t node) const;
-  size_t current();
+  /// `caller` is the token, if callers can have different ones.
+  size_t choose(const std::string& caller);
+  /// Learns the ids of the node and of its leader.
+  void observe(size_t node, const std::string& caller,
+               const http::request& request, const http::response& response);
+  /// Whether a named pop that waits at `node` should move to the leader.
+  bool should_move(size_t node, const std::string& caller);
   void report(size_t node, bool is_up);
 
 private:
-  void probe_down_nodes();
+  /// Both need `mutex_`.
+  void start_prober();
+  void request_probe(size_t node);
+  void run_probes();
 
   const client_options& options_;
   std::vector<http::server> servers_;
   std::mutex mutex_;
-  std::condition_variable closed_;
+  std::condition_variable changed_;
+  leader_table leaders_;
+  std::set<size_t> requested_probes_;
   std::vector<bool> is_down_;
   size_t current_ = 0;
   std::atomic<bool> closing_{false};
-  std::thread prober_; // started by the first failure
+  std::thread prober_; // started on demand
 };
 
 } // namespace queen::sdk

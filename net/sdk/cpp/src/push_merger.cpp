@@ -61,7 +61,7 @@ void push_merger::send(const std::vector<push_call*>& calls) {
            (!is_transient(response) || is_queue_full(response));
   };
   auto response =
-    core_.read({"POST", "/api/v1/push", body + "]}"}, needs_split);
+    core_.send({"POST", "/api/v1/push", body + "]}"}, needs_split);
   if (needs_split(response))
     return;
   std::vector<json_view> rows;

@@ -26,17 +26,6 @@ bool is_recurrence(std::string_view id) {
                     });
 }
 
-/// The same row in every SDK. The group is encoded as by JavaScript's
-/// encodeURIComponent, so that it holds no slash.
-row_id once_marker(std::string_view group, const std::string& key) {
-  std::string encoded;
-  for (const char& byte : group)
-    encoded += std::string_view{"!'()*"}.find(byte) == group.npos
-                 ? http::percent_encode({&byte, 1})
-                 : std::string(1, byte);
-  return {once_namespace, encoded + "/" + key};
-}
-
 /// Outputs continue the input's W3C trace, unless they start their own. Headers
 /// that would exceed the broker's default limits are left out.
 void propagate_trace(const message& input, header_map& headers) {

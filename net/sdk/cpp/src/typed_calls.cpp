@@ -1,5 +1,6 @@
 // The methods of `client`: each builds one request and reads its response.
 
+#include "net/sdk/cpp/client.hpp"
 #include "net/sdk/cpp/src/client_core.hpp"
 #include "net/sdk/cpp/src/delayed_push.hpp"
 
@@ -19,7 +20,7 @@ kv_entry read_kv_entry(json_view row) {
 std::vector<kv_entry> read_kv_rows(client_core& core,
                                    const object_builder& operation) {
   auto response =
-    core.read(operations_request("/api/v1/kv", operation.finish()));
+    core.send(operations_request("/api/v1/kv", operation.finish()));
   std::vector<kv_entry> rows;
   for (auto row : only_result(response)["rows"].elements())
     rows.push_back(read_kv_entry(row));
@@ -46,7 +47,7 @@ std::string write_timer(client_core& core, std::string_view op,
 
 std::vector<kv_entry> list_namespace(client_core& core, const std::string& ns,
                                      const std::string& after, int limit) {
-  auto response = core.read({.method = "POST",
+  auto response = core.send({.method = "POST",
                              .target = "/api/v1/resources/kv/list",
                              .body = object_builder{}
                                        .text("namespace", ns)
@@ -97,7 +98,7 @@ bool client::delete_queue(const std::string& name) const {
 std::optional<queue_description>
 client::describe(const std::string& name) const {
   auto response =
-    core_->read({"GET", http::path({"/api/v1/resources/queues/", name})});
+    core_->send({"GET", http::path({"/api/v1/resources/queues/", name})});
   if (is_rejection(response, 404))
     return std::nullopt;
   auto body = body_of(response);
@@ -114,7 +115,7 @@ client::describe(const std::string& name) const {
 std::vector<waiting_partition> client::explain(const std::string& queue_name,
                                                const std::string& group) const {
   http::query target{http::path({"/api/v1/pop/queue/", queue_name})};
-  auto response = core_->read(
+  auto response = core_->send(
     {"GET", target.add("consumerGroup", group).add("explain", "true")});
   std::vector<waiting_partition> partitions;
   for (auto row : body_of(response)["partitions"].elements())
@@ -139,7 +140,9 @@ push_result client::push_one(const queue& target,
 
 std::vector<message> client::pop(const std::string& queue_name,
                                  const pop_options& options) const {
-  return read_messages(core_->write(pop_request(queue_name, options)));
+  auto request = pop_request(queue_name, options);
+  request.headers[pop_name_header] = http::new_idempotency_key();
+  return read_messages(core_->write(std::move(request)));
 }
 
 ack_result client::ack(const message& input, const ack_options& options) const {
@@ -280,7 +283,7 @@ bool client::release(const permit& lock) const {
 std::vector<dead_letter> client::dead_letters(const std::string& queue_name,
                                               const std::string& group,
                                               int limit, int offset) const {
-  auto response = core_->read({"GET", http::query{"/api/v1/dlq"}
+  auto response = core_->send({"GET", http::query{"/api/v1/dlq"}
                                         .add("queue", queue_name)
                                         .add("consumerGroup", group)
                                         .add("limit", limit)
@@ -307,7 +310,7 @@ std::string client::call(const std::string& method, const std::string& target,
   http::request request{method, target, body};
   request.accepts_text = true;
   bool only_reads = method == "GET" && !target.starts_with("/api/v1/pop");
-  auto response = only_reads ? core_->read(request) : core_->write(request);
+  auto response = only_reads ? core_->send(request) : core_->write(request);
   if (!response.good())
     throw error_of(response);
   return response.body;

@@ -52,6 +52,8 @@ std::string options_json(const queue_options& given);
 std::string configure_body(const queue& definition);
 /// The pop parameter that takes `from`, which is a mode or a time.
 const char* start_parameter(const std::string& from);
+/// A pop that is resent under its name returns the batch that it has leased.
+constexpr const char* pop_name_header = "Queen-Pop-Id";
 http::request pop_request(const std::string& queue_name,
                           const pop_options& options);
 http::request renew_request(const std::string& lease_id,

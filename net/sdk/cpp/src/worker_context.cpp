@@ -104,7 +104,7 @@ void worker_context::load_traits() {
   request.stop = &aborting;
   request.expected_member = "options";
   traits_requested_at_ = steady::now();
-  auto response = core.read(std::move(request), {}, token_thread::helper);
+  auto response = core.send(std::move(request), {}, token_thread::helper);
   if (response.good() && !is_transient(response))
     traits_ = read_queue_traits(json_view{response.body}["options"]);
   traits_are_final_ = traits_are_final_ || !is_transient(response);

@@ -48,7 +48,7 @@ public:
   slot_pacer pacer;
   expiry_history expiries;
   request_merger<pop_call> pops{1, std::chrono::hours{1}};
-  request_merger<read_call> reads{1};
+  request_merger<read_call> reads{8};
   request_merger<step_call> commits{1};
 
   /// Sets `stopping`, which ends `await_stop`.

@@ -244,7 +244,8 @@ void print_event(const std::string& worker_name, const worker_event& event) {
 
 worker_options worker_options_of(json_view command) {
   worker_options options{.group = command["group"].string(),
-                         .where = command["where"].string()};
+                         .where = command["where"].string(),
+                         .once_field = command["onceField"].string()};
   if (auto state = command["state"]; !state.is_null())
     options.state =
       state_options{state["ns"].string(), forever, json_of(state["initial"])};

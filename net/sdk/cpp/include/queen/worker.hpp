@@ -169,6 +169,9 @@ struct worker_options {
   dead_letter_handler on_dead_letter = {};
   /// Any retryDelay of the queue replaces `backoff`.
   bool prefer_queue_retry_delay = false;
+  /// The top-level member of the payload that the handler passes to
+  /// `step::once`. It only saves a request: markers then come with the batch.
+  std::string once_field = {};
 };
 
 /// A snapshot for a liveness probe. The totals count messages since the start.
