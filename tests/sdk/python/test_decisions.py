@@ -9,7 +9,8 @@ from queen_sdk.client.push import EncodedItem, count_mergeable
 from queen_sdk.durations import to_millis
 from queen_sdk.errors import NotSent, describe_error
 from queen_sdk.tracing import merge_headers
-from queen_sdk.transport.endpoints import Endpoints
+from queen_sdk.runtime.base import HttpResponse
+from queen_sdk.transport.endpoints import DEFAULT_STRATEGY, Endpoints
 from queen_sdk.transport.retry import COMMIT, RetryPolicy, is_transient, may_have_executed
 from queen_sdk.worker.effects import CannotCollapse, Delete, Effects, Incr, Put, TimerOp
 from queen_sdk.worker.effects import collapse_timers, collapse_writes
@@ -74,6 +75,21 @@ def test_retries_respect_attempts_retry_after_and_the_commit_deadline():
 )
 def test_a_queue_has_a_backoff_if_it_delays_jobs_or_its_delay_grows(options, has_backoff):
     assert QueueTraits.from_options(options).has_backoff == has_backoff
+
+
+@pytest.mark.parametrize(
+    "strategy, failover, follows",
+    [(DEFAULT_STRATEGY, True, True), ("affinity", True, False), (DEFAULT_STRATEGY, False, False)],
+)
+def test_each_tenant_goes_to_its_own_leader_unless_an_option_decides(strategy, failover, follows):
+    urls = ["http://a", "http://b"]
+    endpoints = Endpoints(urls, strategy, failover, 5)
+    home = endpoints.candidates("queue")[0]
+    for tenant, url in zip("12", urls):
+        response = HttpResponse(200, {"queen-node": tenant, "queen-leader": tenant}, b"")
+        endpoints.observe(url, tenant, "/api/v1/push", response, 0)
+    chosen = [endpoints.candidates("queue", tenant)[0] for tenant in "12"]
+    assert chosen == (urls if follows else [home, home])
 
 
 def test_a_failed_node_is_tried_last_until_it_has_responded_to_a_probe():

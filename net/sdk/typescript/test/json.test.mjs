@@ -107,3 +107,11 @@ test('a big integer is found at every position', () => {
     assert.deepEqual(decode(encode(value), true), value)
   }
 })
+
+test('a long integer is found after digits in strings, white space and a sign', () => {
+  const digits = '12345678901234567'
+  for (const gap of ['', ' \n\t', '-', ' -'])
+    for (const text of [`["${digits.repeat(2)}",${gap}${digits}]`, `{"1":${gap}${digits}}`])
+      assert.equal(decode(text, true)[1], BigInt(gap + digits))
+  assert.equal(decode(` -${digits}`, true), -BigInt(digits))
+})

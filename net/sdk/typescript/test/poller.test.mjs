@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Poller } from '../dist/worker/poller.js'
+import { chainedRefill } from '../dist/worker/refill-policy.js'
 import { eventually } from './support/helpers.mjs'
 
 /** A worker with ten slots, of which two are busy. */
@@ -15,9 +16,10 @@ function chainingWorker() {
     running: 2,
     settings: () => ({ concurrency: 10, batch: 50 }),
     partitions: () => worker.running,
+    commitIsDue: () => true,
     fail: assert.ifError,
   }
-  const poller = new Poller('q', session, new AbortController().signal, worker, true)
+  const poller = new Poller('q', session, new AbortController().signal, worker, chainedRefill)
   return { pops, worker, poller }
 }
 

@@ -222,3 +222,52 @@ test('stop reports a broker that crashed, with its log', async () => {
   await eventually(() => !existsSync(`/proc/${pid}`))
   await assert.rejects(broker.stop(), /exited with SIGKILL\n.*listens on/s)
 })
+
+/** Two nodes. Each tenant's token is the id of its leader. `nodeOfPush` says where a push went. */
+async function twoTenants(t, options) {
+  const start = (id) =>
+    scriptedServer(t, ({ url, headers }) =>
+      url === '/health'
+        ? [200, { status: 'healthy' }]
+        : [200, [{ node: id }], { 'queen-node': id, 'queen-leader': headers.authorization.at(-1) }],
+    )
+  const urls = [(await start(1)).url, (await start(2)).url]
+  let token
+  const queen = client(t, { urls, bearerToken: () => token, ...options })
+  return async function nodeOfPush(tenant) {
+    token = String(tenant)
+    return (await queen.queue('q').push(1))[0].node
+  }
+}
+
+test("each tenant's requests go to the leader of its own Raft group", async (t) => {
+  const nodeOfPush = await twoTenants(t)
+  for (const tenant of [1, 2]) await eventually(async () => (await nodeOfPush(tenant)) === tenant)
+  for (const tenant of [1, 2, 1, 2]) assert.equal(await nodeOfPush(tenant), tenant)
+})
+
+for (const options of [{ loadBalancingStrategy: 'affinity' }, { enableFailover: false }]) {
+  test(`${Object.keys(options)} turns leader routing off`, async (t) => {
+    const nodeOfPush = await twoTenants(t, options)
+    const home = await nodeOfPush(1)
+    for (const n of range(20)) assert.equal(await nodeOfPush(1 + (n % 2)), home)
+  })
+}
+
+test('a node that ignores onceField causes no warning, unlike other fields', async (t) => {
+  const ignored = ['onceField', 'next.onceField', 'onceField, typo']
+  const server = await scriptedServer(t, (_, count) => [
+    204,
+    undefined,
+    { 'queen-ignored': ignored[count - 1] },
+  ])
+  const warnings = []
+  const queen = client(t, {
+    url: server.url,
+    logger: { ...quiet, warn: (text) => warnings.push(text) },
+  })
+  for (const expected of [0, 0, 1]) {
+    await queen.queue('q').pop()
+    assert.equal(warnings.length, expected)
+  }
+})

@@ -73,7 +73,8 @@ export class PushMerger {
   async #send(queue: string, calls: WaitingCall[]): Promise<void> {
     let repeated = false
     try {
-      const items = calls.flatMap((call) => call.items)
+      const items: string[] = []
+      for (const call of calls) for (const item of call.items) items.push(item)
       const results = await sendItems(this.transport, queue, items, {
         onRetry: () => (repeated = true),
       })

@@ -4,7 +4,7 @@ import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { Lazy } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
-import { encodeWith } from '../support/json.js'
+import { encodeWith, joinJson, quote } from '../support/json.js'
 import { toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
@@ -72,15 +72,16 @@ export function toOutgoing(
         'Wrap a payload that has its own "data" or "payload" property: push({ data: value })',
     )
   }
-  return {
+  const outgoing: OutgoingItem = {
     queue,
     partition: toName(envelope.partition ?? defaultPartition, 'partition'),
     transactionId: envelope.transactionId ?? uuidV7(),
     traceId: envelope.traceId,
     headers: withTraceHeaders(envelope.headers),
     payload: 'data' in envelope ? envelope.data : envelope.payload,
-    ...(envelope.delay !== undefined && { delay: envelope.delay }),
   }
+  if (envelope.delay !== undefined) outgoing.delay = envelope.delay
+  return outgoing
 }
 
 /** Uses `ensure`, so that a repeat does not postpone the job. */
@@ -99,6 +100,8 @@ function encodeDelayed(item: OutgoingItem, delay: Duration, json: string): strin
 export const encodeItem = (item: OutgoingItem, json: string): string => {
   if (item.delay !== undefined) return encodeDelayed(item, item.delay, json)
   const { queue, partition, transactionId, traceId, headers } = item
+  if (traceId === undefined && headers === undefined && typeof transactionId === 'string')
+    return `{"queue":${quote(queue)},"partition":${quote(partition)},"transactionId":${quote(transactionId)},"payload":${json}}`
   return encodeWith({ queue, partition, transactionId, traceId, headers }, 'payload', json)
 }
 
@@ -114,7 +117,7 @@ export const sendItems = (
       method: 'POST',
       path: route`/push`,
       expects: 'array',
-      body: `{"items":[${items.join()}]}`,
+      body: `{"items":[${joinJson(items)}]}`,
       affinity: queue,
       ...options,
     },
@@ -156,20 +159,32 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
     return this
   }
 
-  protected async execute(): Promise<R> {
-    let outcome: R
+  protected execute(): Promise<R> {
     try {
-      outcome = await this.send()
+      return this.send().then(
+        (outcome) => this.#succeed(outcome),
+        (error: unknown) => this.#fail(error),
+      )
     } catch (error) {
-      if (!this.#onError) throw error
-      await this.#onError(this.items, toError(error))
-      return this.resultOfFailure(toError(error))
+      return this.#fail(error)
     }
+  }
+
+  #succeed(outcome: R): R | Promise<R> {
     if (!Array.isArray(outcome)) return outcome
     const results = outcome as PushResult[]
+    results.forEach(
+      (row, index) => (row.jobName = jobName(this.items[index]!.partition, row.transactionId)),
+    )
     if (this.#onSuccess || this.#onDuplicate || results.some(({ status }) => status === 'error'))
-      await this.#report(results)
+      return this.#report(results).then(() => outcome)
     return outcome
+  }
+
+  async #fail(error: unknown): Promise<R> {
+    if (!this.#onError) throw error
+    await this.#onError(this.items, toError(error))
+    return this.resultOfFailure(toError(error))
   }
 
   async #report(results: PushResult[]): Promise<void> {

@@ -34,7 +34,6 @@ import {
   encodeItem,
   failedResults,
   isDelayed,
-  jobName,
   type PushItem,
   PushOperation,
   type PushResult,
@@ -239,21 +238,22 @@ export class QueueBuilder<
       if (queue.schema) for (const json of payloads) await validateEncoded(queue, json)
       return outgoing.map((item, index) => encodeItem(item, payloads[index]!))
     }
-    const send = async () => {
-      if (buffer) {
-        await buffers.add(queue, buffer, prepare)
-        return { buffered: true, count: outgoing.length }
-      }
-      const items = await prepare()
-      const creation = queues.ensure(queue)
-      if (creation) await creation
-      const transactionIds = outgoing.map((item) => item.transactionId)
-      const rows = await (hasDelays
+    const submit = (items: string[]) =>
+      hasDelays
         ? pushWithDelays(transport, outgoing, items)
-        : pushes.push(queue.name, { items, transactionIds }))
-      return rows.map((row, index) =>
-        Object.assign(row, { jobName: jobName(outgoing[index]!.partition, row.transactionId) }),
-      )
+        : pushes.push(queue.name, {
+            items,
+            transactionIds: outgoing.map((item) => item.transactionId),
+          })
+    const createAndSubmit = (items: string[]) =>
+      queues.ensure(queue)?.then(() => submit(items)) ?? submit(items)
+    const send = (): Promise<unknown> => {
+      if (buffer)
+        return buffers
+          .add(queue, buffer, prepare)
+          .then(() => ({ buffered: true, count: outgoing.length }))
+      if (queue.schema) return prepare().then(createAndSubmit)
+      return createAndSubmit(outgoing.map((item) => encodeItem(item, encode(item.payload))))
     }
     const failed = (error: Error) =>
       buffer ? { buffered: false, count: 0 } : failedResults(outgoing, error)

@@ -17,6 +17,8 @@ export class QueueCreator {
 
   /** Returns a promise only if there is something to wait for. */
   ensure(queue: QueueDefinition): Promise<void> | undefined {
+    if (!this.transport.tokenVariesByCaller && this.#queues.get(queue.name) === null)
+      return undefined
     if (Object.values(queue.options).every((value) => value === undefined)) return undefined
     if (!this.transport.tokenVariesByCaller) return this.#ensure(queue, queue.name)
     // Each tenant has its own queue of this name. The request retries a token function that fails.

@@ -29,7 +29,10 @@ export interface TimerOperation {
 export type PeekedTimer<T = unknown> =
   (Schemas['Timer'] & { found: true; data: T }) | { found: false }
 
-export function encodeTimer({ json, ...fields }: TimerOperation): string {
+export function encodeTimer(timer: TimerOperation): string {
+  const { json } = timer
+  const fields = { ...timer }
+  fields.json = undefined
   if (json === undefined) return JSON.stringify(fields)
   // The broker reads a string in `payload` as base64. Unlike `data`, this works on every version.
   return encodeWith(

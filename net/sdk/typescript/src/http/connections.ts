@@ -24,7 +24,7 @@ export interface Exchange {
    * way then still arrives, and its lease can be handed back.
    */
   drainOnAbort?: boolean
-  /** Resets the connection, unless the request is draining or its response has begun. */
+  /** Resets the connection soon, unless the request is draining or its response has begun. */
   superseded?: AbortSignal
   /** The request does not keep the process alive. */
   background?: boolean
@@ -37,6 +37,8 @@ export interface RawResponse {
 }
 
 const drainMillis = 2000
+/** The push that revealed a new leader may be about to complete the waiting pop. */
+const supersededMillis = 250
 /** Below the broker's idle timeout of 75 seconds. */
 const idleMillis = 60_000
 
@@ -105,7 +107,11 @@ export class Connections {
         clearTimeout(timer)
         timer = setTimeout(expire, drainMillis)
       }
-      const supersede = () => signal?.aborted || expire()
+      const supersede = () => {
+        if (signal?.aborted) return
+        clearTimeout(timer)
+        timer = setTimeout(expire, supersededMillis)
+      }
       const finish = () => {
         superseded?.removeEventListener('abort', supersede)
         clearTimeout(timer)

@@ -9,15 +9,24 @@ const unitMillis: Record<string, number> = {
   d: 86_400_000,
 }
 
+/** Handlers pass the same few durations for every message. */
+const parsed = new Map<Duration, number>()
+const maxParsed = 100
+
 /** Converts a duration to whole milliseconds. `option` names it in the error. */
 export function toMillis(duration: Duration, option: string): number {
+  const known = parsed.get(duration)
+  if (known !== undefined) return known
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(duration)
   if (!match) {
     throw new TypeError(
       `${option} must be a duration such as '250ms', '30s' or '24h', not ${JSON.stringify(duration)}`,
     )
   }
-  return Math.round(Number(match[1]) * unitMillis[match[2]!]!)
+  const millis = Math.round(Number(match[1]) * unitMillis[match[2]!]!)
+  if (parsed.size === maxParsed) parsed.clear()
+  parsed.set(duration, millis)
+  return millis
 }
 
 /** Rounds up, so that nothing expires earlier than requested. */

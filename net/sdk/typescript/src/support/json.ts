@@ -95,6 +95,10 @@ const needsNoEscape = /^[ !#-[\]-~]*$/
 export const quote = (text: string): string =>
   needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text)
 
+/** Like `join()`, but copies nothing: the text is copied once, when its request is sent. */
+export const joinJson = (items: string[]): string =>
+  items.reduce((all, item) => (all ? `${all},${item}` : item), '')
+
 /** A cheap upper bound of the bytes that a decoded value has as JSON. Infinite if `encode` would throw. */
 export function maxEncodedBytes(value: unknown): number {
   if (typeof value === 'string') return 6 * value.length + 2
@@ -125,8 +129,18 @@ export const encodeWith = (fields: object, name: string, json: string): string =
   `${JSON.stringify(fields).slice(0, -1)},"${name}":${json}}`
 
 /** V8 skips ahead for this form, and not for a quantifier, so it rules out most texts cheaply. */
-const manyDigits = new RegExp('\\d'.repeat(16))
-const longInteger = /(?:^|[:,[])\s*-?\d{16}/
+const manyDigits = new RegExp('\\d'.repeat(16), 'g')
+
+/** Whether 16 digits appear where a number can start. Most such runs are inside strings. */
+function hasLongInteger(text: string): boolean {
+  for (manyDigits.lastIndex = 0; manyDigits.test(text);) {
+    let before = manyDigits.lastIndex - 17
+    if (text[before] === '-') before--
+    while (before >= 0 && text[before]! <= ' ') before--
+    if (before < 0 || ':,['.includes(text[before]!)) return true
+  }
+  return false
+}
 
 function parseNumber(text: string): number | bigint {
   const value = Number(text)
@@ -135,7 +149,7 @@ function parseNumber(text: string): number | bigint {
 
 /** With `bigints`, integers outside the safe range are returned as `bigint`. */
 export function decode(text: string, bigints: boolean): unknown {
-  if (!bigints || !manyDigits.test(text) || !longInteger.test(text)) return JSON.parse(text)
+  if (!bigints || !hasLongInteger(text)) return JSON.parse(text)
   try {
     return lossless.parse(text, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch (error) {

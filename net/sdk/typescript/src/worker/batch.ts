@@ -24,9 +24,11 @@ export const supportsSteps = (message: Message): boolean => message.retryCount !
 /** The state that came with a batch, for each of its partitions. */
 export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | undefined {
   if (!batch.state) return undefined
-  const rows = new Map(batch.state.map((row) => [row.partitionId, row]))
-  return partitions.map(([first]) => {
-    const { found, value, version } = rows.get(first!.partitionId)!
+  const rows = batch.state
+  return partitions.map((messages, index) => {
+    const id = messages[0]!.partitionId
+    const { found, value, version } =
+      rows[index]?.partitionId === id ? rows[index] : rows.find((row) => row.partitionId === id)!
     return found ? new StoredKey(version, value) : StoredKey.absent
   })
 }

@@ -9,7 +9,7 @@ import { sleep } from '../support/async.js'
 import { quote } from '../support/json.js'
 import { truncateBytes } from '../support/text.js'
 import { uuidV7 } from '../support/uuid.js'
-import type { KeyId } from './effects.js'
+import { isMarker, type KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
@@ -38,8 +38,13 @@ export class Claims {
     private readonly session: Session,
     private readonly halted: AbortSignal,
     /** Whether a key is known to need no check. */
-    readonly isUnclaimed?: (id: KeyId) => boolean,
+    private readonly isUnclaimed?: (id: KeyId) => boolean,
   ) {}
+
+  /** Whether a commit that writes the key without a claim must check that it is unclaimed. */
+  needsCheck(id: KeyId): boolean {
+    return this.available && !isMarker(id) && !this.isUnclaimed?.(id)
+  }
 
   disable(): void {
     this.available = false

@@ -3,7 +3,7 @@ import type { Message } from '../client/message.js'
 import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
 import { describeError } from '../errors.js'
-import { encode, quote } from '../support/json.js'
+import { encode, joinJson, quote } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
   absorbEffects,
@@ -57,12 +57,17 @@ export interface Part {
   /** Written keys that no other step may have claimed. */
   claimChecks: KeyId[]
   timers: TimerOperation[]
+  /** Only an upper bound for a small part, because counting bytes would copy its text. */
   bytes: number
 }
 
 const limits = { kv: 64, timers: 256, bytes: 4 << 20 }
+const smallPartBytes = 16 << 10
 
-function exceededLimit(kv: number, timers: number, bytes: number): string | undefined {
+export function exceededBy(part: Part): string | undefined {
+  const kv = kvCount(part)
+  const timers = part.timers.length
+  const { bytes } = part
   if (kv > limits.kv) return `${kv} KV operations exceed the limit of ${limits.kv}`
   if (timers > limits.timers) return `${timers} timers exceed the limit of ${limits.timers}`
   return bytes > limits.bytes ? `${bytes} bytes exceed the limit of ${limits.bytes}` : undefined
@@ -70,9 +75,6 @@ function exceededLimit(kv: number, timers: number, bytes: number): string | unde
 
 const kvCount = ({ kv, guards, claimChecks }: Part) =>
   kv.length + guards.length + claimChecks.length
-
-export const exceededBy = (part: Part): string | undefined =>
-  exceededLimit(kvCount(part), part.timers.length, part.bytes)
 
 /** Whether the part is a negative ack and nothing else, so that no simpler commit is left to try. */
 export const isOnlyAck = ({ steps, kv }: Part): boolean =>
@@ -97,9 +99,11 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
       return check()
     case 'put': {
       const expiry =
-        'forever' in write.expiry && write.expiry.forever === true
-          ? '"forever":true'
-          : membersOf(write.expiry)
+        'ttlSeconds' in write.expiry
+          ? `"ttlSeconds":${write.expiry.ttlSeconds}`
+          : write.expiry.forever === true
+            ? '"forever":true'
+            : membersOf(write.expiry)
       if (write.ifAbsent && expect) return check()
       if (write.ifAbsent && expect === undefined)
         return [kvOperation(id, 'putIfAbsent', `${expiry},"value":${write.json}`)]
@@ -163,12 +167,28 @@ function merge(
   }
   // A step that fits the limit without these checks must still commit.
   if (steps.length === 1) claimChecks.splice(Math.max(0, limits.kv - kv.length - guards.length))
-  let bytes = 0
-  for (const push of pushes) bytes += Buffer.byteLength(push)
-  for (const { json } of kv) bytes += Buffer.byteLength(json)
-  for (const { json = '' } of timers.values()) bytes += Buffer.byteLength(json)
   const acks = acksOf(steps)
-  return { steps, acks, pushes, kv, guards, claimChecks, timers: [...timers.values()], bytes }
+  const part = {
+    steps,
+    acks,
+    pushes,
+    kv,
+    guards,
+    claimChecks,
+    timers: [...timers.values()],
+    bytes: 0,
+  }
+  part.bytes = sizeOf(part, (json) => 3 * json.length)
+  if (part.bytes > smallPartBytes) part.bytes = sizeOf(part, (json) => Buffer.byteLength(json))
+  return part
+}
+
+function sizeOf({ pushes, kv, timers }: Part, measure: (json: string) => number): number {
+  let bytes = 0
+  for (const push of pushes) bytes += measure(push)
+  for (const { json } of kv) bytes += measure(json)
+  for (const { json = '' } of timers) bytes += measure(json)
+  return bytes
 }
 
 export const endsBatch = ({ outcome, effects }: FinishedStep): boolean =>
@@ -204,7 +224,9 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
     const operations = kvCount(entry.part)
     let bin = bins.find(
       (bin) =>
-        !exceededLimit(bin.kv + operations, bin.timers + timers.length, bin.bytes + bytes) &&
+        bin.kv + operations <= limits.kv &&
+        bin.timers + timers.length <= limits.timers &&
+        bin.bytes + bytes <= limits.bytes &&
         !resources.some((id) => bin.used.has(id)),
     )
     if (!bin) bins.push((bin = { entries: [], used: new Set(), kv: 0, timers: 0, bytes: 0 }))
@@ -246,7 +268,7 @@ export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
 export function encodeTransaction(
   parts: Part[],
   guards: object[],
-  timers: TimerOperation[],
+  timers = ([] as TimerOperation[]).concat(...parts.map((part) => part.timers)),
 ): string {
   const operations: string[] = []
   const pushes: string[] = []
@@ -256,8 +278,8 @@ export function encodeTransaction(
     for (const push of part.pushes) pushes.push(push)
     for (const { json } of part.kv) kv.push(json)
   }
-  if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
+  if (pushes.length > 0) operations.push(`{"type":"push","items":[${joinJson(pushes)}]}`)
   for (const guard of guards) kv.push(encode(guard))
   for (const part of parts) for (const id of part.claimChecks) kv.push(encodeClaimCheck(id))
-  return `"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]`
+  return `"operations":[${joinJson(operations)}],"kv":[${joinJson(kv)}],"timers":[${joinJson(timers.map(encodeTimer))}]`
 }

@@ -7,13 +7,14 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import { forwardAbort, sharedController } from '../support/async.js'
-import { encode } from '../support/json.js'
+import { encode, joinJson } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
 import type { Claims } from './claims.js'
 import { encodeTransaction, packParts, packRequests, packSteps, type Part } from './commit-plan.js'
 import { classifyRollback, guardIndex, type Rollback } from './failures.js'
 import { maxPartitionsPerPop } from './options.js'
+import type { RefillPolicy } from './refill-policy.js'
 import type { Session } from './session.js'
 
 export type CommitResult =
@@ -32,7 +33,7 @@ export interface Commit {
 }
 
 interface Entry extends Commit {
-  resolve(result: CommitResult): void
+  resolve: (result: CommitResult) => void
 }
 
 /** One attempt to commit parts atomically. */
@@ -86,14 +87,18 @@ export class Committer {
       /** Reserves the slots that a commit frees, if a pop can travel with it. */
       reserveNext(slotsFreed: number): NextPop | undefined
     },
-    /** How long parts may wait for a request in flight, to share the next one with its batch. */
-    private readonly gatherMillis = 0,
+    private readonly policy: RefillPolicy,
   ) {}
 
+  get isDue(): boolean {
+    return this.#scheduled
+  }
+
   commit({ part, freesSlot }: Commit): Promise<CommitResult> {
+    const { gatherMillis } = this.policy
     const fillsRequest = this.#ready.length + 1 >= maxPartitionsPerPop
-    if (this.gatherMillis === 0 || this.#inFlight === 0 || fillsRequest) this.#dispatchSoon()
-    else this.#gathering ??= setTimeout(() => this.#dispatchSoon(), this.gatherMillis)
+    if (gatherMillis === 0 || this.#inFlight === 0 || fillsRequest) this.#dispatchSoon()
+    else this.#gathering ??= setTimeout(() => this.#dispatchSoon(), gatherMillis)
     return new Promise((resolve) => this.#ready.push({ part, freesSlot, resolve }))
   }
 
@@ -145,7 +150,7 @@ export class Committer {
     clearTimeout(this.#gathering)
     this.#gathering = setTimeout(
       () => this.#dispatchSoon(),
-      Math.min(this.gatherMillis, 2 * roundTripMillis),
+      Math.min(this.policy.gatherMillis, 2 * roundTripMillis),
     )
   }
 
@@ -188,11 +193,16 @@ export class Committer {
     if (verdict.success) {
       const acks = verdict.results.filter(({ type }) => type === 'ack')
       const kv = verdict.results.filter(({ type }) => type === 'kv')
-      for (const entry of entries) {
-        const deadLettered =
-          Boolean(verdict.deadLettered) ||
-          acks.splice(0, entry.part.acks.length).some(({ dlq }) => dlq)
-        entry.resolve({ kind: 'committed', kv: kv.splice(0, entry.part.kv.length), deadLettered })
+      let nextAck = 0
+      let nextKv = 0
+      for (const { part, resolve } of entries) {
+        const ownAcks = acks.slice(nextAck, (nextAck += part.acks.length))
+        const deadLettered = Boolean(verdict.deadLettered) || ownAcks.some(({ dlq }) => dlq)
+        resolve({
+          kind: 'committed',
+          kv: kv.slice(nextKv, (nextKv += part.kv.length)),
+          deadLettered,
+        })
       }
     } else if (repeated) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
@@ -252,16 +262,15 @@ export class Committer {
     next: NextPop | undefined,
     signal: AbortSignal,
   ): Promise<{ results: Verdict[]; next?: Batch }> {
-    const steps = attempts.map(({ parts, guards, key }) => {
-      const timers = parts.flatMap((part) => part.timers)
-      return `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards, timers)}}`
-    })
+    const steps = attempts.map(
+      ({ parts, guards, key }) => `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards)}}`,
+    )
     return this.#postStrictly({
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
       headers: next?.name.headers,
-      body: `"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
+      body: `"steps":[${joinJson(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
       onRetry: () => {
         for (const attempt of attempts) attempt.repeated = true

@@ -35,17 +35,13 @@ export class Contention {
     return this.#turn !== undefined
   }
 
-  /** Whether another run of this client has the turn on the key. */
-  isTakenByOther(id: KeyId): boolean {
-    return this.turns.isTaken(id) && !this.#turn?.keys.includes(id)
+  hasTurn(id: KeyId): boolean {
+    return this.#turn?.keys.includes(id) ?? false
   }
 
-  /** Whether a commit that writes the key must check that nobody has claimed it. */
-  readonly checksClaim = (id: KeyId): boolean =>
-    this.claims.available &&
-    !isMarker(id) &&
-    !this.claims.isUnclaimed?.(id) &&
-    !covers(this.#claim, id)
+  hasClaimed(id: KeyId): boolean {
+    return covers(this.#claim, id)
+  }
 
   recordRun(millis: number): void {
     this.#longestRunMillis = Math.max(this.#longestRunMillis, millis)

@@ -107,7 +107,7 @@ export function collapseWrites(first: Write | undefined, second: Write): Write {
 }
 
 export const timerId = ({ queue, timerKey }: TimerOperation): string =>
-  JSON.stringify([queue, timerKey])
+  `${queue.length}:${queue}${timerKey}`
 
 /** The later operation wins, but an `ensure` must not keep a run that the earlier one replaced. */
 export function collapseTimers(

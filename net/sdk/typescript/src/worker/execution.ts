@@ -34,7 +34,7 @@ export class Execution implements HandlerCall {
     private readonly onReturn?: (value: unknown) => void,
   ) {
     this.result = new Promise((resolve) => (this.#resolve = resolve))
-    step.host.timeouts.add(this)
+    step.host.worker.timeouts.add(this)
     this.returned = this.#run(code)
   }
 

@@ -16,10 +16,12 @@ export class OutageWatch {
     if (!(value instanceof Promise)) return value
     const read = { startedAt: performance.now() }
     this.#reads.push(read)
-    return value.finally(() => {
+    const finish = () => {
       this.#delayed ||= this.hadOutageSince(read.startedAt)
       this.#reads.splice(this.#reads.indexOf(read), 1)
-    })
+    }
+    value.then(finish, finish)
+    return value
   }
 
   readonly metOutage = (): boolean =>

@@ -1,9 +1,10 @@
 import type { Message } from '../client/message.js'
-import { NonRetryable } from '../errors.js'
+import { NonRetryable, QueenError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { fullQueueMillis } from '../http/retry.js'
 import { LazyAbort, sleep } from '../support/async.js'
 import { SharedMutex } from '../support/shared-mutex.js'
+import type { BatchRun } from './batch-run.js'
 import type { Claims } from './claims.js'
 import {
   endsBatch,
@@ -19,9 +20,10 @@ import { Contention } from './contention.js'
 import { applyWrite, isMarker, type KeyId, noEffects } from './effects.js'
 import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
-import { KeyCache } from './key-cache.js'
-import { type MarkerHints, ReadAhead } from './read-ahead.js'
+import type { ExpiryHistory } from './expiry-history.js'
+import { ReadAhead } from './read-ahead.js'
 import type { Reader } from './reader.js'
+import type { Slots } from './slots.js'
 import { type RunnerContext, StepRunner } from './step-runner.js'
 import { StoredKey } from './stored-key.js'
 import type { Turns } from './turns.js'
@@ -30,6 +32,8 @@ export interface RunContext extends RunnerContext {
   reader: Reader
   committer: Committer
   turns: Turns
+  slots: Slots
+  expiries: ExpiryHistory
   claims: Claims
   stopping: AbortSignal
   emit(event: WorkerEvent): void
@@ -53,9 +57,12 @@ export class PartitionRun {
   leaveQuarantine?: () => void
   #leftQuarantine = false
   readonly #mutex = new SharedMutex()
-  readonly #stored: KeyCache
+  readonly #stored = new Map<KeyId, StoredKey>()
+  /** Each fails a read in progress. */
+  #loads?: Set<() => void>
   readonly #runner: StepRunner
-  readonly #contention: Contention
+  /** Created by the first conflict. */
+  #contention?: Contention
   /** Aborts when the run may start nothing more, and ends its waits. */
   readonly #cancelled = new LazyAbort()
   #readAhead?: ReadAhead
@@ -75,48 +82,46 @@ export class PartitionRun {
   #linger?: { timer: NodeJS.Timeout; since: number }
 
   constructor(
-    private readonly context: RunContext,
+    readonly batch: BatchRun,
+    readonly index: number,
     readonly messages: Message[],
-    private readonly hints: MarkerHints | undefined,
-    /** Tells the lease keeper whether a handler is running. */
-    markRunning: (running: boolean, extraMillis?: number) => void,
   ) {
-    this.#stored = new KeyCache(context.reader, this.#mutex)
-    this.#contention = new Contention(context.turns, context.claims)
-    this.#runner = new StepRunner(
-      context,
-      messages[0]!.partition,
-      (id) => this.#read(id),
-      (id, stored) => this.#stored.adopt(id, stored),
-      this.#cancelled,
-      markRunning,
-    )
+    this.#runner = new StepRunner(batch.context, this, this.#cancelled)
+  }
+
+  private get context(): RunContext {
+    return this.batch.context
   }
 
   /** The handlers that have not returned. A cancelled one can outlive the run. */
-  get running(): Execution[] {
+  get running(): readonly Execution[] {
     return this.#runner.running
   }
 
-  /** `state` is the partition's state if it came with the batch. */
+  /** Needs a slot, and frees it. `state` is the partition's state if it came with the batch. */
   async run(state: StoredKey | undefined): Promise<void> {
     this.#hasSlot = true
     if (state && this.#runner.stateId) this.#stored.set(this.#runner.stateId, state)
     while (!this.#ended) {
-      if (this.#contention.wantsKeys) await this.#acquireKeys()
+      if (this.#contention?.wantsKeys) await this.#acquireKeys(this.#contention)
       const message = this.messages[this.#committed + this.#pending.length]!
       const generation = this.#generation
       const step = await this.#produce(message)
       // The reads of a handler that timed out must not delay its ack.
-      if (step.outcome.status !== 'completed') this.#stored.cancelLoads()
+      if (step.outcome.status !== 'completed') this.#cancelLoads()
       const turn = this.#mutex.acquire('exclusive')
       if (turn) await turn
       const due = generation === this.#generation && !this.#ended && this.#add(step)
       this.#mutex.release()
       if (due) await this.#flush()
-      if (this.#contention.holdsKeys) await this.#contention.release()
+      if (this.#contention?.holdsKeys) await this.#contention.release()
     }
     this.#discard('lease_lost')
+    // A cancelled handler keeps its slot until it returns.
+    if (this.running.length === 0) return this.batch.freeSlot(this)
+    void Promise.all(this.running.map(({ returned }) => returned)).then(() =>
+      this.batch.freeSlot(this),
+    )
   }
 
   /** Returns all messages without running them. */
@@ -149,24 +154,24 @@ export class PartitionRun {
     if (this.context.stopping.aborted || this.#cancelled.aborted) return handBack(message)
     if (this.#leftQuarantine) return handBack(message)
     if (rejection) return this.#runner.fail(message, rejection, false)
-    if (!this.#contention.holdsKeys) return this.#runner.handle(message)
+    if (!this.#contention?.holdsKeys) return this.#runner.handle(message)
     const startedAt = performance.now()
     return this.#runner
       .handle(message)
-      .finally(() => this.#contention.recordRun(performance.now() - startedAt))
+      .finally(() => this.#contention?.recordRun(performance.now() - startedAt))
   }
 
-  async #acquireKeys(): Promise<void> {
+  async #acquireKeys(contention: Contention): Promise<void> {
     if (this.context.stopping.aborted || this.#cancelled.aborted) return
     this.#waitForKeys = new AbortController()
-    await this.#contention.acquire(this.#waitForKeys.signal)
+    await contention.acquire(this.#waitForKeys.signal)
     this.#forgetKeys()
   }
 
   /** The key as the pending steps leave it. */
-  #read(id: KeyId): StoredKey | Promise<StoredKey> {
-    let stored = this.#stored.get(id) ?? this.#readAhead?.take(id) ?? this.hints?.take(id)
-    if (!stored) return this.#load(id).then(() => this.#read(id))
+  read(id: KeyId): StoredKey | Promise<StoredKey> {
+    let stored = this.#stored.get(id) ?? this.#readAhead?.take(id) ?? this.batch.hints?.take(id)
+    if (!stored) return this.#load(id).then(() => this.read(id))
     this.#stored.set(id, stored)
     for (const { effects } of this.#pending) {
       const write = effects.keys.get(id)
@@ -175,13 +180,41 @@ export class PartitionRun {
     return stored
   }
 
+  /** See `StepHost`. */
+  adopt(id: KeyId, stored: StoredKey): boolean {
+    if (!this.#stored.has(id)) this.#stored.set(id, stored)
+    return this.#stored.get(id)!.version === stored.version
+  }
+
   #load(id: KeyId): Promise<void> {
-    const loaded = this.#stored.load(id)
+    const loaded = this.#mutex.acquire('shared')?.then(() => this.#fetch(id)) ?? this.#fetch(id)
     if (isMarker(id) && this.messages.length > 1 && !this.#singly) {
       this.#readAhead ??= new ReadAhead(this.context.reader, this.messages)
       this.#readAhead.request(id, this.#committed + this.#pending.length)
     }
     return loaded
+  }
+
+  /** Releases the mutex. A key that a concurrent read has added keeps the value that a handler saw. */
+  #fetch(id: KeyId): Promise<void> {
+    const loads = (this.#loads ??= new Set())
+    return new Promise((resolve, reject) => {
+      const finish = (stored: StoredKey | undefined, error?: unknown) => {
+        if (!loads.delete(cancel)) return
+        if (stored) this.adopt(id, stored)
+        this.#mutex.release()
+        if (stored) resolve()
+        else reject(toError(error))
+      }
+      const cancel = () => finish(undefined, new QueenError('this step has ended', 'STEP_ENDED'))
+      loads.add(cancel)
+      if (this.#cancelled.aborted) return cancel()
+      this.context.reader.read({ id, resolve: finish, reject: (error) => finish(undefined, error) })
+    })
+  }
+
+  #cancelLoads(): void {
+    this.#loads?.forEach((cancel) => cancel())
   }
 
   #forgetKeys(): void {
@@ -192,7 +225,7 @@ export class PartitionRun {
   /** Returns whether the pending steps must commit before the next handler runs. */
   #add(step: FinishedStep): boolean {
     this.#pending.push(step)
-    if (this.#singly || endsBatch(step) || step.message === this.messages.at(-1)) return true
+    if (this.#singly || step.message === this.messages.at(-1) || endsBatch(step)) return true
     this.#linger ??= {
       timer: setTimeout(() => void this.#flush(), lingerMillis),
       since: performance.now(),
@@ -210,7 +243,7 @@ export class PartitionRun {
         const part = planPart(
           this.#singly ? this.#pending.slice(0, 1) : [...this.#pending],
           (id) => this.#stored.get(id)?.version,
-          this.#contention.checksClaim,
+          (id) => this.context.claims.needsCheck(id) && !this.#contention?.hasClaimed(id),
         )
         const result = await this.#commit(part)
         this.#apply(part, result)
@@ -231,7 +264,7 @@ export class PartitionRun {
       this.#leftQuarantine = true
       this.leaveQuarantine()
     }
-    await this.#contention.release()
+    await this.#contention?.release()
     await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
   }
 
@@ -240,7 +273,8 @@ export class PartitionRun {
     if (exceeded)
       return { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
     const taken = part.kv.find(
-      ({ id, op }) => op !== 'check' && this.#contention.isTakenByOther(id),
+      ({ id, op }) =>
+        op !== 'check' && this.context.turns.isTaken(id) && !this.#contention?.hasTurn(id),
     )
     if (taken) return { kind: 'conflict', id: taken.id, claimed: false }
     const stalled = this.#reportedFull === part.steps[0]!.message
@@ -266,6 +300,7 @@ export class PartitionRun {
         return this.#onRejected(part, result.error)
       case 'conflict':
         this.#singly = true
+        this.#contention ??= new Contention(this.context.turns, this.context.claims)
         this.#contention.recordConflict(result.id, result.claimed)
         this.#discard('conflict')
         this.#forgetKeys()
@@ -329,7 +364,7 @@ export class PartitionRun {
           json === undefined ? new StoredKey(version!, value) : StoredKey.fromJson(version!, json),
         )
     })
-    this.#contention.recordCommit((id) => kv.some((operation) => operation.id === id))
+    this.#contention?.recordCommit((id) => kv.some((operation) => operation.id === id))
   }
 
   #report(steps: FinishedStep[], deadLettered: boolean): void {
@@ -384,6 +419,6 @@ export class PartitionRun {
     this.#runner.cancel(reason)
     this.#cancelled.abort()
     this.#waitForKeys?.abort()
-    this.#stored.close()
+    this.#cancelLoads()
   }
 }

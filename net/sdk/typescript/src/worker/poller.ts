@@ -5,6 +5,7 @@ import { route } from '../http/path.js'
 import { type Batch, type NextPop, supportsSteps } from './batch.js'
 import { maxPartitionsPerPop, type WorkerSettings } from './options.js'
 import { quarantine } from './quarantine.js'
+import type { RefillPolicy } from './refill-policy.js'
 import type { Session } from './session.js'
 
 /** The worker, as its poller sees it. */
@@ -14,6 +15,8 @@ export interface BatchConsumer {
   partitions(): number
   /** Must count the batch's partitions before it returns. */
   process(batch: Batch, sentAt: number, repeated: boolean): Promise<void>
+  /** Whether a commit will leave in this iteration of the event loop. */
+  commitIsDue(): boolean
   fail(error: Error): void
 }
 
@@ -51,11 +54,7 @@ export class Poller {
     private readonly session: Session,
     private readonly stopping: AbortSignal,
     private readonly worker: BatchConsumer,
-    /**
-     * Steps push the worker's next messages. A long poll would compete with their own pop for
-     * those, so that pop also fills the idle slots.
-     */
-    private readonly chainsSteps = false,
+    private readonly policy: RefillPolicy,
   ) {}
 
   get brokerHasSteps(): boolean {
@@ -82,14 +81,17 @@ export class Poller {
       this.#refillScheduled = false
       this.fill()
     }
-    // Handlers that do not wait commit after one turn of the event loop.
-    setImmediate(this.chainsSteps ? () => setImmediate(refill) : refill)
+    setImmediate(() => {
+      // The commit's own pop gets the idle slots first.
+      if (this.policy.lendsIdleSlots && this.worker.commitIsDue()) setImmediate(refill)
+      else refill()
+    })
   }
 
   /** Reserves slots that a commit frees, for a pop that travels with it. */
   reserveNext(slotsFreed: number): NextPop | undefined {
     if (slotsFreed <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
-    const idle = this.chainsSteps ? this.#freeSlots() : 0
+    const idle = this.policy.lendsIdleSlots ? this.#freeSlots() : 0
     const slots = Math.min(slotsFreed + idle, this.#slotsPerPop())
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
@@ -196,7 +198,7 @@ export class Poller {
     if (first) this.#sawRetryCount = supportsSteps(first)
     const processing = first && this.worker.process(batch, sentAt, reservation.name.repeated)
     this.#reservedSlots -= reservation.slots
-    if (first && this.chainsSteps) this.fillSoon()
+    if (first && this.policy.lendsIdleSlots) this.fillSoon()
     else this.fill()
     await processing
   }

@@ -38,7 +38,7 @@ class Quarantine {
    * running. `run` may `leave` early, and must start no handler after that.
    */
   async admit(
-    run: (leave: () => void) => Promise<void>,
+    run: (leave: () => void) => Promise<unknown>,
     handBack: () => Promise<void>,
     stopping: AbortSignal,
   ): Promise<void> {

@@ -20,9 +20,9 @@ import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
 import { describeMissingMembers } from './state-migration.js'
-import type { RunContext } from './partition-run.js'
+import type { PartitionRun, RunContext } from './partition-run.js'
 import type { StepHost } from './step-host.js'
-import { type CancelReason, type Handler, StagedStep } from './step.js'
+import { type CancelReason, type Handler, type KeySource, StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
 import type { TimeoutStarter } from './timeout-starter.js'
 
@@ -43,45 +43,20 @@ export interface RunnerContext {
 const outageMillis = 1000
 
 /** Turns one partition's messages into finished steps by calling the handler and `onDeadLetter`. */
-export class StepRunner {
-  readonly #host: StepHost
+export class StepRunner implements StepHost {
+  readonly stateId: KeyId | undefined
   /** The spans of steps that have not committed yet. */
   #spans?: Map<Message, StepSpan>
   /** The current call, after any earlier ones that outlive their cancellation. */
   #executions: Execution[] = []
 
   constructor(
-    private readonly context: RunContext,
-    partition: string,
-    private readonly keys: (id: KeyId) => StoredKey | Promise<StoredKey>,
-    adopt: StepHost['adopt'],
-    /** Aborts when the run is cancelled. */
-    private readonly cancelled: LazyAbort,
-    /** Tells the lease keeper whether a handler is running. */
-    private readonly markRunning: (running: boolean, extraMillis?: number) => void,
+    readonly worker: RunContext,
+    private readonly run: PartitionRun,
+    readonly cancelled: LazyAbort,
   ) {
-    const { state } = context.settings
-    this.#host = {
-      stateId: state && keyId(state.ns, partition),
-      read: (id) => {
-        const stored = keys(id)
-        return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
-      },
-      adopt,
-      cancelled,
-      worker: context,
-      timeouts: context.timeouts,
-      owners: context.owners,
-      hadOutageSince: context.hadOutageSince,
-      extendTimeout: (millis) => {
-        this.#executions.at(-1)?.extend(millis)
-        markRunning(true, millis)
-      },
-    }
-  }
-
-  get stateId(): KeyId | undefined {
-    return this.#host.stateId
+    const { state } = worker.settings
+    this.stateId = state && keyId(state.ns, run.messages[0]!.partition)
   }
 
   /** The calls that have not returned. */
@@ -89,13 +64,27 @@ export class StepRunner {
     return this.#executions.filter(({ running }) => running)
   }
 
+  readonly read: KeySource = (id) => {
+    const stored = this.run.read(id)
+    return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
+  }
+
+  adopt(id: KeyId, stored: StoredKey): boolean {
+    return this.run.adopt(id, stored)
+  }
+
+  extendTimeout(millis: number): void {
+    this.#executions.at(-1)?.extend(millis)
+    this.run.batch.setDeadline(this.run.index, this.worker.settings.timeoutMillis + millis)
+  }
+
   handle(message: Message): Promise<FinishedStep> {
-    const { queue, handler } = this.context
+    const { queue, handler } = this.worker
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
     if (span) (this.#spans ??= new Map()).set(message, span)
     let staged: StagedStep | undefined
-    const executed = this.#execute(message, (step) => {
+    const code = (step: StagedStep) => {
       staged = step
       const call = (data: unknown) => {
         const run = () => handler({ ...message, data }, step)
@@ -104,8 +93,8 @@ export class StepRunner {
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
-    })
-    return executed.then(({ effects, failure, cancelled }) => {
+    }
+    return this.#execute(message, code, ({ effects, failure, cancelled }) => {
       if (cancelled) return handBack(message)
       if (!failure && staged?.redeliver) return { ...handBack(message), effects }
       if (!failure) return { message, effects, outcome: { status: 'completed' } }
@@ -116,7 +105,7 @@ export class StepRunner {
   }
 
   #hintAtOldState(error: Error, stored: StoredKey | undefined): void {
-    const { state } = this.context.settings
+    const { state } = this.worker.settings
     if (!state || state.migrate || error instanceof QueenError) return
     const hint = describeMissingMembers(state.initialJson, stored?.value)
     if (hint) errorHints.set(error, hint)
@@ -130,28 +119,30 @@ export class StepRunner {
     thrown: boolean,
     reads = noEffects(),
   ): Promise<FinishedStep> {
-    const { onDeadLetter } = this.context.settings
+    const { onDeadLetter } = this.worker.settings
     // The hook must run before the broker's limit is reached, and an operator may have changed it.
-    if (onDeadLetter) await this.context.refreshOptions()
-    const { failures, settings } = this.context
+    if (onDeadLetter) await this.worker.refreshOptions()
+    const { failures, settings } = this.worker
     const outcome = failures.outcomeOf(message, error, thrown, settings)
     if (!onDeadLetter || !outcome.final) return { message, outcome, effects: reads }
-    const { effects, failure, cancelled } = await this.#execute(message, (step) => {
+    const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
       const call = () => onDeadLetter({ ...message, data: copyDecoded(message.data) }, error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
+    }
+    return this.#execute(message, code, ({ effects, failure, cancelled }) => {
+      if (cancelled) return handBack(message)
+      if (failure && !(failure.error instanceof NonRetryable))
+        return this.failCompensation(message, toError(failure.error))
+      for (const id of reads.keys.keys()) if (!effects.keys.has(id)) effects.keys.set(id, undefined)
+      return { message, effects, outcome: { status: 'dlq', error }, compensates: !failure }
     })
-    if (cancelled) return handBack(message)
-    if (failure && !(failure.error instanceof NonRetryable))
-      return this.failCompensation(message, toError(failure.error))
-    for (const id of reads.keys.keys()) if (!effects.keys.has(id)) effects.keys.set(id, undefined)
-    return { message, effects, outcome: { status: 'dlq', error }, compensates: !failure }
   }
 
   /** A message is not dead-lettered without the effects of `onDeadLetter`. */
   failCompensation(message: Message, cause: Error): FinishedStep {
-    const { failures, settings } = this.context
+    const { failures, settings } = this.worker
     const error = new QueenError(`onDeadLetter failed: ${describeError(cause)}`, 'ON_DEAD_LETTER', {
       cause,
     })
@@ -172,43 +163,57 @@ export class StepRunner {
       if (message !== except) this.endSpan(message, outcome)
   }
 
-  async #execute(message: Message, code: (step: StagedStep) => unknown): Promise<ExecutionResult> {
-    const { settings, owners } = this.context
-    let effects: Effects | undefined
-    try {
-      const state = this.stateId ? this.keys(this.stateId) : undefined
-      const stored = state instanceof Promise ? await state : state
-      if (this.cancelled.aborted) return { effects: noEffects(), cancelled: 'shutdown' }
-      const { read, metOutage } = new OutageWatch(this.#host.read, this.context.hadOutageSince)
-      const step = new StagedStep(message, settings, stored, read, this.#host)
-      this.markRunning(true)
-      const execution = new Execution(
-        () => code(step),
-        step,
-        settings.timeoutMillis,
-        owners,
-        metOutage,
+  /** Takes a continuation instead of awaiting, because each promise costs every message time. */
+  #execute(
+    message: Message,
+    code: (step: StagedStep) => unknown,
+    conclude: (result: ExecutionResult) => FinishedStep | Promise<FinishedStep>,
+  ): Promise<FinishedStep> {
+    const fail = (error: unknown, effects = noEffects()) =>
+      conclude(
+        this.cancelled.aborted
+          ? { effects, cancelled: 'shutdown' }
+          : { effects, failure: { error } },
       )
-      this.#executions.push(execution)
-      const result = await execution.result
-      this.markRunning(false)
+    return this.#start(message, code).then((result) => {
+      this.run.batch.setDeadline(this.run.index, undefined)
       this.#executions = this.running
-      ;({ effects } = result)
-      const creation = this.#createQueues(effects)
-      if (creation) await creation
-      return result
+      if (result.effects.targets.length === 0) return conclude(result)
+      return this.#createQueues(result.effects).then(
+        () => conclude(result),
+        (error: unknown) => fail(error, readsOnly(result.effects)),
+      )
+    }, fail)
+  }
+
+  #start(message: Message, code: (step: StagedStep) => unknown): Promise<ExecutionResult> {
+    const { settings, owners, hadOutageSince } = this.worker
+    let state
+    try {
+      state = this.stateId ? this.run.read(this.stateId) : undefined
     } catch (error) {
-      effects = readsOnly(effects ?? noEffects())
-      return this.cancelled.aborted
-        ? { effects, cancelled: 'shutdown' }
-        : { effects, failure: { error } }
+      return Promise.reject(toError(error))
     }
+    if (state instanceof Promise) return state.then(() => this.#start(message, code))
+    if (this.cancelled.aborted)
+      return Promise.resolve({ effects: noEffects(), cancelled: 'shutdown' })
+    const { read, metOutage } = new OutageWatch(this.read, hadOutageSince)
+    const step = new StagedStep(message, settings, state, read, this)
+    this.run.batch.setDeadline(this.run.index, settings.timeoutMillis)
+    const execution = new Execution(
+      () => code(step),
+      step,
+      settings.timeoutMillis,
+      owners,
+      metOutage,
+    )
+    this.#executions.push(execution)
+    return execution.result
   }
 
   /** Creates the queues that a step writes to as they are defined, and waits out an outage. */
-  #createQueues(effects: Effects): Promise<unknown> | undefined {
-    if (effects.targets.length === 0) return undefined
-    const creations = effects.targets.flatMap((queue) => this.context.queues.ensure(queue) ?? [])
+  async #createQueues(effects: Effects): Promise<unknown> {
+    const creations = effects.targets.flatMap((queue) => this.worker.queues.ensure(queue) ?? [])
     if (creations.length === 0) return undefined
     const { signal } = this.cancelled
     return abortable(Promise.all(creations), signal).catch(async (error: unknown) => {

@@ -9,7 +9,7 @@ import type { Lock } from '../client/lock.js'
 import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
 import { jobName } from '../client/push.js'
 import type { TimerOperation } from '../client/timer-operation.js'
-import { NonRetryable, QueenError } from '../errors.js'
+import { NonRetryable, QueenError, toError } from '../errors.js'
 import { allowWrites, assertMayStage, deadLetterSteps } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
@@ -304,12 +304,9 @@ export class StagedStep implements Step<unknown> {
     const expiry = toExpiry(options)
     const id = markerId(this.settings.group, toName(key, 'key'))
     this.#markers ??= new Map()
-    if (!this.#markers.has(id)) {
-      const marked = this.#mark(id, expiry)
-      marked.catch(() => undefined) // Reported by finish().
-      this.#markers.set(id, marked)
-    }
-    return this.#markers.get(id)!
+    const marked = this.#markers.get(id) ?? this.#mark(id, expiry)
+    this.#markers.set(id, marked)
+    return marked
   }
 
   guard(lock: Lock): void {
@@ -379,19 +376,27 @@ export class StagedStep implements Step<unknown> {
     return { effects: failure ? readsOnly(this.#effects) : this.#effects, failure }
   }
 
-  async #mark(id: KeyId, expiry: WireExpiry): Promise<boolean> {
-    this.#unfinishedMarks++
-    try {
-      const first = (await this.read(id)) === undefined
+  #mark(id: KeyId, expiry: WireExpiry): Promise<boolean> {
+    const record = (stored: string | undefined) => {
+      const first = stored === undefined
       this.#effects.keys.set(id, first ? { op: 'put', json: 'true', expiry } : undefined)
       this.#repeatedFact ||= !first
       return first
-    } catch (error) {
-      this.#markFailure ??= { error }
-      throw error
-    } finally {
-      this.#unfinishedMarks--
     }
+    let stored
+    try {
+      stored = this.read(id)
+    } catch (error) {
+      stored = Promise.reject(toError(error))
+    }
+    if (!(stored instanceof Promise)) return Promise.resolve(record(stored))
+    this.#unfinishedMarks++
+    const marked = stored.then(record)
+    marked.then(
+      () => this.#unfinishedMarks--,
+      (error: unknown) => (this.#markFailure ??= { error }),
+    )
+    return marked
   }
 
   #stageState(): void {

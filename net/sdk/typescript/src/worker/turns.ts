@@ -14,7 +14,7 @@ export class Turns {
 
   /** Whether some step has the turn on the key, or waits for it. */
   isTaken(key: KeyId): boolean {
-    return this.#queues.has(key)
+    return this.#queues.size > 0 && this.#queues.has(key)
   }
 
   /** `granted` resolves when it is the caller's turn. `release` ends the turn, or the wait. */

@@ -11,6 +11,7 @@ import { explainRejectedOptions } from '../queue-options.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
 import { type Batch, statesOf } from './batch.js'
+import { BatchRun } from './batch-run.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
 import { type KeyId, keyId } from './effects.js'
@@ -21,11 +22,12 @@ import { assessHealth, Totals, type WorkerHealth } from './health.js'
 import type { LeaseKeeper } from './keeper.js'
 import { LoopMonitor } from './loop-monitor.js'
 import { toSettings, type WorkerOptions, type WorkerSettings } from './options.js'
-import { PartitionRun, type RunContext } from './partition-run.js'
+import type { PartitionRun, RunContext } from './partition-run.js'
 import { Poller } from './poller.js'
-import { quarantine, suspectDelayMillis } from './quarantine.js'
+import { quarantine } from './quarantine.js'
 import { MarkerHints } from './read-ahead.js'
 import { Reader } from './reader.js'
+import { eagerRefill, type RefillPolicy } from './refill-policy.js'
 import { Session } from './session.js'
 import { Slots } from './slots.js'
 import { StackRecorder } from './stack-recorder.js'
@@ -67,10 +69,7 @@ export interface WorkerExtension {
   abandonsWait: RunContext['abandonsWait']
   /** Whether a write of the key needs no claim check. */
   isUnclaimed: (id: KeyId) => boolean
-  /** How long a commit may wait for the one in flight. */
-  gatherMillis: number
-  /** Whether most steps push the next message of their own partition. */
-  chainsSteps: boolean
+  refill: RefillPolicy
 }
 
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
@@ -81,13 +80,13 @@ export class Worker {
   readonly #poller: Poller
   readonly #slots: Slots
   readonly #stacks: StackRecorder
-  readonly #expiries = new ExpiryHistory()
   readonly #stopping = sharedController()
   readonly #halted = sharedController()
   readonly #loop = new LoopMonitor()
   readonly #totals = new Totals()
+  readonly #batchRuns = new InFlight<BatchRun>()
   /** The partitions that occupy a slot or wait for one. */
-  readonly #runs = new InFlight<PartitionRun>()
+  #partitions = 0
   #optionsRead?: Promise<void>
   #checkedUnordered?: Promise<void>
   #batches = 0
@@ -111,6 +110,7 @@ export class Worker {
     const fail = (error: Error) => this.#fail(error)
     const session = (this.#session = new Session(client.transport, queue.name, emit))
     const claims = new Claims(session, halted, extension?.isUnclaimed)
+    const refill = extension?.refill ?? eagerRefill
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
     this.#stacks = new StackRecorder(session)
@@ -120,11 +120,12 @@ export class Worker {
       stopping,
       {
         settings: () => this.#settings,
-        partitions: () => this.#runs.size,
+        partitions: () => this.#partitions,
+        commitIsDue: () => this.#context.committer.isDue,
         process: (batch, sentAt, repeated) => this.#process(batch, sentAt, repeated),
         fail,
       },
-      extension?.chainsSteps,
+      refill,
     )
     this.#context = {
       queue,
@@ -135,6 +136,8 @@ export class Worker {
       stopping,
       emit,
       owners: [client, this],
+      slots: this.#slots,
+      expiries: new ExpiryHistory(),
       timeouts: new TimeoutStarter(),
       queues: client.queues,
       failures: new FailurePolicy(),
@@ -155,13 +158,17 @@ export class Worker {
             this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
           reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
         },
-        extension?.gatherMillis,
+        refill,
       ),
     }
   }
 
   get #settings(): WorkerSettings {
     return this.#context.settings
+  }
+
+  get #runs(): PartitionRun[] {
+    return this.#batchRuns.values().flatMap(({ runs }) => runs)
   }
 
   /** Runs until `stop()`, `close()` or a signal. Rejects only for faults of configuration. */
@@ -185,10 +192,8 @@ export class Worker {
   health(): WorkerHealth {
     const { concurrency: slots, timeoutMillis } = this.#settings
     const now = performance.now()
-    const ages = this.#runs
-      .values()
-      .flatMap((run) => run.running.map(({ startedAt }) => now - startedAt))
-    const busy = Math.min(slots, this.#runs.size)
+    const ages = this.#runs.flatMap((run) => run.running.map(({ startedAt }) => now - startedAt))
+    const busy = Math.min(slots, this.#partitions)
     return assessHealth({ state: this.#state(), slots, busy }, this.#totals, ages, timeoutMillis)
   }
 
@@ -278,45 +283,34 @@ export class Worker {
     const { group, leaseSeconds } = this.#settings
     const mayBeOld = repeated || this.#loop.maxWaitMillis(sentAt) > (leaseSeconds * 1000) / 3
     const hints = batch.markers && !mayBeOld ? new MarkerHints(group, batch) : undefined
-    const runs = this.#keep(leaseId, partitions, hints)
+    const run: BatchRun = new BatchRun(this.#context, partitions, hints, () => {
+      this.#partitions--
+      if (run.runs.length === 0) this.#batchRuns.delete(run)
+      this.#poller.fillSoon()
+    })
+    this.#batches++
+    this.#partitions += partitions.length
+    if (partitions.length > 0) this.#batchRuns.set(run, run)
+    this.keeper.keep(leaseId, leaseSeconds, run.deadlines, {
+      lost: (reason, kept) => run.lose(reason, kept),
+      failed: (error) => this.#fail(error),
+    })
     try {
-      const prepared = this.#prepare(batch, partitions, runs, mayBeOld)
-      await Promise.all(runs.map((run, index) => this.#admit(run, prepared, index)))
+      await run.run(this.#prepare(batch, partitions, run, mayBeOld))
     } finally {
       this.keeper.drop(leaseId)
     }
     if (partitions.length < leased.length) await this.#expireSoon(leaseId)
   }
 
-  /** Creates a run for each partition, and has the keeper renew their lease. */
-  #keep(leaseId: string, partitions: Message[][], hints?: MarkerHints): PartitionRun[] {
-    const { leaseSeconds, timeoutMillis } = this.#settings
-    const deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
-    const deadline = (extraMillis: number) =>
-      process.hrtime.bigint() + BigInt(timeoutMillis + extraMillis) * 1_000_000n
-    const runs = partitions.map(
-      (partition, index) =>
-        new PartitionRun(this.#context, partition, hints, (running, extraMillis = 0) =>
-          Atomics.store(deadlines, index, running ? deadline(extraMillis) : 0n),
-        ),
-    )
-    this.#batches++
-    for (const run of runs) this.#runs.set(run, run)
-    this.keeper.keep(leaseId, leaseSeconds, deadlines, {
-      lost: (reason, kept) => loseLeases(runs, reason, kept),
-      failed: (error) => this.#fail(error),
-    })
-    return runs
-  }
-
   /** Does what must precede a batch's handlers, and resolves with the states that it could load. */
   async #prepare(
     batch: Batch,
     partitions: Message[][],
-    runs: PartitionRun[],
+    run: BatchRun,
     mayBeOld: boolean,
   ): Promise<(StoredKey | undefined)[]> {
-    if (mayBeOld) await this.#confirmLease(batch.messages[0]!.leaseId!, runs)
+    if (mayBeOld) await this.#confirmLease(batch.messages[0]!.leaseId!, run)
     // A queue can become unordered after the worker has started, but only before its first message.
     if (!this.#settings.unordered && batch.messages.every(looksLikeJob))
       await (this.#checkedUnordered ??= this.#refreshOptions())
@@ -324,13 +318,13 @@ export class Worker {
   }
 
   /** After a repeated pop or a blocked event loop, the batch may belong to another worker. */
-  async #confirmLease(leaseId: string, runs: PartitionRun[]): Promise<void> {
+  async #confirmLease(leaseId: string, run: BatchRun): Promise<void> {
     const reason = 'it ended before its batch could start'
     try {
       const { success, partitionIds } = await this.#extend(leaseId, this.#settings.leaseSeconds)
-      if (!success || partitionIds) loseLeases(runs, reason, success ? partitionIds : [])
+      if (!success || partitionIds) run.lose(reason, success ? partitionIds : [])
     } catch (error) {
-      loseLeases(runs, toError(error).message)
+      run.lose(toError(error).message)
     }
   }
 
@@ -350,52 +344,6 @@ export class Worker {
         }),
       )
     return abortable(Promise.all(partitions.map(load)), this.#stopping.signal).catch(() => [])
-  }
-
-  #admit(
-    run: PartitionRun,
-    prepared: Promise<(StoredKey | undefined)[]>,
-    index: number,
-  ): Promise<void> {
-    if (!this.#expiries.isSuspect(run.messages[0]!, this.#settings.deliveryLimit))
-      return this.#runInSlot(run, prepared, index)
-    return quarantine.admit(
-      (leave) => {
-        run.leaveQuarantine = leave
-        return this.#runInSlot(run, prepared, index)
-      },
-      () => this.#handBack(run, suspectDelayMillis),
-      this.#stopping.signal,
-    )
-  }
-
-  async #runInSlot(
-    run: PartitionRun,
-    prepared: Promise<(StoredKey | undefined)[]>,
-    index: number,
-  ): Promise<void> {
-    const state = (await prepared)[index]
-    const slot = this.#slots.take()
-    if (slot && !(await slot)) return this.#handBack(run)
-    await run.run(state)
-    const free = () => {
-      this.#slots.release()
-      this.#remove(run)
-    }
-    // A cancelled handler keeps its slot until it returns.
-    const { running } = run
-    if (running.length === 0) free()
-    else void Promise.all(running.map(({ returned }) => returned)).then(free)
-  }
-
-  async #handBack(run: PartitionRun, delayMs?: number): Promise<void> {
-    await run.handBack(delayMs)
-    this.#remove(run)
-  }
-
-  #remove(run: PartitionRun): void {
-    this.#runs.delete(run)
-    this.#poller.fillSoon()
   }
 
   /** Gives up partitions that no ack can address. They come back one message at a time. */
@@ -422,7 +370,7 @@ export class Worker {
 
   async #drain(): Promise<void> {
     this.#slots.open()
-    for (const run of this.#runs.values()) run.stop()
+    for (const run of this.#runs) run.stop()
     const drained = new AbortController()
     const background = this.extension?.background
     void this.#poller
@@ -430,7 +378,7 @@ export class Worker {
       .then(() => background?.drained())
       .then(() => drained.abort())
     await sleep(this.#settings.graceMillis, drained.signal)
-    for (const run of this.#runs.values()) run.shutDown()
+    for (const run of this.#runs) run.shutDown()
     background?.shutDown()
     await sleep(handBackMillis, drained.signal)
     this.#halted.abort(new Error('the worker stopped'))
@@ -466,16 +414,10 @@ export class Worker {
       busyWith: () =>
         this.#poller.subscribed
           ? this.#runs
-              .values()
               .map((run) => `partition "${run.messages[0]!.partition}"`)
               .concat(this.extension?.background.busyWith() ?? [])
           : ['starting'],
       stop: () => this.stop(),
     }
   }
-}
-
-function loseLeases(runs: PartitionRun[], reason: string, kept: string[] = []): void {
-  for (const run of runs)
-    if (!kept.includes(run.messages[0]!.partitionId)) void run.loseLease(reason)
 }

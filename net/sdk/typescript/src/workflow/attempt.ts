@@ -78,7 +78,7 @@ export class Attempt {
     this.#failures = run.record.pending[op]?.failures ?? 0
     this.#compensates = run.record.cancelled
     const { host } = run.step
-    const { read, metOutage } = new OutageWatch((id) => this.#read(id), host.hadOutageSince)
+    const { read, metOutage } = new OutageWatch((id) => this.#read(id), host.worker.hadOutageSince)
     const step = run.step.nest(`${run.uid}:${op}`, read)
     const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)
@@ -86,7 +86,7 @@ export class Attempt {
       span ? () => span.run(code) : code,
       step,
       request.policy.timeoutMillis,
-      host.owners,
+      host.worker.owners,
       metOutage,
       (result) => this.#keep(result),
     )

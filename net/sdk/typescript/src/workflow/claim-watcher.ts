@@ -6,7 +6,8 @@ import { type Changes, longPollMillis, watchRequest } from './reads.js'
 
 /**
  * Spares a workflow's commits the claim checks of its own keys, until a step claims one of them.
- * That step may lose once more while the news travels. Every later claim is respected.
+ * A commit that is planned before the watch reports that claim can still write the key, and the
+ * claiming step then runs again. Every later commit checks the claims.
  */
 export class ClaimWatcher implements Companion {
   #sawNone = false

@@ -11,6 +11,7 @@ import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { WorkerOptions } from '../worker/options.js'
+import { chainedRefill } from '../worker/refill-policy.js'
 import type { Handler, StagedStep } from '../worker/step.js'
 import type { Worker, WorkerExtension } from '../worker/worker.js'
 import { BrokerClock } from './broker-clock.js'
@@ -80,8 +81,6 @@ type CreateWorker = (
 
 /** A minute more than a function's default timeout. A turn extends it for longer ones. */
 const turnTimeout = '6m'
-/** A commit creates its runs' next messages, so small batches would otherwise stay small. */
-const gatherMillis = 20
 const defaultConcurrency = 32
 
 function toTimeout(options: ResultOptions, call: string): number {
@@ -142,8 +141,7 @@ export class WorkflowClient<
         background: pool,
         abandonsWait: (id) => shared.hints.get(id) === 'terminate',
         isUnclaimed: claims.isUnclaimed,
-        chainsSteps: true,
-        gatherMillis,
+        refill: chainedRefill,
       },
     )
   }

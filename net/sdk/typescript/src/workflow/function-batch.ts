@@ -79,7 +79,7 @@ export class FunctionBatch {
         if (ended.length < attempts.length)
           timer = setTimeout(() => resolve([...ended]), patienceMillis)
       }
-      if (!this.#holds) this.run.step.host.timeouts.add({ startTimer })
+      if (!this.#holds) this.run.step.host.worker.timeouts.add({ startTimer })
       const onEnd = (attempt: Attempt) => {
         if (ended.push(attempt) < attempts.length) return
         clearTimeout(timer)
