@@ -19,7 +19,7 @@ const scatter = (number) =>
     .padStart(16, '0')
 
 /** `phase` keeps the customers and payments of the warm-up apart from the measured ones. */
-export function payments({ phase, count }) {
+export function payments({ phase, count, numbered }) {
   const customers = Math.ceil(count / paymentsPerCustomer)
   return Array.from({ length: count }, (_, position) => {
     const repeats = position >= customers && position % (repeatEvery / paymentsPerCustomer) === 0
@@ -28,6 +28,7 @@ export function payments({ phase, count }) {
       paymentId: `${phase}${scatter(number)}`,
       customer: `${phase}${scatter(number % customers).slice(0, 10)}`,
       cents: 1 + (number % 997),
+      ...(numbered && { n: position }),
       note: '',
     }
     const noteBytes = payloadBytes - JSON.stringify(payment).length
@@ -56,7 +57,7 @@ export function lanes(list, count) {
  * `{ paymentId, balance }`, and `timers` a list of payment ids. A receipt's balance proves the
  * order of its customer's payments.
  */
-export function verify(list, { balances, receipts, timers }) {
+export function verify(list, { balances, receipts, timers }, mayReorder = false) {
   const expectedBalances = new Map()
   const expectedReceipts = new Map()
   for (const { paymentId, customer, cents } of list) {
@@ -76,7 +77,10 @@ export function verify(list, { balances, receipts, timers }) {
   same('balances', [...balances], expectedBalances)
   same(
     'receipts',
-    receipts.map(({ paymentId, balance }) => [paymentId, balance]),
+    receipts.map(({ paymentId, balance }) => [
+      paymentId,
+      mayReorder ? expectedReceipts.get(paymentId) : balance,
+    ]),
     expectedReceipts,
   )
   same(

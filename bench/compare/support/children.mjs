@@ -6,14 +6,16 @@ const commandMillis = 600_000
 
 /** `script` gets the system and the options as arguments, and must call `serveCommands`. */
 export async function startChild(script, system, options) {
-  const child = track(fork(script, [system, JSON.stringify(options)]))
+  const child = track(
+    fork(script, [system, JSON.stringify(options)], { serialization: 'advanced' }),
+  )
   const reply = (command) =>
     new Promise((resolve, reject) => {
       const fail = () => reject(new Error(`a process of ${system} did not complete "${command}"`))
       setTimeout(fail, commandMillis).unref()
-      child.once('exit', fail).once('message', () => {
+      child.once('exit', fail).once('message', ({ result }) => {
         child.off('exit', fail)
-        resolve()
+        resolve(result)
       })
     })
   await reply('start')
@@ -23,11 +25,13 @@ export async function startChild(script, system, options) {
   }
 }
 
-export function serveCommands(commands) {
+/** Only `queries` reply with a result. */
+export function serveCommands(commands, queries = {}) {
   process.on('message', async ({ command, argument }) => {
+    if (command in queries) return process.send({ result: queries[command]() })
     await commands[command](argument)
-    process.send('done')
+    process.send({})
   })
   process.on('disconnect', () => process.exit())
-  process.send('done')
+  process.send({})
 }

@@ -15,8 +15,8 @@ export function track(child) {
 }
 
 /** The program gets only `env`, so no setting of the caller's shell can reach it. */
-export function launch(program, args, { dir, env = {}, ...options }) {
-  const log = openSync(`${dir}.log`, 'a')
+export function launch(program, args, { dir, env = {}, logFile = `${dir}.log`, ...options }) {
+  const log = openSync(logFile, 'a')
   return track(
     spawn(program, args, {
       cwd: dir,
@@ -27,7 +27,7 @@ export function launch(program, args, { dir, env = {}, ...options }) {
   )
 }
 
-async function stop(child, signal = 'SIGKILL') {
+export async function stop(child, signal = 'SIGKILL') {
   if (!running.has(child)) return
   child.kill(signal)
   await once(child, 'exit')

@@ -8,23 +8,30 @@ import { stopAll } from './processes.mjs'
 /** Work that a server defers for a moment still counts. */
 export const settleMillis = 300
 
-/** `defaults` has the list of `systems`; every other setting is a positive integer. */
-export function parseSettings(defaults) {
+/** A setting is a positive integer, or a list from its `choices`, which are by default its default. */
+export function parseSettings(defaults, choices = {}) {
   const options = Object.entries(defaults).map(([name, value]) => [
     name,
     { type: 'string', default: String(value) },
   ])
-  const { systems, ...numbers } = parseArgs({ options: Object.fromEntries(options) }).values
-  const settings = { systems: systems.split(',') }
-  for (const system of settings.systems)
-    if (!defaults.systems.includes(system))
-      throw new RangeError(`unknown system "${system}"; choose from ${defaults.systems}`)
-  for (const [name, value] of Object.entries(numbers)) {
+  const { values } = parseArgs({ options: Object.fromEntries(options) })
+  const settings = {}
+  for (const [name, value] of Object.entries(values)) {
+    if (Array.isArray(defaults[name])) {
+      const known = choices[name] ?? defaults[name]
+      settings[name] = value.split(',')
+      for (const item of settings[name])
+        if (!known.includes(item))
+          throw new RangeError(`unknown value "${item}" in ${name}; choose from ${known}`)
+      continue
+    }
     if (!/^[1-9]\d*$/.test(value)) throw new RangeError(`${name} must be a positive integer`)
     settings[name] = Number(value)
   }
   return settings
 }
+
+const format = (column, value) => value.toFixed(column.endsWith(' ms') && value < 100 ? 1 : 0)
 
 function median(numbers) {
   const sorted = numbers.toSorted((a, b) => a - b)
@@ -46,13 +53,13 @@ export async function compare(title, settings, measure) {
       try {
         rounds.push(await measure(system, dir, settings))
       } catch (cause) {
-        throw new Error(`${system} failed; its server's log is ${dir}.log`, { cause })
+        throw new Error(`${system} failed; its servers' logs are in ${root}`, { cause })
       } finally {
         await stopAll()
         rmSync(dir, { recursive: true })
       }
       const figures = Object.entries(rounds.at(-1)).map(
-        ([name, value]) => `${name} ${Math.round(value)}`,
+        ([name, value]) => `${name} ${format(name, value)}`,
       )
       console.log(
         `round ${round}, ${system}: ${figures.join(', ')}; load ${loadavg()[0].toFixed(1)}`,
@@ -65,7 +72,7 @@ export async function compare(title, settings, measure) {
   console.log(`\n| ${title} | ${columns.join(' | ')} |\n|${' --- |'.repeat(columns.length + 1)}`)
   for (const [system, rounds] of results) {
     const medians = columns.map((column) =>
-      Math.round(median(rounds.map((round) => round[column]))),
+      format(column, median(rounds.map((round) => round[column]))),
     )
     console.log(`| ${system} | ${medians.join(' | ')} |`)
   }

@@ -10,17 +10,20 @@ const { Client } = requireInstalled('pg')
 export const urlOf = ({ ports }) => `postgresql://bench@127.0.0.1:${ports[0]}/postgres`
 
 /** PostgreSQL refuses to run as root. */
-function owner() {
+export function owner() {
   if (process.getuid() !== 0) return {}
   const id = (flag) => Number(execFileSync('id', [flag, 'nobody']))
   return { uid: id('-u'), gid: id('-g') }
 }
 
+export const programFolder = () =>
+  process.env.PG_BIN ?? String(execFileSync('pg_config', ['--bindir'])).trim()
+
 export async function start(dir, options) {
   const user = owner()
   if (user.uid) chownSync(dir, user.uid, user.gid)
-  const programs = process.env.PG_BIN ?? String(execFileSync('pg_config', ['--bindir'])).trim()
-  const run = (name, flags) => launch(join(programs, name), ['-D', dir, ...flags], { dir, ...user })
+  const run = (name, flags) =>
+    launch(join(programFolder(), name), ['-D', dir, ...flags], { dir, ...user })
   await once(
     run('initdb', ['-U', 'bench', '-A', 'trust', '-E', 'UTF8', '--locale=C', '--no-sync']),
     'exit',
