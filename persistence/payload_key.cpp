@@ -8,6 +8,7 @@
 
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 namespace queen::persistence {
@@ -72,34 +73,55 @@ payload_key::key_id id_of_key(const aes_key& key) {
   return read_key_id(hash.data());
 }
 
-// Looking up an algorithm costs more than encrypting a small payload.
-const EVP_CIPHER* aes_gcm() {
-  static const auto* const cipher =
-    EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
-  return cipher;
+cipher_ptr make_cipher(const char* algorithm) {
+  cipher_ptr out{EVP_CIPHER_CTX_new()};
+  auto* fetched = EVP_CIPHER_fetch(nullptr, algorithm, nullptr);
+  ENSURE(out && fetched &&
+         EVP_EncryptInit_ex(out.get(), fetched, nullptr, nullptr, nullptr) ==
+           1);
+  EVP_CIPHER_free(fetched);
+  return out;
 }
-const EVP_CIPHER* aes_ecb() {
-  static const auto* const cipher =
-    EVP_CIPHER_fetch(nullptr, "AES-256-ECB", nullptr);
-  return cipher;
+
+// Setting up a context costs more than encrypting a small payload, so each
+// thread keeps its own.
+EVP_CIPHER_CTX* gcm_context() {
+  thread_local const auto gcm = make_cipher("AES-256-GCM");
+  return gcm.get();
+}
+
+constexpr size_t aes_block_size = 16;
+
+struct cmac_context {
+  cipher_ptr aes = make_cipher("AES-256-ECB");
+  std::optional<aes_key> key;
+  std::array<uint8_t, aes_block_size> subkey{};
+};
+
+const cmac_context& cmac_context_of(const aes_key& key) {
+  constexpr auto block = aes_block_size;
+  thread_local cmac_context cmac;
+  if (cmac.key && CRYPTO_memcmp(cmac.key->data(), key.data(), key.size()) == 0)
+    return cmac;
+  cmac.key = key;
+  std::array<uint8_t, block> zero_block{};
+  int size = 0;
+  ENSURE(EVP_EncryptInit_ex(cmac.aes.get(), nullptr, nullptr, key.data(),
+                            nullptr) == 1 &&
+         EVP_EncryptUpdate(cmac.aes.get(), zero_block.data(), &size,
+                           zero_block.data(), block) == 1);
+  // CMAC's first subkey doubles the encrypted zero block in GF(2^128).
+  for (size_t i = 0; i < block; ++i)
+    cmac.subkey[i] = static_cast<uint8_t>(
+      zero_block[i] << 1 ^
+      (i + 1 < block ? zero_block[i + 1] >> 7 : (zero_block[0] >> 7) * 0x87));
+  return cmac;
 }
 
 /// The key derivation of XAES-256-GCM: two CMACs of the nonce's first half.
 aes_key derive_key(const aes_key& key, const uint8_t* nonce) {
-  constexpr size_t block = 16;
-  const cipher_ptr aes{EVP_CIPHER_CTX_new()};
-  std::array<uint8_t, block> zero_block{};
-  int size = 0;
-  ENSURE(EVP_EncryptInit_ex(aes.get(), aes_ecb(), nullptr, key.data(),
-                            nullptr) == 1 &&
-         EVP_EncryptUpdate(aes.get(), zero_block.data(), &size,
-                           zero_block.data(), block) == 1);
-  // CMAC's first subkey doubles the encrypted zero block in GF(2^128).
-  std::array<uint8_t, block> subkey{};
-  for (size_t i = 0; i < block; ++i)
-    subkey[i] = static_cast<uint8_t>(
-      zero_block[i] << 1 ^
-      (i + 1 < block ? zero_block[i + 1] >> 7 : (zero_block[0] >> 7) * 0x87));
+  constexpr auto block = aes_block_size;
+  const auto& cmac = cmac_context_of(key);
   aes_key derived{};
   for (size_t half = 0; half < 2; ++half) {
     auto* message = derived.data() + half * block;
@@ -107,10 +129,11 @@ aes_key derive_key(const aes_key& key, const uint8_t* nonce) {
     message[2] = 'X';
     std::copy_n(nonce, gcm_nonce_size, message + 4);
     for (size_t i = 0; i < block; ++i)
-      message[i] ^= subkey[i];
+      message[i] ^= cmac.subkey[i];
   }
-  ENSURE(EVP_EncryptUpdate(aes.get(), derived.data(), &size, derived.data(),
-                           2 * block) == 1);
+  int size = 0;
+  ENSURE(EVP_EncryptUpdate(cmac.aes.get(), derived.data(), &size,
+                           derived.data(), 2 * block) == 1);
   return derived;
 }
 
@@ -120,15 +143,14 @@ void gcm_encrypt(std::string& out, const aes_key& key, const uint8_t* nonce,
   const auto start = out.size();
   out.resize(start + plain.size() + tag_size);
   auto* tag = bytes_of(out, start + plain.size());
-  const cipher_ptr gcm{EVP_CIPHER_CTX_new()};
+  auto* gcm = gcm_context();
   int size = 0;
   // These fail only for lack of memory.
-  ENSURE(
-    EVP_EncryptInit_ex(gcm.get(), aes_gcm(), nullptr, key.data(), nonce) == 1 &&
-    EVP_EncryptUpdate(gcm.get(), bytes_of(out, start), &size, bytes_of(plain),
-                      static_cast<int>(plain.size())) == 1 &&
-    EVP_EncryptFinal_ex(gcm.get(), tag, &size) == 1 &&
-    EVP_CIPHER_CTX_ctrl(gcm.get(), EVP_CTRL_GCM_GET_TAG, tag_size, tag) == 1);
+  ENSURE(EVP_EncryptInit_ex(gcm, nullptr, nullptr, key.data(), nonce) == 1 &&
+         EVP_EncryptUpdate(gcm, bytes_of(out, start), &size, bytes_of(plain),
+                           static_cast<int>(plain.size())) == 1 &&
+         EVP_EncryptFinal_ex(gcm, tag, &size) == 1 &&
+         EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_GET_TAG, tag_size, tag) == 1);
 }
 
 /// `input` is the nonce, the ciphertext and the tag.
@@ -138,18 +160,18 @@ std::optional<std::string> gcm_decrypt(const aes_key& key,
     return std::nullopt;
   const auto text =
     input.substr(gcm_nonce_size, input.size() - gcm_nonce_size - tag_size);
-  std::string tag{input.substr(input.size() - tag_size)};
+  std::array<char, tag_size> tag{};
+  input.copy(tag.data(), tag_size, input.size() - tag_size);
   std::string out(text.size(), '\0');
-  const cipher_ptr gcm{EVP_CIPHER_CTX_new()};
+  auto* gcm = gcm_context();
   int size = 0;
   const bool authentic =
-    EVP_DecryptInit_ex(gcm.get(), aes_gcm(), nullptr, key.data(),
-                       bytes_of(input)) == 1 &&
-    EVP_DecryptUpdate(gcm.get(), bytes_of(out, 0), &size, bytes_of(text),
+    EVP_DecryptInit_ex(gcm, nullptr, nullptr, key.data(), bytes_of(input)) ==
+      1 &&
+    EVP_DecryptUpdate(gcm, bytes_of(out, 0), &size, bytes_of(text),
                       static_cast<int>(text.size())) == 1 &&
-    EVP_CIPHER_CTX_ctrl(gcm.get(), EVP_CTRL_GCM_SET_TAG, tag_size,
-                        tag.data()) == 1 &&
-    EVP_DecryptFinal_ex(gcm.get(), bytes_of(out, out.size()), &size) == 1;
+    EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_SET_TAG, tag_size, tag.data()) == 1 &&
+    EVP_DecryptFinal_ex(gcm, bytes_of(out, out.size()), &size) == 1;
   return authentic ? std::optional{std::move(out)} : std::nullopt;
 }
 
@@ -237,9 +259,21 @@ payload_key::decrypt(std::string_view encrypted) const {
 }
 
 std::optional<payload_key::key_id>
+payload_key::named_key(std::string_view payload) {
+  if (!is_named(payload) || payload.size() < named_header_size)
+    return std::nullopt;
+  return read_key_id(bytes_of(payload) + 1);
+}
+
+size_t payload_key::plaintext_size(std::string_view payload) {
+  const auto overhead = is_named(payload) ? named_header_size + tag_size : 0;
+  return payload.size() - std::min(payload.size(), overhead);
+}
+
+std::optional<payload_key::key_id>
 payload_key::key_of(std::string_view encrypted) const {
-  if (is_named(encrypted) && encrypted.size() >= named_header_size)
-    return read_key_id(bytes_of(encrypted) + 1);
+  if (const auto named = named_key(encrypted))
+    return named;
   if (encrypted.starts_with(unnamed_mark))
     for (const auto& key : keys_)
       if (gcm_decrypt(key.bytes, encrypted.substr(1)))

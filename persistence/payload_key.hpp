@@ -60,6 +60,11 @@ public:
   static bool is_named(std::string_view payload) {
     return payload.starts_with(named_mark);
   }
+  /// The key that named ciphertext names; empty for anything else.
+  static std::optional<key_id> named_key(std::string_view payload);
+  /// The size of a payload that is plaintext or named ciphertext, once
+  /// decrypted.
+  static size_t plaintext_size(std::string_view payload);
 
 private:
   static constexpr char unnamed_mark = '\x01', named_mark = '\x02';

@@ -162,6 +162,7 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       failure_ = transaction.reason();
       break;
     }
+    transaction->principal = options_.principal;
     if (reply_.moved == 0)
       transaction->audit_event =
         std::make_shared<domain::kv_op>(event("dead letters replayed"));

@@ -125,6 +125,7 @@ void dead_letter_impl::replay(found_dead_letter letter) {
     *context_->store, std::move(letter), target, replay_->request_id);
   if (!transaction)
     return finish(transaction.reason());
+  transaction->principal = event.principal;
   transaction->audit_event =
     std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
   write(std::move(*transaction));
@@ -154,6 +155,7 @@ void dead_letter_impl::remove(std::vector<found_dead_letter> letters) {
   auto event = event_for(removing_.front());
   event.text =
     events::pluralize(removed_ + removing_.size(), "dead letter") + " removed";
+  transaction.principal = event.principal;
   transaction.audit_event =
     std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
   write(std::move(transaction));

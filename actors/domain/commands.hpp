@@ -4,8 +4,8 @@
 //
 // Each file in resources/ declares the commands and replies of one resource.
 // `describe` lists a struct's fields in their encoded order (field_codec.hpp).
-// `principal` is the subject of the caller's token, recorded in audit events;
-// it is empty without authentication.
+// `principal` is the subject of the caller's token, recorded in audit events
+// and log entries; it is empty without authentication.
 //
 // A command declares its traits as members, which operations.hpp detects:
 //

@@ -1,7 +1,7 @@
 // The raft entry:
 //
-//   format level (1)  stamp (8)  request id (16)  effect count
-//   then each effect: its number (1; operations.def), its fields
+//   format level (1)  stamp (8)  request id (16)  principal (from level 9)
+//   effect count, then each effect: its number (1; operations.def), its fields
 
 #include "actors/domain/effects.hpp"
 
@@ -221,6 +221,25 @@ void describe(Codec& field, check_payload_key& x) {
 }
 
 template <class Codec>
+void describe(Codec&, encrypt_all&) {}
+
+template <class Codec>
+void describe(Codec& field, rewritten_value& x) {
+  field(x.row_key);
+  field(x.version);
+  field(x.value);
+}
+
+template <class Codec>
+void describe(Codec& field, rewrite_values& x) {
+  field(x.values);
+  field(x.progress);
+}
+
+template <class Codec>
+void describe(Codec&, expire_outcomes&) {}
+
+template <class Codec>
 void describe(Codec& field, record_clock_lag& x) {
   field(x.lag_us);
 }
@@ -299,7 +318,7 @@ format_level level_needed(const log_entry& what) {
 }
 
 std::string encode(const log_entry& entry) {
-  size_t bytes = 64;
+  size_t bytes = 64 + entry.principal.size();
   for (const auto& what : entry.effects)
     bytes += expected_bytes(what);
   // The estimate is generous, so a smaller entry usually fits inline.
@@ -308,6 +327,7 @@ std::string encode(const log_entry& entry) {
   out.byte(entry.level);
   out(entry.stamp);
   out.id(entry.request_id);
+  out.since(principal_level, entry.principal);
   out.number(entry.effects.size());
   for (const auto& what : entry.effects)
     out.alternative(what);
@@ -329,6 +349,7 @@ result<log_entry> decode_entry(std::shared_ptr<const std::string> bytes) {
   entry.level = in.level();
   in(entry.stamp);
   in(entry.request_id);
+  in.since(principal_level, entry.principal);
   uint64_t count = in.number();
   if (!in.good() || count > in.left())
     return damaged();

@@ -273,6 +273,36 @@ struct watch_space {
 struct check_payload_key {
   std::string sealed;
 };
+/// Every later entry of the Raft group is encrypted: see state_encryption.hpp.
+/// Follows a `check_payload_key` in its entry.
+struct encrypt_all {};
+
+/// How far the KV values have been brought under the active key.
+struct rewrite_progress {
+  uint64_t pass = 0;     // each change of the active key starts a new one
+  std::string next = {}; // the row key at which the pass continues
+  bool done = false;
+  uint64_t rewritten = 0;
+  uint64_t unreadable = 0; // skipped, because the leader lacked their key
+  /// The ids of earlier active keys, under which values may remain.
+  std::vector<uint32_t> old_keys = {};
+
+  bool operator==(const rewrite_progress&) const = default;
+};
+struct rewritten_value {
+  std::string row_key;
+  version_t version = 0; // that was read
+  slice value;
+};
+/// Replaces KV values by other ciphertext of the same plaintext, so no client
+/// sees a change. Skips the keys that no longer have the version that was read,
+/// and ignores `progress` if another pass has started.
+struct rewrite_values {
+  std::vector<rewritten_value> values;
+  rewrite_progress progress;
+};
+/// Erases the stored replies that have expired, as each `put_outcome` does.
+struct expire_outcomes {};
 
 /// The cluster's identity, by which nodes know that their data belongs
 /// together. Drawn once, by the entry that raises group 0 to level 2.
@@ -334,6 +364,8 @@ using effect = one_of<void
 >;
 // clang-format on
 
+inline constexpr format_level principal_level = 9;
+
 /// One Raft entry of the broker: the effects of one request.
 struct log_entry {
   time_us stamp = 0; // leader's clock, never below an earlier entry's
@@ -342,6 +374,10 @@ struct log_entry {
   /// At which it is written. Its group writes at this level, or a higher one,
   /// from here on.
   format_level level = first_level;
+  /// Who sent the request: the `sub` of its token. Empty without a token, and
+  /// for the broker's own entries. It is not encoded below `principal_level`,
+  /// and never raises the level.
+  std::string principal = {};
 };
 
 /// effect_codec.cpp. Deterministic: equal entries give equal bytes.

@@ -16,7 +16,14 @@ bool for_each_payload(pop_reply& response, Visitor visit) {
                      [&](auto& partition) {
                        return std::all_of(partition.messages.begin(),
                                           partition.messages.end(), visit);
-                     });
+                     }) &&
+         std::all_of(response.state.begin(), response.state.end(),
+                     [&](auto& state) { return visit(state.value); });
+}
+template <class Visitor>
+bool for_each_payload(watch_reply& response, Visitor visit) {
+  return std::all_of(response.rows.begin(), response.rows.end(),
+                     [&](auto& row) { return visit(row.value); });
 }
 template <class Visitor>
 bool for_each_payload(steps_reply& response, Visitor visit) {
@@ -45,11 +52,27 @@ bool for_each_payload(Reply&, Visitor) {
   return true;
 }
 
-bool is_encrypted(const message_view& message) {
-  return payload_key::is_encrypted(message.payload);
+std::string_view payload_of(const message_view& message) {
+  return message.payload;
 }
-bool is_encrypted(const std::string& payload) {
-  return payload_key::is_encrypted(payload);
+std::string_view payload_of(const std::string& payload) {
+  return payload;
+}
+
+constexpr std::string_view cannot_decrypt =
+  "this node cannot decrypt the payloads: QUEEN_ENCRYPTION_KEY is missing or "
+  "wrong";
+
+/// The `decryption_error` that the leader has met in one of the steps.
+std::optional<error> find_undecryptable_step(const steps_reply& steps) {
+  for (const auto& outcome : steps.results) {
+    const auto* failure = std::get_if<error>(&outcome);
+    const auto& text =
+      failure ? failure->detail : std::get<transaction_reply>(outcome).error;
+    if (text.starts_with(cannot_decrypt))
+      return error{errc::internal, text};
+  }
+  return std::nullopt;
 }
 
 } // namespace
@@ -84,31 +107,68 @@ payload_state decrypt_payload(std::string& payload,
   return payload_state::decrypted;
 }
 
-std::optional<reply> with_decrypted_payloads(const reply& response,
-                                             const payload_key_ptr& key) {
+error decryption_error(std::string_view encrypted) {
+  std::string detail{cannot_decrypt};
+  if (const auto id = payload_key::named_key(encrypted))
+    detail += "; add the key with id " + persistence::key_id_text(*id) +
+              " to QUEEN_ENCRYPTION_KEY_ACCEPTED";
+  return {errc::internal, std::move(detail)};
+}
+
+result<void> decrypt_value(std::string& value, const payload_key_ptr& key) {
+  if (decrypt_payload(value, key) == payload_state::key_missing)
+    return decryption_error(value);
+  return {};
+}
+
+result<void> decrypt_values(kv_result& read, const payload_key_ptr& key) {
+  for (auto& row : read.rows)
+    TRY(decrypt_value(row.value, key));
+  return decrypt_value(read.value, key);
+}
+
+result<reply> decode_stored_reply(std::string stored,
+                                  const payload_key_ptr& key) {
+  if (stored.starts_with(encrypted_reply_mark))
+    TRY(decrypt_value(stored.erase(0, 1), key));
+  return decode_reply(std::make_shared<const std::string>(std::move(stored)));
+}
+
+std::optional<decrypted_reply>
+with_decrypted_payloads(const reply& response, const payload_key_ptr& key) {
+  // Workers blame a failed step on its message, which would become a dead
+  // letter. They resend a failed request until the key is back.
+  if (const auto* steps = std::get_if<steps_reply>(&response))
+    if (auto failure = find_undecryptable_step(*steps))
+      return decrypted_reply{std::move(*failure), true};
   bool readable = std::visit(
     [](auto& response) {
       // Nothing is modified here, but the visitors take mutable references.
       auto& mutable_response =
         const_cast<std::remove_cvref_t<decltype(response)>&>(response);
-      return for_each_payload(
-        mutable_response, [](auto& payload) { return !is_encrypted(payload); });
+      return for_each_payload(mutable_response, [](auto& payload) {
+        return !payload_key::is_encrypted(payload_of(payload));
+      });
     },
     response);
   if (readable)
     return std::nullopt;
   auto out = response;
-  bool decrypted = std::visit(
-    [&](auto& response) {
-      return for_each_payload(response, [&](auto& payload) {
-        return decrypt_payload(payload, key) != payload_state::key_missing;
-      });
-    },
-    out);
-  if (!decrypted)
-    out = error{errc::internal, "this node cannot decrypt the payloads: "
-                                "QUEEN_ENCRYPTION_KEY is missing or wrong"};
-  return out;
+  std::optional<error> failure;
+  const auto decrypt = [&](auto& payload) {
+    if (decrypt_payload(payload, key) == payload_state::key_missing)
+      failure = decryption_error(payload_of(payload));
+    return !failure;
+  };
+  std::visit([&](auto& typed) { for_each_payload(typed, decrypt); }, out);
+  if (!failure)
+    return decrypted_reply{std::move(out)};
+  // The steps may have committed, so the client still needs their results.
+  if (auto* steps = std::get_if<steps_reply>(&out))
+    steps->next = std::move(*failure);
+  else
+    out = std::move(*failure);
+  return decrypted_reply{std::move(out), true};
 }
 
 } // namespace queen::domain

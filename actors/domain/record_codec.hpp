@@ -153,6 +153,16 @@ void describe(Codec& field, timer_record& record) {
   field.since(4, record.runs);
 }
 
+template <class Codec>
+void describe(Codec& field, rewrite_progress& record) {
+  field(record.pass);
+  field(record.next);
+  field(record.done);
+  field(record.rewritten);
+  field(record.unreadable);
+  field(record.old_keys);
+}
+
 /// `describe` serves both directions and so takes a mutable reference; the
 /// writer does not modify the value.
 template <class T>

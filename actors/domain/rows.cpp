@@ -282,6 +282,14 @@ std::string encode(const queue_tally& row, format_level level) {
   return encode_row(row, level, 256 + 96 * row.readers.size());
 }
 
+std::string encode(const rewrite_progress& row, format_level level) {
+  return encode_row(row, level, 48 + row.next.size());
+}
+
+result<rewrite_progress> decode_rewrite_progress(std::string_view bytes) {
+  return decode_row<rewrite_progress>(bytes, "rewrite progress");
+}
+
 result<queue_tally> decode_tally(std::string_view bytes) {
   return decode_row<queue_tally>(bytes, "queue tally");
 }

@@ -129,7 +129,7 @@ struct dead_letter_row {
 };
 
 struct kv_row {
-  std::string value; // JSON text
+  std::string value; // JSON text, or its ciphertext: see payloads.hpp
   version_t version = 0;
   time_us expires_at = 0;
   time_us created_at = 0, updated_at = 0;
@@ -218,6 +218,7 @@ std::string encode(const trace_row&, format_level);
 std::string encode(const trace_location&, format_level);
 std::string encode(const queue_accounts&, format_level);
 std::string encode(const flow_policy&, format_level);
+std::string encode(const rewrite_progress&, format_level);
 result<queue_record> decode_queue(std::string_view);
 result<partition_row> decode_partition(std::string_view);
 result<cursor_record> decode_cursor(std::string_view);
@@ -230,6 +231,7 @@ result<trace_row> decode_trace(std::string_view);
 result<trace_location> decode_trace_location(std::string_view);
 result<queue_accounts> decode_accounts(std::string_view);
 result<flow_policy> decode_flow(std::string_view);
+result<rewrite_progress> decode_rewrite_progress(std::string_view);
 
 // -- keys ---------------------------------------------------------------------
 

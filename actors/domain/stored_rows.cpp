@@ -28,6 +28,7 @@ STORED_ROW(lease_row, decode_lease)
 STORED_ROW(queue_address, decode_queue_address)
 STORED_ROW(queue_accounts, decode_accounts)
 STORED_ROW(flow_policy, decode_flow)
+STORED_ROW(rewrite_progress, decode_rewrite_progress)
 STORED_ROW(queue_tally, decode_tally)
 STORED_ROW(uint64_t, decode_number)
 

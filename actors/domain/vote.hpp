@@ -20,6 +20,14 @@ using move_group_ptr = std::shared_ptr<const domain::move_group>;
 using voted_command =
   std::variant<transaction_ptr, extend_lease_ptr, move_group_ptr>;
 
+inline std::string_view principal_of(const voted_command& command) {
+  if (const auto* transaction = std::get_if<transaction_ptr>(&command))
+    return (*transaction)->principal;
+  if (const auto* seek = std::get_if<move_group_ptr>(&command))
+    return (*seek)->principal;
+  return {};
+}
+
 /// The outcome of one pushed item. `ordinal` is its position among the messages
 /// that this vote appends, which gives its offset once the entry is applied.
 struct push_outcome {

@@ -2,8 +2,10 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/janitor/janitor_state.hpp"
+#include "actors/janitor/rewrite_planner.hpp"
 #include "actors/janitor/tally_planner.hpp"
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 
@@ -51,6 +53,7 @@ public:
 
 private:
   void schedule();
+  void add_rewrites(std::vector<domain::effect>& effects, domain::time_us now);
   void submit(domain::log_entry planned);
 
   janitor_actor::pointer self_;
@@ -58,6 +61,9 @@ private:
   cleanup_proposer tenant_group_;
   janitor_state state_;
   tally_planner tallies_;
+  rewrite_planner rewrites_{*context_->store,
+                            context_->limits.slices.expired_rows};
+  bool is_first_step_ = true;
   bool armed_ = false;
   bool in_flight_ = false;   // its entry
   bool catching_up_ = false; // until nothing is due
@@ -86,6 +92,8 @@ void janitor_impl::step() {
     if (tallies_.has_work())
       state_.step_soon(now);
   }
+  add_rewrites(effects, now);
+  is_first_step_ = false;
   if (effects.empty()) {
     catching_up_ = false;
     return schedule();
@@ -95,10 +103,26 @@ void janitor_impl::step() {
   submit(std::move(entry));
 }
 
+void janitor_impl::add_rewrites(std::vector<domain::effect>& effects,
+                                domain::time_us now) {
+  if (!context_->status->encryption.key_in(context_->epoch))
+    return;
+  if (rewrites_.finds_expired_outcomes(now))
+    effects.emplace_back(domain::expire_outcomes{});
+  // Right after a boot, the disk has not been measured yet.
+  if (is_first_step_ || context_->status->storage_full.load())
+    return;
+  if (auto slice = rewrites_.next_slice()) {
+    effects.emplace_back(std::move(*slice));
+    state_.step_soon(now);
+  }
+}
+
 void janitor_impl::submit(domain::log_entry planned) {
   ENSURE(!in_flight_ && !planned.effects.empty());
   in_flight_ = true;
   planned.stamp = context_->now();
+  encrypt_entry(planned, *context_);
   propose_cleanup cleanup{
     context_->epoch, std::make_shared<domain::log_entry>(std::move(planned))};
   for (const auto& effect : cleanup.entry->effects)

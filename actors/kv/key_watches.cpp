@@ -150,7 +150,8 @@ bool key_watches::add_row(watch& pending, std::string key, version_t version,
     out.deleted = true;
     out.updated_at = static_cast<time_us>(stored_row<uint64_t>(erased_at));
   }
-  pending.bytes += key.size() + out.value.size();
+  pending.bytes +=
+    key.size() + persistence::payload_key::plaintext_size(out.value);
   out.key = std::move(key);
   pending.response.rows.push_back(std::move(out));
   return pending.response.rows.size() == rows_max || pending.bytes >= bytes_max;

@@ -1,5 +1,6 @@
 #include "actors/kv/kv_state.hpp"
 
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/meta_rows.hpp"
 #include "actors/runtime/slew.hpp"
@@ -247,7 +248,7 @@ void kv_state::read_prefix(reading& at, const kv_op& op, kv_result& out) const {
       out.next_after = out.rows.back().key;
       return;
     }
-    bytes += row->value.size();
+    bytes += persistence::payload_key::plaintext_size(row->value);
     out.rows.push_back(view_of(key, *row, op.keys_only));
   }
 }
@@ -313,9 +314,11 @@ kv_result kv_state::increment(reading& at, const kv_op& op) {
   kv_result out;
   auto row = find(at, op.ns, op.key);
   number zero;
-  auto before = row ? parse_number(row->value) : std::optional{zero};
   if (row)
     show(*row, out);
+  if (!decrypt_value(out.value, store_.payload_key))
+    return out; // `evaluate` aborts on the ciphertext
+  auto before = row ? parse_number(out.value) : std::optional{zero};
   if (!before) {
     out.reason = kv_reason::type;
     return out;
@@ -450,6 +453,19 @@ kv_state::decision kv_state::evaluate(const transaction& call,
   at.clock_lag_us = clock_lag_us;
   out.results.resize(items.size());
   at.effects.reserve(items.size());
+  // Only values that reach the reply are decrypted, so a key can be overwritten
+  // or deleted without its encryption key.
+  const auto set_result = [&](size_t i, kv_result&& value) {
+    const auto decrypted = decrypt_values(value, store_.payload_key);
+    if (decrypted) {
+      out.results[i] = std::move(value);
+      return true;
+    }
+    out.reason = abort_reason::internal;
+    out.failed_item = items[i];
+    out.error = decrypted.reason().detail;
+    return false;
+  };
   // In a transaction reads are answered from the state after the whole call;
   // on their own route they see what stands before.
   bool reads_last = call.kind == request_kind::transaction;
@@ -460,8 +476,8 @@ kv_state::decision kv_state::evaluate(const transaction& call,
       continue;
     }
     if (reads_rows(op.kind)) {
-      if (!reads_last)
-        out.results[i] = read(at, op);
+      if (!reads_last && !set_result(i, read(at, op)))
+        return out;
       continue;
     }
     if (op.value_too_large) {
@@ -470,7 +486,8 @@ kv_state::decision kv_state::evaluate(const transaction& call,
       out.error = "the value of key '" + op.key + "' is over its ceiling";
       return out;
     }
-    out.results[i] = write(at, op);
+    if (!set_result(i, write(at, op)))
+      return out;
     if (op.required && !out.results[i].applied) {
       out.reason = abort_reason::kv_precondition;
       out.failed_item = items[i];
@@ -484,7 +501,8 @@ kv_state::decision kv_state::evaluate(const transaction& call,
   if (reads_last)
     for (size_t i = 0; i < items.size(); ++i)
       if (auto& op = call.kv[items[i]]; !op.lock && reads_rows(op.kind))
-        out.results[i] = read(at, op);
+        if (!set_result(i, read(at, op)))
+          return out;
   out.effects = std::move(at.effects);
   out.writes = std::move(at.own);
   out.on_planned = at.on_planned;

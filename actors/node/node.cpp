@@ -341,6 +341,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.env = parts_.env;
   wiring.links = links_;
   wiring.formats = formats_;
+  wiring.keys = store(g).payload_key;
   wiring.member_fitness = fitness_;
   wiring.log_members = settings_.recover_members;
   wiring.tick_us = settings_.election_us / election_ticks;

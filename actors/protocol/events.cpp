@@ -125,4 +125,13 @@ std::optional<event> read(std::string_view key, std::string_view value) {
   return out;
 }
 
+std::string principal_in(const std::vector<effect>& effects) {
+  for (const auto& change : effects)
+    if (const auto* put = std::get_if<put_kv>(&change);
+        put && put->ns == kv_namespace)
+      if (auto recorded = read(put->key, put->value.view))
+        return std::move(recorded->principal);
+  return {};
+}
+
 } // namespace queen::actors::events

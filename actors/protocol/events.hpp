@@ -42,5 +42,7 @@ domain::put_kv to_effect(const domain::kv_op& op, const domain::uuid& tenant,
 std::string first_key_at(domain::time_us at);
 /// Returns nothing if the row is not an event.
 std::optional<event> read(std::string_view key, std::string_view value);
+/// The principal of the event among the effects; empty if there is none.
+std::string principal_in(const std::vector<domain::effect>& effects);
 
 } // namespace queen::actors::events

@@ -209,6 +209,23 @@ format_agreement::common_level(const raft::members& members) const {
   return static_cast<format_level>(level);
 }
 
+result<std::map<raft::node_id, std::vector<uint32_t>>>
+format_agreement::keys_of_peers(uint32_t group) const {
+  const std::lock_guard lock{mutex_};
+  std::map<raft::node_id, std::vector<uint32_t>> out;
+  const auto members = members_.find(group);
+  if (members == members_.end())
+    return out;
+  for (const auto& [id, member] : members->second) {
+    if (!is_known(id))
+      return error{errc::timeout, "node " + std::to_string(id) +
+                                    " has not announced its keys yet"};
+    if (id != self_)
+      out[id] = announcements_.at(id).payload_keys;
+  }
+  return out;
+}
+
 bool format_agreement::peers_accept_key(uint32_t group, uint32_t key_id) const {
   const std::lock_guard lock{mutex_};
   const auto members = members_.find(group);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/participants.hpp"
+#include "actors/protocol/encryption_switch.hpp"
 #include "actors/protocol/internal_pushes.hpp"
 #include "actors/protocol/queue_counters.hpp"
 #include "actors/runtime/cluster_clock.hpp"
@@ -35,6 +36,7 @@ struct group_status {
   queue_counters queue_full;  // requests that a full queue has rejected
   /// Microseconds in which a limit has held back a consumer group's pops.
   queue_counters rate_throttled_us, concurrency_throttled_us;
+  encryption_switch encryption;
   /// The disk is above its high watermark. Set by the disk monitor.
   std::atomic<bool> storage_full{false};
   /// The leader's clock minus this node's steady clock, in microseconds; 0

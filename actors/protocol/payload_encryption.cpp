@@ -85,6 +85,11 @@ result<void> encrypt_payloads(std::vector<domain::effect>& effects,
   return {};
 }
 
+domain::check_payload_key own_key_proof(const group_context& context) {
+  return {
+    encrypt_with({context.store->payload_key->id(), true}, "queen", context)};
+}
+
 std::optional<domain::log_entry> key_rotation(const group_context& context) {
   const auto& keys = context.store->payload_key;
   if (!keys || !other_active_key(context) || !may_use_own_key(context))
@@ -92,8 +97,7 @@ std::optional<domain::log_entry> key_rotation(const group_context& context) {
   domain::log_entry entry;
   entry.stamp = context.now();
   entry.level = payload_key::named_level;
-  entry.effects.emplace_back(domain::check_payload_key{
-    encrypt_with({keys->id(), true}, "queen", context)});
+  entry.effects.emplace_back(own_key_proof(context));
   return entry;
 }
 

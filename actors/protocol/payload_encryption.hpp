@@ -27,6 +27,9 @@ std::string encrypt_text(std::string_view plain, const group_context& context);
 result<void> encrypt_payloads(std::vector<domain::effect>& effects,
                               const group_context& context);
 
+/// The effect that makes this node's key the active one.
+domain::check_payload_key own_key_proof(const group_context& context);
+
 /// The entry that makes this node's key the active one; empty if it is already,
 /// or if a member does not accept it yet.
 std::optional<domain::log_entry> key_rotation(const group_context& context);

@@ -146,6 +146,8 @@ private:
                    return true;
                  if (!admit("keys", ns, name.size() + value.size()))
                    return false;
+                 if (!decrypt_value(row.value, store_.payload_key))
+                   row.value.clear();
                  view_.keys.push_back({ns, std::string{name}, std::move(row)});
                  return true;
                });

@@ -30,7 +30,7 @@ struct entity_view {
 
   struct kv_entry {
     std::string ns, key;
-    domain::kv_row row;
+    domain::kv_row row; // the value is empty if it cannot be decrypted
   };
   /// A consumer group that has pending messages in a partition.
   struct backlog_entry {

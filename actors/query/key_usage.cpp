@@ -1,7 +1,9 @@
 #include "actors/query/key_usage.hpp"
 
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/protocol/state_encryption.hpp"
 
 namespace queen::actors::queries {
 
@@ -9,8 +11,10 @@ result<void> count_key_usage(const persistence::store& store,
                              key_usage& usage) {
   auto count = [&](std::string_view payload,
                    uint64_t key_usage::counts::*kind) {
-    if (!persistence::payload_key::is_encrypted(payload))
+    if (!persistence::payload_key::is_encrypted(payload)) {
+      ++(usage.plaintext.*kind);
       return;
+    }
     const auto key =
       store.payload_key ? store.payload_key->key_of(payload) : std::nullopt;
     // GCC 12 applies `.*` to a copy if its operand is a conditional expression.
@@ -24,8 +28,14 @@ result<void> count_key_usage(const persistence::store& store,
   const auto blocks = domain::key::appends_of_queue(0).substr(0, 1);
   const auto dead_letters = domain::key::dead_letters_of(0).substr(0, 1);
   const auto timers = domain::key::timers_of({}, {}).substr(0, 1);
+  const auto values = domain::key::kv_of({}, {}).substr(0, 1);
+  const auto traces = domain::key::traces_of_partition({}, 0).substr(0, 1);
+  const auto replies = domain::key::outcomes_of(0).substr(0, 1);
+  const auto kept_replies = domain::key::kept_outcome({}).substr(0, 1);
   // One cursor, because payloads move between these tables.
-  const auto rows = store.scan(std::min({blocks, dead_letters, timers}), {});
+  const auto rows = store.scan(std::min({blocks, dead_letters, timers, values,
+                                         traces, replies, kept_replies}),
+                               {});
   auto within = [&](const std::string& table) {
     return rows->valid() && rows->key().starts_with(table);
   };
@@ -42,6 +52,19 @@ result<void> count_key_usage(const persistence::store& store,
   for (rows->seek(timers); within(timers); rows->next())
     count(domain::stored_row<domain::timer_record>(rows->value()).payload.view,
           &key_usage::counts::timers);
+  for (rows->seek(values); within(values); rows->next())
+    if (is_encrypted_row(rows->key()))
+      count(domain::stored_row<domain::kv_row>(rows->value()).value,
+            &key_usage::counts::values);
+  for (rows->seek(traces); within(traces); rows->next())
+    count(domain::stored_row<domain::trace_row>(rows->value()).record.data.view,
+          &key_usage::counts::traces);
+  for (const auto& table : {replies, kept_replies})
+    for (rows->seek(table); within(table); rows->next())
+      count(
+        domain::reply_ciphertext(
+          domain::stored_row<domain::outcome_row>(rows->value()).encoded_reply),
+        &key_usage::counts::replies);
   return {};
 }
 

@@ -1,5 +1,6 @@
 #include "actors/query/keys.hpp"
 
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 namespace queen::actors::queries {
@@ -57,7 +58,7 @@ key_page keys_of(const store& store, time_us now, const uuid& tenant,
       out.truncated = true;
       break;
     }
-    if (filter.keys_only)
+    if (filter.keys_only || !decrypt_value(row.value, store.payload_key))
       row.value.clear();
     out.bytes += row.value.size();
     out.rows.push_back({std::move(name), std::move(row), expired});

@@ -24,7 +24,7 @@ struct key_filter {
 struct key_page {
   struct row {
     std::string key;
-    domain::kv_row stored;
+    domain::kv_row stored; // the value is empty if it cannot be decrypted
     bool expired = false;
   };
   std::vector<row> rows;

@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
@@ -40,8 +41,8 @@ std::optional<reply> find_stored_result(const store& from, time_us now,
   auto& row = *stored;
   if (row.fingerprint != fingerprint)
     return error{errc::idempotency_key_reused, ""};
-  auto response = decode_reply(
-    std::make_shared<const std::string>(std::move(row.encoded_reply)));
+  auto response =
+    decode_stored_reply(std::move(row.encoded_reply), from.payload_key);
   if (!response)
     return error{response.reason()};
   if (auto transaction = std::get_if<transaction_reply>(&*response)) {

@@ -1,5 +1,6 @@
 #include "actors/query/traces.hpp"
 
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -17,7 +18,8 @@ constexpr size_t trace_page_bytes_max = 32 << 20;
 /// Counts all traces and keeps those of the requested page.
 class trace_collector {
 public:
-  explicit trace_collector(const page_range& page) : page_(page) {}
+  trace_collector(const store& source, const page_range& page)
+    : key_(source.payload_key), page_(page) {}
 
   /// Counts one trace and returns whether it belongs on the page.
   bool count_next() {
@@ -26,13 +28,17 @@ public:
            bytes_ < trace_page_bytes_max;
   }
   void add(trace_row row) {
-    bytes_ += row.record.data.view.size();
-    row.record.data = slice::own(std::string{row.record.data.view});
+    std::string data{row.record.data.view};
+    if (const auto decrypted = decrypt_value(data, key_); !decrypted)
+      throw persistence::read_failure{decrypted.reason()};
+    bytes_ += data.size();
+    row.record.data = slice::own(std::move(data));
     out_.traces.push_back(std::move(row));
   }
   trace_page take() { return std::move(out_); }
 
 private:
+  persistence::payload_key_ptr key_;
   page_range page_;
   trace_page out_;
   size_t bytes_ = 0;
@@ -43,7 +49,7 @@ private:
 trace_page traces_of(const store& store, const uuid& tenant,
                      partition_id partition, const std::string& transaction_id,
                      const page_range& page, const domain::token_scope& scope) {
-  trace_collector out{page};
+  trace_collector out{store, page};
   const auto cursor = scan_prefix(
     store, key::traces_of(tenant, {partition, id_hash(transaction_id)}));
   for (; cursor->valid(); cursor->next()) {
@@ -58,7 +64,7 @@ trace_page traces_of(const store& store, const uuid& tenant,
 
 trace_page traces_named(const store& store, const uuid& tenant,
                         const std::string& name, const page_range& page) {
-  trace_collector out{page};
+  trace_collector out{store, page};
   const auto cursor = scan_prefix(store, key::traces_named(tenant, name));
   for (; cursor->valid(); cursor->next()) {
     uuid owner, id;

@@ -132,6 +132,12 @@ std::optional<event> to_audit_event(const configure_queue& command,
   return out;
 }
 
+event to_audit_event(const enable_encryption& command) {
+  auto out = new_event(command, "encryption");
+  out.text = "encryption enabled for all data";
+  return out;
+}
+
 event to_audit_event(const delete_queue& command) {
   auto out = new_event(command, "deleted");
   out.queue = command.queue;

@@ -13,6 +13,7 @@ to_audit_event(const domain::configure_queue& command,
                const std::optional<domain::queue_record>& before,
                const domain::queue_record& after);
 events::event to_audit_event(const domain::delete_queue& command);
+events::event to_audit_event(const domain::enable_encryption& command);
 events::event to_audit_event(const domain::move_group& command);
 events::event to_audit_event(const domain::subscribe_group& command);
 events::event to_audit_event(const domain::pause_group& command);

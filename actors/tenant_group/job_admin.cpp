@@ -173,6 +173,7 @@ void job_admin::cancel(const domain::cancel_job& command,
   domain::transaction change;
   change.request_id = command.request_id;
   change.tenant = command.tenant;
+  change.principal = command.principal;
   // The timer is read first: if it has fired, the partition exists.
   if (store.get(
         domain::key::timer(command.tenant, command.queue, command.name))) {
@@ -225,6 +226,7 @@ void job_admin::retry(const domain::retry_jobs& command,
   domain::transaction change;
   change.request_id = parts_.context->env->new_uuid();
   change.tenant = command.tenant;
+  change.principal = command.principal;
   change.job = domain::job_change{domain::job_change::kind::retry};
   auto rest = command;
   if (command.all)

@@ -15,9 +15,10 @@ std::shared_ptr<in_flight> leader_log::await(domain::reply_to client,
 void leader_log::append(std::vector<domain::effect> effects,
                         domain::reply_to client, domain::reply reply,
                         format_level level) {
-  self_->send(context_->raft,
-              own_entry(*context_, std::move(effects),
-                        await(std::move(client), std::move(reply)), level));
+  auto proposal = own_entry(*context_, std::move(effects),
+                            await(std::move(client), std::move(reply)), level);
+  proposal.entry->principal = events::principal_in(proposal.entry->effects);
+  self_->send(context_->raft, std::move(proposal));
 }
 
 void leader_log::reply_after_barrier(domain::reply_to client,

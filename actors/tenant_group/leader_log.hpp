@@ -21,7 +21,7 @@ public:
   sequence_number next_sequence() { return ++last_sequence_; }
 
   /// Proposes an entry, and replies when it has applied. The entry raises the
-  /// Raft group to `level`.
+  /// Raft group to `level`, and has the principal of its audit event.
   void append(std::vector<domain::effect> effects, domain::reply_to client,
               domain::reply reply, format_level level = first_level);
   /// The same for an entry that already has its stamp.

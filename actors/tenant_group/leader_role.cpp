@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
+#include "actors/protocol/state_encryption.hpp"
 
 namespace queen::actors {
 
@@ -27,6 +28,7 @@ bool leader_role::lead(const leading& start) {
   status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
                      context->level() >= domain::recorded_lag_level);
   context->leading_since = context->now();
+  load_encryption_switch(*context);
   sequencer_ = std::make_unique<sequencer>(self_, context, start, recent_,
                                            event_retention_us_);
   leader_ = base_->self;

@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/tenant_group/audit_events.hpp"
 
@@ -17,6 +18,18 @@ bool enables_encryption(const domain::configure_queue& command) {
     command.options.begin(), command.options.end(), [](auto& change) {
       return change.name == "encryptionEnabled" && change.number != 0;
     });
+}
+
+/// While everything is encrypted, no request changes the stored option.
+domain::configure_queue keeping_encryption(domain::configure_queue command,
+                                           bool stored) {
+  std::erase_if(command.options, [](auto& change) {
+    return change.name == "encryptionEnabled";
+  });
+  auto& kept = command.options.emplace_back();
+  kept.name = "encryptionEnabled";
+  kept.number = stored ? 1 : 0;
+  return command;
 }
 
 } // namespace
@@ -51,6 +64,8 @@ queue_admin::check_options(const domain::configure_queue& command) {
 void queue_admin::keep_unchanged(queue_table::entry& queue,
                                  domain::reply_to client) {
   domain::configure_reply reply{queue.record, false};
+  reply.queue.options =
+    reported_options(*context_->store, queue.record.options);
   if (queue.stored || queue.configured)
     return log_.reply_after_barrier(std::move(client), std::move(reply));
   queue.configured = true;
@@ -63,7 +78,9 @@ void queue_admin::configure(const domain::configure_queue& command,
   auto known = queues_.find(command.tenant, command.queue);
   if (known && command.create_only)
     return keep_unchanged(*known, std::move(client));
-  const bool encrypts = enables_encryption(command);
+  const bool encrypts_all =
+    context_->status->encryption.key_in(context_->epoch).has_value();
+  const bool encrypts = !encrypts_all && enables_encryption(command);
   if (encrypts && !context_->store->payload_key)
     return client(error{errc::bad_option,
                         "encryptionEnabled needs QUEEN_ENCRYPTION_KEY, "
@@ -77,7 +94,11 @@ void queue_admin::configure(const domain::configure_queue& command,
       error{errc::storage_full, "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT, "
                                 "so no queue can be created"});
   auto before = known ? std::optional{known->record} : std::nullopt;
-  auto& record = queues_.configure(command, context_->now()).record;
+  const auto effective =
+    encrypts_all ? keeping_encryption(
+                     command, before && before->options.encryption_enabled)
+                 : command;
+  auto& record = queues_.configure(effective, context_->now()).record;
   const bool relabelled = before && labels_of(*before) != labels_of(record);
   if (relabelled)
     notify_label_groups(*before, false);
@@ -91,6 +112,7 @@ void queue_admin::configure(const domain::configure_queue& command,
     effects.emplace_back(
       domain::check_payload_key{encrypt_text("queen", *context_)});
   domain::configure_reply reply{record};
+  reply.queue.options.encryption_enabled |= encrypts_all;
   if (command.create_only)
     reply.created = true;
   log_.append(std::move(effects), std::move(client), std::move(reply));

@@ -263,6 +263,8 @@ void sequencer::execute(const domain::pop& command, request received) {
     received.client = flows_.with_holds(command, std::move(received.client));
     return spawn_query(std::move(received));
   }
+  if (!encryption_.admit(command, received.client))
+    return;
   if (!command.state_namespace.empty() || command.per_partition != 0)
     raise_level_for(*received.command, *context_, log_);
   pops_.serve(share_command(received, command), std::move(received.client));
@@ -378,8 +380,12 @@ void sequencer::execute(const domain::add_trace& command, request received) {
                              context_->limits.trace_retention_us};
   effect.record.queue = queue->record.name;
   effect.record.partition_name = partition->name;
-  log_.append({std::move(effect)}, std::move(received.client),
-              domain::count_reply{true, 1});
+  auto entry = std::make_shared<domain::log_entry>();
+  entry->stamp = context_->now();
+  entry->effects.emplace_back(std::move(effect));
+  entry->principal = command.principal;
+  log_.append_entry(std::move(entry), std::move(received.client),
+                    domain::count_reply{true, 1});
 }
 
 template <>
@@ -403,6 +409,12 @@ void sequencer::execute(const domain::raise_format& command, request received) {
       return received.client(readable.reason());
   log_.append({}, std::move(received.client),
               domain::format_reply{{{group, level}}}, level);
+}
+
+template <>
+void sequencer::execute(const domain::enable_encryption& command,
+                        request received) {
+  encryption_.enable(command, std::move(received.client));
 }
 
 // -- dispatch -----------------------------------------------------------------

@@ -7,6 +7,7 @@
 
 #include "actors/query/query_registry.hpp"
 #include "actors/tenant_group/cleanup_gate.hpp"
+#include "actors/tenant_group/encryption_admin.hpp"
 #include "actors/tenant_group/flow_admin.hpp"
 #include "actors/tenant_group/job_admin.hpp"
 #include "actors/tenant_group/loaded_actors.hpp"
@@ -95,6 +96,7 @@ private:
   work_queue work_;
   queue_table queues_;
   leader_log log_;
+  encryption_admin encryption_{context_, log_};
   actor_registry registry_;
   queue_admin queue_admin_;
   subscription_gc gc_;

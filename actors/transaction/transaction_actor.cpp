@@ -3,6 +3,7 @@
 #include "actors/domain/outcomes.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/reply_details.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "actors/transaction/step_reply_budget.hpp"
 #include "config/ensure.hpp"
@@ -246,6 +247,8 @@ void transaction_impl::commit(open_transaction& open,
     if (context_->clustered() || command->fingerprint != 0)
       entry->effects.emplace_back(open.state.outcome(result_expiry(open)));
   }
+  entry->principal = principal_of(plan.command);
+  encrypt_entry(*entry, *context_);
   if (series_)
     record_releases(*entry, std::move(open.plan->refilled));
   auto hold = series_hold();

@@ -14,7 +14,8 @@ constexpr format_level caller_format_level = 5;
 
 struct subject_setter {
   const std::string& subject;
-  bool at_level; // the Raft group has reached that level
+  bool at_level;          // the Raft group has reached that level
+  bool records_principal; // it has reached `domain::principal_level`
 
   template <class Command>
   void operator()([[maybe_unused]] Command& command) const {
@@ -22,20 +23,38 @@ struct subject_setter {
       command.principal = subject;
   }
   void operator()(domain::transaction& command) const {
-    if (std::any_of(command.timers.begin(), command.timers.end(),
-                    [](auto& op) { return op.manual; }))
+    // This node may not know yet that the leader records principals.
+    if (at_level || std::any_of(command.timers.begin(), command.timers.end(),
+                                [](auto& op) { return op.manual; }))
       command.principal = subject;
+  }
+  void operator()(domain::cancel_job& command) const {
+    set_if_recorded(command);
+  }
+  void operator()(domain::retry_jobs& command) const {
+    set_if_recorded(command);
+  }
+  void operator()(domain::add_trace& command) const {
+    set_if_recorded(command);
   }
   void operator()(domain::pop& command) const {
     if (at_level)
       name_worker(command);
   }
   void operator()(domain::commit_steps& command) const {
+    for (auto& step : command.steps)
+      step.body.principal = subject;
     if (command.next)
       name_worker(*command.next);
   }
 
 private:
+  /// These commands have the field only from that level on.
+  template <class Command>
+  void set_if_recorded(Command& command) const {
+    if (records_principal)
+      command.principal = subject;
+  }
   void name_worker(domain::pop& pop) const {
     if (pop.worker.empty())
       pop.worker =
@@ -50,11 +69,14 @@ void add_caller(domain::command& command, const std::string& subject,
   auto pop = std::get_if<domain::pop>(&command);
   if (subject.empty() && (!pop || pop->worker.empty()))
     return;
-  const bool at_level = node.status(group).level.load() >= caller_format_level;
+  const auto level = node.status(group).level.load();
+  const bool at_level = level >= caller_format_level;
   const bool readable =
     at_level || node.members_support(group, caller_format_level);
   if (readable && !subject.empty())
-    std::visit(subject_setter{subject, at_level}, command);
+    std::visit(
+      subject_setter{subject, at_level, level >= domain::principal_level},
+      command);
   if (!readable && pop)
     pop->worker.clear();
 }

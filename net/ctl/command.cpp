@@ -17,7 +17,7 @@ const std::vector<command>& all_commands() {
                          &topology_commands,       &analytics_commands,
                          &cluster_commands,        &backup_commands,
                          &config_commands,         &token_commands,
-                         &utility_commands})
+                         &encryption_commands,     &utility_commands})
       for (auto& row : section())
         out.push_back(std::move(row));
     return out;

@@ -84,6 +84,7 @@ std::vector<command> analytics_commands();
 std::vector<command> diagnostic_commands();
 std::vector<command> topology_commands();
 std::vector<command> cluster_commands();
+std::vector<command> encryption_commands();
 std::vector<command> backup_commands();
 std::vector<command> config_commands();
 std::vector<command> token_commands();

@@ -2,6 +2,8 @@
 
 #include "config/ensure.hpp"
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <random>
 
@@ -47,7 +49,20 @@ uint64_t system_environment::random() {
 }
 
 void system_environment::secure_random(std::span<uint8_t> out) {
-  ENSURE(RAND_bytes(out.data(), static_cast<int>(out.size())) == 1);
+  // A call to the generator costs more than encrypting a small payload.
+  constexpr int pool_size = 2048;
+  thread_local std::array<uint8_t, pool_size> pool;
+  thread_local size_t unused = 0;
+  while (!out.empty()) {
+    if (unused == 0) {
+      ENSURE(RAND_bytes(pool.data(), pool_size) == 1);
+      unused = pool_size;
+    }
+    const auto count = std::min(unused, out.size());
+    unused -= count;
+    std::copy_n(pool.data() + unused, count, out.data());
+    out = out.subspan(count);
+  }
 }
 
 } // namespace queen::net

@@ -353,7 +353,8 @@ void gateway::send_to_core(uint64_t id,
   if (std::holds_alternative<domain::change_members>(*request.command))
     return broadcast(std::make_shared<reply_collector<domain::members_reply>>(
       groups, std::move(reply)));
-  if (std::holds_alternative<domain::raise_format>(*request.command))
+  if (std::holds_alternative<domain::raise_format>(*request.command) ||
+      std::holds_alternative<domain::enable_encryption>(*request.command))
     return broadcast(std::make_shared<reply_collector<domain::format_reply>>(
       groups, std::move(reply)));
   ENSURE(request.group < groups);
@@ -484,9 +485,9 @@ void gateway::respond(response_queue::item reply) {
     auto original = original_command(*request.command, result);
     auto decrypted = domain::with_decrypted_payloads(
       result, node_.store(request.group).payload_key);
-    bool undecryptable = decrypted && std::holds_alternative<error>(*decrypted);
+    bool undecryptable = decrypted && decrypted->failed;
     auto response = request.render(original ? *original : *request.command,
-                                   decrypted ? *decrypted : result);
+                                   decrypted ? decrypted->response : result);
     if (original)
       response.headers.emplace_back("Idempotent-Replay", "true");
     add_ignored(response, std::move(request.ignored));

@@ -104,6 +104,11 @@ TEST_CASE("a cluster's level can be raised only when every node supports it") {
     INFO(rejected.body);
     CHECK(rejected.status == 409);
     CHECK(rejected.json()["code"] == "cluster_version");
+    CHECK(
+      nodes.node(id)
+        .connect()
+        .call_with_retry("POST", "/api/v1/admin/encryption", R"({"all":true})")
+        .json()["code"] == "cluster_version");
   }
   CHECK(stored_level(nodes.node(1)) <= old.level);
   nodes.node(3).terminate();

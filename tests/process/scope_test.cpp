@@ -235,6 +235,8 @@ std::vector<row> node_rows() {
          {"removeMember", "DELETE /api/v1/system/raft/membership/members/9"},
          {"makeBackup", "POST /api/v1/admin/backups {"},
          {"getBackupSchedule", "GET /api/v1/admin/backups/schedule"},
+         {"enableEncryption", "POST /api/v1/admin/encryption {"},
+         {"getEncryption", "GET /api/v1/admin/encryption"},
          {"scanEncryptionKeys", "POST /api/v1/admin/encryption/scan {"},
          {"raiseFormat", "POST /api/v1/admin/format {"},
          {"moveClock", "POST /api/v1/admin/clock {"},

@@ -168,6 +168,18 @@ inline constexpr size_t members_of_8<domain::configure_reply> = 1;
 template <>
 inline constexpr size_t members_of_8<domain::flow_reply> = 1;
 
+/// Members that came with level 9. They follow those of level 8.
+template <class T>
+inline constexpr size_t members_of_9 = 0;
+template <>
+inline constexpr size_t members_of_9<domain::cancel_job> = 1;
+template <>
+inline constexpr size_t members_of_9<domain::retry_jobs> = 1;
+template <>
+inline constexpr size_t members_of_9<domain::add_trace> = 1;
+template <>
+inline constexpr size_t members_of_9<domain::log_entry> = 1;
+
 class filler {
 public:
   /// The digits of `pick` are the variants' alternatives, the outermost first:
@@ -203,13 +215,13 @@ private:
     } else if constexpr (std::is_same_v<T, domain::uuid>) {
       x = domain::make_uuid_v7(1, next_ += 1000, 7);
     } else {
-      auto end = boost::pfr::tuple_size_v<T> -
-                 (upto_ < 8 ? members_of_8<T> : 0) -
-                 (upto_ < 7 ? members_of_7<T> : 0) -
-                 (upto_ < 3   ? later_members<T>
-                  : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)
-                  : upto_ < 6 ? members_of_6<T>
-                              : 0);
+      auto end =
+        boost::pfr::tuple_size_v<T> - (upto_ < 9 ? members_of_9<T> : 0) -
+        (upto_ < 8 ? members_of_8<T> : 0) - (upto_ < 7 ? members_of_7<T> : 0) -
+        (upto_ < 3   ? later_members<T>
+         : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)
+         : upto_ < 6 ? members_of_6<T>
+                     : 0);
       boost::pfr::for_each_field(x, [this, end](auto& field, size_t i) {
         if (i < end)
           this->fill(field);

@@ -1,6 +1,7 @@
 #include "actors/diagnostics/rules/outbox_facts.hpp"
 
 #include "actors/diagnostics/rules/stored_json.hpp"
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -37,10 +38,11 @@ outbox_list read_outboxes(const persistence::store& store, time_us now,
     if (!name.ends_with(suffix))
       continue;
     name.remove_suffix(suffix.size());
-    const auto status = stored_row<kv_row>(rows->value());
+    auto status = stored_row<kv_row>(rows->value());
     if (!is_live(status, now))
       continue;
-    if (number_field(status, {"format"}) == 1)
+    if (decrypt_value(status.value, store.payload_key) &&
+        number_field(status, {"format"}) == 1)
       out.outboxes.push_back(parse_relay_status(name, status, now));
     else
       out.complete = false;

@@ -2,6 +2,7 @@
 
 #include "actors/diagnostics/rules/stored_json.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/queue_view.hpp"
 
@@ -63,10 +64,19 @@ private:
     return visited < limit;
   }
 
-  std::string record_field(const std::string& id, const char* field) const {
+  /// Marks the facts as incomplete if the value cannot be decrypted.
+  std::string decrypted_field(kv_row row, const field_path& path) {
+    if (decrypt_value(row.value, store_.payload_key))
+      return text_field(row, path);
+    out_.complete = false;
+    return {};
+  }
+
+  std::string record_field(const std::string& id, const char* field) {
     const auto record =
       read_row<kv_row>(store_, key::kv(queue_.tenant, queue_.name, id));
-    return record && is_live(*record, now_) ? text_field(*record, {field}) : "";
+    return record && is_live(*record, now_) ? decrypted_field(*record, {field})
+                                            : "";
   }
 
   run_summary read_index(std::string_view section, time_us from) {
@@ -79,7 +89,7 @@ private:
       const auto row = stored_row<kv_row>(rows->value());
       if (is_live(row, now_) && row.updated_at >= from &&
           count_run(runs, rows->key().substr(prefix.size()), row.created_at))
-        runs.error = text_field(row, {"error", "message"});
+        runs.error = decrypted_field(row, {"error", "message"});
     }
     return runs;
   }

@@ -1,4 +1,4 @@
-// Commands that change the membership and the format level.
+// Commands that change the membership, the format level and encryption.
 
 #pragma once
 
@@ -85,6 +85,18 @@ template <class Codec>
 void describe(Codec& field, raise_format& x) {
   field(x.tenant);
   field(x.level);
+}
+
+/// Encrypts all later writes, irreversibly. It is sent to every group of the
+/// cluster, and gets a `format_reply`.
+struct enable_encryption {
+  uuid tenant; // of the audit event
+  std::string principal;
+};
+template <class Codec>
+void describe(Codec& field, enable_encryption& x) {
+  field(x.tenant);
+  field(x.principal);
 }
 
 struct group_format {

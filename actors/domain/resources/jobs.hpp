@@ -97,6 +97,7 @@ void describe(Codec& field, find_job& x) {
 struct cancel_job {
   uuid request_id, tenant;
   std::string queue, name;
+  std::string principal = {};
 };
 template <class Codec>
 void describe(Codec& field, cancel_job& x) {
@@ -104,6 +105,7 @@ void describe(Codec& field, cancel_job& x) {
   field(x.tenant);
   field(x.queue);
   field(x.name);
+  field.since(9, x.principal);
 }
 
 struct job_reply {
@@ -125,6 +127,7 @@ struct retry_jobs {
   bool all = false;
   std::string resume_at; // with `all`: the key of the next cursor to examine
   uint64_t retried = 0;  // before that key
+  std::string principal = {};
 };
 template <class Codec>
 void describe(Codec& field, retry_jobs& x) {
@@ -135,6 +138,7 @@ void describe(Codec& field, retry_jobs& x) {
   field(x.all);
   field(x.resume_at);
   field(x.retried);
+  field.since(9, x.principal);
 }
 
 /// Turns the acks of a transaction into changes of the jobs that they address.

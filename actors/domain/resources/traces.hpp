@@ -24,11 +24,13 @@ struct trace {
 struct add_trace {
   uuid tenant;
   trace record;
+  std::string principal = {};
 };
 template <class Codec>
 void describe(Codec& field, add_trace& x) {
   field(x.tenant);
   field(x.record);
+  field.since(9, x.principal);
 }
 
 } // namespace queen::domain

@@ -52,7 +52,6 @@ struct transaction {
 
   /// The id under which the log deduplicates resubmissions.
   const uuid& log_id() const { return key_id.nil() ? request_id : key_id; }
-  /// Who fired a timer manually, for the audit event.
   std::string principal;
   /// The reply has counts instead of the results of acks and pushes, and does
   /// not echo written values.

@@ -18,16 +18,6 @@ result<void> apply_effect(apply_context& context, const name_cluster& effect) {
 }
 
 result<void> apply_effect(apply_context& context,
-                          const check_payload_key& effect) {
-  auto& rows = context.batch.rows;
-  // Only named ciphertext replaces a proof. See verify_key_proof for the check.
-  const auto row_key = key::meta(payload_key_row);
-  if (persistence::payload_key::is_named(effect.sealed) || !rows.get(row_key))
-    rows.put(row_key, effect.sealed);
-  return {};
-}
-
-result<void> apply_effect(apply_context& context,
                           const record_clock_lag& effect) {
   context.batch.clock_lag_us = effect.lag_us;
   context.batch.rows.put(key::meta(clock_lag_row),

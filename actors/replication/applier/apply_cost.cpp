@@ -13,6 +13,9 @@ struct effect_cost {
   size_t operator()(const domain::watch_space& effect) const {
     return effect.limit + effect.deleted.size();
   }
+  size_t operator()(const domain::rewrite_values& effect) const {
+    return effect.values.size();
+  }
   size_t operator()(const domain::erase_partitions& effect) const {
     return effect.partitions.size();
   }

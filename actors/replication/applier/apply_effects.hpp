@@ -43,6 +43,7 @@ result<void> apply_effect(apply_context&, const domain::erase_dead_letters&);
 
 // apply_history.cpp
 result<void> apply_effect(apply_context&, const domain::put_outcome&);
+result<void> apply_effect(apply_context&, const domain::expire_outcomes&);
 result<void> apply_effect(apply_context&, const domain::put_trace&);
 
 // apply_retention.cpp
@@ -86,9 +87,13 @@ result<uint32_t> resume_owner_cleanup(pending_rows& rows,
                                       domain::time_us due,
                                       const std::string& from, uint32_t limit);
 
+// apply_encryption.cpp
+result<void> apply_effect(apply_context&, const domain::check_payload_key&);
+result<void> apply_effect(apply_context&, const domain::encrypt_all&);
+result<void> apply_effect(apply_context&, const domain::rewrite_values&);
+
 // apply_cluster.cpp
 result<void> apply_effect(apply_context&, const domain::name_cluster&);
-result<void> apply_effect(apply_context&, const domain::check_payload_key&);
 result<void> apply_effect(apply_context&, const domain::record_clock_lag&);
 
 } // namespace queen::actors

@@ -9,14 +9,21 @@ namespace queen::actors {
 
 using namespace domain;
 
-result<void> apply_effect(apply_context& context, const put_outcome& effect) {
+result<void> apply_effect(apply_context& context, const expire_outcomes&) {
   auto& batch = context.batch;
-  const auto& out = context.out;
-  const auto range = outcomes::range_of(out.stamp);
+  const auto range = outcomes::range_of(context.out.stamp);
   if (range > batch.newest_outcome_range && range > outcomes::ranges_kept)
     batch.rows.erase_range_unread(
       key::outcomes_of(0), key::outcomes_of(range - outcomes::ranges_kept));
   batch.newest_outcome_range = std::max(batch.newest_outcome_range, range);
+  return {};
+}
+
+result<void> apply_effect(apply_context& context, const put_outcome& effect) {
+  TRY(apply_effect(context, expire_outcomes{}));
+  auto& batch = context.batch;
+  const auto& out = context.out;
+  const auto range = outcomes::range_of(out.stamp);
   outcome_row row{std::string{effect.encoded_reply.view},
                   effect.appends,
                   {},

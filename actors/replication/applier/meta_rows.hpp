@@ -11,6 +11,8 @@ inline constexpr const char* cluster_row = "cluster";
 inline constexpr const char* versions_from_row = "kv_versions_from";
 /// Proof of the encryption key; see check_payload_key.
 inline constexpr const char* payload_key_row = "payload_key";
+/// A rewrite_progress. It exists once the group encrypts everything.
+inline constexpr const char* encrypt_all_row = "encrypt_all";
 inline constexpr const char* clock_lag_row = "clock_lag";
 
 } // namespace queen::actors

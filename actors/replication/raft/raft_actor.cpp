@@ -1,5 +1,6 @@
 #include "actors/replication/raft/raft_actor.hpp"
 
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/replication/raft/entry_levels.hpp"
 #include "actors/replication/raft/group_report.hpp"
 #include "actors/replication/raft/leader_entries.hpp"
@@ -98,6 +99,8 @@ private:
   raft_wiring wiring_;
   raft::core& core_;
   entry_levels levels_;
+  encryption_gate encryption_{wiring_.status->encryption, wiring_.keys,
+                              *wiring_.env};
   leader_entries own_entries_;
   raft_outbox outbox_;
   stored_log stored_log_;
@@ -238,6 +241,7 @@ void raft_impl::propose(queen::actors::propose& proposal) {
   if (!leads_in(proposal.epoch))
     return;
   own_entries_.propose_due();
+  encryption_.pass(epoch_, proposal.entry);
   auto bytes = levels_.encode(*proposal.entry, *wiring_.env);
   if (auto index = bytes ? core_.propose(*bytes) : bytes.reason()) {
     proposals_.add(proposals::entry{*index, core_.term(),

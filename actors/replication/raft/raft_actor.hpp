@@ -14,6 +14,7 @@
 #include "actors/replication/raft/fitness.hpp"
 #include "actors/replication/raft/raft_view.hpp"
 #include "actors/replication/snapshot/snapshots_actor.hpp"
+#include "persistence/payload_key.hpp"
 #include "raft/core.hpp"
 
 namespace queen::actors {
@@ -89,6 +90,7 @@ struct raft_wiring {
   environment* env = nullptr;
   std::shared_ptr<peer_links> links; // null: standalone
   std::shared_ptr<format_agreement> formats;
+  persistence::payload_key_ptr keys; // null: the node has none
   std::shared_ptr<const fitness_table> member_fitness; // null: unknown
   int64_t tick_us = 100000;
   /// Forced recovery: the core's members differ from the log's, and are

@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/query/queue_view.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
@@ -160,7 +161,7 @@ parsed<local_query> show_queue_status(const request_context& request,
       .number("priority", queue->options.priority)
       .time("createdAt", queue->created_at)
       .key("config");
-    write_options(out, queue->options);
+    write_options(out, actors::reported_options(store, queue->options));
     out.end_object()
       .key("totals")
       .begin_object()

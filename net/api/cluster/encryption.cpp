@@ -1,8 +1,11 @@
-// Reports which encryption keys the stored data still needs.
+// Enables the encryption of all data, and reports which keys the stored data
+// still needs.
 
 #include "actors/node/node.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/query/key_usage.hpp"
 #include "config/json/json_writer.hpp"
+#include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 
 namespace queen::net {
@@ -14,7 +17,10 @@ using actors::queries::key_usage;
 void write_payload_counts(json_writer& out, const key_usage::counts& counts) {
   out.number("messages", counts.messages)
     .number("deadLetters", counts.dead_letters)
-    .number("timers", counts.timers);
+    .number("timers", counts.timers)
+    .number("values", counts.values)
+    .number("replies", counts.replies)
+    .number("traces", counts.traces);
 }
 
 http_response render_key_usage(const actors::node& node) {
@@ -42,6 +48,8 @@ http_response render_key_usage(const actors::node& node) {
   }
   out.end_array().key("unidentified").begin_object();
   write_payload_counts(out, usage.unidentified);
+  out.end_object().key("plaintext").begin_object();
+  write_payload_counts(out, usage.plaintext);
   return {200, out.end_object().end_object().take(), {}};
 }
 
@@ -52,8 +60,80 @@ node_task scan_encryption_keys() {
   };
 }
 
-// A POST, because a GET would be cancelled after QUEEN_STMT_TIMEOUT_MS.
+http_response render_encryption(const actors::node& node) {
+  uint32_t enabled = 0, done = 0;
+  uint64_t rewritten = 0, unreadable = 0;
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    if (const auto progress =
+          actors::stored_rewrite_progress(*node.rows(group))) {
+      ++enabled;
+      done += progress->done && progress->unreadable == 0 ? 1 : 0;
+      rewritten += progress->rewritten;
+      unreadable += progress->unreadable;
+    }
+  json_writer out;
+  out.begin_object()
+    .number("node", node.self())
+    .boolean("all", enabled == node.groups())
+    .key("rewrite")
+    .begin_object()
+    .boolean("done", done == node.groups())
+    .number("rewritten", rewritten)
+    .number("unreadable", unreadable);
+  return {200, out.end_object().end_object().take(), {}};
+}
+
+node_task describe_encryption() {
+  return [](const node_services& services, const response_callback& respond) {
+    services.read(
+      [&node = services.node, respond] { respond(render_encryption(node)); });
+  };
+}
+
+// The change is irreversible, so an unknown member is an error: it may have
+// been meant as a restriction.
+parsed<domain::enable_encryption>
+parse_enable_encryption(const request_context& request) {
+  auto body = TRY(read_body(request));
+  fields in{body, {}};
+  if (!in.optional_boolean("all").value_or(false))
+    in.fail("all", "must be true: encryption cannot be turned off");
+  else if (body.children().size() != 1)
+    in.fail("all", "must be the only member of the body");
+  TRY(in.status());
+  return domain::enable_encryption{domain::default_tenant(), {}};
+}
+
+http_response render_encryption_enabled(const domain::format_reply&) {
+  return {200, R"({"all":true})", {}};
+}
+
 constexpr route encryption_routes[] = {
+  {"POST",
+   "/api/v1/admin/encryption",
+   access_level::cluster,
+   scope_rule::denied,
+   handler<&parse_enable_encryption, &render_encryption_enabled>,
+   {.id = "enableEncryption",
+    .summary =
+      "Encrypts all payloads, values, replies and traces, irreversibly",
+    .body = R"({all: bool "must be true"})",
+    .responses = "200: {all: bool}"}},
+  {"GET",
+   "/api/v1/admin/encryption",
+   access_level::cluster,
+   scope_rule::denied,
+   handler<&describe_encryption>,
+   {.id = "getEncryption",
+    .summary = "Shows whether all data is encrypted, as this node knows it",
+    .responses = R"(200: {
+     node: int
+     all: bool "every Raft group encrypts all writes"
+     rewrite: {
+       done: bool "every KV value is under the active key"
+       rewritten: int "values, since that key became active"
+       unreadable: int "values whose key the leader lacked"}})"}},
+  // A POST, because a GET would be cancelled after QUEEN_STMT_TIMEOUT_MS.
   {"POST",
    "/api/v1/admin/encryption/scan",
    access_level::cluster,
@@ -70,8 +150,12 @@ constexpr route encryption_routes[] = {
        activeGroups: int "Raft groups that encrypt new payloads with it"
        messages: int
        deadLetters: int
-       timers: int}]
-     unidentified: {messages: int, deadLetters: int, timers: int}})"}},
+       timers: int
+       values: int
+       replies: int
+       traces: int}]
+     unidentified: {messages: int, deadLetters: int, timers: int, values: int, replies: int, traces: int}
+     plaintext: {messages: int, deadLetters: int, timers: int, values: int, replies: int, traces: int}})"}},
 };
 
 } // namespace

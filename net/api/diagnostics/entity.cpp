@@ -34,10 +34,12 @@ void write_entity_data(json_writer& out, std::string_view payload) {
 }
 
 void write_entity_row(json_writer& out, const entity_view::kv_entry& entry) {
-  out.text("namespace", entry.ns)
-    .text("key", entry.key)
-    .raw("value", entry.row.value)
-    .number("version", entry.row.version)
+  out.text("namespace", entry.ns).text("key", entry.key);
+  if (entry.row.value.empty())
+    out.boolean("encrypted", true);
+  else
+    out.raw("value", entry.row.value);
+  out.number("version", entry.row.version)
     .time("updatedAt", entry.row.updated_at)
     .time("expiresAt", entry.row.expires_at);
 }
@@ -96,7 +98,13 @@ void write_entity_row(json_writer& out, const entity_view::gap& gap) {
     .text("reason", gap.scan_limited ? "scanLimit" : "limit");
 }
 
-http_response render_entity(std::string_view name, const entity_view& view) {
+http_response render_entity(std::string_view name, entity_view view) {
+  // Clients rely on a `value` in every row of `keys`.
+  const auto is_encrypted = [](auto& entry) { return entry.row.value.empty(); };
+  std::vector<entity_view::kv_entry> encrypted;
+  std::copy_if(view.keys.begin(), view.keys.end(),
+               std::back_inserter(encrypted), is_encrypted);
+  std::erase_if(view.keys, is_encrypted);
   json_writer out{4096};
   const auto write_list = [&](std::string_view list, const auto& rows) {
     out.key(list).begin_array();
@@ -109,6 +117,8 @@ http_response render_entity(std::string_view name, const entity_view& view) {
   };
   out.begin_object().text("name", name);
   write_list("keys", view.keys);
+  if (!encrypted.empty())
+    write_list("encryptedKeys", encrypted);
   write_list("backlog", view.backlog);
   write_list("messages", view.messages);
   write_list("timers", view.timers);
@@ -141,6 +151,7 @@ constexpr std::string_view entity_schemas = R"(
 Entity = {
   name: text
   keys: [{namespace: text, key: text, value: any, version: int, updatedAt: time | null, expiresAt: time | null}]
+  encryptedKeys?: [{namespace: text, key: text, encrypted: bool, version: int, updatedAt: time | null, expiresAt: time | null}] "keys whose values this node cannot decrypt"
   backlog: [{
     queue: text
     partition: text

@@ -2,6 +2,7 @@
 
 #include "actors/query/job_list.hpp"
 #include "net/api/approximate.hpp"
+#include "net/api/caller.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/jobs/job_json.hpp"
 #include "net/api/route.hpp"
@@ -42,16 +43,19 @@ result<Command> job_command(const request_context& request,
 template <class Reply, class Command, class Render>
 node_task job_task(const request_context& request, Command command,
                    Render render) {
-  return [scope = scope_of(request), command = std::move(command), render](
+  return [scope = scope_of(request), subject = request.producer_sub,
+          command = std::move(command), render](
            const node_services& services, const response_callback& respond) {
     const job_writer writer{command.queue, scope,
                             services.store_of(command.tenant)->payload_key};
-    services.submit(std::make_shared<const domain::command>(command), {},
-                    [=](const domain::reply& reply) {
-                      const auto* result = std::get_if<Reply>(&reply);
-                      respond(result ? render(command, *result, writer)
-                                     : render_error(std::get<error>(reply)));
-                    });
+    auto submitted = std::make_shared<domain::command>(command);
+    add_caller(*submitted, subject, services.node,
+               services.group_of(command.tenant));
+    services.submit(std::move(submitted), {}, [=](const domain::reply& reply) {
+      const auto* result = std::get_if<Reply>(&reply);
+      respond(result ? render(command, *result, writer)
+                     : render_error(std::get<error>(reply)));
+    });
   };
 }
 

@@ -51,7 +51,9 @@ parsed<local_query> list_keys(const request_context& request) {
     out.begin_object().key("rows").begin_array();
     for (auto& row : page.rows) {
       out.begin_object().text("key", row.key);
-      if (!filter.keys_only)
+      if (!filter.keys_only && row.stored.value.empty())
+        out.boolean("encrypted", true);
+      else if (!filter.keys_only)
         out.raw("value", row.stored.value);
       out.number("version", row.stored.version)
         .time("expiresAt", row.stored.expires_at)

@@ -72,6 +72,7 @@ constexpr std::string_view watch_schemas = R"(
 KvRow = {
   key: text
   value?: any
+  encrypted?: bool "in a list, instead of a value that this node cannot decrypt"
   version: int
   expiresAt?: time | null
   updatedAt?: time

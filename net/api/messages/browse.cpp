@@ -1,5 +1,6 @@
 // Lists and shows messages without consuming them.
 
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/query/messages.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/messages/headers.hpp"
@@ -183,7 +184,8 @@ failures_of(const message_details& stored) {
   return out;
 }
 
-http_response render_message(const message_details& stored) {
+http_response render_message(const persistence::store& store,
+                             const message_details& stored) {
   json_writer out{1024 + 2 * stored.message.payload.size()};
   consumer_summary consumers;
   consumers.add(stored);
@@ -206,7 +208,7 @@ http_response render_message(const message_details& stored) {
   out.end_array();
   consumers.write(out);
   out.key("queueConfig");
-  write_options(out, stored.queue->options);
+  write_options(out, actors::reported_options(store, stored.queue->options));
   out.end_object();
   return {200, out.take(), {}};
 }
@@ -300,7 +302,7 @@ parsed<local_query> show_message(const request_context& request) {
     if (!found || !scope.allows_queue(found->queue->name))
       return error_response(errc::not_found, "Message not found");
     hide_groups_outside(scope, *found);
-    return render_message(*found);
+    return render_message(store, *found);
   };
 }
 

@@ -258,7 +258,15 @@ std::vector<std::string> option_warnings(const queue_options& options) {
   return out;
 }
 
-http_response render_configure(const domain::configure_reply& reply) {
+bool disables_encryption(const domain::configure_queue& command) {
+  return std::any_of(
+    command.options.begin(), command.options.end(), [](auto& change) {
+      return change.name == "encryptionEnabled" && change.number == 0;
+    });
+}
+
+http_response render_configure(const domain::configure_queue& command,
+                               const domain::configure_reply& reply) {
   const auto& queue = reply.queue;
   json_writer out{1024};
   out.begin_object()
@@ -273,7 +281,12 @@ http_response render_configure(const domain::configure_reply& reply) {
   write_options(out, queue.options);
   if (reply.created)
     out.boolean("created", *reply.created);
-  if (const auto warnings = option_warnings(queue.options); !warnings.empty()) {
+  auto warnings = option_warnings(queue.options);
+  if (queue.options.encryption_enabled && disables_encryption(command) &&
+      reply.created.value_or(true))
+    warnings.emplace_back("encryptionEnabled: false has no effect, because "
+                          "encryption is enabled for all data");
+  if (!warnings.empty()) {
     out.key("warnings").begin_array();
     for (const auto& warning : warnings)
       out.text(warning);

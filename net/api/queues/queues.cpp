@@ -1,6 +1,7 @@
 // Lists, describes and deletes queues.
 
 #include "actors/domain/tenant_keys.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "actors/query/long_read.hpp"
 #include "actors/query/queue_view.hpp"
 #include "actors/query/stored_bytes.hpp"
@@ -37,11 +38,13 @@ struct local_counts {
   bool approximate = false;
 };
 
-/// Also applies the groups' filters to `summary`.
+/// Also applies the groups' filters and the encryption switch to `summary`.
 local_counts read_local_counts(const persistence::store& store,
                                domain::time_us now,
                                domain::queue_summary& summary) {
   local_counts out;
+  summary.queue.options =
+    actors::reported_options(store, summary.queue.options);
   out.bytes = retained_bytes(store, summary.queue.id);
   out.stored_bytes = actors::queries::stored_bytes(store, summary.queue);
   const actors::queries::queue_view view{store, now, summary.queue};
@@ -193,11 +196,16 @@ http_response render_queue(const persistence::store& store, domain::time_us now,
   out.begin_object();
   write_summary(out, summary, local);
   write_messages(out, "totals", summary, local);
-  if (default_retry_delay_ms != 0)
+  const bool encrypts_all =
+    actors::reported_options(store, {}).encryption_enabled;
+  if (default_retry_delay_ms != 0 || encrypts_all) {
     out.key("defaults")
       .begin_object()
-      .number("retryDelay", default_retry_delay_ms)
-      .end_object();
+      .number("retryDelay", default_retry_delay_ms);
+    if (encrypts_all)
+      out.boolean("encryptionEnabled", true);
+    out.end_object();
+  }
   out.number("partitionCount", summary.partitions)
     .key("partitions")
     .begin_array();
@@ -388,6 +396,7 @@ QueueDetail = {
   partitionCount: int
   defaults?: {
     retryDelay: int
+    encryptionEnabled?: bool "true while all data is encrypted"
   } "option defaults that this node's settings override"
   messages: MessageCounts
   totals: MessageCounts

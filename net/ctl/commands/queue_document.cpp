@@ -213,7 +213,10 @@ json predict_queue(const json_value& current, const json_value& body) {
     }
     if (!value)
       value = find_job_default(body, name);
-    if (!value) // the broker's settings can change a default
+    if (name == "encryptionEnabled" &&
+        client::flag_at(current, "defaults." + name))
+      value = nullptr; // the broker encrypts all queues
+    if (!value)        // the broker's settings can change a default
       value = client::find(current, "defaults." + name);
     client::set(options, name,
                 client::copy(value ? *value : option.value, allocator),

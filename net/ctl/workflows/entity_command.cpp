@@ -105,6 +105,12 @@ int show_entity(command_context& ctx) {
     if (ctx.out.is_table())
       print_section(ctx.out, section.title, rows, section.layout);
   }
+  for (const auto& row : client::list_at(entity, "encryptedKeys").GetArray()) {
+    found = true;
+    ctx.out.warn(fmt::format("the node cannot decrypt key \"{}\" of \"{}\"",
+                             client::text_at(row, "key"),
+                             client::text_at(row, "namespace")));
+  }
   for (const auto& gap : client::list_at(entity, "incomplete").GetArray()) {
     const auto list = client::text_at(gap, "list");
     ctx.out.warn(fmt::format("not all {} of \"{}\" {}",

@@ -150,10 +150,15 @@ void workflow_client::each_key(const std::string& ns, std::string_view prefix,
       fmt::format(R"({{"namespace":{},"prefix":{},"after":{},"limit":{}}})",
                   client::quoted(ns), client::quoted(prefix),
                   client::quoted(after), page_rows));
-    for (const auto& row : client::list_at(page.body, "rows").GetArray())
+    for (const auto& row : client::list_at(page.body, "rows").GetArray()) {
+      if (client::flag_at(row, "encrypted"))
+        throw command_error{
+          exit_code::failure,
+          "the node cannot decrypt a run; see `queenctl encryption status`"};
       if (!visit(client::text_at(row, "key").substr(prefix.size()),
                  row["value"]))
         return;
+    }
     after = client::text_at(page.body, "nextAfter");
   } while (!after.empty());
 }

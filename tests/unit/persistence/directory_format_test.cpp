@@ -67,16 +67,17 @@ TEST_CASE("a directory keeps its first cluster id") {
 
 TEST_CASE("a directory of a newer level names the version that reads it") {
   directory data;
-  data.write("queen 9\ngroups 1\nreader 3.1.0\nmore\n");
+  data.write("queen 99\ngroups 1\nreader 3.1.0\nmore\n");
   auto loaded = data.format.load();
   REQUIRE_FALSE(loaded);
   CHECK(loaded.reason().code == errc::format_newer);
-  CHECK(loaded.reason().detail ==
-        "data/FORMAT: the directory has format level 9, and this version reads "
-        "up to " +
-          std::to_string(newest_level) +
-          ". Start queend 3.1.0 or a later version; nothing was changed");
-  CHECK(data.text() == "queen 9\ngroups 1\nreader 3.1.0\nmore\n");
+  CHECK(
+    loaded.reason().detail ==
+    "data/FORMAT: the directory has format level 99, and this version reads "
+    "up to " +
+      std::to_string(newest_level) +
+      ". Start queend 3.1.0 or a later version; nothing was changed");
+  CHECK(data.text() == "queen 99\ngroups 1\nreader 3.1.0\nmore\n");
 }
 
 TEST_CASE("a malformed FORMAT file is reported as corrupt") {
@@ -126,9 +127,9 @@ TEST_CASE("another number of groups in the settings is not corruption") {
 
 TEST_CASE("a newer level is never reported as corrupt") {
   directory data;
-  for (const auto* text : {"queen 9\ngroups 1\nreader 0.10.0\n",
-                           "queen 9\ngroups 1\nreader 0.9.1\n",
-                           "queen 9\nreader 1.0.0\n", "queen 12\n"}) {
+  for (const auto* text : {"queen 10\ngroups 1\nreader 0.11.0\n",
+                           "queen 10\ngroups 1\nreader 0.10.1\n",
+                           "queen 10\nreader 1.0.0\n", "queen 12\n"}) {
     data.write(text);
     CHECK(data.format.load().reason().code == errc::format_newer);
   }

@@ -149,7 +149,13 @@ function EntityDetails({ entity, widened }: { entity: Entity; widened: boolean }
           {!widened && <button onClick={() => setParams({ more: entity.name })}>Read more</button>}
         </Callout>
       )}
-      {!describeEntity(entity) && <EmptyState title="Nothing found under this name" />}
+      {entity.encryptedKeys && (
+        <Callout tone="warning">
+          This node lacks the encryption key for values in{" "}
+          {joinNames([...new Set(entity.encryptedKeys.map(row => display(row.namespace, 40)))])}.
+        </Callout>
+      )}
+      {!describeEntity(entity) && !entity.encryptedKeys && <EmptyState title="Nothing found under this name" />}
       {runs.length > 0 && (
         <Card title="Workflow runs" flush>
           <RunTable runs={runs} />

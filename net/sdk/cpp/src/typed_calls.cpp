@@ -13,6 +13,10 @@ namespace queen::sdk {
 namespace {
 
 kv_entry read_kv_entry(json_view row) {
+  if (row["encrypted"].is_true())
+    throw error{500, "internal",
+                "the broker cannot decrypt the value of " +
+                  row["key"].string()};
   return {row["key"].string(), std::string{row["value"].text()},
           row["version"].integer().value_or(0)};
 }

@@ -317,6 +317,46 @@ TEST_CASE("golden bytes of format level 8") {
   golden::check("level_8.hex", encoded);
 }
 
+TEST_CASE("golden bytes of format level 9") {
+  using samples::hex;
+  golden::values encoded;
+  auto add = [&]<class... Ts>(auto wrap, const Ts*...) {
+    (encoded.emplace_back(std::string{operation<Ts>::name},
+                          hex(encode(wrap(test::filler(0, 9).make<Ts>())))),
+     ...);
+  };
+  add([](auto x) { return command{std::move(x)}; },
+      static_cast<const enable_encryption*>(nullptr),
+      static_cast<const add_trace*>(nullptr),
+      static_cast<const cancel_job*>(nullptr),
+      static_cast<const retry_jobs*>(nullptr));
+  add(
+    [](auto x) {
+      return log_entry{
+        samples::noon, samples::id(20), {std::move(x)}, 9, "ada"};
+    },
+    static_cast<const encrypt_all*>(nullptr),
+    static_cast<const rewrite_values*>(nullptr),
+    static_cast<const expire_outcomes*>(nullptr));
+  const auto progress = test::filler(0, 9).make<rewrite_progress>();
+  CHECK(*decode_rewrite_progress(encode(progress, 9)) == progress);
+  encoded.emplace_back("rewrite_progress_row", hex(encode(progress, 9)));
+  for (const auto& [name, bytes] : encoded)
+    CHECK(bytes.starts_with("09"));
+  golden::check("level_9.hex", encoded);
+}
+
+TEST_CASE("an entry keeps its principal from level 9, and needs no level") {
+  for (const format_level level : {8, 9}) {
+    const log_entry entry{1, {}, {put_kv{}}, level, "ada"};
+    CHECK(level_needed(entry) == first_level);
+    const auto read =
+      decode_entry(std::make_shared<const std::string>(encode(entry)));
+    REQUIRE(read);
+    CHECK(read->principal == (level == 9 ? "ada" : ""));
+  }
+}
+
 TEST_CASE("options that a queue has by default need no later level") {
   queue_record plain;
   CHECK(level_needed(log_entry{samples::noon, {}, {put_queue{plain}}, 1}) == 1);
