@@ -63,15 +63,26 @@ constexpr std::string_view cannot_decrypt =
   "this node cannot decrypt the payloads: QUEEN_ENCRYPTION_KEY is missing or "
   "wrong";
 
-/// The `decryption_error` that the leader has met in one of the steps.
-std::optional<error> find_undecryptable_step(const steps_reply& steps) {
-  for (const auto& outcome : steps.results) {
-    const auto* failure = std::get_if<error>(&outcome);
-    const auto& text =
-      failure ? failure->detail : std::get<transaction_reply>(outcome).error;
-    if (text.starts_with(cannot_decrypt))
-      return error{errc::internal, text};
-  }
+/// The `decryption_error` that the leader has met in a transaction or a step.
+template <class Reply>
+std::optional<error> leaders_decryption_error(const Reply&) {
+  return std::nullopt;
+}
+std::optional<error> leaders_decryption_error(const error& failure) {
+  return failure.detail.starts_with(cannot_decrypt) ? std::optional{failure}
+                                                    : std::nullopt;
+}
+std::optional<error>
+leaders_decryption_error(const transaction_reply& outcome) {
+  if (outcome.reason != abort_reason::internal)
+    return std::nullopt;
+  return leaders_decryption_error(error{errc::internal, outcome.error});
+}
+std::optional<error> leaders_decryption_error(const steps_reply& steps) {
+  for (const auto& outcome : steps.results)
+    if (auto failure = std::visit(
+          [](auto& typed) { return leaders_decryption_error(typed); }, outcome))
+      return failure;
   return std::nullopt;
 }
 
@@ -138,9 +149,9 @@ std::optional<decrypted_reply>
 with_decrypted_payloads(const reply& response, const payload_key_ptr& key) {
   // Workers blame a failed step on its message, which would become a dead
   // letter. They resend a failed request until the key is back.
-  if (const auto* steps = std::get_if<steps_reply>(&response))
-    if (auto failure = find_undecryptable_step(*steps))
-      return decrypted_reply{std::move(*failure), true};
+  if (auto failure = std::visit(
+        [](auto& typed) { return leaders_decryption_error(typed); }, response))
+    return decrypted_reply{std::move(*failure), true};
   bool readable = std::visit(
     [](auto& response) {
       // Nothing is modified here, but the visitors take mutable references.
