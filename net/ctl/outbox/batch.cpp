@@ -12,6 +12,10 @@
 
 namespace queen::ctl::outbox {
 
+std::string timer_key(const outbox_row& row) {
+  return row.partition + "/" + row.transaction_id;
+}
+
 void extract_delay(outbox_row& row, int64_t now_ms) {
   constexpr std::string_view due_header = "queen-deliver-at";
   // If the header stays, the broker rejects the row.
@@ -126,8 +130,8 @@ static std::string row_operation(const outbox_row& row) {
       id, row.payload);
   return fmt::format(
     R"({{"op":"ensure",{},"timerKey":{},"txn":{},"delayMs":{},"data":{}}})",
-    destination, client::quoted(row.partition + "/" + row.transaction_id), id,
-    *row.delay_ms, row.payload);
+    destination, client::quoted(timer_key(row)), id, *row.delay_ms,
+    row.payload);
 }
 
 std::string transaction_body(std::span<const outbox_row> rows,

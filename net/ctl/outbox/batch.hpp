@@ -26,6 +26,9 @@ struct outbox_row {
   bool is_duplicate = false;
 };
 
+/// The key of the timer that a delayed row becomes.
+std::string timer_key(const outbox_row& row);
+
 /// Moves the due time from the row's headers, where the SQL function stores it,
 /// to `delay_ms`. `now_ms` is the database's time.
 void extract_delay(outbox_row& row, int64_t now_ms);

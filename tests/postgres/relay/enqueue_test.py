@@ -54,6 +54,26 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     assert row["error"].startswith("timer_horizon_exceeded")
 
 
+def test_a_repeated_delayed_row_leaves_the_first_one_unchanged(database, processes):
+    outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
+    scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
+    partition = "../é ?%+"
+    repeated = "'../é ?%%+', transaction_id => 't', delay => '1h'"
+    enqueue(outbox, repeated + """, headers => '{"n":"1"}'""", payload="first")
+    enqueue(outbox, repeated, payload="same batch")
+    enqueue(outbox, "transaction_id => repeat('t', 60000), delay => '1h'")
+    relay = outbox.start("--token", token("read-write", queen=scope))
+    relay.drain(database)
+    enqueue(outbox, repeated, payload="later batch")
+    relay.drain(database)
+    outbox.broker.advance(61 * 60_000)
+    (record,) = outbox.broker.records(outbox.name, partition)
+    assert (record["payload"], record["headers"]) == ("first", {"n": "1"})
+    assert outbox.count("outbox_rejected") == 1
+    enqueue(outbox, repeated, "denied")
+    relay.wait_for_log('queue "denied": scope_denied')
+
+
 @pytest.mark.parametrize("settings", [{}, {"QUEEN_FORMAT_HOLD": "7"}], ids=["newest", "level 7"])
 def test_options_create_a_missing_queue_and_change_no_other(database, processes, settings):
     outbox = Outbox(processes, Broker(processes, secure=True, **settings), database)

@@ -68,6 +68,9 @@ class FaultProxy(ThreadingHTTPServer):
 
 
 class FaultHandler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.reply(self.server.broker.request("GET", self.path))
+
     def do_POST(self):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
 
@@ -78,6 +81,9 @@ class FaultHandler(BaseHTTPRequestHandler):
             response = self.server.intercept(request["operations"], forward)
         else:
             response = forward()
+        self.reply(response)
+
+    def reply(self, response):
         if response:
             status, body = response
             content = body if isinstance(body, bytes) else json.dumps(body).encode()
