@@ -73,6 +73,8 @@ SPELLINGS = {
         "worker_option.on_dead_letter_with_state": "worker_option.on_dead_letter",
         "worker_option.queue_backoff": "worker_option.backoff",
         "worker_option.retry_forever": "worker_option.retry",
+        "workflow.failures": "workflow. resume_all retry_all",
+        "workflow.stage_cancel": "workflow.cancel",
         "workflow.stage_signal": "workflow.signal",
         "workflow.stage_start": "workflow.start",
     },
@@ -162,7 +164,7 @@ ONLY_IN = {
         "A Go module cannot import OpenTelemetry only if it is installed.": """
             client_option.tracing""",
         "The other SDKs' definitions are plain data.": """
-            queue. decode encode name settings""",
+            queue. decode encode name""",
     },
     "typescript": {
         "JavaScript's numbers lose digits; the other languages keep integers exact.": """
@@ -207,7 +209,7 @@ LACKING_IN = {
         "A call returns its result or an error.": """
             queue. on_duplicate on_error on_success""",
         "Goroutines are not deterministic, so Go only starts, steers and awaits runs.": """
-            workflow.* workflow_*.*""",
+            workflow. check worker workflow_*.*""",
         "A `Lock` is one tenure, which renews itself and is passed to `Guard`.": """
             client.locks locks.* lock. expires_at guard name owner valid_until""",
         "The application turns signals into the context of `Run`.": """
@@ -218,7 +220,7 @@ LACKING_IN = {
             queue. dlq explain fetch timer.list""",
         "`QueueSetting` sets it by its name in the HTTP API.": """
             queue_option.*""",
-        "Failover is always on, and a client stays with a node until it fails.": """
+        "Failover is always on, and a client follows the leader.": """
             client_option. enable_failover health_retry_after_millis load_balancing_strategy""",
         "Each handler has a goroutine, so there is no event loop to block.": """
             event.blocked""",

@@ -11,18 +11,27 @@ import (
 
 func init() {
 	bridge.StepOf = func(step any) bridge.Step { return inboxStep{step.(*Step)} }
-	bridge.EnvelopeOf = func(ctx context.Context, anyTracer, options any) (bridge.Envelope, error) {
+	bridge.NewRecorder = func(ctx context.Context, anyTracer any, envelope *bridge.Envelope) any {
 		tracer, _ := anyTracer.(Tracer)
-		message := outgoing{Partition: pointer(defaultPartition)}
-		err := applyOptions(&message, options.([]MessageOption))
-		if message.TraceID != "" {
-			err = errors.New("queen: the outbox takes no TraceID; put it in a header")
-		}
-		return bridge.Envelope{
-			Partition: *message.Partition, TransactionID: message.TransactionID,
-			Headers: withTrace(ctx, tracer, message.Headers), DelayMs: message.delayMs,
-		}, err
+		return recorder{(&Client{config: clientConfig{tracer: tracer}}).NewTx(ctx), envelope}
 	}
+}
+
+// A recorder is a transaction that is never sent, and gives its message to the outbox.
+type recorder struct {
+	*Tx
+	envelope *bridge.Envelope
+}
+
+func (r recorder) stageMessage(queue definition, m outgoing) (string, error) {
+	if m.TraceID != "" {
+		return "", errors.New("queen: the outbox takes no TraceID; put it in a header")
+	}
+	*r.envelope = bridge.Envelope{
+		Queue: m.Queue, Partition: *m.Partition, TransactionID: m.TransactionID, Payload: string(m.Payload),
+		Settings: queue.options, Headers: m.Headers, DelayMs: m.delayMs,
+	}
+	return "", nil
 }
 
 type inboxStep struct{ *Step }

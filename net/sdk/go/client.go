@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"queen/internal/strictjson"
@@ -18,13 +17,13 @@ import (
 	"queen/internal/transport"
 )
 
-// A Client sends requests to a node or a cluster, with retries and failover. It stays with one node
-// until that node fails. It is safe for concurrent use.
+// A Client sends requests to a node or a cluster, with retries and failover. It prefers the URL
+// that reaches the leader. It is safe for concurrent use.
 type Client struct {
-	config  clientConfig
-	nodes   []*transport.Node
-	current atomic.Int32
-	hooks   *testhook.Hooks
+	config clientConfig
+	nodes  []*transport.Node
+	router router
+	hooks  *testhook.Hooks
 
 	pushes        pushMerger
 	turns         turnTable
@@ -32,7 +31,7 @@ type Client struct {
 	warnings      nameSet
 
 	// Close ends these in order, because each needs the later ones to finish.
-	workers, locks, requests *taskGroup
+	workers, lockTasks, locks, requests *taskGroup
 }
 
 // NewClient returns a client of the nodes at the URLs. It sends no request.
@@ -49,7 +48,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 	}
 	c := &Client{
 		config: config, hooks: testhook.For(urls[0]),
-		workers: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),
+		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),
 	}
 	c.pushes = pushMerger{client: c, queues: map[string]*pushQueue{}}
 	for _, address := range urls {
@@ -59,15 +58,17 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 		}
 		c.nodes = append(c.nodes, node)
 	}
-	c.current.Store(rand.Int32N(int32(len(urls))))
+	c.router = router{nodes: make([]nodeState, len(urls)), fallback: rand.N(len(urls)), waiting: map[*request]waitingPop{}}
 	return c, nil
 }
 
-// Close stops the client's workers gracefully, releases its locks, cancels its other calls and
-// closes its connections. It can be called repeatedly, and always returns nil. Since it waits for
-// the workers, a handler or event callback must cancel the context of [Worker.Run] instead.
+// Close stops the client's workers gracefully, ends the tasks of [Lock.Run], releases its locks,
+// cancels its other calls and closes its connections. It can be called repeatedly, and always returns
+// nil. Since it waits for the workers, a handler or event callback must cancel the context of
+// [Worker.Run] instead.
 func (c *Client) Close() error {
 	c.workers.close()
+	c.lockTasks.close()
 	c.locks.close()
 	c.requests.close()
 	for _, node := range c.nodes {

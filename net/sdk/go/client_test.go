@@ -33,15 +33,16 @@ func writes(client *queen.Client) []func(context.Context) error {
 		func(ctx context.Context) error { return errorOf(client.Put(ctx, "ns", "key", 1, time.Hour)) },
 		func(ctx context.Context) error { return output.Schedule(ctx, client, "key", 1, queen.Timing{}) },
 		func(ctx context.Context) error { return client.Ack(ctx, queen.Delivery{}, nil) },
-		func(ctx context.Context) error { return errorOf(client.TryLock(ctx, "lock", time.Hour)) },
 	}
 }
+
+type hidden struct{ n int }
 
 func TestBadInputFailsBeforeAnyRequest(t *testing.T) {
 	ctx, client := t.Context(), scripted(t, func(_ http.ResponseWriter, r *http.Request) { t.Error("sent", r.URL) })
 	cycle := map[string]any{}
 	cycle["self"] = cycle
-	for _, value := range []any{math.NaN(), make(chan int), cycle, "\xff", map[string]int{"\xff": 1}, []struct{ S string }{{"\xff"}}, raw("\"\xff\""), raw("{")} {
+	for _, value := range []any{math.NaN(), make(chan int), cycle, "\xff", map[string]int{"\xff": 1}, []struct{ S string }{{"\xff"}}, raw("\"\xff\""), raw("{"), hidden{1}, []any{&hidden{}}} {
 		is(t, errorOf(output.PushBatch(ctx, client, []queen.Item[any]{{Data: 1}, {Data: value}})), queen.ErrInvalidPayload)
 		tx := client.NewTx(ctx)
 		tx.Put("ns", "key", value, time.Hour)
@@ -53,6 +54,10 @@ func TestBadInputFailsBeforeAnyRequest(t *testing.T) {
 	for text, err := range map[string]error{
 		"Lease is 30ns, but must be at least 1s; write a duration such as 30*time.Second": newWorker(client, succeed, queen.Lease(30)).Run(ctx),
 
+		"Delay is 30ns":          errorOf(output.Push(ctx, client, 1, queen.Delay(30))),
+		"no exported field":      queen.NewWorker(client, queen.DefineQueue[hidden]("q"), "g", func(context.Context, queen.Message[hidden], *queen.Step) error { return nil }).Run(ctx),
+		"State.Initial":          queen.NewStatefulWorker(client, input, "g", queen.State[hidden]{Namespace: "ns", Forever: true}, func(context.Context, queen.Message[int], *queen.Step, *hidden) error { return nil }).Run(ctx),
+		"Every and Cron":         queen.DefineWorkflow[int, int]("a").Schedule(ctx, client, "daily", 1, queen.RunSchedule{}),
 		"Concurrency is 0":       newWorker(client, succeed, queen.Concurrency(0)).Run(ctx),
 		"State.TTL is 30ns":      stateful(queen.State[int]{Namespace: "ns", TTL: 30}, "g"),
 		"one of TTL and Forever": stateful(queen.State[int]{Namespace: "ns"}, "g"),
@@ -211,6 +216,9 @@ func TestAPoppedMessageCanBeRenewedUntilItIsAcked(t *testing.T) {
 	is(t, b.Client.Renew(ctx, message, time.Minute), queen.ErrLeaseLost)
 	equal(t, queentest.DeadLetters(b, input)[0].Error, "bad")
 	equal(t, len(must(input.Pop(ctx, b.Client, queen.PopOptions{Group: "new", FromNew: true}))), 0)
+	message = must(input.Pop(ctx, b.Client, queen.PopOptions{Group: "late", Lease: time.Second}))[0].Delivery
+	b.Advance(time.Minute)
+	is(t, b.Client.Ack(ctx, message, nil), queen.ErrLeaseLost)
 }
 
 func TestACancelledPopReturnsItsMessageOrLeavesNoLease(t *testing.T) {

@@ -125,17 +125,16 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 		parts = append(parts, call.body, []byte(","))
 	}
 	parts[len(parts)-1] = []byte("]")
+	steps := &request{method: "POST", path: route("steps"), loseResponse: loseResponse}
 	if next != nil {
+		steps.popName = newID()
 		pop, err := strictjson.Marshal(next.pop)
 		if err != nil {
 			return stepsResponse{}, err
 		}
 		parts = append(parts, []byte(`,"next":`), pop)
 	}
-	steps := &request{
-		method: "POST", path: route("steps"), body: slices.Concat(append(parts, []byte("}"))...),
-		leases: next != nil, loseResponse: loseResponse,
-	}
+	steps.body = slices.Concat(append(parts, []byte("}"))...)
 	response, err := fetch(ctx, c.session, steps, func(response *stepsResponse) bool {
 		return slices.EqualFunc(commits, response.Results, func(call *commit, v verdict) bool {
 			return v.complete() && (!v.Success || len(v.Results) >= call.plan.keyOps)
@@ -144,5 +143,6 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 	for _, call := range commits {
 		call.repeated = call.repeated || steps.uncertain
 	}
+	response.Next.recovered = steps.uncertain
 	return response, err
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 type inHandlerKey struct{}
+type stepKey struct{}
 
 // Outside allows writes through the client with a handler's context. Such writes are not part of
 // the step, so they repeat when the handler runs again.
@@ -44,6 +46,19 @@ func withEndOf(ctx, other context.Context) (context.Context, context.CancelFunc)
 	return child, func() {
 		stop()
 		cancel(nil)
+	}
+}
+
+// withGrace returns a context that outlasts ctx by the grace period.
+func withGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	child, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		sleep(child, grace)
+		cancel()
+	})
+	return child, func() {
+		stop()
+		cancel()
 	}
 }
 

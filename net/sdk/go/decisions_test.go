@@ -28,15 +28,19 @@ func TestAPlanEndsBeforeALimitOrAnOverflow(t *testing.T) {
 	}
 }
 
-func TestCommitsWaitOnlyWhileOthersCanJoin(t *testing.T) {
-	now := time.Now()
+func TestReadsWaitOnlyForHandlersAndCommitsAlsoForRequests(t *testing.T) {
 	for _, c := range []struct {
-		held, inFlight, active int
-		want                   time.Duration
-	}{{1, 0, 1, 0}, {1, 0, 2, handlerWait}, {1, 1, 2, maxGatherTime}, {32, 32, 64, 0}} {
-		g := gatherer{commits: make([]*commit, c.held), inFlight: c.inFlight, active: c.active, heldSince: now, changedAt: now}
-		if got := g.remainingWait(now); got != c.want {
-			t.Errorf("%+v: the wait is %v", c, got)
+		held, inFlight, active, quiet, age int
+		reads, commits                     bool
+	}{
+		{1, 0, 1, 0, 0, true, true}, {1, 0, 2, 0, 0, false, false}, {1, 0, 2, 3, 3, true, true}, {1, 0, 2, 0, 5, true, false},
+		{1, 1, 2, 0, 0, true, false}, {1, 1, 2, 0, 50, true, true}, {32, 32, 64, 0, 0, true, true}, {32, 0, 64, 0, 5, true, true},
+	} {
+		g := gatherer{reads: make([]*read, c.held), inFlight: c.inFlight, active: c.active, quiet: c.quiet, readAge: c.age, commitAge: c.age}
+		reads, _ := g.due()
+		g.reads, g.commits = nil, make([]*commit, c.held)
+		if _, commits := g.due(); reads != c.reads || commits != c.commits {
+			t.Errorf("%+v: got %v and %v", c, reads, commits)
 		}
 	}
 }

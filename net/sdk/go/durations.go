@@ -35,11 +35,12 @@ func toUnitsOrZero(option string, duration, unit time.Duration) (int64, error) {
 }
 
 // delayMillis accepts fractions of a millisecond, since delays are often computed from a deadline.
-func delayMillis(delay time.Duration) (*int64, error) {
+func delayMillis(option string, delay time.Duration) (*int64, error) {
 	if delay < 0 {
-		return nil, fmt.Errorf("queen: the delay is %v, but must not be negative", delay)
+		return nil, fmt.Errorf("queen: the delay is %v, but must not be negative; for a time that may have passed, use max(0, time.Until(t))", delay)
 	}
-	return pointer(roundUp(delay, time.Millisecond)), nil
+	_, err := toUnitsOrZero(option, delay, time.Microsecond)
+	return pointer(roundUp(delay, time.Millisecond)), err
 }
 
 func roundUp(duration, unit time.Duration) int64 {

@@ -60,9 +60,10 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("queen: %s (HTTP %d): %s", e.Code, e.Status, e.Message)
 }
 
-// Is matches [ErrNotFound] and [ErrConflict].
+// Is matches [ErrNotFound], [ErrConflict] and [ErrLeaseLost].
 func (e *Error) Is(target error) bool {
-	return target == ErrNotFound && e.Code == "not_found" || target == ErrConflict && e.Code == "kv_precondition"
+	return target == ErrNotFound && e.Code == "not_found" || target == ErrConflict && e.Code == "kv_precondition" ||
+		target == ErrLeaseLost && e.Code == "rejected_ack"
 }
 
 // transient reports whether the same request may succeed later. A 413 is final, even from a proxy.
@@ -120,8 +121,12 @@ func (e retryAfter) Error() string {
 }
 
 // RetryAfter returns an error with which a handler gets its message again after the delay, without
-// spending a retry. The delay is limited to seven days.
+// spending a retry. The delay is limited to seven days. A positive one below a microsecond, such as
+// an untyped 30, makes it an ordinary failure.
 func RetryAfter(delay time.Duration, reason string) error {
+	if _, err := delayMillis("RetryAfter", max(delay, 0)); err != nil {
+		return fmt.Errorf("%s: %w", reason, err)
+	}
 	return retryAfter{min(max(delay, 0), maxRetryDelay), reason}
 }
 

@@ -14,14 +14,21 @@ type lease struct {
 	admission context.Context
 	remaining atomic.Int32
 	end       context.CancelFunc
+	length    time.Duration
+	renewedAt time.Time
 }
 
 func startLease(e *engine, leased *batch, partitions [][]*rawMessage) {
 	ctx, end := context.WithCancel(e.session.halted)
 	l := &lease{engine: e, admission: e.slots.admission(), end: end}
+	l.length, l.renewedAt = time.Duration(e.config.leaseSeconds)*time.Second, time.Now()
 	l.remaining.Store(int32(len(partitions)))
+	markers := new(markerCache)
+	for _, marker := range leased.Markers {
+		markers.put(markerID(e.config.subscription.Group, marker.Key), marker.Version, time.Now())
+	}
 	for i, messages := range partitions {
-		run := newPartitionRun(e, messages)
+		run := newPartitionRun(e, messages, markers)
 		if i < len(leased.State) && leased.State[i].PartitionID == messages[0].PartitionID {
 			state := leased.State[i].storedKey
 			if !leased.State[i].Found {
@@ -35,10 +42,7 @@ func startLease(e *engine, leased *batch, partitions [][]*rawMessage) {
 		l.runs = append(l.runs, run)
 	}
 	e.poller.work.Add(1)
-	go l.keep(ctx)
-	for _, run := range l.runs {
-		go l.admit(run)
-	}
+	go l.keep(ctx, leased.recovered)
 }
 
 func (l *lease) admit(run *partitionRun) {
@@ -72,32 +76,33 @@ func (l *lease) admit(run *partitionRun) {
 	e.poller.partitionDone()
 }
 
-func (l *lease) keep(ctx context.Context) {
-	e, id := l.engine, l.runs[0].messages[0].LeaseID
-	length := time.Duration(e.config.leaseSeconds) * time.Second
-	for renewedAt := time.Now(); sleep(ctx, length/3-time.Since(renewedAt)); {
-		valid, cancel := context.WithDeadline(ctx, renewedAt.Add(length))
-		renewed, sentAt, err := l.renew(valid, id, length)
-		cancel()
+// keep starts the partitions, and renews the lease. A recovered lease is renewed first.
+func (l *lease) keep(ctx context.Context, recovered bool) {
+	held := !recovered || l.renew(ctx)
+	for _, run := range l.runs {
+		go l.admit(run)
+	}
+	for held && sleep(ctx, l.length/3-time.Since(l.renewedAt)) {
+		held = l.renew(ctx)
+	}
+}
+
+// renew cancels the partitions that are no longer leased, and reports whether any remains.
+func (l *lease) renew(ctx context.Context) bool {
+	ctx, cancel := context.WithDeadline(ctx, l.renewedAt.Add(l.length))
+	defer cancel()
+	via := persistentSender{renewalSender{l.engine.client, l.length}}
+	for {
+		l.renewedAt = time.Now()
+		renewed, err := renewLease(ctx, via, l.runs[0].messages[0].LeaseID, l.engine.config.leaseSeconds)
+		if err != nil && sleep(ctx, min(time.Second, l.length/10)) {
+			continue // A refused token may be replaced before the lease expires.
+		}
 		for _, run := range l.runs {
 			if err != nil || !renewed.covers(&run.messages[0].Delivery) {
 				run.cancel(ErrLeaseLost)
 			}
 		}
-		if err != nil || !*renewed.Success {
-			return
-		}
-		renewedAt = sentAt
-	}
-}
-
-// renew also retries a refused token, which may be replaced before the lease expires.
-func (l *lease) renew(ctx context.Context, id string, length time.Duration) (renewal, time.Time, error) {
-	for {
-		sentAt := time.Now()
-		renewed, err := renewLease(ctx, renewalSender{l.engine.client, length}, id, l.engine.config.leaseSeconds, true)
-		if err == nil || !sleep(ctx, min(time.Second, length/10)) {
-			return renewed, sentAt, err
-		}
+		return err == nil && *renewed.Success
 	}
 }

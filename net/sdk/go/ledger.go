@@ -83,7 +83,11 @@ func (l *ledger) load(ctx context.Context, id keyID, message *rawMessage) error 
 	if _, cached := l.stored[id]; !cached {
 		l.stored[id] = rows[id]
 	}
-	l.ahead.keep(ids[1:], rows, time.Now())
+	for _, predicted := range ids[1:] {
+		if row, wasRead := rows[predicted]; wasRead {
+			l.ahead.markers.put(predicted, row.Version, time.Now())
+		}
+	}
 	return nil
 }
 
@@ -125,5 +129,5 @@ func (l *ledger) invalidate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.stored)
-	l.ahead = readAhead{}
+	l.ahead = readAhead{markers: new(markerCache)}
 }

@@ -20,6 +20,7 @@ type Lock struct {
 	name, owner string
 	ttlSeconds  int64
 	grant       atomic.Pointer[lockGrant]
+	tasks       atomic.Int32 // that Run is executing
 	tenure      context.Context
 	end         context.CancelCauseFunc
 
@@ -62,8 +63,12 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 	}
 }
 
-// TryLock acquires the lock, or returns [ErrLocked].
+// TryLock acquires the lock, or returns [ErrLocked]. After [ErrOutcomeUnknown], the client tries for
+// a minute to release what it may have acquired. In a handler, pass [Outside].
 func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
+	if checkOutsideHandler(ctx) != nil {
+		return nil, errors.New("queen: a lock is not part of the handler's step; acquire it with queen.Outside(ctx)")
+	}
 	config := lockConfig{permits: 1}
 	seconds, err := toUnits("the lock's TTL", ttl, time.Second)
 	if err = cmp.Or(err, applyOptions(&config, options)); err != nil {
@@ -76,20 +81,42 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 	ctx, cancel := withEndOf(ctx, open)
 	defer cancel()
 	lock := &Lock{client: c, name: name, owner: processName() + ":" + newID(), ttlSeconds: seconds, requests: make(semaphore, 1)}
-	sentAt := time.Now()
-	grants, err := operate[lockGrant](ctx, c, "locks", newID(),
-		parameters{"op": "acquire", "name": name, "ttlSeconds": seconds, "owner": lock.owner, "limit": config.permits})
-	if err != nil || !grants[0].Acquired {
-		done()
-		return nil, cmp.Or(err, fmt.Errorf("%w: %q", ErrLocked, name))
-	}
 	lock.tenure, lock.end = context.WithCancelCause(context.Background())
-	lock.hold(grants[0], sentAt)
+	key := newID()
+	err = lock.acquire(ctx, c, key, config.permits)
 	go func() {
 		defer done()
-		lock.keep(open)
+		if err == nil {
+			lock.keep(open)
+		} else if errors.Is(err, ErrOutcomeUnknown) {
+			lock.abandon(open, key, config.permits)
+		}
 	}()
+	if err != nil {
+		return nil, err
+	}
 	return lock, nil
+}
+
+func (l *Lock) acquire(ctx context.Context, via sender, key string, permits int) error {
+	sentAt := time.Now()
+	grants, err := operate[lockGrant](ctx, via, "locks", key,
+		parameters{"op": "acquire", "name": l.name, "ttlSeconds": l.ttlSeconds, "owner": l.owner, "limit": permits})
+	if err != nil || !grants[0].Acquired {
+		return cmp.Or(err, fmt.Errorf("%w: %q", ErrLocked, l.name))
+	}
+	l.hold(grants[0], sentAt)
+	return nil
+}
+
+// abandon repeats an acquisition under its key, which returns the token that the release needs.
+func (l *Lock) abandon(open context.Context, key string, permits int) {
+	ctx, cancel := withGrace(open, releaseTimeout)
+	defer cancel()
+	defer time.AfterFunc(time.Minute, cancel).Stop()
+	if l.acquire(ctx, persistentSender{l.client}, key, permits) == nil {
+		l.releaseOrWarn(open)
+	}
 }
 
 // Token returns the fencing token, which rises with every renewal and every holder.
@@ -107,12 +134,22 @@ func (l *Lock) Held() bool {
 func (l *Lock) Done() <-chan struct{} { return l.tenure.Done() }
 
 // Run calls task and then releases the lock. If the lock is lost meanwhile, the task's context
-// ends with the cause [ErrLockNotHeld].
+// ends with the cause [ErrLockNotHeld]. [Client.Close] ends it with [ErrClosed] and waits for the
+// task; after 25 seconds it leaves the lock to expire instead.
 func (l *Lock) Run(ctx context.Context, task func(ctx context.Context) error) error {
 	if err := l.checkHeld(); err != nil {
 		return err
 	}
-	defer l.releaseOrWarn()
+	ctx, done, err := l.client.lockTasks.begin(ctx)
+	if err != nil {
+		return err
+	}
+	waiting, stopWaiting := withGrace(l.client.lockTasks.ctx, defaultGrace)
+	defer stopWaiting()
+	context.AfterFunc(waiting, done)
+	defer l.releaseOrWarn(ctx)
+	l.tasks.Add(1)
+	defer l.tasks.Add(-1)
 	ctx, cancel := withEndOf(ctx, l.tenure)
 	defer cancel()
 	return task(ctx)
@@ -150,11 +187,17 @@ func (l *Lock) renew(ctx context.Context) error {
 }
 
 // Release ends the tenure, or returns [ErrLockNotHeld] if it had ended. After any other error the
-// lock is no longer renewed, and expires.
+// lock is no longer renewed, and expires. It outlasts the context by three seconds, so that a
+// deferred call also works after a cancellation.
 func (l *Lock) Release(ctx context.Context) error {
 	if l.tenure.Err() != nil {
 		return l.notHeld()
 	}
+	if step, inHandler := ctx.Value(stepKey{}).(*Step); inHandler && step.postponeRelease(l) {
+		return nil
+	}
+	ctx, cancel := withGrace(ctx, releaseTimeout)
+	defer cancel()
 	l.end(l.notHeld())
 	if err := l.requests.acquire(ctx); err != nil {
 		return err
@@ -173,9 +216,7 @@ func (l *Lock) Release(ctx context.Context) error {
 	return err
 }
 
-func (l *Lock) releaseOrWarn() {
-	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
-	defer cancel()
+func (l *Lock) releaseOrWarn(ctx context.Context) {
 	if err := l.Release(ctx); err != nil && !errors.Is(err, ErrLockNotHeld) {
 		l.client.config.log.Warn("queen: could not release a lock", "lock", l.name, "error", err)
 	}
@@ -193,7 +234,10 @@ func (l *Lock) keep(open context.Context) {
 		}
 		cancel()
 	}
-	l.releaseOrWarn()
+	if l.tasks.Load() > 0 {
+		l.end(l.notHeld()) // A release would let a successor run beside the task.
+	}
+	l.releaseOrWarn(open)
 }
 
 func (l *Lock) ttl() time.Duration { return time.Duration(l.ttlSeconds) * time.Second }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"queen/internal/strictjson"
 )
 
 // newID returns a UUID of version 7.
@@ -33,6 +35,22 @@ var componentSpelling = strings.NewReplacer("+", "%20", "%21", "!", "%27", "'", 
 
 // escape equals JavaScript's encodeURIComponent, which defines the keys of markers for all SDKs.
 func escape(name string) string { return componentSpelling.Replace(url.QueryEscape(name)) }
+
+// checkName rejects the empty name, which is usually a field that was never set.
+func checkName(subject, name string) error {
+	if name == "" {
+		return fmt.Errorf("queen: %s is empty", subject)
+	}
+	return strictjson.CheckStrings(name)
+}
+
+// checkKey is like checkName, for a name that becomes part of a key.
+func checkKey(subject, name string, maxBytes int) error {
+	if len(name) > maxBytes || strings.Contains(name, "\x00") {
+		return fmt.Errorf("queen: %s must have at most %d bytes, and no NUL", subject, maxBytes)
+	}
+	return checkName(subject, name)
+}
 
 // route joins and escapes the segments of an API path.
 func route(segments ...string) string {

@@ -43,10 +43,10 @@ type partitionRun struct {
 	stalled *rawMessage
 }
 
-func newPartitionRun(e *engine, messages []*rawMessage) *partitionRun {
+func newPartitionRun(e *engine, messages []*rawMessage, markers *markerCache) *partitionRun {
 	p := &partitionRun{engine: e, messages: messages}
 	p.ctx, p.cancel = context.WithCancelCause(e.handlers)
-	p.ledger = ledger{reader: &e.reader, network: make(semaphore, 1), stored: map[keyID]storedKey{}, ahead: readAhead{messages: messages}}
+	p.ledger = ledger{reader: &e.reader, network: make(semaphore, 1), stored: map[keyID]storedKey{}, ahead: readAhead{messages, markers, 0}}
 	p.runner = stepRunner{engine: e, ctx: p.ctx, ledger: &p.ledger, await: p.await}
 	p.contention = contention{session: &e.session, claimsDenied: &e.claimsDenied}
 	return p
@@ -68,6 +68,7 @@ func (p *partitionRun) run() {
 			p.add(step)
 		}
 		p.contention.release()
+		p.runner.releaseLocks()
 	}
 	for message := range p.runner.spans {
 		p.runner.endSpan(message, "lease_lost", nil)
@@ -108,8 +109,9 @@ func (p *partitionRun) await(done <-chan struct{}) {
 }
 
 func (p *partitionRun) add(step *finishedStep) {
+	p.engine.gatherer.progressed.Store(true)
 	p.ledger.setPending(append(p.ledger.pending, step))
-	if p.singly || step.endsBatch() || p.isLast(step) {
+	if p.singly || len(p.runner.locks) > 0 || step.endsBatch() || p.isLast(step) {
 		p.flush()
 	} else if p.linger == nil {
 		p.linger = time.After(lingerTime)

@@ -87,6 +87,7 @@ func (p *poller) reserve(slots int) *reservation {
 	p.reserved += slots
 	pop := p.config.subscription.subscription()
 	pop["partitions"], pop["leaseSeconds"], pop["state"] = slots, p.config.leaseSeconds, p.config.stateNamespace
+	pop["onceField"] = p.config.onceField
 	if pop["batch"] = p.config.batch; p.config.batch == 0 {
 		pop["batch"], pop["perPartition"] = min(maxBatch, perPartition*slots), perPartition
 	}
@@ -121,11 +122,16 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 	// A pop that does not wait shows at once that an outage has ended.
 	pop.onRetry = func(error) { pop.query["wait"], pop.wait = false, 0 }
 	leased, err := fetch(ctx, p.session, pop, hasMessages)
+	leased.recovered = pop.uncertain
 	if err != nil && p.stopping.Err() == nil {
 		p.fail(err)
 	}
 	if wait && len(leased.Messages) == 0 {
 		sleep(p.stopping, time.Until(due)) // A server that never waits must not cause a busy loop.
+		// A deleted queue looks empty, and the next push would create it with the default options.
+		if queue := p.config.queue; len(queue.options) > 0 && pop.wait > 0 {
+			queue.configure(p.stopping, p.session, "create") // The next pop reports any refusal.
+		}
 	}
 	p.deliver(reserved, &leased)
 	p.update(func() { p.openPops--; p.subscribed = p.subscribed || err == nil })

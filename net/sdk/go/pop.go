@@ -60,7 +60,7 @@ func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) (
 }
 
 func popRequest(queue string, query parameters, wait time.Duration) *request {
-	return &request{method: "GET", path: route("pop", "queue", queue), query: query, wait: wait, leases: true, mayBeEmpty: true}
+	return &request{method: "GET", path: route("pop", "queue", queue), query: query, wait: wait, popName: newID(), mayBeEmpty: true}
 }
 
 func hasMessages(b *batch) bool { return b.Messages != nil }
@@ -124,7 +124,7 @@ func (o outcome) ack(message *Delivery) ackOp {
 
 // Ack settles a popped message, and completes the earlier ones of its partition. The result has the
 // meaning of a handler's: nil completes the message, [NonRetryable] dead-letters it, [RetryAfter]
-// delays it, and any other error spends a retry.
+// delays it, and any other error spends a retry. After the lease has ended, it returns [ErrLeaseLost].
 func (c *Client) Ack(ctx context.Context, message Delivery, result error) error {
 	tx := c.NewTx(ctx)
 	tx.Ack(message, result)
@@ -136,9 +136,9 @@ type renewal struct {
 	PartitionIDs []string
 }
 
-func renewLease(ctx context.Context, via sender, id string, seconds int64, persistent bool) (renewal, error) {
+func renewLease(ctx context.Context, via sender, id string, seconds int64) (renewal, error) {
 	return fetch(ctx, via, &request{
-		method: "POST", path: route("lease", id, "extend"), body: parameters{"seconds": seconds}, persistent: persistent,
+		method: "POST", path: route("lease", id, "extend"), body: parameters{"seconds": seconds},
 	}, func(r *renewal) bool { return r.Success != nil })
 }
 
@@ -149,7 +149,7 @@ func (c *Client) Renew(ctx context.Context, message Delivery, lease time.Duratio
 	if err != nil {
 		return err
 	}
-	renewed, err := renewLease(ctx, c, message.LeaseID, seconds, false)
+	renewed, err := renewLease(ctx, c, message.LeaseID, seconds)
 	if err == nil && !renewed.covers(&message) {
 		return ErrLeaseLost
 	}

@@ -30,7 +30,8 @@ type outgoing struct {
 }
 
 // Partition sets the partition, within which messages keep their order. The default is "Default",
-// or in a step the partition that the input's producer named.
+// or in a step the partition that the input's producer named. A worker with [State] needs names of
+// 1 to 512 bytes, because they become keys.
 func Partition(name string) MessageOption {
 	return func(m *outgoing) error { m.Partition = &name; return strictjson.CheckStrings(name) }
 }
@@ -38,12 +39,7 @@ func Partition(name string) MessageOption {
 // TransactionID sets the deduplication key, which is unique by default. A step's push takes none,
 // because a duplicate would roll back the whole step.
 func TransactionID(id string) MessageOption {
-	return func(m *outgoing) error {
-		if m.TransactionID = id; id == "" {
-			return errors.New("queen: TransactionID is empty")
-		}
-		return strictjson.CheckStrings(id)
-	}
+	return func(m *outgoing) error { m.TransactionID = id; return checkName("TransactionID", id) }
 }
 
 // TraceID sets the UUID under which the broker's traces list the message. A step's pushes inherit it.
@@ -67,9 +63,10 @@ func Headers(headers map[string]string) MessageOption {
 	}
 }
 
-// Delay stores the message as a timer until the delay has passed.
+// Delay stores the message as a timer until the delay has passed. It must be zero or at least a
+// microsecond, so that an untyped 30 is an error.
 func Delay(delay time.Duration) MessageOption {
-	return func(m *outgoing) (err error) { m.delayMs, err = delayMillis(delay); return err }
+	return func(m *outgoing) (err error) { m.delayMs, err = delayMillis("Delay", delay); return err }
 }
 
 // An origin supplies the trace and the default partition of outgoing messages.

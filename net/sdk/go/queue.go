@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"strings"
 
@@ -29,22 +28,14 @@ type definition struct {
 // DefineQueue describes a queue. An invalid option is reported by the calls that would apply it.
 func DefineQueue[T any](name string, options ...QueueOption) Queue[T] {
 	def := definition{name: name, options: map[string]any{}}
-	def.err = cmp.Or(applyOptions(&def, options), strictjson.CheckStrings(name))
+	def.err = applyOptions(&def, options)
 	return Queue[T]{def}
 }
 
-func (d definition) check() error {
-	if d.name == "" {
-		return errors.New("queen: the queue's name is empty; use DefineQueue")
-	}
-	return d.err
-}
+func (d definition) check() error { return cmp.Or(checkName("the queue's name", d.name), d.err) }
 
 // Name returns the queue's name.
 func (q Queue[T]) Name() string { return q.def.name }
-
-// Settings returns a copy of the definition's options, by their names in the HTTP API.
-func (q Queue[T]) Settings() map[string]any { return maps.Clone(q.def.options) }
 
 // Encode validates a payload and returns its JSON text. A bad one matches [ErrInvalidPayload].
 func (q Queue[T]) Encode(data T) (json.RawMessage, error) {
@@ -94,7 +85,8 @@ func (q Queue[T]) Configure(ctx context.Context, client *Client) error {
 	return err
 }
 
-// Delete removes the queue with its messages.
+// Delete removes the queue with its messages. Stop its other producers first: they have already
+// applied their definition, so their next push would create it with the default options.
 func (q Queue[T]) Delete(ctx context.Context, client *Client) error {
 	defer client.createdQueues.remove(q.def.name)
 	return client.Do(ctx, "DELETE", route("resources", "queues", q.def.name), nil, nil)

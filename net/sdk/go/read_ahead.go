@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"queen/internal/strictjson"
@@ -18,37 +19,41 @@ const (
 	maxFieldDepth        = 2
 )
 
-// readAhead holds the markers that a partition's later messages will probably ask for, so that each
-// does not cost a round trip. The commit checks their versions like those of any other read.
-type readAhead struct {
-	messages []*rawMessage
-	markers  map[keyID]prefetchedMarker
-	unused   int
-}
+// A markerCache holds the markers that a batch's handlers will probably ask for, so that each does
+// not cost a round trip. The commit checks their versions like those of any other read.
+type markerCache struct{ sync.Map }
 
-type prefetchedMarker struct {
+type cachedMarker struct {
 	storedKey
 	readAt time.Time
 }
 
+func markerID(group, key string) keyID { return keyID{markerNamespace, escape(group) + "/" + key} }
+
+func (c *markerCache) put(id keyID, version int64, now time.Time) {
+	marker := cachedMarker{readAt: now}
+	if version != 0 {
+		marker.storedKey = storedKey{json.RawMessage("true"), version}
+	}
+	c.Store(id, marker)
+}
+
+// readAhead predicts the markers of one partition's later messages.
+type readAhead struct {
+	messages []*rawMessage
+	markers  *markerCache
+	unused   int
+}
+
+// take returns each marker only once, because the step that takes it probably sets it.
 func (r *readAhead) take(id keyID, now time.Time) (storedKey, bool) {
-	marker, found := r.markers[id]
+	entry, _ := r.markers.LoadAndDelete(id)
+	marker, found := entry.(cachedMarker)
 	if !found || now.Sub(marker.readAt) > maxMarkerAge {
 		return storedKey{}, false
 	}
 	r.unused = 0
 	return marker.storedKey, true
-}
-
-func (r *readAhead) keep(ids []keyID, rows map[keyID]storedKey, now time.Time) {
-	for _, id := range ids {
-		if r.markers == nil {
-			r.markers = map[keyID]prefetchedMarker{}
-		}
-		if row, wasRead := rows[id]; wasRead {
-			r.markers[id] = prefetchedMarker{row, now}
-		}
-	}
 }
 
 // predict replaces the longest field of message in a marker's key by that field of each later message.

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-const maxReadKeys = 256
+// maxReadKeys is the broker's limit for one request.
+const maxReadKeys = 1024
 
 // A reader merges the reads of a worker's handlers.
 type reader struct {

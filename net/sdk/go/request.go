@@ -23,6 +23,7 @@ type request struct {
 	query        parameters
 	body         any
 	key          string // Idempotency-Key
+	popName      string // makes a repeat return the batch that an earlier attempt has leased
 
 	result any // a pointer
 	// complete checks the decoded result. A success that fails it did not come from the broker.
@@ -31,7 +32,6 @@ type request struct {
 
 	timeout, wait time.Duration
 	writes        bool
-	leases        bool
 	persistent    bool // retry until the context ends
 	unrepeatable  bool
 	loseResponse  bool // a fault that queentest injects
@@ -40,6 +40,8 @@ type request struct {
 	// uncertain is set once an attempt has ended with an unknown outcome.
 	uncertain bool
 }
+
+var errMoved = errors.New("queen: the pop moves to the leader")
 
 var outageBackoff = backoff{100 * time.Millisecond, 2 * time.Second, 2}
 
@@ -74,7 +76,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 	plan := c.retryPlan(r.persistent)
 	var refresh, redialed bool
 	for sleep(ctx, time.Until(plan.notBefore[plan.node])) {
-		if err = c.attempt(ctx, c.nodes[plan.node], r, body, refresh); err == nil {
+		if err = c.attempt(ctx, plan.node, r, body, refresh); err == nil {
 			return nil
 		}
 		if deadline, limited := ctx.Deadline(); limited && !time.Now().Before(deadline) {
@@ -87,6 +89,9 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		switch {
 		case ctx.Err() != nil:
 			return contextError(ctx)
+		case err == errMoved:
+			r.uncertain, plan.node = true, c.router.first(time.Now())
+			continue
 		case refresh:
 			continue
 		case failure == nil && (response == nil || !response.transient()):
@@ -95,10 +100,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 			redialed = true
 			continue
 		}
-		failed := plan.node
-		again := plan.advance(response, time.Now(), jitter)
-		c.current.CompareAndSwap(int32(failed), int32(plan.node))
-		if !again || r.unrepeatable && r.uncertain {
+		if !plan.advance(response, time.Now(), jitter) || r.unrepeatable && r.uncertain {
 			return err
 		}
 		if r.onRetry != nil {
@@ -135,7 +137,7 @@ type retryPlan struct {
 
 func (c *Client) retryPlan(persistent bool) retryPlan {
 	plan := retryPlan{
-		node: int(c.current.Load()), notBefore: make([]time.Time, len(c.nodes)),
+		node: c.router.first(time.Now()), notBefore: make([]time.Time, len(c.nodes)),
 		maxFailures: max(c.config.attempts, len(c.nodes)), maxThrottled: c.config.throttledAttempts,
 		onFailure:  backoff{c.config.retryDelay, time.Minute, 2},
 		onThrottle: backoff{500 * time.Millisecond, 30 * time.Second, 2},
@@ -166,7 +168,7 @@ func (p *retryPlan) advance(response *Error, now time.Time, jitter func(time.Dur
 	return p.failures < p.maxFailures
 }
 
-func (c *Client) attempt(ctx context.Context, node *transport.Node, r *request, body []byte, refresh bool) error {
+func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte, refresh bool) error {
 	header, target := c.config.header.Clone(), r.path
 	if c.config.token != nil {
 		token, err := c.token(ctx, refresh)
@@ -181,27 +183,58 @@ func (c *Client) attempt(ctx context.Context, node *transport.Node, r *request, 
 	if r.key != "" {
 		header.Set("Idempotency-Key", r.key)
 	}
-	if r.leases {
+	if r.popName != "" {
+		header.Set("Queen-Pop-Id", r.popName)
 		header.Set("Queen-Worker", processName())
 	}
 	if len(r.query) > 0 {
 		target += "?" + strings.ReplaceAll(r.query.values().Encode(), "+", "%20")
 	}
-	response, err := node.Do(ctx, transport.Request{
+	if r.popName != "" && r.wait > 0 {
+		var unwatch func()
+		ctx, unwatch = c.router.watch(ctx, r, node)
+		defer unwatch()
+	}
+	response, err := c.nodes[node].Do(ctx, transport.Request{
 		Method: r.method, Target: target, Header: header, Body: body,
-		Timeout: cmp.Or(r.timeout, c.config.timeout) + r.wait, Drain: r.leases, Unrepeatable: r.unrepeatable,
+		Timeout: cmp.Or(r.timeout, c.config.timeout) + r.wait, Drain: r.popName != "", Unrepeatable: r.unrepeatable,
 	})
 	if err != nil {
+		if ctx.Err() == nil {
+			c.router.recordHealth(node, false, time.Now())
+		} else if r.popName != "" && r.wait > 0 {
+			return errMoved
+		}
 		return fmt.Errorf("queen: %w", err)
 	}
 	if r.loseResponse {
 		r.loseResponse = false
 		return &transport.Failure{Sent: true, Stale: true, Err: errors.New("queentest dropped the response")}
 	}
-	if ignored := response.Header.Get("Queen-Ignored"); ignored != "" {
-		c.warnOnce("the broker ignored part of a request", "ignored", ignored, "path", r.path)
+	for ignored := range strings.SplitSeq(response.Header.Get("Queen-Ignored"), ", ") {
+		if ignored != "" && !strings.HasSuffix(ignored, "onceField") { // That is only a hint.
+			c.warnOnce("the broker ignored part of a request", "ignored", ignored, "path", r.path)
+		}
 	}
-	return r.decode(response)
+	err = r.decode(response)
+	if failure, _ := err.(*Error); mayHaveApplied(nil, failure) {
+		c.router.recordHealth(node, false, time.Now())
+		return err
+	}
+	id, leaderID := response.Header.Get("Queen-Node"), response.Header.Get("Queen-Leader")
+	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
+		go c.probe(other)
+	}
+	return err
+}
+
+// probe checks a node's health, so that no request has to wait for a node that is down.
+func (c *Client) probe(node int) {
+	if ctx, end, err := c.requests.begin(context.Background()); err == nil {
+		defer end()
+		response, _ := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: c.config.header, Timeout: probeInterval})
+		c.router.recordHealth(node, response.Status == 200, time.Now())
+	}
 }
 
 func (c *Client) token(caller context.Context, refresh bool) (string, error) {
@@ -242,6 +275,14 @@ func isCode(text string) bool {
 // A sender is a client, or a worker's session.
 type sender interface {
 	send(ctx context.Context, r *request) error
+}
+
+// A persistentSender retries until the context ends.
+type persistentSender struct{ sender }
+
+func (s persistentSender) send(ctx context.Context, r *request) error {
+	r.persistent = true
+	return s.sender.send(ctx, r)
 }
 
 // fetch sends a request, and decodes a response that complete accepts.

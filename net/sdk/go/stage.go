@@ -14,6 +14,7 @@ type Stager interface {
 	origin() origin
 	// fail records a non-nil error, and returns it.
 	fail(err error) error
+	write(op kvOp, err error) error
 	stageMessage(queue definition, message outgoing) (jobName string, err error)
 	stageTimer(queue definition, timer timerOp) error
 }

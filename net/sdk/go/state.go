@@ -2,10 +2,12 @@ package queen
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -21,6 +23,7 @@ import (
 type State[S any] struct {
 	Namespace string
 	// Initial is the value of a partition without a row. Each step gets a copy, made through JSON.
+	// A top-level field that a row lacks also gets its value from here, unless its tag omits zeros.
 	Initial S
 	// Set either TTL, which restarts with each write, or Forever.
 	TTL     time.Duration
@@ -31,9 +34,10 @@ type State[S any] struct {
 
 // A stateBinding is a State that has been checked.
 type stateBinding[S any] struct {
-	initial json.RawMessage
-	expiry  expiry
-	migrate func(json.RawMessage) (json.RawMessage, error)
+	initial  json.RawMessage
+	defaults map[string]json.RawMessage // of the members that a row may lack
+	expiry   expiry
+	migrate  func(json.RawMessage) (json.RawMessage, error)
 }
 
 var namespacePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
@@ -52,12 +56,21 @@ func (s State[S]) bind() (*stateBinding[S], error) {
 	if err != nil {
 		return nil, fmt.Errorf("queen: State.Initial: %w", err)
 	}
+	// The absence of a member that is omitted when it is zero means zero.
+	zero, _ := strictjson.Marshal(new(S))
+	defaults, zeros := strictjson.Members(initial), strictjson.Members(zero)
+	maps.DeleteFunc(defaults, func(name string, value json.RawMessage) bool {
+		return zeros[name] == nil || bytes.Equal(zeros[name], value)
+	})
 	lifetime, err := toExpiry("State.TTL", s.TTL)
-	return &stateBinding[S]{initial, lifetime, s.Migrate}, err
+	return &stateBinding[S]{initial, defaults, lifetime, s.Migrate}, err
 }
 
 // use calls code with the partition's state, and stages what it changed.
 func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) error) error {
+	if err := checkKey("the partition's name, as the key of its state,", step.stateID.Key, maxKeyBytes); err != nil {
+		return uncommittable{err}
+	}
 	stored, err := step.read(ctx, step.stateID)
 	if err != nil {
 		return err
@@ -72,7 +85,8 @@ func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) err
 		}
 	}
 	var state S
-	if err := strictjson.Unmarshal(row, &state); err != nil {
+	completed, err := strictjson.Complete(row, b.defaults)
+	if err := cmp.Or(err, strictjson.Unmarshal(completed, &state)); err != nil {
 		return invalid(err)
 	}
 	before, err := strictjson.Marshal(&state)
@@ -80,7 +94,7 @@ func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) err
 		return invalid(err)
 	}
 	step.state = &state
-	step.explain = func(failure error) error { return b.explain(row, failure) }
+	step.explain = func(failure error) error { return b.explain(completed, failure) }
 	if err := code(&state); err != nil {
 		return err
 	}

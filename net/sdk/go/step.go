@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,7 @@ type Step struct {
 	effects      effects
 	outputs      *identity.Outputs
 	err          error
+	releases     []*Lock
 	openMarks    int
 	repeatedFact bool
 	ended        bool
@@ -65,13 +67,14 @@ func (s *Step) stableKey() string {
 
 // Once marks a business fact for this consumer group, for a TTL or [Forever]. If it was marked
 // before, Once returns false, and the message is completed without any staged effect.
+//
+// So Once decides on the whole message, and fails if a step repeats a key. To skip single items of a
+// message, mark them with [Step.Get] and [Step.Put].
 func (s *Step) Once(ctx context.Context, key string, ttl time.Duration) (first bool, err error) {
-	id := keyID{markerNamespace, escape(s.message.Group) + "/" + key}
+	id := markerID(s.message.Group, key)
 	lifetime, err := toExpiry("the TTL of Once", ttl)
-	if key == "" {
-		// A missing field decodes as "", and all such messages would pass as repeats of the first.
-		err = errors.New("queen: the key of Once is empty")
-	}
+	// A missing field decodes as "", and all such messages would pass as repeats of the first.
+	err = cmp.Or(err, checkName("the key of Once", key))
 	if err := s.update(func() error { s.openMarks++; return err }); err != nil {
 		return false, err
 	}
@@ -84,6 +87,9 @@ func (s *Step) Once(ctx context.Context, key string, ttl time.Duration) (first b
 		if marker != nil {
 			s.repeatedFact = true
 			return nil
+		}
+		if s.effects.keys[id] != nil {
+			return fmt.Errorf("queen: this step has already called Once with %q; mark the items of a message with Get and Put", key)
 		}
 		return s.effects.addWrite(kvOp{Op: "put", keyID: id, expiry: lifetime, Value: json.RawMessage("true"), Required: true})
 	})
@@ -133,9 +139,20 @@ func (s *Step) DeleteState() error {
 	return s.stageState(kvOp{Op: "delete", keyID: s.stateID})
 }
 
-// Guard lets the step commit only while the lock is held.
+// Guard lets the step commit only while the lock is held. If the handler then releases it with its
+// own context, as with defer or [Lock.Run], the release follows the commit.
 func (s *Step) Guard(lock *Lock) error {
 	return s.update(func() error { s.effects.addGuard(lock); return lock.checkHeld() })
+}
+
+// postponeRelease reports whether the step needs the lock for its commit. The worker then releases it.
+func (s *Step) postponeRelease(lock *Lock) (needed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if needed = s.from.ctx.Err() == nil && slices.Contains(s.effects.guards, lock); needed {
+		s.releases = append(s.releases, lock)
+	}
+	return needed
 }
 
 // input returns a copy of the message, so that a rerun does not see the changes of a handler.

@@ -17,6 +17,7 @@ type stepRunner struct {
 	// await blocks until the channel is closed, and commits earlier steps meanwhile.
 	await func(<-chan struct{})
 	spans map[*rawMessage]span // of steps that have not committed yet
+	locks []*Lock              // to release once the latest step is decided
 
 	running  atomic.Int32
 	returned sync.WaitGroup
@@ -79,15 +80,17 @@ func (r *stepRunner) failHook(message *rawMessage, cause error) *finishedStep {
 }
 
 func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates bool) execution {
+	r.releaseLocks() // The hook may need those of the failed handler.
 	e, parent := r.engine, r.ctx
 	if span, traced := r.spans[message]; traced {
 		parent = span.ctx
 	}
 	ctx, cancel := context.WithTimeoutCause(context.WithValue(parent, inHandlerKey{}, true), e.config.timeout, ErrTimeout)
 	step := &Step{
-		from: origin{ctx, e.client, message.Partition}, message: message, ledger: r.ledger, session: &e.session,
+		message: message, ledger: r.ledger, session: &e.session,
 		stateID: keyID{e.config.stateNamespace, message.Partition}, compensates: compensates,
 	}
+	step.from = origin{context.WithValue(ctx, stepKey{}, step), e.client, message.Partition}
 	if e.queue.Load().Unordered {
 		// A job's own partition would give the output one partition per job, or ever longer names.
 		step.from.partition = message.producerPartition()
@@ -102,6 +105,9 @@ func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates boo
 		cancel()
 	})
 	r.await(ctx.Done())
+	step.mu.Lock()
+	r.locks = step.releases
+	step.mu.Unlock()
 	// The first cause decides, so a step whose context ended before its handler never commits.
 	switch cause := context.Cause(ctx); {
 	case cause == ErrTimeout && !step.waitedForOutage():
@@ -113,6 +119,13 @@ func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates boo
 		return execution{result.effects.reads(), err, r.ctx.Err() != nil}
 	}
 	return result
+}
+
+func (r *stepRunner) releaseLocks() {
+	for _, lock := range r.locks {
+		lock.releaseOrWarn(r.engine.stopping)
+	}
+	r.locks = nil
 }
 
 func (r *stepRunner) call(code stepFunc, step *Step, deliver func(execution)) {

@@ -76,7 +76,7 @@ func (q Queue[T]) newTimer(from origin, key string, data T, when Timing, options
 	}
 	timer, err := message.timer("schedule", key)
 	every, everyErr := toUnitsOrZero("Timing.Every", when.Every, time.Millisecond)
-	delay, delayErr := delayMillis(when.Delay)
+	delay, delayErr := delayMillis("Timing.Delay", when.Delay)
 	timer.timerRule, timer.DelayMs = timerRule{every, when.Cron, when.TimeZone}, delay
 	timer.Until, timer.Count, timer.CatchUp = formatTime(when.Until), when.Count, when.CatchUp
 	if every != 0 || when.Cron != "" {

@@ -77,22 +77,22 @@ func (tx *Tx) Strict() { tx.body.Strict = true }
 
 // Put adds [Client.Put].
 func (tx *Tx) Put(namespace, key string, value any, ttl time.Duration, conditions ...Condition) {
-	tx.addKV(putOp(keyID{namespace, key}, value, ttl, conditions))
+	tx.write(putOp(keyID{namespace, key}, value, ttl, conditions))
 }
 
 // Delete adds [Client.Delete].
 func (tx *Tx) Delete(namespace, key string, conditions ...Condition) {
-	tx.addKV(deleteOp(keyID{namespace, key}, conditions))
+	tx.write(deleteOp(keyID{namespace, key}, conditions))
 }
 
 // Incr adds [Client.Incr].
 func (tx *Tx) Incr(namespace, key string, delta int64, ttl time.Duration, bounds ...Bound) {
-	tx.addKV(incrOp(keyID{namespace, key}, delta, ttl, bounds))
+	tx.write(incrOp(keyID{namespace, key}, delta, ttl, bounds))
 }
 
 // Check commits only if the key has this version. Version 0 means that the key is absent.
 func (tx *Tx) Check(namespace, key string, version int64) {
-	tx.addKV(checkOp(keyID{namespace, key}, version), nil)
+	tx.write(checkOp(keyID{namespace, key}, version), nil)
 }
 
 // Once commits only if the key is absent, and creates it.
@@ -168,10 +168,9 @@ func (tx *Tx) fail(err error) error {
 	return err
 }
 
-func (tx *Tx) addKV(op kvOp, err error) {
-	if tx.fail(err) == nil {
-		tx.body.KV = append(tx.body.KV, op)
-	}
+func (tx *Tx) write(op kvOp, err error) error {
+	tx.body.KV = append(tx.body.KV, op)
+	return tx.fail(err)
 }
 
 func (tx *Tx) stageMessage(queue definition, message outgoing) (string, error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,8 @@ type Worker struct {
 	engine atomic.Pointer[engine]
 }
 
+const defaultGrace = 25 * time.Second
+
 var errNilHandler = errors.New("queen: the worker's handler is nil")
 
 // NewWorker returns a worker for a consumer group. Start it with [Worker.Run].
@@ -35,7 +38,7 @@ func NewWorker[T any](client *Client, queue Queue[T], group string,
 	handler func(ctx context.Context, m Message[T], step *Step) error, options ...WorkerOption) *Worker {
 	w := &Worker{client: client, config: workerConfig{
 		queue: queue.def, subscription: PopOptions{Group: group},
-		concurrency: 8, leaseSeconds: 30, timeout: 5 * time.Minute, grace: 25 * time.Second,
+		concurrency: 8, leaseSeconds: 30, timeout: 5 * time.Minute, grace: defaultGrace,
 		handler: func(ctx context.Context, step *Step) error {
 			data, err := queue.Decode(step.message.Data)
 			if err != nil {
@@ -51,10 +54,9 @@ func NewWorker[T any](client *Client, queue Queue[T], group string,
 		w.err = errors.New("queen: the worker's client is nil")
 	case handler == nil:
 		w.err = errNilHandler
-	case group == "":
-		w.err = errors.New("queen: the worker's consumer group is empty")
 	default:
-		w.err = cmp.Or(err, queue.def.check(), strictjson.CheckStrings(group, w.config.subscription.Where))
+		w.err = cmp.Or(err, queue.def.check(), strictjson.CheckFields(reflect.TypeFor[T]()),
+			checkName("the worker's consumer group", group), strictjson.CheckStrings(w.config.subscription.Where))
 	}
 	return w
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"queen/internal/strictjson"
 )
 
 // A WorkerOption configures a worker. [Worker.Run] reports an invalid one.
@@ -21,6 +23,7 @@ type workerConfig struct {
 	handler            stepFunc
 	state              any // a *stateBinding[S]
 	stateNamespace     string
+	onceField          string
 	concurrency, batch int
 	leaseSeconds       int64
 	timeout, grace     time.Duration
@@ -98,6 +101,12 @@ func RetryForever() WorkerOption {
 // Where delivers only the messages that match a filter expression.
 func Where(filter string) WorkerOption {
 	return func(c *workerConfig) error { c.subscription.Where = filter; return nil }
+}
+
+// OnceField names the top-level JSON member of the payload that the handler passes to [Step.Once].
+// It only saves a request, because the markers then come with the batch.
+func OnceField(name string) WorkerOption {
+	return func(c *workerConfig) error { c.onceField = name; return strictjson.CheckStrings(name) }
 }
 
 // FromNew makes a new group skip the existing messages. By default it starts at the oldest.

@@ -12,8 +12,12 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -45,6 +49,12 @@ func TestAFailedHandlerCommitsNothingAndItsWorkerContinues(t *testing.T) {
 		{"key of Once is empty", 2, func(ctx context.Context, s step) error { s.Once(ctx, "", time.Hour); return nil }},
 		{"ns must", 1, func(ctx context.Context, s step) error { return s.Put("No Namespace", "key", 1, time.Hour) }},
 		{"ns must", 2, func(ctx context.Context, s step) error { s.Get(ctx, "No Namespace", "key", new(int)); return nil }},
+		{"RetryAfter is 30ns", 2, func(context.Context, step) error { return queen.RetryAfter(30, "429") }},
+		{"already called Once", 2, func(ctx context.Context, s step) error {
+			s.Once(ctx, "a", time.Hour)
+			return errorOf(s.Once(ctx, "a", time.Hour))
+		}},
+		{"acquire it with", 2, func(ctx context.Context, _ step) error { return errorOf(b.Client.Lock(ctx, "lock", time.Hour)) }},
 		{"no longer held", 2, func(_ context.Context, s step) error { s.Guard(nil); return nil }},
 		{"NewStatefulWorker", 2, func(_ context.Context, s step) error { return s.DeleteState() }},
 		{"queen.Outside", 2, func(ctx context.Context, _ step) error { return b.Client.Delete(ctx, "ns", "key") }},
@@ -165,6 +175,42 @@ func TestStateIsWrittenOnlyWhereItChanged(t *testing.T) {
 		equal(t, len(letters) > 0, c.failure != "")
 		contains(t, letters, c.failure)
 	}
+}
+
+func TestANewStateFieldGetsItsInitialValueAndAnOmittedZeroStaysZero(t *testing.T) {
+	type terms struct {
+		Fee, Limit int
+		Credit     int `json:",omitempty"`
+	}
+	b, state := start(t), queen.State[terms]{Namespace: "ns", Initial: terms{1, 2, 3}, Forever: true}
+	must(b.Client.Put(t.Context(), "ns", "old", raw(`{"fee":0}`), queen.Forever))
+	for _, partition := range []string{"old", strings.Repeat("x", 600)} {
+		must(input.Push(t.Context(), b.Client, 1, queen.Partition(partition)))
+	}
+	b.Run(queen.NewStatefulWorker(b.Client, input, "g", state, func(_ context.Context, _ queen.Message[int], step *queen.Step, seen *terms) error {
+		return output.Stage(step, fmt.Sprint(*seen))
+	}))
+	b.Settle()
+	equal(t, queentest.Payloads(b, output), []any{"{0 2 0}"})
+	contains(t, queentest.DeadLetters(b, input), "the partition's name")
+}
+
+func TestAnIdleWorkerRecreatesItsDeletedQueueAsDefined(t *testing.T) {
+	b := start(t)
+	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(b.URL)))
+	var polls atomic.Int32
+	b.Run(newWorker(scripted(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("wait") != "true" || polls.Add(1) > 1 {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		must(0, input.Delete(t.Context(), b.Client))
+		w.WriteHeader(http.StatusNoContent)
+	}), succeed))
+	eventually(t, func() bool { return polls.Load() > 1 })
+	var queue any
+	is(t, b.Client.Do(t.Context(), "POST", "/api/v1/configure", raw(`{"queue":"input","mode":"merge","options":{}}`), &queue), nil)
+	contains(t, queue, "retryLimit:1 ")
 }
 
 func TestAStepIsSafeForConcurrentUseUntilItsHandlerReturns(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,7 +15,8 @@ import (
 // The limits and formats of docs/api/workflows.md.
 const (
 	maxRunIDBytes       = 200
-	maxSignalNameBytes  = 100
+	maxTimedInputBytes  = 1_000_000
+	maxRunNameBytes     = 100
 	maxRunValueBytes    = 2 << 20
 	maxInlineValueBytes = 32 << 10
 	maxRunValueDepth    = 100
@@ -32,10 +32,14 @@ type Workflow[Input, Output any] struct {
 }
 
 type runMessage struct {
-	Type  string          `json:"type"`
-	Name  string          `json:"name,omitempty"`
-	Input json.RawMessage `json:"input,omitempty"`
-	Value json.RawMessage `json:"value,omitempty"`
+	Type    string          `json:"type"`
+	Name    string          `json:"name,omitempty"`
+	Input   json.RawMessage `json:"input,omitempty"`
+	Value   json.RawMessage `json:"value,omitempty"`
+	At      int64           `json:"at,omitempty"`
+	Overlap bool            `json:"overlap,omitempty"`
+	ReplyTo string          `json:"replyTo,omitempty"`
+	UID     string          `json:"uid,omitempty"`
 }
 
 // DefineWorkflow declares a workflow by its name.
@@ -46,50 +50,6 @@ func DefineWorkflow[Input, Output any](name string) Workflow[Input, Output] {
 		mailbox.def.err = fmt.Errorf("queen: the workflow's name is %q, but must match %s", name, workflowNamePattern)
 	}
 	return Workflow[Input, Output]{mailbox}
-}
-
-// Start starts a run. It returns false and changes nothing while a run with this id is open or retained.
-func (w Workflow[Input, Output]) Start(ctx context.Context, client *Client, id string, input Input) (started bool, err error) {
-	message, err := w.startMessage(id, input)
-	if err != nil {
-		return false, err
-	}
-	record := map[string]any{
-		"format": 1, "uid": nil, "version": nil, "parent": nil, "pending": struct{}{}, "pages": 0, "tail": []any{},
-		"resultLease": nil, "cancelled": false, "error": nil, "startedAt": nil, "endedAt": nil,
-	}
-	for version := int64(0); ; {
-		record["status"] = RunQueued
-		if len(message.Input) > maxInlineValueBytes {
-			record["format"] = maxRecordFormat
-		}
-		tx := client.NewTx(ctx)
-		tx.Put(w.mailbox.Name(), id, record, Forever, IfVersion(version))
-		w.mailbox.Stage(tx, message, Partition(id))
-		if err := tx.Commit(ctx); !errors.Is(err, ErrConflict) {
-			return err == nil, err
-		}
-		// A record that only holds early signals keeps them.
-		var stored map[string]json.RawMessage
-		if version, err = client.Get(ctx, w.mailbox.Name(), id, &stored); errors.Is(err, ErrNotFound) {
-			return w.Start(ctx, client, id, input)
-		}
-		if err != nil || scalarText(stored["status"]) != string(RunUnstarted) {
-			return false, err
-		}
-		for name, value := range stored {
-			record[name] = value
-		}
-	}
-}
-
-// StageStart adds the start of a run to a step or transaction. It has no effect on an existing run.
-func (w Workflow[Input, Output]) StageStart(to Stager, id string, input Input) error {
-	message, err := w.startMessage(id, input)
-	if err != nil {
-		return to.fail(err)
-	}
-	return w.mailbox.Stage(to, message, Partition(id))
 }
 
 // Signal sends a signal to a run, also before its start. With [TransactionID], a repeat within an
@@ -123,41 +83,65 @@ func (w Workflow[Input, Output]) Terminate(ctx context.Context, client *Client, 
 }
 
 func (w Workflow[Input, Output]) stop(ctx context.Context, client *Client, id, kind, op string) error {
-	hint, err := putOp(keyID{w.mailbox.Name() + ".cancel", id}, kind, Forever, nil)
-	hint.Op, hint.Required = op, false
 	tx := client.NewTx(ctx)
-	tx.addKV(hint, cmp.Or(w.checkID(id), err))
-	w.mailbox.Stage(tx, runMessage{Type: kind}, Partition(id))
+	w.stageStop(tx, id, kind, op)
 	return tx.Commit(ctx)
 }
 
-func (w Workflow[Input, Output]) checkID(id string) error {
-	if id == "" || len(id) > maxRunIDBytes || strings.Contains(id, "\x00") {
-		return fmt.Errorf("queen: a run's id must have 1 to %d bytes, and no NUL", maxRunIDBytes)
-	}
-	return w.mailbox.def.check()
+// StageCancel adds [Workflow.Cancel] to a step or transaction.
+func (w Workflow[Input, Output]) StageCancel(to Stager, id string) error {
+	return w.stageStop(to, id, "cancel", "putIfAbsent")
 }
 
-func (w Workflow[Input, Output]) startMessage(id string, input Input) (runMessage, error) {
-	text, err := encodeRunValue(input)
-	return runMessage{Type: "start", Input: text}, cmp.Or(w.checkID(id), w.mailbox.invalidPayload(err))
+func (w Workflow[Input, Output]) stageStop(to Stager, id, kind, op string) error {
+	hint, err := putOp(keyID{w.mailbox.Name() + ".cancel", id}, kind, Forever, nil)
+	hint.Op, hint.Required = op, false
+	return cmp.Or(to.write(hint, cmp.Or(w.checkID(id), err)), w.mailbox.Stage(to, runMessage{Type: kind}, Partition(id)))
+}
+
+// Request sends a signal, waits for the code's reply, and decodes it into target unless that is nil.
+// A rejection is a [*RunError] with the code "rejected", or "run_ended" if the run ended without a
+// reply. With [TransactionID], a repeat within an hour has no effect and gets the same reply.
+func (w Workflow[Input, Output]) Request(ctx context.Context, client *Client, id, name string, value, target any, options ...MessageOption) error {
+	message, err := w.signalMessage(id, name, value)
+	envelope := outgoing{TransactionID: newID()}
+	err = cmp.Or(err, applyOptions(&envelope, options))
+	message.ReplyTo = envelope.TransactionID
+	if err = cmp.Or(err, checkKey("a request's TransactionID", message.ReplyTo, maxRunIDBytes)); err != nil {
+		return err
+	}
+	if _, err := w.mailbox.Push(ctx, client, message, append(slices.Clip(options), Partition(id), TransactionID(message.ReplyTo))...); err != nil {
+		return err
+	}
+	reply, err := client.awaitReply(ctx, keyID{w.mailbox.Name(), id}, message.ReplyTo)
+	if err != nil || target == nil || reply == nil || string(reply) == "null" {
+		return err
+	}
+	return strictjson.Unmarshal(reply, target)
+}
+
+func (w Workflow[Input, Output]) checkID(id string) error {
+	if id == "." || id == ".." {
+		return fmt.Errorf("queen: a run's id cannot be %q", id)
+	}
+	return cmp.Or(checkKey("a run's id", id, maxRunIDBytes), w.mailbox.def.check())
 }
 
 func (w Workflow[Input, Output]) signalMessage(id, name string, value any) (runMessage, error) {
-	if name == "" || len(name) > maxSignalNameBytes || strings.ContainsAny(name, "|\x00") {
-		return runMessage{}, fmt.Errorf(`queen: a signal's name must have 1 to %d bytes, and no "|" or NUL`, maxSignalNameBytes)
+	if name == "" || len(name) > maxRunNameBytes || strings.ContainsAny(name, "|\x00") {
+		return runMessage{}, fmt.Errorf(`queen: a signal's name must have 1 to %d bytes, and no "|" or NUL`, maxRunNameBytes)
 	}
-	text, err := encodeRunValue(value)
+	text, err := encodeRunValue(value, maxRunValueBytes)
 	return runMessage{Type: "signal", Name: name, Value: text}, cmp.Or(w.checkID(id), w.mailbox.invalidPayload(err))
 }
 
-func encodeRunValue[T any](value T) (json.RawMessage, error) {
+func encodeRunValue[T any](value T, maxBytes int) (json.RawMessage, error) {
 	if err := validate(&value); err != nil {
 		return nil, err
 	}
 	text, err := strictjson.Marshal(&value)
-	if len(text) > maxRunValueBytes {
-		return nil, fmt.Errorf("it has %d bytes, but the limit is %d; store it elsewhere and pass a reference", len(text), maxRunValueBytes)
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d; store it elsewhere and pass a reference", len(text), maxBytes)
 	}
 	if strictjson.Depth(text) > maxRunValueDepth {
 		return nil, fmt.Errorf("it is nested more than %d levels deep", maxRunValueDepth)

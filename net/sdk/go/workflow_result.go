@@ -25,6 +25,8 @@ const (
 	RunCancelled RunStatus = "cancelled"
 )
 
+func (s RunStatus) ended() bool { return s == RunCompleted || s == RunFailed || s == RunCancelled }
+
 // A Run describes a workflow's run.
 type Run struct {
 	Status RunStatus
@@ -36,7 +38,7 @@ type Run struct {
 	Progress json.RawMessage
 }
 
-// A RunError says why a run is blocked, or has failed or been cancelled.
+// A RunError says why a run is blocked, or has failed or been cancelled, or has refused a call.
 type RunError struct {
 	Code, Message string
 	// Op is the operation that failed, and Stack the location in the workflow's code, where known.
@@ -46,16 +48,38 @@ type RunError struct {
 // Error returns the code and the message.
 func (e *RunError) Error() string { return e.Code + ": " + e.Message }
 
-type runRecord struct {
+// A storedRun is the record of a run, or zero if there is none.
+type storedRun struct {
 	Run
-	Format int
-	UID    string
-	Value  json.RawMessage
+	Format       int
+	UID, NoRetry string
+	Parent       *struct{}
+	Value        json.RawMessage
 	// Stored replaces a large Value.
 	Stored struct {
 		Ref    string
 		Chunks int
 	}
+	text    json.RawMessage
+	version int64
+}
+
+func readRun(ctx context.Context, via sender, id keyID) (run storedRun, err error) {
+	rows, err := getMany(ctx, via, id.Namespace, id.Key)
+	if len(rows) > 0 {
+		run.text, run.version = rows[0].Value, rows[0].Version
+		err = json.Unmarshal(run.text, &run)
+	}
+	return run, err
+}
+
+// members returns the record for a rewrite, with the members that this SDK does not know.
+func (r storedRun) members() parameters {
+	members := parameters{}
+	for name, value := range strictjson.Members(r.text) {
+		members[name] = value
+	}
+	return members
 }
 
 // Status reads a run, or returns [ErrNotFound].
@@ -109,42 +133,63 @@ func (w Workflow[Input, Output]) Result(ctx context.Context, client *Client, id 
 	return output, nil
 }
 
+// absentKeyBackoff paces polls, because a watch on an absent key would scan the changes of its namespace.
+var absentKeyBackoff = backoff{4 * time.Millisecond, 250 * time.Millisecond, 2}
+
+func (c *Client) awaitReply(ctx context.Context, id keyID, replyTo string) (json.RawMessage, error) {
+	replyID := keyID{id.Namespace + ".replies", fmt.Sprintf("%d/%s/%s", len(id.Key), id.Key, replyTo)}
+	for polls := 1; ; polls++ {
+		var reply struct {
+			Value    json.RawMessage
+			Rejected *string
+			Ended    bool
+		}
+		// A run stores its replies before it ends, so the record must be read first.
+		run, err := readRun(ctx, persistentSender{c}, id)
+		if err == nil {
+			_, err = get(ctx, persistentSender{c}, replyID, &reply)
+		}
+		switch absent := errors.Is(err, ErrNotFound); {
+		case reply.Ended || absent && run.Status.ended():
+			return nil, &RunError{Code: "run_ended", Message: "the run ended without a reply"}
+		case reply.Rejected != nil:
+			return nil, &RunError{Code: "rejected", Message: *reply.Rejected}
+		case err == nil:
+			return reply.Value, nil
+		case !absent:
+			return nil, fmt.Errorf("%w: request %q has no reply yet: %w", ErrOutcomeUnknown, replyTo, err)
+		}
+		sleep(ctx, absentKeyBackoff.after(polls))
+	}
+}
+
 // awaitRun returns the last record that it has read, also with an error.
-func (c *Client) awaitRun(ctx context.Context, id keyID) (last runRecord, err error) {
+func (c *Client) awaitRun(ctx context.Context, id keyID) (last storedRun, err error) {
 	type changes struct {
 		Rows []struct{}
 		Next int64
 	}
 	var after int64
 	for absences := 0; ; {
-		var record runRecord
-		version, err := get(ctx, persistentSender{c}, id, &record)
-		if errors.Is(err, ErrNotFound) {
-			absences++ // A watch on an absent key would scan the changes of the whole namespace.
-			sleep(ctx, backoff{4 * time.Millisecond, 250 * time.Millisecond, 2}.after(absences))
-			continue
-		}
+		record, err := readRun(ctx, persistentSender{c}, id)
 		if err != nil {
 			return last, err
 		}
-		if last = record; last.Status == RunCompleted || last.Status == RunFailed || last.Status == RunCancelled {
+		if last = record; last.Status.ended() {
 			return last, nil
+		}
+		if last.version == 0 {
+			absences++
+			sleep(ctx, absentKeyBackoff.after(absences))
+			continue
 		}
 		changed, err := fetch(ctx, persistentSender{c}, &request{
 			method: "POST", path: route("kv", "watch"), wait: longPoll,
-			body: parameters{"ns": id.Namespace, "key": id.Key, "after": max(after, version), "timeoutMs": longPoll.Milliseconds()},
+			body: parameters{"ns": id.Namespace, "key": id.Key, "after": max(after, last.version), "timeoutMs": longPoll.Milliseconds()},
 		}, func(c *changes) bool { return c.Rows != nil })
 		if err != nil {
 			return last, err
 		}
 		after = changed.Next
 	}
-}
-
-// A persistentSender retries until the context ends.
-type persistentSender struct{ client *Client }
-
-func (s persistentSender) send(ctx context.Context, r *request) error {
-	r.persistent = true
-	return s.client.send(ctx, r)
 }

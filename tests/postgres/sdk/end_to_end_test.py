@@ -63,7 +63,7 @@ def test_only_a_committed_start_creates_a_run(app, open_application, broker, dat
     app.transaction(start("kept", 3))
     # The relay creates the queue, before the workflow has ever had a worker.
     eventually(lambda: not database.execute("TABLE queen.outbox"))
-    worker = open_application("asyncio") if app.sdk == "blocking" else app
+    worker = app if app.sdk in ("typescript", "asyncio") else open_application("asyncio")
     worker.send("workflow", name=queue, callback=worker.register(fail_once_after_the_sql))
 
     assert eventually(completed)["value"] == 2

@@ -30,21 +30,40 @@ type Outbox struct {
 
 // Push inserts a message in the caller's transaction, and returns the row's uid. It never commits.
 func Push[T any](ctx context.Context, outbox Outbox, queue queen.Queue[T], data T, options ...queen.MessageOption) (string, error) {
+	return outbox.insert(ctx, func(to queen.Stager) error { return queue.Stage(to, data, options...) })
+}
+
+// StartRun is like [Push] for the start of a workflow's run. It has no effect on an existing run.
+func StartRun[Input, Output any](ctx context.Context, outbox Outbox, workflow queen.Workflow[Input, Output], id string, input Input) (string, error) {
+	return outbox.insert(ctx, func(to queen.Stager) error { return workflow.StageStart(to, id, input) })
+}
+
+// SignalRun is like [Push] for a signal to a run.
+func SignalRun[Input, Output any](ctx context.Context, outbox Outbox, workflow queen.Workflow[Input, Output], id, name string, value any) (string, error) {
+	return outbox.insert(ctx, func(to queen.Stager) error { return workflow.StageSignal(to, id, name, value) })
+}
+
+// CancelRun is like [Push] for the cancellation of a run, which takes effect in its next turn.
+func CancelRun[Input, Output any](ctx context.Context, outbox Outbox, workflow queen.Workflow[Input, Output], id string) (string, error) {
+	return outbox.insert(ctx, func(to queen.Stager) error { return workflow.StageCancel(to, id) })
+}
+
+func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error) (string, error) {
 	if outbox.Tx == nil {
 		return "", errors.New("the outbox needs a transaction in Outbox.Tx")
 	}
 	tables, schemaErr := newSchema(cmp.Or(outbox.Schema, "queen"), "EXECUTE on push and INSERT on outbox")
-	payload, payloadErr := queue.Encode(data)
-	envelope, optionErr := bridge.EnvelopeOf(ctx, outbox.Tracer, options)
+	var envelope bridge.Envelope
+	messageErr := stage(bridge.NewRecorder(ctx, outbox.Tracer, &envelope).(queen.Stager))
 	headers, headerErr := objectOrEmpty(envelope.Headers)
-	settings, settingErr := objectOrEmpty(queue.Settings())
-	if err := cmp.Or(schemaErr, payloadErr, optionErr, headerErr, settingErr); err != nil {
+	settings, settingErr := objectOrEmpty(envelope.Settings)
+	if err := cmp.Or(schemaErr, messageErr, headerErr, settingErr); err != nil {
 		return "", err
 	}
 	// All parameters are text, because some drivers encode a value by the type that the server infers.
 	const message = `$1::text, $2::text::json, $3::text, nullif($4::text, '')::json, nullif($5::text, ''), $6::text::boolean`
 	arguments := []any{
-		queue.Name(), string(payload), envelope.Partition, headers, envelope.TransactionID,
+		envelope.Queue, envelope.Payload, envelope.Partition, headers, envelope.TransactionID,
 		strconv.FormatBool(outbox.Serialize), settings,
 	}
 	// The schema of 0.9.0 has only push, and ignores the setting.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os/signal"
 	"sync/atomic"
@@ -218,9 +219,20 @@ func (s scope) workflowCommand(c *command) (any, error) {
 	}
 	created := lookup[*command](c.Workflow)
 	workflow, client := queen.DefineWorkflow[raw, raw](created.WorkflowName), created.client()
+	var options struct {
+		queen.RunSchedule
+		At    int64
+		Again bool
+		Key   string
+	}
+	json.Unmarshal(c.Options, &options) // A step's calls have none.
 	switch c.Op + " " + c.Method {
 	case "workflow.call start":
-		started, err := workflow.Start(s.ctx, client, c.text(0), c.Args[1])
+		settings := []queen.StartOption{queen.StartAt(time.UnixMilli(options.At))}
+		if options.Again {
+			settings = append(settings, queen.StartAgain())
+		}
+		started, err := workflow.Start(s.ctx, client, c.text(0), c.Args[1], settings...)
 		return object{"started": started}, err
 	case "workflow.call execute":
 		return workflow.Execute(s.ctx, client, c.text(0), c.Args[1])
@@ -235,6 +247,25 @@ func (s scope) workflowCommand(c *command) (any, error) {
 		return nil, workflow.Cancel(s.ctx, client, c.text(0))
 	case "workflow.call terminate":
 		return nil, workflow.Terminate(s.ctx, client, c.text(0))
+	case "workflow.call request":
+		reply := new(raw)
+		return reply, workflow.Request(s.ctx, client, c.text(0), c.text(1), c.Args[2], reply, item{TransactionID: options.Key}.options()...)
+	case "workflow.call schedule":
+		return nil, workflow.Schedule(s.ctx, client, c.text(0), c.Args[1], options.RunSchedule)
+	case "workflow.call unschedule":
+		return nil, workflow.Unschedule(s.ctx, client, c.text(0))
+	case "workflow.call retry":
+		return nil, workflow.Retry(s.ctx, client, c.text(0))
+	case "workflow.call resume":
+		return nil, workflow.Resume(s.ctx, client, c.text(0))
+	case "workflow.call failures":
+		codes := object{}
+		for failure, err := range workflow.Failures(s.ctx, client, queen.RunStatus(c.text(0))) {
+			codes[failure.ID] = protocol.Must(failure, err).Error.Code
+		}
+		return codes, nil
+	case "step.workflow cancel":
+		return nil, workflow.StageCancel(s.step, c.text(0))
 	case "step.workflow start":
 		return nil, workflow.StageStart(s.step, c.text(0), c.Args[1])
 	case "step.workflow signal":

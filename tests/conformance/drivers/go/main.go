@@ -23,7 +23,7 @@ type command struct {
 	item
 	Op, Name, Client, Worker, Lock, Transaction, Guard, Workflow string
 	Group, Job, Status, After, Message, NS, Key, Until, Where    string
-	Handler, OnDeadLetter, Body, WorkflowName, Method            string
+	Handler, OnDeadLetter, Body, WorkflowName, Method, OnceField string
 
 	Impatient, HandleSignals, Outside, Strict, Wait, QueueBackoff, RetryForever, AccountState bool
 
@@ -32,7 +32,7 @@ type command struct {
 	Batch, Limit, Concurrency int
 	Delta                     int64
 	Max                       *int64
-	Value                     raw
+	Value, Options            raw
 	Args                      []raw
 	Acks                      []string
 	Items, Pushes             []item

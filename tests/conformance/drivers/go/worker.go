@@ -82,7 +82,7 @@ func newWorker[T payload](c *command) *queen.Worker {
 }
 
 func workerOptions(c *command) []queen.WorkerOption {
-	options := []queen.WorkerOption{queen.Where(c.Where), queen.OnEvent(func(event queen.Event) {
+	options := []queen.WorkerOption{queen.Where(c.Where), queen.OnceField(c.OnceField), queen.OnEvent(func(event queen.Event) {
 		line := object{"event": event.Kind, "worker": c.Name}
 		if event.Message != nil {
 			line["data"] = event.Message.Data

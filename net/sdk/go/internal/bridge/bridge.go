@@ -14,8 +14,8 @@ var ErrStagedInInbox = errors.New("queen: the function of an inbox transaction i
 var (
 	// StepOf takes a *queen.Step.
 	StepOf func(step any) Step
-	// EnvelopeOf takes a queen.Tracer, which may be nil, and a []queen.MessageOption.
-	EnvelopeOf func(ctx context.Context, tracer, options any) (Envelope, error)
+	// NewRecorder takes a queen.Tracer, which may be nil, and returns a queen.Stager that fills the envelope.
+	NewRecorder func(ctx context.Context, tracer any, envelope *Envelope) any
 )
 
 // Step is a handler's step, as the inbox sees it.
@@ -31,9 +31,10 @@ type Step interface {
 	Frozen(code func() error) error
 }
 
-// An Envelope is the result of message options.
+// An Envelope is a message with the options of its queue.
 type Envelope struct {
-	Partition, TransactionID string
-	Headers                  map[string]string
-	DelayMs                  *int64
+	Queue, Partition, TransactionID, Payload string
+	Settings                                 map[string]any
+	Headers                                  map[string]string
+	DelayMs                                  *int64
 }

@@ -16,6 +16,23 @@ func Members(text json.RawMessage) map[string]json.RawMessage {
 	return members
 }
 
+// Complete adds the defaults that an object lacks. It leaves any other value as it is.
+func Complete(text json.RawMessage, defaults map[string]json.RawMessage) (json.RawMessage, error) {
+	if len(defaults) == 0 {
+		return text, nil
+	}
+	members := Members(text)
+	if members == nil {
+		return text, nil
+	}
+	for name, value := range defaults {
+		if members[Spelling(members, name)] == nil {
+			members[name] = value
+		}
+	}
+	return Marshal(members)
+}
+
 // Patch applies a change to a stored value, and keeps the top-level members that the change does
 // not touch. The arguments before and after are the encodings of the Go value that stored was
 // decoded into.

@@ -4,17 +4,21 @@ package strictjson
 
 import (
 	"bytes"
+	"cmp"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
 
 var errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte for binary data")
 
-// Marshal is like [json.Marshal], but rejects invalid UTF-8 and does not escape HTML.
+// Marshal is like [json.Marshal], but does not escape HTML. It rejects invalid UTF-8, and a struct
+// whose fields are all unexported.
 func Marshal(value any) (json.RawMessage, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
@@ -23,10 +27,12 @@ func Marshal(value any) (json.RawMessage, error) {
 		return nil, err
 	}
 	text := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
-	// The encoder replaces invalid bytes with U+FFFD, so only such output needs the slow check.
-	replaced := bytes.Contains(text, []byte(`\ufffd`)) || bytes.Contains(text, []byte("\ufffd"))
-	if !utf8.Valid(text) || replaced && hasInvalidString(reflect.ValueOf(value), map[reference]bool{}) {
+	if !utf8.Valid(text) {
 		return nil, errNotUTF8
+	}
+	// The encoder writes U+FFFD for invalid bytes and {} for such a struct, so only those need the slow check.
+	if bytes.Contains(text, []byte(`\ufffd`)) || bytes.Contains(text, []byte("\ufffd")) || bytes.Contains(text, []byte("{}")) {
+		return text, checkValue(reflect.ValueOf(value), false, map[reference]bool{})
 	}
 	return text, nil
 }
@@ -48,42 +54,62 @@ type reference struct {
 	length  int
 }
 
-func hasInvalidString(value reflect.Value, visited map[reference]bool) bool {
+func implements[I any](typ reflect.Type) bool {
+	return reflect.PointerTo(typ).Implements(reflect.TypeFor[I]())
+}
+
+// CheckFields rejects a struct that holds data, none of which encoding/json can reach.
+func CheckFields(typ reflect.Type) error {
+	if typ.Kind() == reflect.Pointer {
+		return CheckFields(typ.Elem())
+	}
+	if typ.Kind() != reflect.Struct || typ.Size() == 0 || typ.Field(0).IsExported() ||
+		slices.ContainsFunc(reflect.VisibleFields(typ), reflect.StructField.IsExported) ||
+		implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ) {
+		return nil
+	}
+	return fmt.Errorf("%s has no exported field, so JSON would lose its data; capitalize the names of its fields", typ)
+}
+
+// checkValue finds what the encoder has lost. With custom, the value is not encoded by its own fields.
+func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (err error) {
 	kind := value.Kind()
+	custom = custom || value.IsValid() && (implements[json.Marshaler](value.Type()) || implements[encoding.TextMarshaler](value.Type()))
 	if kind == reflect.Pointer || kind == reflect.Map || kind == reflect.Slice {
 		ref := reference{typ: value.Type(), address: value.Pointer()}
 		if kind == reflect.Slice {
 			ref.length = value.Len()
 		}
 		if visited[ref] {
-			return false
+			return nil
 		}
 		visited[ref] = true
 	}
 	switch kind {
 	case reflect.String:
-		return !utf8.ValidString(value.String())
+		if !utf8.ValidString(value.String()) {
+			return errNotUTF8
+		}
 	case reflect.Pointer, reflect.Interface:
-		return hasInvalidString(value.Elem(), visited)
+		return checkValue(value.Elem(), custom, visited)
 	case reflect.Map, reflect.Slice, reflect.Array:
 		if kind != reflect.Map && value.Type().Elem().Kind() == reflect.Uint8 {
-			return false
+			return nil
 		}
 		for key, element := range value.Seq2() {
-			if hasInvalidString(key, visited) || hasInvalidString(element, visited) {
-				return true
-			}
+			err = cmp.Or(err, checkValue(key, custom, visited), checkValue(element, custom, visited))
 		}
 	case reflect.Struct:
+		if !custom {
+			err = CheckFields(value.Type())
+		}
 		for i := range value.NumField() {
-			field := value.Type().Field(i)
-			encoded := (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-"
-			if encoded && hasInvalidString(value.Field(i), visited) {
-				return true
+			if field := value.Type().Field(i); (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
+				err = cmp.Or(err, checkValue(value.Field(i), custom || field.Anonymous && CheckFields(field.Type) != nil, visited))
 			}
 		}
 	}
-	return false
+	return err
 }
 
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
@@ -95,6 +121,9 @@ func Unmarshal(text []byte, target any) error {
 	}
 	if _, custom := target.(json.Unmarshaler); custom {
 		return nil
+	}
+	if err := CheckFields(reflect.TypeOf(target)); err != nil {
+		return err
 	}
 	if string(text) == "null" {
 		switch typ := reflect.TypeOf(target).Elem(); typ.Kind() {

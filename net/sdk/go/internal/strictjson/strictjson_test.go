@@ -2,7 +2,9 @@ package strictjson
 
 import (
 	"encoding/json"
+	"sync"
 	"testing"
+	"time"
 )
 
 func TestUnmarshalRejectsOnlyWhatWouldChange(t *testing.T) {
@@ -22,5 +24,16 @@ func TestUnmarshalRejectsOnlyWhatWouldChange(t *testing.T) {
 		if err := Unmarshal([]byte(text), &target); (err == nil) != valid {
 			t.Errorf("%s: got error %v", text, err)
 		}
+	}
+}
+
+func TestMarshalAcceptsHiddenFieldsThatLoseNoData(t *testing.T) {
+	value := struct {
+		sync.Mutex
+		At  time.Time
+		Set map[string]struct{}
+	}{Set: map[string]struct{}{"a": {}}}
+	if _, err := Marshal(&value); err != nil {
+		t.Error(err)
 	}
 }

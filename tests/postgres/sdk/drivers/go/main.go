@@ -24,10 +24,10 @@ type raw = json.RawMessage
 
 type command struct {
 	protocol.Endpoint
-	Op, Database, Queue, Callback, Hook, Text string
-	Data, Value                               raw
-	Definition                                map[string]raw
-	Options                                   struct {
+	Op, Database, Queue, Callback, Hook, Text, Name, Run string
+	Data, Value                                          raw
+	Definition                                           map[string]raw
+	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
 		Keep, IdleTimeout, ConnectTimeout, Lease, Backoff, Delay string
 		Partition, Key                                           raw
@@ -134,6 +134,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return query(s.lastTx, c.Text)
 	case "publish":
 		return s.publish(c)
+	case "start":
+		return postgres.StartRun(s.ctx, postgres.Outbox{Tx: s.tx, Schema: s.schema}, queen.DefineWorkflow[raw, raw](c.Name), c.Run, c.Data)
 	case "inbox":
 		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
 	case "once":

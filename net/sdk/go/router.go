@@ -1,0 +1,118 @@
+package queen
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// recheckTime is how long the router trusts what it has learned about a URL.
+	recheckTime = time.Minute
+	// probeInterval separates the health checks of a failed node, and limits each.
+	probeInterval = 2 * time.Second
+)
+
+// A router learns from responses which URL reaches the leader. Nodes are positions in the client's
+// list of URLs. It sends nothing itself, and is safe for concurrent use.
+type router struct {
+	mu       sync.Mutex
+	nodes    []nodeState
+	fallback int // serves while no URL is known to reach the leader
+	leaderID string
+	waiting  map[*request]waitingPop
+}
+
+type nodeState struct {
+	id string
+	// A URL that has shown several ids counts as a load balancer until balancedUntil.
+	balancedUntil, probeAt time.Time
+	// A candidate has passed a health check, so the next command goes there to learn its id.
+	down, candidate bool
+}
+
+type waitingPop struct {
+	node int
+	move context.CancelFunc
+}
+
+func (n nodeState) identified(now time.Time) bool { return n.id != "" && now.After(n.balancedUntil) }
+
+func (r *router) leader(now time.Time) int {
+	return slices.IndexFunc(r.nodes, func(n nodeState) bool { return n.identified(now) && n.id == r.leaderID && !n.down })
+}
+
+// first returns the node for a request's first attempt.
+func (r *router) first(now time.Time) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if node := r.leader(now); node >= 0 {
+		return node
+	}
+	if node := slices.IndexFunc(r.nodes, func(n nodeState) bool { return n.candidate }); node >= 0 {
+		return node
+	}
+	return r.fallback
+}
+
+// recordHealth records a failed request, or the result of a health check.
+func (r *router) recordHealth(node int, healthy bool, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := &r.nodes[node]
+	if state.down, state.candidate = !healthy, healthy; !healthy {
+		state.probeAt = now.Add(probeInterval)
+	}
+}
+
+// recordResponse takes the ids in a response, and returns the nodes whose health the caller must
+// check. Only a command's response has ids, unless the node is older.
+func (r *router) recordResponse(node int, id, leaderID string, command bool, now time.Time) (probes []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := &r.nodes[node]
+	if state.down = false; r.nodes[r.fallback].down {
+		r.fallback = node
+	}
+	if id != "" && state.id != "" && id != state.id {
+		state.balancedUntil = now.Add(recheckTime)
+	}
+	if id != "" || command {
+		state.id, state.candidate, state.probeAt = cmp.Or(id, state.id), false, now.Add(recheckTime)
+	}
+	if leaderID == "" {
+		return nil
+	}
+	elected := leaderID != r.leaderID // The new leader may have failed a request during its election.
+	if r.leaderID = leaderID; r.leader(now) < 0 {
+		for i, other := range r.nodes {
+			if now.After(other.probeAt) || elected && other.down {
+				r.nodes[i].probeAt, probes = now.Add(recheckTime), append(probes, i)
+			}
+		}
+		return probes
+	}
+	for _, pop := range r.waiting {
+		// An older node, also behind a load balancer, ignores the name of a pop.
+		if host := r.nodes[pop.node]; host.identified(now) && host.id != leaderID {
+			pop.move()
+		}
+	}
+	return nil
+}
+
+// watch returns a context that ends when a long poll should be repeated at the leader.
+func (r *router) watch(ctx context.Context, pop *request, node int) (context.Context, func()) {
+	ctx, move := context.WithCancel(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waiting[pop] = waitingPop{node, move}
+	return ctx, func() {
+		move()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.waiting, pop)
+	}
+}
