@@ -10,7 +10,7 @@ namespace queen::raft {
 
 /// RequestVote (section 3.4). `pre_vote` asks whether a vote would be given,
 /// without a new term: pre-vote, section 9.6. With both flags it asks nothing:
-/// a recovering node reports its log and term (core_recovery.cpp).
+/// a recovering node reports its log and term (data_recovery.hpp).
 struct vote_request {
   term_t term = 0;
   index_t last_index = 0;

@@ -1,7 +1,7 @@
 // Tracks which peers hold the data of another cluster, from the cluster id in
 // their heartbeats. A cluster gets its id at format level 2. While either node
 // has none, other checks detect the mismatch (the snapshot receiver,
-// raft/core_history.cpp).
+// raft/history_check.hpp).
 
 #pragma once
 

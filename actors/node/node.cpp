@@ -333,7 +333,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.group = g;
   wiring.self = settings_.self;
   wiring.core = std::make_shared<raft::core>(options, std::move(recovered));
-  formats_->set_data_status(g, wiring.core->data());
+  formats_->set_data_status(g, wiring.core->recovery().data());
   wiring.log = shared.writer;
   wiring.log_reader = shared.reader;
   wiring.status = groups_[g]->status;

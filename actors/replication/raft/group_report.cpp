@@ -27,13 +27,18 @@ domain::members_reply report_members(uint32_t group, raft::node_id self,
   out.term = core.term();
   auto followers = core.followers();
   for (auto& [id, member] : members) {
-    domain::member_view view{
-      id, member.voter, member.raft, member.http, id == self, core.last_index(),
-      0};
+    domain::member_view view{id,
+                             member.voter,
+                             member.raft,
+                             member.http,
+                             id == self,
+                             core.log().last_index(),
+                             0};
     if (auto f = followers.find(id); f != followers.end()) {
       view.recently_active = f->second.heard;
       view.match = f->second.match;
-      view.behind = core.last_index() - std::min(view.match, core.last_index());
+      view.behind =
+        core.log().last_index() - std::min(view.match, core.log().last_index());
     }
     out.members.push_back(std::move(view));
   }
@@ -48,11 +53,11 @@ raft_view view_of(const raft::core& core, const raft::members& members,
   raft_view out;
   out.leader = core.leader();
   out.term = core.term();
-  out.last = core.last_index();
-  out.committed = core.commit_index();
-  out.durable = core.durable_index();
+  out.last = core.log().last_index();
+  out.committed = core.log().commit_index();
+  out.durable = core.log().durable_index();
   out.quorum_silent_us = us(core.quorum_silent_ticks());
-  out.changes_members = core.changes_members();
+  out.changes_members = core.log().changes_members();
   out.members = members;
   for (auto& [id, f] : core.followers())
     out.followers[id] = {f.match, f.heard,
@@ -63,7 +68,7 @@ raft_view view_of(const raft::core& core, const raft::members& members,
 
 actor_status raft_inspector::inspect(bool detailed) const {
   actor_status out;
-  out.active = core_.durable_index() < core_.last_index();
+  out.active = core_.log().durable_index() < core_.log().last_index();
   if (!detailed)
     return out;
   auto configured = with_addresses(core_.members(), addresses_);
@@ -75,12 +80,13 @@ actor_status raft_inspector::inspect(bool detailed) const {
   out.state.text("role", votes ? role : "learner")
     .number("leader", core_.leader())
     .number("term", core_.term())
-    .number("lastIndex", core_.last_index())
-    .number("durableIndex", core_.durable_index())
-    .number("committedIndex", core_.commit_index())
+    .number("lastIndex", core_.log().last_index())
+    .number("durableIndex", core_.log().durable_index())
+    .number("committedIndex", core_.log().commit_index())
     .number("appliedIndex", status_.applied.load(std::memory_order_relaxed))
-    .number("logEntries", core_.last_index() + 1 - core_.first_index())
-    .number("logBytes", core_.log_bytes());
+    .number("logEntries",
+            core_.log().last_index() + 1 - core_.log().first_index())
+    .number("logBytes", core_.log().entries().bytes());
   auto followers = core_.followers();
   std::vector<inspection_fields> members;
   for (auto& [id, info] : configured)
@@ -101,8 +107,8 @@ inspection_fields raft_inspector::member(
   if (id != self_ && follower == followers.end())
     return out.null("heard").null("match").null("behind");
   bool heard = id == self_ || follower->second.heard;
-  auto match = id == self_ ? core_.last_index() : follower->second.match;
-  auto newest = std::max(core_.last_index(), core_.leader_commit());
+  auto match = id == self_ ? core_.log().last_index() : follower->second.match;
+  auto newest = std::max(core_.log().last_index(), core_.log().leader_commit());
   return out.boolean("heard", heard)
     .number("match", match)
     .number("behind", newest - std::min(match, newest));

@@ -11,7 +11,7 @@ raft::index_t leader_entries::begin_term() {
   // Until the new members are in the log, which is after this entry.
   if (wiring_.log_members)
     skip_versions();
-  return core_.last_index();
+  return core_.log().last_index();
 }
 
 void leader_entries::propose_due() {
@@ -26,7 +26,7 @@ result<void> leader_entries::propose(domain::log_entry entry) {
 }
 
 void leader_entries::raise_to_founding_level() {
-  if (!core_.is_founder() || !wiring_.formats)
+  if (!core_.recovery().is_founder() || !wiring_.formats)
     return;
   if (!founding_level_)
     founding_level_ = wiring_.formats->common_level(core_.members());

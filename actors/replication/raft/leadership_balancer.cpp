@@ -24,7 +24,7 @@ leadership_view observe_leadership(const raft::core& core,
   view.members = core.members();
   if (view.leads)
     view.followers = core.followers();
-  view.last_index = core.last_index();
+  view.last_index = core.log().last_index();
   if (table)
     view.reports = table->all();
   return view;

@@ -43,7 +43,7 @@ raft::members membership_change::members() const {
 
 result<std::optional<raft::members>> membership_change::next_step() const {
   members_facts facts{wiring_.self, members(), core_.followers(),
-                      core_.last_index(), core_.members()};
+                      core_.log().last_index(), core_.members()};
   for (const auto& [id, member] : facts.now)
     if (auto supported = wiring_.supports(id, wiring_.status->level.load());
         !supported && supported.reason().code == errc::cluster_version)

@@ -132,7 +132,7 @@ private:
 
 void raft_impl::start(start_raft actors) {
   actors_ = std::move(actors);
-  delivered_ = core_.delivered();
+  delivered_ = core_.log().delivered();
   wiring_.status->applied = delivered_; // the store's applied index at boot
   started_us_ = wiring_.env->steady_us();
   run();
@@ -206,8 +206,9 @@ void raft_impl::begin_barrier(uint64_t epoch,
                               std::shared_ptr<const in_flight> waiting) {
   auto id = ++last_read_;
   if (core_.read(id))
-    proposals_.add(proposals::barrier{id, core_.last_index(), core_.term(),
-                                      epoch, std::move(waiting), false});
+    proposals_.add(proposals::barrier{id, core_.log().last_index(),
+                                      core_.term(), epoch, std::move(waiting),
+                                      false});
 }
 
 bool raft_impl::leads_in(uint64_t epoch) {
@@ -291,7 +292,7 @@ void raft_impl::run() {
     wiring_.log_members = false;
   auto out = core_.take_output();
   if ((out.state || out.members) && wiring_.formats)
-    wiring_.formats->set_data_status(wiring_.group, core_.data());
+    wiring_.formats->set_data_status(wiring_.group, core_.recovery().data());
   if (core_.leader() != 0)
     leader_seen_at_ = ticks_;
   if (!core_.is_leader())
@@ -340,7 +341,7 @@ void raft_impl::drop_lost_proposals() {
       ticks_ - leader_seen_at_ > ticks_without_leader)
     proposals_.forget_all();
   else
-    proposals_.end_at(core_.last_index());
+    proposals_.end_at(core_.log().last_index());
 }
 
 void raft_impl::write(const raft::output& out) {

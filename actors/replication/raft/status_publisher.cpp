@@ -4,7 +4,7 @@ namespace queen::actors {
 
 bool status_publisher::publish_leader(bool leads) {
   status_.term.store(core_.term(), std::memory_order_relaxed);
-  status_.commit.store(core_.commit_index(), std::memory_order_relaxed);
+  status_.commit.store(core_.log().commit_index(), std::memory_order_relaxed);
   status_.quorum.store(core_.has_quorum(), std::memory_order_relaxed);
   const known_leader current{core_.leader(), core_.term()};
   if (leads == leads_ && current.id == leader_.id)
@@ -19,11 +19,13 @@ bool status_publisher::publish_leader(bool leads) {
 }
 
 void status_publisher::publish_progress() {
-  status_.leader_commit.store(core_.leader_commit(), std::memory_order_relaxed);
+  status_.leader_commit.store(core_.log().leader_commit(),
+                              std::memory_order_relaxed);
   if (status_.caught_up.load(std::memory_order_relaxed) ||
-      core_.is_recovering() || !core_.has_quorum())
+      core_.recovery().is_recovering() || !core_.has_quorum())
     return;
-  if (status_.applied.load(std::memory_order_relaxed) >= core_.leader_commit())
+  if (status_.applied.load(std::memory_order_relaxed) >=
+      core_.log().leader_commit())
     status_.caught_up = true;
 }
 
@@ -46,9 +48,9 @@ void status_publisher::publish_quorum_time(bool needs_quorum) {
 }
 
 void status_publisher::log_waiting() const {
-  if (const auto missing = core_.unheard(); !missing.empty())
+  if (const auto missing = core_.recovery().unheard(); !missing.empty())
     wiring_.notice(report_waiting_for_voters(wiring_.group, missing));
-  else if (const auto& block = core_.blocked())
+  else if (const auto& block = core_.recovery().blocked())
     wiring_.warn(report_recovery_block(wiring_.group, *block));
 }
 

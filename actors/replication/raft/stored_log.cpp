@@ -7,8 +7,8 @@ namespace queen::actors {
 // The boot has released what the store had applied.
 stored_log::stored_log(raft_actor::pointer self, const raft_wiring& wiring)
   : self_(self), wiring_(wiring),
-    rewritten_(wiring.log_members ? wiring.core->last_index() : 0),
-    checkpointed_(wiring.core->delivered()) {}
+    rewritten_(wiring.log_members ? wiring.core->log().last_index() : 0),
+    checkpointed_(wiring.core->log().delivered()) {}
 
 void stored_log::read(const raft::log_read& request) {
   if (request.first <= rewritten_ || !wiring_.log_reader ||
@@ -47,7 +47,7 @@ void stored_log::tick() {
   std::erase_if(tried_snapshot_, [this](raft::node_id member) {
     const auto& core = *wiring_.core;
     return !core.is_leader() ||
-           core.followers()[member].match + 1 >= core.first_index();
+           core.followers()[member].match + 1 >= core.log().first_index();
   });
   if (needed_hold() != held_after_)
     release();

@@ -27,13 +27,15 @@ struct lagging_cluster : cluster {
   void write_and_apply(int count) {
     for (; count > 0; --count) {
       raft(1).compact(write(1, std::string(payload_size, 'x')));
-      REQUIRE(raft(1).log_bytes() <= memory_bytes);
+      REQUIRE(raft(1).log().entries().bytes() <= memory_bytes);
       for (node_id id : {2, 3})
         if (up(id))
-          raft(id).compact(raft(id).delivered());
+          raft(id).compact(raft(id).log().delivered());
     }
   }
-  bool has_caught_up() { return at(3).applied.size() == raft(1).last_index(); }
+  bool has_caught_up() {
+    return at(3).applied.size() == raft(1).log().last_index();
+  }
   index_t snapshot_index() { return at(3).base.index; }
 };
 
@@ -48,7 +50,7 @@ TEST_CASE("a follower catches up from the disk under constant writes") {
   c.write_and_apply(40);
   CHECK(c.has_caught_up());
   CHECK(c.snapshot_index() == 0);
-  CHECK(c.raft(1).needed_after() == c.raft(1).last_index());
+  CHECK(c.raft(1).needed_after() == c.raft(1).log().last_index());
   const auto reads = c.entries_from_disk;
   c.write_and_apply(5);
   CHECK(c.entries_from_disk == reads);
@@ -61,7 +63,7 @@ TEST_CASE("a new leader serves a lagging follower from its own disk") {
   c.elect(2);
   for (int i = 0; i < 100; ++i) {
     c.run(1);
-    c.raft(3).compact(c.raft(3).delivered());
+    c.raft(3).compact(c.raft(3).log().delivered());
   }
   CHECK(c.at(3).applied.size() == 104);
   CHECK(c.snapshot_index() == 0);
@@ -80,8 +82,8 @@ TEST_CASE("a follower that does not apply its entries is sent no more") {
   lagging_cluster c;
   c.start(3);
   c.run(50);
-  CHECK(c.raft(3).last_index() > 3);
-  CHECK(c.raft(3).log_bytes() <= 3 * memory_bytes);
+  CHECK(c.raft(3).log().last_index() > 3);
+  CHECK(c.raft(3).log().entries().bytes() <= 3 * memory_bytes);
   CHECK(c.raft(1).followers().at(3).heard);
 }
 
@@ -103,7 +105,7 @@ TEST_CASE("a follower compares its log with the leader's disk") {
   c.at(3).disk.back().payload = bytes("of another cluster");
   c.start(3);
   c.run(5);
-  CHECK(c.raft(3).last_index() == 3);
+  CHECK(c.raft(3).log().last_index() == 3);
 }
 
 TEST_CASE("the bound on memory counts more than the payloads") {
@@ -114,7 +116,7 @@ TEST_CASE("the bound on memory counts more than the payloads") {
   c.crash(3);
   for (int i = 0; i < 20; ++i)
     c.raft(1).compact(c.write(1, ""));
-  CHECK(c.raft(1).last_index() - c.raft(1).first_index() < 10);
+  CHECK(c.raft(1).log().last_index() - c.raft(1).log().first_index() < 10);
 }
 
 } // namespace catch_up_test

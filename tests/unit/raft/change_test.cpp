@@ -54,7 +54,7 @@ TEST_CASE("a learner gets the log, does not count, and never asks for votes") {
   REQUIRE(c.raft(1).propose(bytes("a")));
   c.take(1);
   c.run(3);
-  CHECK(c.raft(1).commit_index() == index);
+  CHECK(c.raft(1).log().commit_index() == index);
   c.run(40);
   CHECK(c.leader() == 0);
   CHECK(c.raft(3).role() == role::follower);
@@ -155,14 +155,14 @@ TEST_CASE(
   c.take(1);
   c.settle();
   CHECK(c.raft(1).is_leader());
-  CHECK(c.raft(1).commit_index() < *index); // 1 and 2 have it
+  CHECK(c.raft(1).log().commit_index() < *index); // 1 and 2 have it
   c.heal();
   c.start(3);
   c.run(4); // less than an election timeout
   CHECK(c.raft(1).role() == role::follower);
   REQUIRE(c.leader() != 0);
   CHECK(c.leader() != 1);
-  CHECK(c.raft(c.leader()).commit_index() > *index);
+  CHECK(c.raft(c.leader()).log().commit_index() > *index);
   c.run(100);
   CHECK(c.raft(1).role() == role::follower); // it stays out
 }
@@ -178,7 +178,7 @@ TEST_CASE(
   REQUIRE(c.raft(1).propose(bytes("later")));
   for (node_id id : {2, 3})
     c.raft(1).step({id, 1, append_response{1, true, *change, 0, 0, 0}});
-  CHECK(c.raft(1).commit_index() == *change);
+  CHECK(c.raft(1).log().commit_index() == *change);
   CHECK_FALSE(c.raft(1).propose(bytes("too late")));
   c.raft(1).tick(c.given.election_ticks);
   CHECK(c.raft(1).role() == role::follower);

@@ -180,7 +180,7 @@ void cluster::deliver(size_t which) {
   if (cut_.count(m.from) || cut_.count(m.to) ||
       cut_links_.count({m.from, m.to}) || !up(m.to))
     return;
-  raft(m.to).step(m, up(m.from) ? raft(m.from).data()
+  raft(m.to).step(m, up(m.from) ? raft(m.from).recovery().data()
                                 : data_status{at(m.from).origin});
   take(m.to);
 }

@@ -206,7 +206,7 @@ TEST_CASE("a leader hands over at once, to one that has its whole log") {
   c.settle(); // no time passes
   CHECK(c.leader() == 3);
   CHECK(c.raft(1).role() == role::follower);
-  CHECK(c.raft(3).commit_index() == *index + 1);
+  CHECK(c.raft(3).log().commit_index() == *index + 1);
 }
 
 TEST_CASE("a leader that may choose hands over to who has most of its log") {

@@ -34,11 +34,11 @@ TEST_CASE(
   auto& response = std::get<append_response>(out.messages[0].body);
   CHECK_FALSE(response.accepted);
   CHECK(response.index == 3);
-  CHECK(follower.last_index() == 3);
+  CHECK(follower.log().last_index() == 3);
   SECTION("the entries match") {
     follower.step(
       {1, 2, heartbeat(3, 2, 1, {log_of({1, 1, 2})[2], command(3, 4)})});
-    CHECK(follower.last_index() == 4);
+    CHECK(follower.log().last_index() == 4);
     CHECK_FALSE(follower.take_output().divergence);
   }
   SECTION("the entries differ") {
@@ -51,7 +51,7 @@ TEST_CASE(
     CHECK(out.divergence->index == 3);
     CHECK_FALSE(out.divergence->majority);
     CHECK(out.messages.empty());
-    CHECK(follower.last_index() == 3);
+    CHECK(follower.log().last_index() == 3);
     // Reported once, and again when a majority turns out to follow that leader.
     follower.tick(5);
     follower.step({1, 2, foreign_append});
@@ -68,11 +68,11 @@ TEST_CASE(
     auto later = heartbeat(3, 3, 2, {command(3, 4)});
     later.done_with = 3;
     follower.step({1, 2, later});
-    CHECK(follower.last_index() == 4);
+    CHECK(follower.log().last_index() == 4);
   }
   SECTION("appends in flight are not accepted before the comparison") {
     follower.step({1, 2, heartbeat(3, 3, 2, {command(3, 4)})});
-    CHECK(follower.last_index() == 3);
+    CHECK(follower.log().last_index() == 3);
     // The leader may lose the rejection, and probes again with a heartbeat.
     (void)follower.take_output();
     follower.step({1, 2, heartbeat(3, 2, 1)});
@@ -91,7 +91,7 @@ TEST_CASE("a heartbeat at the start of the leader's log is not a comparison") {
     m.done_with = 1;
     follower.step({1, 2, m});
   }
-  CHECK(follower.last_index() == 3);
+  CHECK(follower.log().last_index() == 3);
   auto out = follower.take_output();
   REQUIRE_FALSE(out.messages.empty());
   auto& response = std::get<append_response>(out.messages.back().body);

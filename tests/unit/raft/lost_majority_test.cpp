@@ -40,7 +40,7 @@ TEST_CASE("two empty members of three adopt no log without an operator") {
   c.start_all();
   c.run(200);
   CHECK(c.leader() == 0);
-  CHECK(c.raft(1).blocked() ==
+  CHECK(c.raft(1).recovery().blocked() ==
         recovery_block{recovery_block::cause::majority_lost, 3});
 }
 
@@ -54,7 +54,7 @@ TEST_CASE("members that set their data aside accept no source behind it") {
   c.start_all();
   c.run(200);
   CHECK(c.leader() == 0);
-  CHECK(c.raft(2).blocked() ==
+  CHECK(c.raft(2).recovery().blocked() ==
         recovery_block{recovery_block::cause::source_behind, 3});
 }
 
@@ -70,7 +70,7 @@ TEST_CASE(
   c.run(200);
   REQUIRE(c.leader() == 3);
   CHECK(c.at(1).applied.size() == c.at(3).applied.size());
-  CHECK(c.raft(1).data().origin == log_origin::shared);
+  CHECK(c.raft(1).recovery().data().origin == log_origin::shared);
 }
 
 TEST_CASE("no group is founded beside a member that once had data") {
@@ -82,7 +82,7 @@ TEST_CASE("no group is founded beside a member that once had data") {
   c.run(200);
   CHECK(c.leader() == 0);
   for (node_id id : {1, 2, 3})
-    CHECK(c.raft(id).blocked() ==
+    CHECK(c.raft(id).recovery().blocked() ==
           recovery_block{recovery_block::cause::no_log, 0});
 }
 
@@ -104,7 +104,7 @@ TEST_CASE("an empty member with outdated settings waits for the voters that "
     c.start(id);
   c.run(200);
   CHECK(c.leader() == 0);
-  CHECK(c.raft(1).unheard() == std::set<node_id>{4, 5});
+  CHECK(c.raft(1).recovery().unheard() == std::set<node_id>{4, 5});
   for (node_id id : {4, 5})
     c.start(id);
   c.run(200);
@@ -123,7 +123,7 @@ TEST_CASE("when the only voter is empty, a learner is named as the last copy") {
   c.start(1);
   c.run(200);
   CHECK(c.leader() == 0);
-  CHECK(c.raft(1).blocked() ==
+  CHECK(c.raft(1).recovery().blocked() ==
         recovery_block{recovery_block::cause::no_log, 2});
 }
 

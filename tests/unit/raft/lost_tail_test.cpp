@@ -21,7 +21,7 @@ void lose_tail(cluster& c, node_id id, size_t entries) {
 
 bool all_recovered(cluster& c) {
   for (node_id id = 1; id <= c.size(); ++id)
-    if (c.raft(id).is_recovering())
+    if (c.raft(id).recovery().is_recovering())
       return false;
   return true;
 }
@@ -43,7 +43,7 @@ TEST_CASE("a node that lost an acknowledged entry never elects a node that "
     c.start(3);
     c.run(100);
     CHECK(c.leader() == 0);
-    CHECK(c.raft(2).unheard() == std::set<node_id>{1});
+    CHECK(c.raft(2).recovery().unheard() == std::set<node_id>{1});
     c.crash(2);
     c.start(2);
     c.run(100);
@@ -68,8 +68,8 @@ TEST_CASE("a node that lost its tail catches up under a leader without waiting "
   c.start(2);
   c.run(40);
   CHECK(c.leader() == 1);
-  CHECK_FALSE(c.raft(2).is_recovering());
-  CHECK(c.raft(2).last_index() == c.raft(1).last_index());
+  CHECK_FALSE(c.raft(2).recovery().is_recovering());
+  CHECK(c.raft(2).log().last_index() == c.raft(1).log().last_index());
 }
 
 TEST_CASE("a group in which any number of nodes cut a torn write starts with "
@@ -139,11 +139,11 @@ TEST_CASE("a demoted leader with entries in flight hands over without an "
   // More than the window holds, so the demotion commits before the rest.
   for (int n = 0; n < 40; ++n)
     REQUIRE(c.raft(1).propose(bytes("load")));
-  const auto last = c.raft(1).last_index();
+  const auto last = c.raft(1).log().last_index();
   c.take(1);
   c.settle(); // no tick passes
   REQUIRE(c.leader() > 1);
-  CHECK(c.raft(c.leader()).commit_index() > last);
+  CHECK(c.raft(c.leader()).log().commit_index() > last);
 }
 
 TEST_CASE("a recovering node still recovers after a restart with a snapshot of "
@@ -157,7 +157,7 @@ TEST_CASE("a recovering node still recovers after a restart with a snapshot of "
   disk.members = group_of({1, 2, 3});
   const core node{settings, std::move(disk)};
   CHECK(node.term() == 3);
-  CHECK(node.is_recovering());
+  CHECK(node.recovery().is_recovering());
 }
 
 } // namespace lost_tail_test

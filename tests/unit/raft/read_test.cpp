@@ -15,7 +15,7 @@ TEST_CASE("under a lease a read is answered at once and costs no message") {
   c.read(1);
   CHECK(c.net.empty());
   REQUIRE(c.at(1).reads.size() == 1);
-  CHECK(c.at(1).reads[0].after == c.raft(1).commit_index());
+  CHECK(c.at(1).reads[0].after == c.raft(1).log().commit_index());
 }
 
 TEST_CASE(
@@ -111,7 +111,7 @@ TEST_CASE("without a lease a read is answered after a quorum was heard, at the "
   c.start_all();
   c.elect(1);
   c.raft(1).tick(8);
-  auto commit = c.raft(1).commit_index();
+  auto commit = c.raft(1).log().commit_index();
   REQUIRE(c.raft(1).read(5));
   c.take(1);
   CHECK(c.at(1).reads.empty());

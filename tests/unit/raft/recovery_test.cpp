@@ -27,7 +27,7 @@ TEST_CASE("a new group starts once all of its nodes have reported") {
       c.start(id);
     c.run(200);
     CHECK(c.leader() == 0);
-    CHECK(c.raft(2).unheard() == std::set<node_id>{1});
+    CHECK(c.raft(2).recovery().unheard() == std::set<node_id>{1});
     c.start(1);
     size_t ticks = 0;
     for (; c.leader() == 0 && ticks < 100; ++ticks)
@@ -36,7 +36,7 @@ TEST_CASE("a new group starts once all of its nodes have reported") {
     c.write(c.leader());
     c.run(30);
     for (node_id id = 1; id <= c.size(); ++id)
-      CHECK_FALSE(c.raft(id).is_recovering());
+      CHECK_FALSE(c.raft(id).recovery().is_recovering());
   }
 }
 
@@ -45,9 +45,10 @@ TEST_CASE(
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     auto c = new_group(4, seed);
     c.start_all();
-    for (int ticks = 0; c.raft(3).is_recovering() && ticks < 100; ++ticks)
+    for (int ticks = 0; c.raft(3).recovery().is_recovering() && ticks < 100;
+         ++ticks)
       c.run(1);
-    REQUIRE_FALSE(c.raft(3).is_recovering());
+    REQUIRE_FALSE(c.raft(3).recovery().is_recovering());
     c.crash(3);
     c.run(100);
     REQUIRE(c.leader() != 0);
@@ -58,7 +59,7 @@ TEST_CASE(
     c.start(3);
     c.run(100);
     CHECK(c.leader() != 0);
-    CHECK_FALSE(c.raft(4).is_recovering());
+    CHECK_FALSE(c.raft(4).recovery().is_recovering());
   }
 }
 
@@ -99,7 +100,7 @@ TEST_CASE(
   c.start(1);
   c.run(60);
   CHECK(c.leader() == 1);
-  CHECK_FALSE(c.raft(3).is_recovering());
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
   CHECK(c.at(3).applied.size() == c.at(1).applied.size());
 }
 
@@ -113,10 +114,10 @@ TEST_CASE("a wiped member catches up under the same leader and then votes") {
   c.wipe(3);
   c.start(3);
   c.run(10);
-  CHECK(c.raft(3).is_recovering());
-  CHECK(c.raft(3).last_index() == 0);
+  CHECK(c.raft(3).recovery().is_recovering());
+  CHECK(c.raft(3).log().last_index() == 0);
   c.run(20);
-  CHECK_FALSE(c.raft(3).is_recovering());
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
   CHECK(c.raft(1).term() == term);
   CHECK(c.at(3).applied.size() == 21);
   c.crash(1);
@@ -149,13 +150,13 @@ TEST_CASE(
   c.crash(3);
   c.crash(1);
   c.start(3);
-  CHECK(c.raft(3).is_recovering());
+  CHECK(c.raft(3).recovery().is_recovering());
   c.run(200);
   CHECK(c.leader() == 0);
   c.start(1);
   c.run(100);
   CHECK(c.leader() != 0);
-  CHECK_FALSE(c.raft(3).is_recovering());
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
 }
 
 TEST_CASE("a wiped member counts for no majority until it has caught up") {
@@ -166,10 +167,10 @@ TEST_CASE("a wiped member counts for no majority until it has caught up") {
   c.write(1);
   c.wipe(3);
   c.start(3);
-  auto commit = c.raft(1).commit_index();
+  auto commit = c.raft(1).log().commit_index();
   (void)c.raft(1).propose(bytes("for too few"));
   c.run(200);
-  CHECK(c.raft(1).commit_index() == commit);
+  CHECK(c.raft(1).log().commit_index() == commit);
   CHECK_FALSE(c.raft(1).is_leader());
 }
 
@@ -182,13 +183,13 @@ TEST_CASE("a wiped member gets a snapshot if the log was compacted") {
   for (int i = 0; i < 10; ++i)
     c.write(1);
   c.raft(1).compact(11);
-  REQUIRE(c.raft(1).first_index() == 12);
+  REQUIRE(c.raft(1).log().first_index() == 12);
   c.wipe(3);
   c.start(3);
   c.run(40);
   c.write(1);
   CHECK(c.at(3).base.index == 11);
-  CHECK_FALSE(c.raft(3).is_recovering());
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
   CHECK(c.at(3).applied.size() == 12);
 }
 
@@ -210,7 +211,7 @@ TEST_CASE("two of four nodes with data suffice when all four are up") {
     c.run(30);
     for (node_id id = 1; id <= 4; ++id) {
       CHECK(c.at(id).applied.size() == last);
-      CHECK_FALSE(c.raft(id).is_recovering());
+      CHECK_FALSE(c.raft(id).recovery().is_recovering());
     }
   }
 }

@@ -40,7 +40,7 @@ TEST_CASE("a leader sends before its own copy is durable, and counts followers "
       c.deliver(0);
   }
   CHECK(c.at(1).disk.size() < *index);
-  CHECK(c.raft(1).commit_index() == *index);
+  CHECK(c.raft(1).log().commit_index() == *index);
 }
 
 TEST_CASE("an entry that no majority holds is not committed") {
@@ -52,7 +52,7 @@ TEST_CASE("an entry that no majority holds is not committed") {
   auto index = c.raft(1).propose(bytes("a"));
   c.take(1);
   c.settle();
-  CHECK(c.raft(1).commit_index() == *index - 1);
+  CHECK(c.raft(1).log().commit_index() == *index - 1);
 }
 
 // The logs of figure 3.6, (a) to (f) below the leader of term 8.
@@ -130,12 +130,12 @@ TEST_CASE("a leader commits no entry of an older term by counting copies") {
   REQUIRE(r.term() == 4);
   for (node_id id : {2, 3})
     r.step({id, 1, append_response{4, true, 2, 1, 0}});
-  CHECK(r.commit_index() == 0);
+  CHECK(r.log().commit_index() == 0);
   (void)r.take_output();
   r.persisted(4, 3);
   for (node_id id : {2, 3}) // and its own entry takes the older ones along
     r.step({id, 1, append_response{4, true, 3, 2, 0}});
-  CHECK(r.commit_index() == 3);
+  CHECK(r.log().commit_index() == 3);
 }
 
 TEST_CASE("answers to an earlier leadership say nothing of this one") {
@@ -149,7 +149,7 @@ TEST_CASE("answers to an earlier leadership say nothing of this one") {
   c.take(1);
   for (node_id id : {2, 3})
     c.raft(1).step({id, 1, append_response{1, true, *index, 0, 0, 0}});
-  CHECK(c.raft(1).commit_index() < *index);
+  CHECK(c.raft(1).log().commit_index() < *index);
 }
 
 TEST_CASE("a message that comes twice or late changes nothing") {
@@ -163,11 +163,11 @@ TEST_CASE("a message that comes twice or late changes nothing") {
   CHECK(r.take_output().entries.size() == 2);
   r.step({1, 2, first});
   r.step({1, 2, both});
-  CHECK(r.last_index() == 2);
+  CHECK(r.log().last_index() == 2);
   CHECK(r.take_output().entries.empty());
   r.step({1, 2, append_request{1, 2, 1, 2, 0, 0, {}}});
   r.step({1, 2, append_request{1, 2, 1, 1, 0, 0, {}}});
-  CHECK(r.commit_index() == 2);
+  CHECK(r.log().commit_index() == 2);
 }
 
 TEST_CASE("a follower commits no further than what it knows to match") {
@@ -177,7 +177,7 @@ TEST_CASE("a follower commits no further than what it knows to match") {
   auto first = log_of({1, 1, 1});
   first.resize(1);
   c.raft(2).step({1, 2, append_request{2, 0, 0, 3, 0, 0, first}});
-  CHECK(c.raft(2).commit_index() == 1);
+  CHECK(c.raft(2).log().commit_index() == 1);
 }
 
 TEST_CASE("no more messages are on their way than the window allows") {
@@ -189,7 +189,7 @@ TEST_CASE("no more messages are on their way than the window allows") {
   c.take(1);
   CHECK(c.net.size() == 6); // 3 to each of 2
   c.settle();
-  CHECK(c.raft(1).commit_index() == 101);
+  CHECK(c.raft(1).log().commit_index() == 101);
 }
 
 TEST_CASE("a follower whose disk is slow still says that it is there") {
@@ -204,7 +204,7 @@ TEST_CASE("a follower whose disk is slow still says that it is there") {
       c.deliver(0);
   }
   CHECK(c.raft(1).is_leader());
-  CHECK(c.raft(1).commit_index() == 1);
+  CHECK(c.raft(1).log().commit_index() == 1);
   c.read(1);
   CHECK(c.at(1).reads.size() == 1);
 }
@@ -216,7 +216,7 @@ TEST_CASE("what is not durable here is not applied here, or the state machine "
   c.elect(1);
   c.run(3);
   c.raft(2).step({1, 2, append_request{1, 1, 1, 2, 0, 0, {command(1, 2)}}});
-  CHECK(c.raft(2).commit_index() == 2);
+  CHECK(c.raft(2).log().commit_index() == 2);
   CHECK(c.raft(2).take_output().committed.empty());
   c.raft(2).persisted(1, 2);
   CHECK(c.raft(2).take_output().committed.size() == 1);

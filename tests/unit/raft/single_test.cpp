@@ -69,7 +69,7 @@ TEST_CASE("a group of one that restarts commits its old entries with its first "
 
 TEST_CASE("a restart after a snapshot hands over only what came after it") {
   core c({}, {{3, 1}, 2, 1, full_group(1), {command(3, 3)}});
-  CHECK(c.delivered() == 2);
+  CHECK(c.log().delivered() == 2);
   (void)c.take_output();
   c.persisted(4, 4);
   auto out = c.take_output();

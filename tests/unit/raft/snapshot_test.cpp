@@ -20,7 +20,7 @@ void write_without_3(cluster& c, int count) {
   for (; count > 0; --count)
     c.write(1, std::string(entry_bytes, 'x'));
   for (node_id id : {1, 2})
-    c.raft(id).compact(c.raft(id).delivered());
+    c.raft(id).compact(c.raft(id).log().delivered());
 }
 
 } // namespace
@@ -34,13 +34,13 @@ TEST_CASE("a new leader keeps what it has for those that are away") {
     c.raft(id).compact(last);
   c.crash(1);
   c.elect(2);
-  auto first = c.raft(2).first_index();
+  auto first = c.raft(2).log().first_index();
   c.write(2);
-  c.raft(2).compact(c.raft(2).delivered());
-  CHECK(c.raft(2).first_index() == first);
+  c.raft(2).compact(c.raft(2).log().delivered());
+  CHECK(c.raft(2).log().first_index() == first);
   c.start(1);
   c.run(5);
-  CHECK(c.raft(2).followers().at(1).match == c.raft(2).last_index());
+  CHECK(c.raft(2).followers().at(1).match == c.raft(2).log().last_index());
 }
 
 TEST_CASE("what all have leaves memory, but for the last entry") {
@@ -49,13 +49,13 @@ TEST_CASE("what all have leaves memory, but for the last entry") {
   c.elect(1);
   auto last = c.write(1);
   c.raft(1).compact(last);
-  CHECK(c.raft(1).first_index() == last);
+  CHECK(c.raft(1).log().first_index() == last);
   write_without_3(c, 5);
-  CHECK(c.raft(1).first_index() == last);
+  CHECK(c.raft(1).log().first_index() == last);
   c.start(3);
   c.run(5);
   CHECK(c.at(3).applied.size() == last + 5);
-  CHECK(c.raft(1).first_index() == last + 5);
+  CHECK(c.raft(1).log().first_index() == last + 5);
 }
 
 TEST_CASE("a follower keeps what its leader keeps, since it may lead next, but "
@@ -65,12 +65,12 @@ TEST_CASE("a follower keeps what its leader keeps, since it may lead next, but "
   c.start_all();
   c.elect(1);
   write_without_3(c, 5);
-  CHECK(c.raft(1).first_index() == 4);
-  CHECK(c.raft(2).first_index() == 4);
+  CHECK(c.raft(1).log().first_index() == 4);
+  CHECK(c.raft(2).log().first_index() == 4);
   c.start(3);
   c.run(5);
-  CHECK(c.raft(1).first_index() == 6);
-  CHECK(c.raft(2).first_index() == 6);
+  CHECK(c.raft(1).log().first_index() == 6);
+  CHECK(c.raft(2).log().first_index() == 6);
 }
 
 TEST_CASE(
@@ -85,10 +85,10 @@ TEST_CASE(
   CHECK(c.raft(1).needed_after() == 1);
   c.run(20);
   CHECK(c.raft(1).needed_after() == 11);
-  CHECK(c.raft(1).first_index() == 11);
+  CHECK(c.raft(1).log().first_index() == 11);
   c.write(1, std::string(entry_bytes, 'x'));
-  c.raft(1).compact(c.raft(1).delivered());
-  CHECK(c.raft(1).first_index() == 12);
+  c.raft(1).compact(c.raft(1).log().delivered());
+  CHECK(c.raft(1).log().first_index() == 12);
 }
 
 TEST_CASE("a follower that lacks what is gone is named once, hears heartbeats "
@@ -137,7 +137,7 @@ TEST_CASE("what comes after a snapshot on its way stays until it is there") {
   c.elect(1);
   write_without_3(c, 10);
   c.run(10);
-  REQUIRE(c.raft(1).first_index() == 11);
+  REQUIRE(c.raft(1).log().first_index() == 11);
   c.checkpoint(1, 11);
   c.start(3);
   auto pass = [&](int ticks) { // all but the snapshot
@@ -157,11 +157,11 @@ TEST_CASE("what comes after a snapshot on its way stays until it is there") {
   for (int i = 0; i < 10; ++i) {
     REQUIRE(c.raft(1).propose(bytes(std::string(entry_bytes, 'x'))));
     pass(2);
-    c.raft(1).compact(c.raft(1).delivered());
+    c.raft(1).compact(c.raft(1).log().delivered());
   }
-  CHECK(c.raft(1).log_bytes() <= 3 * entry_bytes);
+  CHECK(c.raft(1).log().entries().bytes() <= 3 * entry_bytes);
   CHECK(c.raft(1).needed_after() == 11);
-  CHECK(c.raft(1).last_index() == 21);
+  CHECK(c.raft(1).log().last_index() == 21);
   c.settle();
   pass(3);
   CHECK(c.shipments.empty());
@@ -208,7 +208,7 @@ TEST_CASE("a follower that has the last entry before the leader's log needs no "
   c.start(2);
   c.elect(2);
   REQUIRE(c.leader() == 2);
-  REQUIRE(c.raft(2).first_index() == 7);
+  REQUIRE(c.raft(2).log().first_index() == 7);
   c.run(5);
   CHECK(c.at(3).base.index == 0);
   CHECK(c.at(3).applied.size() == 7);
@@ -226,13 +226,13 @@ TEST_CASE(
   CHECK(r.install(3, 3)); // the entry is another one
   CHECK_FALSE(r.install(9, 3));
   r.step({1, 2, append_request{3, 3, 2, 3, 0, 0, {command(3, 4)}}});
-  CHECK(r.last_index() == 3);
-  CHECK(r.commit_index() == 0);
+  CHECK(r.log().last_index() == 3);
+  CHECK(r.log().commit_index() == 0);
   CHECK(r.take_output().messages.empty());
   r.installed(3, 3, group_of({1, 2}));
-  CHECK(r.last_index() == 3);
-  CHECK(r.first_index() == 4);
-  CHECK(r.delivered() == 3);
+  CHECK(r.log().last_index() == 3);
+  CHECK(r.log().first_index() == 4);
+  CHECK(r.log().delivered() == 3);
   CHECK(r.take_output().members == group_of({1, 2}));
   r.step({1, 2, append_request{3, 3, 3, 3, 0, 0, {command(3, 4)}}});
   CHECK(r.take_output().entries.size() == 1);
@@ -258,8 +258,8 @@ TEST_CASE(
               group_of({1}, {2}),
               {command(1, 2), command(2, 3), command(2, 4)},
               3});
-  CHECK(r.first_index() == 2);
-  CHECK(r.delivered() == 3);
+  CHECK(r.log().first_index() == 2);
+  CHECK(r.log().delivered() == 3);
   (void)r.take_output();
   r.persisted(3, 5);
   auto out = r.take_output();

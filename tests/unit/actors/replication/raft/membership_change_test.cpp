@@ -28,7 +28,7 @@ struct leader : test::single_voter {
     return change.begin(
       {std::make_shared<const domain::change_members>(command), {port, id}});
   }
-  void advance() { change.advance(wiring.core->delivered()); }
+  void advance() { change.advance(wiring.core->log().delivered()); }
   errc error_of(uint64_t id) const {
     return std::get<error>(port->replies.at(id)).code;
   }
@@ -44,7 +44,7 @@ TEST_CASE("a membership change is acknowledged once its entry has committed") {
   REQUIRE(node.begin(domain::members_change::add_learner, 2));
   node.advance();
   node.advance();
-  CHECK(node.wiring.core->changes_members());
+  CHECK(node.wiring.core->log().changes_members());
   CHECK(node.port->replies.empty());
   node.sync();
   node.advance();

@@ -31,7 +31,7 @@ TEST_CASE("a node is caught up once it has applied what is committed") {
   node.sync();
   publisher.publish_progress();
   CHECK_FALSE(node.wiring.status->caught_up);
-  publisher.publish_applied(node.wiring.core->commit_index());
+  publisher.publish_applied(node.wiring.core->log().commit_index());
   CHECK(node.wiring.status->caught_up);
 }
 

@@ -1,13 +1,4 @@
-// Detects a leader whose log belongs to another Raft group. Committed entries
-// never change, so an entry that both nodes have committed must be identical.
-// So must entries with the same index and term (section 3.5), which two
-// unrelated groups can have by coincidence. A follower therefore rejects a
-// leader's first append of a term, asks for an entry that it already has, and
-// compares the contents.
-
-#include "raft/core.hpp"
-
-#include <algorithm>
+#include "raft/history_check.hpp"
 
 namespace queen::raft {
 
@@ -25,22 +16,24 @@ bool same_entry(const entry& a, const entry& b) {
 } // namespace
 
 /// Returns 0 if the logs agree.
-index_t core::differs_at(const append_request& request) const {
+index_t history_check::differs_at(const append_request& request,
+                                  term_t own_term) const {
   // A leader of this term or a later one has everything that is committed here
   // (section 3.6.3), even if its commit index is lower. An older leader may
   // not.
-  auto committed_on_both =
-    request.term >= state_.term ? commit_ : std::min(commit_, request.commit);
+  auto committed_on_both = request.term >= own_term
+                             ? log_.commit_index()
+                             : std::min(log_.commit_index(), request.commit);
   auto at = request.before_index;
-  if (at != 0 && at <= committed_on_both && at + 1 >= log_.first() &&
+  if (at != 0 && at <= committed_on_both && at + 1 >= log_.first_index() &&
       log_.term_at(at) != request.before_term)
     return at;
   for (auto& e : request.entries) {
-    if (e.index > log_.last())
+    if (e.index > log_.last_index())
       break;
-    if (!log_.has(e.index))
+    if (!log_.entries().has(e.index))
       continue;
-    auto& own = log_.at(e.index);
+    auto& own = log_.entries().at(e.index);
     bool must_match = e.index <= committed_on_both || e.term == own.term;
     if (must_match && !same_entry(e, own))
       return e.index;
@@ -48,46 +41,43 @@ index_t core::differs_at(const append_request& request) const {
   return 0;
 }
 
-// Runs before any other use of the message, including its term.
-bool core::same_history(node_id from, const append_request& request) {
-  auto at = differs_at(request);
-  bool new_leader =
+history_check::finding history_check::examine(node_id from,
+                                              const append_request& request,
+                                              term_t own_term, uint64_t now) {
+  const auto index = differs_at(request, own_term);
+  const bool new_leader =
     foreign_leader_.id != from || foreign_leader_.term != request.term;
-  if (at == 0 && new_leader)
-    return true;
-  if (new_leader) {
-    foreign_leader_ = {from, request.term, now_, at};
-    leader_ = leader_ == from ? 0 : leader_;
-  }
+  if (index == 0 && new_leader)
+    return {};
+  if (new_leader)
+    foreign_leader_ = {from, request.term, now, index};
   // A leader that lasts this long without this node's responses has a majority.
-  bool majority =
-    now_ >= foreign_leader_.since + uint64_t{2} * options_.election_ticks;
-  if (new_leader || majority)
-    out_.divergence =
-      log_divergence{from, foreign_leader_.differs_at, majority};
-  return false;
+  const bool majority =
+    now >= foreign_leader_.since + uint64_t{2} * election_ticks_;
+  if (!new_leader && !majority)
+    return {true};
+  return {true, log_divergence{from, foreign_leader_.differs_at, majority}};
 }
 
-/// The entry to compare before this message is accepted; 0: none.
-index_t core::index_to_compare(const append_request& request) {
+index_t history_check::index_to_compare(const append_request& request) {
   if (request.before_index < comparing_ &&
       comparing_ <= request.before_index + request.entries.size())
     comparing_ = 0; // it is in this message, and it matches
   if (comparing_ != 0 && comparing_ <= request.done_with)
     comparing_ = compared_ = 0; // the leader has compacted it: pick a later one
-  if (comparing_ > log_.last())
+  if (comparing_ > log_.last_index())
     comparing_ = 0;
   if (compared_ == request.term && comparing_ != 0 &&
       request.before_index >= comparing_)
     return comparing_; // this message was sent before the request arrived
-  if (compared_ == request.term || request.before_index > log_.last())
+  if (compared_ == request.term || request.before_index > log_.last_index())
     return 0;
   foreign_leader_ = {};
   auto at = request.before_index;
   // The leader still has the entries after `done_with`.
-  comparing_ = log_.has(at) && at > request.done_with ? at : 0;
+  comparing_ = log_.entries().has(at) && at > request.done_with ? at : 0;
   // A heartbeat for an earlier index proves nothing about the entries after it.
-  if (comparing_ != 0 || !request.entries.empty() || at == log_.last())
+  if (comparing_ != 0 || !request.entries.empty() || at == log_.last_index())
     compared_ = request.term;
   return comparing_;
 }
