@@ -32,10 +32,9 @@ std::optional<partition_progress>
 progress_reader::read_cached(queue_id queue, partition_id id) const {
   using persistence::cache_result;
   persistence::row_buffer row, cursor;
-  if (!cache_ ||
-      cache_->get_cached(key::partition(queue, id), row) != cache_result::found)
+  if (store_.get_cached(key::partition(queue, id), row) != cache_result::found)
     return std::nullopt;
-  const auto known = cache_->get_cached(key::cursor(queue, group_, id), cursor);
+  const auto known = store_.get_cached(key::cursor(queue, group_, id), cursor);
   if (known == cache_result::unknown)
     return std::nullopt;
   partition_progress out{id, domain::stored_row<domain::partition_row>(row),

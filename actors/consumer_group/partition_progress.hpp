@@ -4,7 +4,7 @@
 #pragma once
 
 #include "actors/domain/rows.hpp"
-#include "persistence/store/cached_reads.hpp"
+#include "persistence/store/store.hpp"
 
 #include <functional>
 
@@ -20,9 +20,7 @@ struct partition_progress {
 class progress_reader {
 public:
   progress_reader(const persistence::store& store, std::string group)
-    : store_(store),
-      cache_(dynamic_cast<const persistence::cached_reads*>(&store)),
-      group_(std::move(group)) {}
+    : store_(store), group_(std::move(group)) {}
 
   std::optional<domain::partition_id> find(domain::queue_id queue,
                                            const std::string& name) const;
@@ -62,7 +60,6 @@ private:
     const std::function<void(const partition_progress&)>& visit) const;
 
   const persistence::store& store_;
-  const persistence::cached_reads* cache_; // null: the store has none
   std::string group_;
 };
 

@@ -314,8 +314,7 @@ result<void> daemon::connect_peers() {
 void daemon::start_monitors() {
   storage_monitor::parts storage;
   for (uint32_t group = 0; group < node_->groups(); ++group) {
-    storage.stores.push_back(
-      &dynamic_cast<const persistence::scrubbable&>(node_->store(group)));
+    storage.stores.push_back(&node_->store(group));
     if (settings_.store_verify && !node_->store_verified(group))
       storage.unverified.push_back(storage.stores.back());
   }

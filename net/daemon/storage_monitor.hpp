@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "persistence/store/scrubbable.hpp"
+#include "persistence/store/store.hpp"
 
 #include <chrono>
 #include <condition_variable>
@@ -16,7 +16,7 @@ namespace queen::net {
 
 class storage_monitor {
 public:
-  using store_list = std::vector<const persistence::scrubbable*>;
+  using store_list = std::vector<const persistence::store*>;
 
   struct parts {
     /// They report corruption to their own failure handlers.

@@ -1,6 +1,6 @@
 #include "persistence/store/flush_space.hpp"
 
-#include "persistence/store/flush_size.hpp"
+#include "persistence/store/store.hpp"
 
 #include <fmt/format.h>
 
@@ -18,7 +18,7 @@ uint64_t bytes_missing_to_flush(uint64_t unflushed_bytes,
 uint64_t bytes_missing_to_flush(const store& rows,
                                 const result<disk_space>& space) {
   return bytes_missing_to_flush(
-    rows.size().memtable_bytes, [&] { return flush_bytes_of(rows); }, space);
+    rows.size().memtable_bytes, [&] { return rows.flush_bytes(); }, space);
 }
 
 error no_space_to_flush(const std::string& directory, uint64_t missing_bytes) {

@@ -6,21 +6,6 @@
 
 namespace queen::persistence {
 
-struct size_estimate {
-  uint64_t memory_bytes = 0;
-  uint64_t file_bytes = 0; // compressed, and without the values in blob files
-
-  uint64_t total() const { return memory_bytes + file_bytes; }
-};
-
-/// Implemented by stores that can estimate a size. Other stores are scanned.
-class range_sizes {
-public:
-  virtual ~range_sizes() = default;
-  virtual size_estimate estimate(std::string_view lower,
-                                 std::string_view upper) const = 0;
-};
-
 /// Bytes of keys and values in [lower, upper): exact for a small range,
 /// otherwise an estimate.
 uint64_t bytes_between(const store& source, std::string_view lower,

@@ -2,17 +2,15 @@
 
 #include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
-#include "persistence/store/blob_collection.hpp"
-#include "persistence/store/flush_size.hpp"
-#include "persistence/store/range_sizes.hpp"
 #include "persistence/store/read_cancellation.hpp"
-#include "persistence/store/rocks_database.hpp"
-#include "persistence/store/rocks_keys.hpp"
-#include "persistence/store/rocks_manifest.hpp"
-#include "persistence/store/rocks_read_check.hpp"
-#include "persistence/store/rocks_scrub.hpp"
-#include "persistence/store/rocks_trial.hpp"
-#include "persistence/store/store_generations.hpp"
+#include "persistence/store/rocks/blob_collection.hpp"
+#include "persistence/store/rocks/rocks_database.hpp"
+#include "persistence/store/rocks/rocks_keys.hpp"
+#include "persistence/store/rocks/rocks_manifest.hpp"
+#include "persistence/store/rocks/rocks_read_check.hpp"
+#include "persistence/store/rocks/rocks_scrub.hpp"
+#include "persistence/store/rocks/rocks_trial.hpp"
+#include "persistence/store/rocks/store_generations.hpp"
 
 #include <rocksdb/db.h>
 #include <rocksdb/perf_level.h>
@@ -120,11 +118,7 @@ private:
   bool read_failed_ = false;
 };
 
-class rocks_store final : public store,
-                          public range_sizes,
-                          public flush_size,
-                          public scrubbable,
-                          public key_slices {
+class rocks_store final : public store {
 public:
   /// With a `tail`, the database is a trial.
   rocks_store(std::shared_ptr<rocks_database> now,
@@ -149,8 +143,8 @@ public:
   rocks_store(const rocks_store&) = delete;
   rocks_store& operator=(const rocks_store&) = delete;
 
-  size_estimate estimate(std::string_view lower,
-                         std::string_view upper) const override {
+  std::optional<size_estimate> estimate(std::string_view lower,
+                                        std::string_view upper) const override {
     const auto db = now();
     const rocksdb::Range range{slice(lower), slice(upper)};
     size_estimate out;
@@ -226,10 +220,11 @@ public:
     return store::list_keys(lower, upper, limit); // which reports read errors
   }
 
-  std::optional<key_slice> try_list_slice(std::string_view lower,
-                                          std::string_view upper,
-                                          size_t limit) const override {
-    return list_rocks_keys(*now()->get(), lower, upper, limit, limit);
+  key_slice list_slice(std::string_view lower, std::string_view upper,
+                       size_t limit) const override {
+    if (auto slice = list_rocks_keys(*now()->get(), lower, upper, limit, limit))
+      return std::move(*slice);
+    return store::list_slice(lower, upper, limit);
   }
 
   void reclaim(const erased_range& erased) override { now()->reclaim(erased); }

@@ -61,6 +61,21 @@ struct stored_key {
   uint64_t bytes = 0; // roughly what the row takes on disk
 };
 
+/// All keys from the requested start up to `end`, which is exclusive.
+struct key_slice {
+  std::vector<stored_key> keys;
+  std::string end;
+};
+
+struct size_estimate {
+  uint64_t memory_bytes = 0;
+  uint64_t file_bytes = 0; // compressed, and without the values in blob files
+
+  uint64_t total() const { return memory_bytes + file_bytes; }
+};
+
+enum class cache_result : uint8_t { found, absent, unknown };
+
 /// Rows were erased within [lower, upper), whose keys share their first byte.
 struct erased_range {
   static constexpr uint64_t unknown_bytes = UINT64_MAX;
@@ -98,8 +113,14 @@ public:
       out.adopt(std::move(*row));
     return row.has_value();
   }
-  /// The same, without a copy where the store can do without. What it holds in
-  /// memory for that, it holds for as long as the row is shared.
+  /// Like `get_into`, but the row is unknown if it would take a search of
+  /// files.
+  virtual cache_result get_cached(std::string_view /*key*/,
+                                  row_buffer& /*out*/) const {
+    return cache_result::unknown;
+  }
+  /// Like `get`, without a copy where the store can do without. What it holds
+  /// in memory for that, it holds for as long as the row is shared.
   virtual std::optional<shared_row> read(std::string_view key) const {
     auto row = get(key);
     return row ? std::optional{shared_row{std::move(*row)}} : std::nullopt;
@@ -126,6 +147,20 @@ public:
         {std::string{rows->key()}, rows->key().size() + rows->value().size()});
     return keys;
   }
+  /// Examines about `limit` rows, which must be positive, and so may list
+  /// nothing. `list_keys` passes over any number of erased rows.
+  virtual key_slice list_slice(std::string_view lower, std::string_view upper,
+                               size_t limit) const {
+    key_slice slice{list_keys(lower, upper, limit), std::string{upper}};
+    if (slice.keys.size() == limit)
+      slice.end = slice.keys.back().key + '\0';
+    return slice;
+  }
+  /// The size of [lower, upper). Empty if only a scan can tell.
+  virtual std::optional<size_estimate>
+  estimate(std::string_view /*lower*/, std::string_view /*upper*/) const {
+    return std::nullopt;
+  }
 
   /// Frees the disk space of erased rows in the background, once enough has
   /// been erased to justify the work. Call `flush` first.
@@ -140,6 +175,9 @@ public:
   /// Makes everything written so far durable. Blocks; what a batch wrote
   /// earlier is never durable without what came before it.
   virtual result<void> flush() = 0;
+  /// What a flush would write, which compresses, and drops erased rows. Takes
+  /// about as much CPU time as the flush.
+  virtual uint64_t flush_bytes() const { return size().memtable_bytes; }
 
   /// A store whose last write was torn opens at the state before that write, as
   /// a trial that leaves its files untouched. Call this once the Raft log has
@@ -155,6 +193,12 @@ public:
   /// Reads back every byte on disk against its checksum. The error names file
   /// and offset.
   virtual result<void> verify() = 0;
+  /// Called after each piece with its size. It may block to slow the scrub
+  /// down; false ends the scrub.
+  using pacer = std::function<bool(size_t bytes)>;
+  /// Compares every data file with its checksum while the store serves. A
+  /// corrupt file is reported to the failure handler and returned as `damaged`.
+  virtual result<void> scrub(const pacer& /*pace*/) const { return {}; }
 
   /// Writes a consistent copy into a new directory (the group's snapshot).
   virtual result<void> checkpoint(const std::string& directory) = 0;

@@ -1,48 +1,31 @@
-// A store in front of another: the newest rows wait in memory, where a row that
-// changes with every call is overwritten, and go below some thousand at a time,
-// in the order of their keys. A busy partition's cursor costs RocksDB one row
-// where it cost hundreds.
+// A write buffer and a read cache in front of another store. Buffered rows are
+// written through in large sorted batches, so RocksDB sees one version of a
+// busy cursor instead of hundreds.
 //
-// What waits is as durable as RocksDB's own memtables: not at all until
-// flush(). Whole batches wait, so what a crash leaves is the state after one of
-// them.
-//
-// Behind the buffer is a cache of small rows and absent keys, so that apply
-// does not repeat the reads of a vote.
+// Like a memtable, the buffer is not durable until flush(). It holds whole
+// batches, so a crash leaves the state after one of them.
 
 #pragma once
 
-#include "persistence/store/cached_reads.hpp"
-#include "persistence/store/flush_size.hpp"
-#include "persistence/store/index_floors.hpp"
-#include "persistence/store/key_filter.hpp"
-#include "persistence/store/overlay_cursor.hpp"
-#include "persistence/store/range_sizes.hpp"
-#include "persistence/store/read_cache.hpp"
-#include "persistence/store/row_table.hpp"
-#include "persistence/store/schedulable_mutex.hpp"
-#include "persistence/store/scrubbable.hpp"
-#include "persistence/store/short_lived_keys.hpp"
+#include "persistence/store/buffer/read_path.hpp"
+#include "persistence/store/buffer/schedulable_mutex.hpp"
+#include "persistence/store/buffer/short_lived_keys.hpp"
+#include "persistence/store/buffer/write_buffer.hpp"
 #include "persistence/store/store.hpp"
 
 namespace queen::persistence {
 
-class write_behind final : public store,
-                           public cached_reads,
-                           public range_sizes,
-                           public flush_size,
-                           public scrubbable,
-                           public key_slices {
+class write_behind final : public store {
 public:
-  /// Past `waiting_bytes` it asks to be settled. Past some times as many a
-  /// write does that by itself, so that memory is bounded.
+  /// Above `drain_bytes`, `needs_drain` is true. At a multiple of it a write
+  /// drains the buffer itself, which bounds memory.
   ///
-  /// Up to `cached_bytes` of the rows whose keys begin with a letter of
-  /// `cached_tables` are found without asking `below`. Rows of the
-  /// `short_lived_tables` that come and go while they wait leave no trace
-  /// there. With `filtered_tables`, a third of `cached_bytes` goes to a
-  /// key_filter, which the first `drain` starts to build.
-  write_behind(std::unique_ptr<store> below, size_t waiting_bytes,
+  /// A table is the first byte of its keys. Up to `cached_bytes` of the
+  /// `cached_tables` are cached. Rows of the `short_lived_tables` that are
+  /// erased while buffered leave no tombstone. With `filtered_tables`, a third
+  /// of `cached_bytes` goes to a key_filter, which the first `drain` starts to
+  /// build.
+  write_behind(std::unique_ptr<store> backing, size_t drain_bytes,
                size_t cached_bytes = 0, std::string cached_tables = {},
                std::string_view short_lived_tables = {},
                std::string_view filtered_tables = {});
@@ -62,85 +45,77 @@ public:
                                     std::string_view upper,
                                     size_t limit) const override;
   /// Ends at the first buffered row, and so may list nothing.
-  std::optional<key_slice> try_list_slice(std::string_view lower,
-                                          std::string_view upper,
-                                          size_t limit) const override;
-  void reclaim(const erased_range& erased) override { below_->reclaim(erased); }
-  /// Without what waits, which is little.
-  size_estimate estimate(std::string_view lower,
-                         std::string_view upper) const override;
-  result<void> scrub(const pacer& pace) const override;
+  key_slice list_slice(std::string_view lower, std::string_view upper,
+                       size_t limit) const override;
+  void reclaim(const erased_range& erased) override {
+    backing_->reclaim(erased);
+  }
+  /// Excludes the buffer, which is small.
+  std::optional<size_estimate> estimate(std::string_view lower,
+                                        std::string_view upper) const override {
+    return backing_->estimate(lower, upper).value_or(size_estimate{});
+  }
+  result<void> scrub(const pacer& pace) const override {
+    return backing_->scrub(pace);
+  }
   bool needs_drain() const override;
   result<void> drain() override;
   result<void> flush() override;
   result<std::optional<std::string>>
   confirm_recovery(bool log_covers) override {
-    return below_->confirm_recovery(log_covers);
+    return backing_->confirm_recovery(log_covers);
   }
-  result<void> verify() override { return below_->verify(); }
+  result<void> verify() override { return backing_->verify(); }
   result<void> checkpoint(const std::string& directory) override;
   result<void> replace_by(const std::string& directory) override;
   sizes size() const override;
   uint64_t flush_bytes() const override;
   void on_read_failure(read_failure_handler handler) override {
-    below_->on_read_failure(handler);
+    backing_->on_read_failure(handler);
     store::on_read_failure(std::move(handler));
   }
   /// For tests of interleavings.
   void set_scheduler(thread_scheduler* scheduler) {
-    sending_.set_scheduler(scheduler);
-    guard_.set_scheduler(scheduler);
+    drain_mutex_.set_scheduler(scheduler);
+    mutex_.set_scheduler(scheduler);
   }
 
 private:
-  /// Empty if there are too many to copy. Requires `guard_`.
-  std::optional<row_overlay> buffered_rows(std::string_view lower,
-                                           std::string_view upper) const;
-  /// Null if it needs `sending_`, and `alone` does not hold that.
+  /// Null if it needs `drain_mutex_` and the caller does not hold it.
   std::unique_ptr<cursor> try_scan(std::string_view lower,
                                    std::string_view upper, bool is_index,
-                                   bool alone) const;
+                                   bool has_drain_lock) const;
   result<void> build_filter();
-  result<void> send_down() const;
-  /// The same, for who has `sending_` already.
-  result<void> send_down_alone() const;
-  /// Empties `leaving_`, unless the write fails. Requires `sending_`.
-  result<void> write_leaving() const;
-  /// Records that the row is about to be written below. Returns false if that
-  /// would change nothing. Requires `sending_` and `guard_`.
-  bool admit(const buffered_row& row) const;
-  result<void> write_below(const std::vector<row_change>& all);
-  /// Runs `change`, which bypasses the buffer. `invalidate` first removes what
-  /// it affects from the cache, so that readers see it all at once.
-  template <class Invalidate, class Change>
-  result<void> change_below(Invalidate invalidate, Change change);
-  /// Requires `guard_`.
-  cache_result find_in_memory(const hashed_key& key, row_buffer& out) const;
-  /// Null: not among the newest. With `guard_` held.
-  const buffered_row* newest(const hashed_key& key) const;
+  result<void> write_through() const;
+  result<void> write_direct(const std::vector<row_change>& changes);
 
-  const std::unique_ptr<store> below_;
-  const size_t enough_bytes_;
-  // Readers send down too. Taken before `guard_`, and held while rows are on
-  // their way.
-  mutable schedulable_mutex sending_;
-  mutable schedulable_mutex guard_; // of what follows
-  mutable std::unique_ptr<row_table> waiting_ = std::make_unique<row_table>();
-  // For whoever has `sending_`: its memory is used again.
-  mutable std::unique_ptr<write_batch> batch_;
-  mutable std::vector<short_lived_keys> short_lived_; // requires `sending_`
-  mutable index_floors floors_;                       // of the store below
-  mutable key_filter filter_;                         // likewise
-  // Still shown here until the store below shows them. Only who has `sending_`
-  // changes it.
-  mutable std::unique_ptr<row_table> leaving_ = std::make_unique<row_table>();
-  // Matches the store below for every key that is not in `leaving_`.
-  mutable read_cache cache_;
-  mutable size_t bytes_since_drain_ = 0; // that scans and flushes sent below
-  bool bypassing_ = false; // `change_below` is running: reads are not cached
-  // How often rows began to go below: what a reader found there before may be
-  // old by the time it could be remembered.
-  mutable uint64_t sendings_ = 0;
+  // These require `drain_mutex_`.
+  result<void> write_through_locked() const;
+  /// After a failure, the rows stay frozen for the next attempt.
+  result<void> write_frozen() const;
+  /// Runs `change` on the backing store. `invalidate` first removes what it
+  /// affects from the cache, so that readers see it all at once.
+  template <class Invalidate, class Change>
+  result<void> bypass_buffer(Invalidate invalidate, Change change);
+  /// See read_path::admit. Also requires `mutex_`.
+  bool admit(const buffered_row& row) const;
+
+  /// Requires `mutex_`.
+  cache_result find_in_memory(const hashed_key& key, row_buffer& out) const;
+
+  const std::unique_ptr<store> backing_;
+  const size_t drain_bytes_;
+
+  // Held during a write to the backing store, which a scan may cause too. Taken
+  // before `mutex_`. Each guards the members that follow it.
+  mutable schedulable_mutex drain_mutex_;
+  mutable std::unique_ptr<write_batch> batch_; // kept for its memory
+  mutable std::vector<short_lived_keys> short_lived_;
+
+  mutable schedulable_mutex mutex_;
+  mutable write_buffer buffer_;
+  mutable read_path reads_;
+  mutable size_t bytes_since_drain_ = 0; // written through by scans and flushes
 };
 
 } // namespace queen::persistence

@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "persistence/store/cached_reads.hpp"
+#include "persistence/store/store.hpp"
 
 #include <functional>
 
@@ -14,8 +14,7 @@ namespace queen::sim {
 /// Up to where the store holds the log.
 uint64_t applied_index(const persistence::store& of);
 
-class watched_store final : public persistence::store,
-                            public persistence::cached_reads {
+class watched_store final : public persistence::store {
 public:
   struct watchers {
     std::function<void(uint64_t applied, uint64_t digest)> applied;
@@ -40,7 +39,7 @@ public:
   get_cached(std::string_view key,
              persistence::row_buffer& out) const override {
     before_read();
-    return dynamic_cast<const cached_reads&>(*inner_).get_cached(key, out);
+    return inner_->get_cached(key, out);
   }
   std::unique_ptr<persistence::cursor>
   scan(std::string_view lower, std::string_view upper) const override;

@@ -23,7 +23,7 @@ void pending_rows::list_ahead(std::string_view begin, std::string_view end) {
   constexpr size_t keys_max = 64;
   if (listed_from_ <= begin && begin < listed_.end)
     return;
-  listed_ = list_slice(store_, begin, end, keys_max);
+  listed_ = store_.list_slice(begin, end, keys_max);
   listed_from_ = begin;
 }
 

@@ -4,8 +4,7 @@
 
 #pragma once
 
-#include "persistence/store/key_slices.hpp"
-#include "persistence/store/row_table.hpp"
+#include "persistence/store/buffer/row_table.hpp"
 #include "persistence/store/store.hpp"
 
 #include <utility>

@@ -1,8 +1,8 @@
 // Disk writes and disk space for large values, before and after deletion.
 
-#include "persistence/store/blob_collection.hpp"
-#include "persistence/store/flush_size.hpp"
-#include "persistence/store/rocks_options.hpp"
+#include "persistence/store/rocks/blob_collection.hpp"
+#include "persistence/store/rocks/rocks_options.hpp"
+#include "persistence/store/store.hpp"
 
 #include "background_work.hpp"
 #include "store_harness.hpp"
@@ -67,7 +67,7 @@ TEST_CASE("the size of a flush is predicted from above") {
     batch->erase_range("k", "l");
   REQUIRE(rows.write(*batch));
 
-  const auto predicted = flush_bytes_of(rows);
+  const auto predicted = rows.flush_bytes();
   REQUIRE(rows.flush());
   CHECK(predicted >= rows.size().disk_bytes);
   CHECK(predicted < rows.size().disk_bytes + 5 * mib);

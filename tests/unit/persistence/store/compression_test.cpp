@@ -1,6 +1,6 @@
 // The space that rows take in the last level.
 
-#include "persistence/store/level0_merge.hpp"
+#include "persistence/store/rocks/level0_merge.hpp"
 
 #include "open_database.hpp"
 

@@ -2,7 +2,7 @@
 // which is corrupt.
 
 #include "background_work.hpp"
-#include "persistence/store/rocks_options.hpp"
+#include "persistence/store/rocks/rocks_options.hpp"
 #include "store_harness.hpp"
 
 #include <rocksdb/db.h>

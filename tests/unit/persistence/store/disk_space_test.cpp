@@ -1,7 +1,7 @@
 // What messages cost the disk: bytes written, and space after their erasure.
 
-#include "persistence/store/rocks_database.hpp"
-#include "persistence/store/scrubbable.hpp"
+#include "persistence/store/rocks/rocks_database.hpp"
+#include "persistence/store/store.hpp"
 #include "tests/unit/persistence/store/background_work.hpp"
 #include "tests/unit/persistence/store/store_harness.hpp"
 
@@ -125,8 +125,7 @@ TEST_CASE_METHOD(message_store, "a scrub reports a missing blob file") {
   append(1, 4096);
   const auto blob = files(".blob").at(0);
   fs::remove(blob);
-  const auto checked =
-    dynamic_cast<const scrubbable&>(*rows).scrub([](size_t) { return true; });
+  const auto checked = rows->scrub([](size_t) { return true; });
   REQUIRE_FALSE(checked);
   CHECK(checked.reason().code == errc::damaged);
   CHECK_THAT(checked.reason().detail, Catch::Contains(blob.stem().string()));

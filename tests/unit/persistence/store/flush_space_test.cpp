@@ -1,6 +1,6 @@
 #include "persistence/store/flush_space.hpp"
 
-#include "persistence/store/background_errors.hpp"
+#include "persistence/store/rocks/background_errors.hpp"
 
 #include <catch2/catch.hpp>
 

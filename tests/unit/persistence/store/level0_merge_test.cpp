@@ -1,7 +1,7 @@
 // The size of level 0's merges, and its change in an open database.
 
-#include "persistence/store/level0_merge.hpp"
-#include "persistence/store/rocks_options.hpp"
+#include "persistence/store/rocks/level0_merge.hpp"
+#include "persistence/store/rocks/rocks_options.hpp"
 
 #include "background_work.hpp"
 #include "open_database.hpp"

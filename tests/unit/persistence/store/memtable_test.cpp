@@ -1,7 +1,7 @@
 // RocksDB with sorted runs as its memtable, and reading ahead.
 
-#include "persistence/store/rocks_database.hpp"
-#include "persistence/store/sorted_runs.hpp"
+#include "persistence/store/rocks/rocks_database.hpp"
+#include "persistence/store/rocks/sorted_runs.hpp"
 #include "tests/unit/persistence/store/store_harness.hpp"
 
 #include <fmt/format.h>
@@ -139,7 +139,7 @@ TEST_CASE("a slice of keys ends within a long run of tombstones") {
   REQUIRE(tested->write(*batch));
   size_t slices = 0, keys = 0;
   for (std::string from = "a"; from != "b" && slices < 100; ++slices) {
-    const auto slice = list_slice(*tested, from, "b", 100);
+    const auto slice = tested->list_slice(from, "b", 100);
     keys += slice.keys.size();
     from = slice.end;
   }

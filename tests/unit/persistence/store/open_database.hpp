@@ -2,7 +2,7 @@
 
 #pragma once
 
-#include "persistence/store/rocks_options.hpp"
+#include "persistence/store/rocks/rocks_options.hpp"
 
 #include "store_harness.hpp"
 

@@ -1,4 +1,4 @@
-#include "persistence/store/row_cache.hpp"
+#include "persistence/store/buffer/row_cache.hpp"
 
 #include <catch2/catch.hpp>
 

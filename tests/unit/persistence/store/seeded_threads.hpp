@@ -4,7 +4,7 @@
 #pragma once
 
 #include "config/ensure.hpp"
-#include "persistence/store/schedulable_mutex.hpp"
+#include "persistence/store/buffer/schedulable_mutex.hpp"
 
 #include <condition_variable>
 #include <deque>

@@ -1,7 +1,7 @@
 // A store that opens after a power loss, and waits for the Raft log before it
 // gives up anything.
 
-#include "persistence/store/rocks_manifest.hpp"
+#include "persistence/store/rocks/rocks_manifest.hpp"
 #include "store_harness.hpp"
 
 #include <fstream>

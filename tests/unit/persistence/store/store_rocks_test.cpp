@@ -2,8 +2,8 @@
 // its own damage.
 
 #include "background_work.hpp"
-#include "persistence/store/rocks_options.hpp"
-#include "persistence/store/scrubbable.hpp"
+#include "persistence/store/rocks/rocks_options.hpp"
+#include "persistence/store/store.hpp"
 #include "store_harness.hpp"
 
 #include <rocksdb/db.h>
@@ -130,7 +130,7 @@ TEST_CASE("a scrub names a file that became corrupt after the store opened") {
   auto a = w.open("a");
   std::string reported;
   a->on_read_failure([&](const error& reason) { reported = reason.detail; });
-  const auto& files = dynamic_cast<const scrubbable&>(*a);
+  const auto& files = *a;
   size_t scrubbed = 0;
   const auto count = [&](size_t bytes) {
     scrubbed += bytes;
@@ -252,7 +252,7 @@ TEST_CASE("verification and a scrub find a flip in an open store's manifest") {
   std::vector<errc> reported;
   a->on_read_failure(
     [&](const error& reason) { reported.push_back(reason.code); });
-  const auto& files = dynamic_cast<const scrubbable&>(*a);
+  const auto& files = *a;
   for (uint64_t offset = 0; offset < fs::file_size(manifest); ++offset) {
     INFO("offset " << offset);
     flip(manifest, offset);

@@ -1,0 +1,80 @@
+#include "persistence/store/rocks/store_generations.hpp"
+
+#include "config/ensure.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <utility>
+
+namespace queen::persistence {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+/// In ascending order.
+std::vector<uint64_t> generation_numbers(const std::string& name) {
+  std::vector<uint64_t> found;
+  const auto prefix = fs::path{name}.filename().string() + ".";
+  std::error_code failed;
+  if (fs::exists(name, failed))
+    found.push_back(0);
+  for (const auto& entry :
+       fs::directory_iterator{fs::absolute(name).parent_path(), failed}) {
+    const auto other = entry.path().filename().string();
+    if (!other.starts_with(prefix))
+      continue;
+    uint64_t number = 0;
+    std::from_chars(other.data() + prefix.size(), other.data() + other.size(),
+                    number);
+    if (number != 0 && other == prefix + std::to_string(number))
+      found.push_back(number);
+  }
+  std::sort(found.begin(), found.end());
+  return found;
+}
+
+bool has_store_files(const std::string& directory) {
+  std::error_code failed;
+  const fs::directory_iterator entries{directory, failed};
+  return std::any_of(begin(entries), end(entries), [](const auto& entry) {
+    return entry.path().filename() == "CURRENT" ||
+           entry.path().extension() == ".sst";
+  });
+}
+
+} // namespace
+
+result<store_generations> store_generations::find(const std::string& name) {
+  store_generations found{name};
+  found.replaced_ = generation_numbers(name);
+  if (found.replaced_.empty())
+    return found;
+  found.newest_ = found.replaced_.back();
+  found.replaced_.pop_back();
+  // A copy arrives whole, by one rename. Anything else would open as an empty
+  // store.
+  if (!found.replaced_.empty() && !has_store_files(found.newest()))
+    return error{errc::recovery_needed,
+                 found.newest() +
+                   " is not a store, but its name makes it the "
+                   "successor of " +
+                   found.directory_of(found.replaced_.back()) +
+                   ". Move it out of the data directory"};
+  return found;
+}
+
+void store_generations::remove_replaced() {
+  for (const auto generation : std::exchange(replaced_, {})) {
+    ENSURE(generation < newest_);
+    std::error_code failed; // the next open tries again
+    fs::remove_all(directory_of(generation), failed);
+  }
+}
+
+std::string store_generations::directory_of(uint64_t generation) const {
+  return generation == 0 ? name_ : name_ + "." + std::to_string(generation);
+}
+
+} // namespace queen::persistence
