@@ -153,7 +153,8 @@ void key_table::refresh(flow_key& key) {
   list(key);
 }
 
-// Keys learn that the buckets have run out when it is their turn.
+// When all token buckets are in use, a key without one moves to `no_bucket_`
+// only once it is first in its list, which avoids a pass over all keys.
 void key_table::admit_waiting_for_bucket() {
   if (refilling_ >= buckets_max_) {
     for (const auto* keys : {&open_, &no_slot_})

@@ -9,10 +9,8 @@
 namespace queen::actors {
 
 direct_receiver* direct_dispatch_table::find(caf::actor_id id) const {
-  auto slot = home(id);
-  while (slots_[slot].id != id && slots_[slot].receiver)
-    slot = next(slot);
-  return slots_[slot].receiver;
+  const auto found = receivers_.find(id);
+  return found == receivers_.end() ? nullptr : found->second;
 }
 
 direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
@@ -31,38 +29,6 @@ direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
                                                                      : nullptr;
 }
 
-void direct_dispatch_table::add(entry added) {
-  if (++count_ * 2 > slots_.size()) {
-    count_ = 1;
-    for (auto& old :
-         std::exchange(slots_, std::vector<entry>(slots_.size() * 2)))
-      if (old.receiver)
-        add(old);
-  }
-  auto slot = home(added.id);
-  while (slots_[slot].receiver)
-    slot = next(slot);
-  slots_[slot] = added;
-}
-
-// Backward-shift deletion: an entry behind the gap moves into it if its probe
-// sequence passes through the gap.
-void direct_dispatch_table::erase(caf::actor_id id) {
-  auto gap = home(id);
-  while (slots_[gap].id != id)
-    gap = next(gap);
-  for (auto slot = next(gap); slots_[slot].receiver; slot = next(slot)) {
-    const auto home_slot = home(slots_[slot].id);
-    if (((slot - home_slot) & (slots_.size() - 1)) >=
-        ((slot - gap) & (slots_.size() - 1))) {
-      slots_[gap] = slots_[slot];
-      gap = slot;
-    }
-  }
-  slots_[gap] = {};
-  --count_;
-}
-
 void direct_dispatch_table::erase_later(caf::actor_id id) {
   const std::lock_guard lock{unreachable_mutex_};
   unreachable_.push_back(id);
@@ -71,7 +37,7 @@ void direct_dispatch_table::erase_later(caf::actor_id id) {
 void direct_dispatch_table::erase_unreachable() {
   const std::lock_guard lock{unreachable_mutex_};
   for (auto id : std::exchange(unreachable_, {}))
-    erase(id);
+    receivers_.erase(id);
 }
 
 direct_receiver::direct_receiver(dispatch_table_ptr table,
@@ -80,7 +46,7 @@ direct_receiver::direct_receiver(dispatch_table_ptr table,
   if (!table_)
     return;
   table_->erase_unreachable();
-  table_->add({block_->aid, this});
+  table_->receivers_.emplace(block_->aid, this);
 }
 
 // An actor is destroyed either in its own activation or on whichever thread
@@ -92,7 +58,7 @@ direct_receiver::~direct_receiver() {
   if (block_->strong_refs.load() == 0)
     table_->erase_later(block_->aid);
   else
-    table_->erase(block_->aid);
+    table_->receivers_.erase(block_->aid);
 }
 
 void direct_receiver::unhandled_message() {

@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <caf/execution_unit.hpp>
 #include <caf/scheduled_actor.hpp>
 
@@ -39,32 +40,17 @@ class direct_dispatch_table {
 public:
   /// Returns null if the message must go through the mailbox.
   direct_receiver* find_idle(caf::actor_id id) const;
-  size_t size() const { return count_; }
+  size_t size() const { return receivers_.size(); }
 
 private:
   friend direct_receiver;
   friend struct lane_tables;
-  struct entry {
-    caf::actor_id id = caf::invalid_actor_id;
-    direct_receiver* receiver = nullptr;
-  };
   direct_receiver* find(caf::actor_id id) const;
-  // Actor ids are sequential. Without mixing, a failed lookup would probe a
-  // long run of occupied slots.
-  size_t home(caf::actor_id id) const {
-    return static_cast<size_t>((id * uint64_t{0x9e3779b97f4a7c15}) >> 32) &
-           (slots_.size() - 1);
-  }
-  size_t next(size_t slot) const { return (slot + 1) & (slots_.size() - 1); }
-  void add(entry added);
-  void erase(caf::actor_id id);
   /// Thread-safe. All other functions are for the thread that owns the lane.
   void erase_later(caf::actor_id id);
   void erase_unreachable();
 
-  // Linear probing. The size is a power of two, and at most half is occupied.
-  std::vector<entry> slots_ = std::vector<entry>(16);
-  size_t count_ = 0;
+  boost::unordered_flat_map<caf::actor_id, direct_receiver*> receivers_;
   const struct lane_tables* all_lanes_ = nullptr;
   std::mutex unreachable_mutex_;
   std::vector<caf::actor_id> unreachable_;

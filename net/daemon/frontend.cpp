@@ -1,11 +1,11 @@
 #include "net/daemon/frontend.hpp"
 
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "net/api/peer_queries.hpp"
 #include "net/daemon/clock_driver.hpp"
 #include "net/metrics/node_metrics.hpp"
 
 #include <boost/asio/post.hpp>
-#include <caf/detail/set_thread_name.hpp>
 #include <spdlog/spdlog.h>
 
 #include <csignal>
@@ -71,7 +71,7 @@ result<uint16_t> frontend::start() {
   for (auto& thread : threads_) {
     thread->worker->server().serve();
     thread->thread = std::thread{[&loop = thread->loop] {
-      caf::detail::set_thread_name("http");
+      actors::set_thread_name("http");
       loop.run();
     }};
   }

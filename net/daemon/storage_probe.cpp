@@ -2,11 +2,10 @@
 
 #include "actors/node/node.hpp"
 #include "actors/protocol/payload_encryption.hpp"
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "net/daemon/failure_policy.hpp"
 #include "net/metrics/node_metrics.hpp"
 #include "persistence/repair.hpp"
-
-#include <caf/detail/set_thread_name.hpp>
 
 #include <condition_variable>
 
@@ -26,7 +25,7 @@ storage_probe::storage_probe(const node_services& services)
 }
 
 void storage_probe::run(const std::stop_token& stop) const {
-  caf::detail::set_thread_name("storage.probe");
+  actors::set_thread_name("storage.probe");
   std::mutex sleeping;
   std::unique_lock lock{sleeping};
   std::condition_variable_any wakeup;

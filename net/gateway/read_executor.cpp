@@ -1,8 +1,8 @@
 #include "net/gateway/read_executor.hpp"
 
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "persistence/store/read_cancellation.hpp"
 
-#include <caf/detail/set_thread_name.hpp>
 #include <spdlog/spdlog.h>
 
 namespace queen::net {
@@ -46,7 +46,7 @@ void read_executor::stop() {
 }
 
 void read_executor::serve() {
-  caf::detail::set_thread_name("reads");
+  actors::set_thread_name("reads");
   for (;;) {
     std::unique_lock lock{mutex_};
     wake_.wait(lock, [this] { return stopped_ || !queue_.empty(); });

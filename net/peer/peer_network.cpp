@@ -1,6 +1,7 @@
 #include "net/peer/peer_network.hpp"
 
 #include "actors/replication/peer/peer_message_codec.hpp"
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "actors/runtime/inspection.hpp"
 
 #include <boost/asio/co_spawn.hpp>
@@ -8,7 +9,6 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <caf/detail/set_thread_name.hpp>
 #include <caf/typed_event_based_actor.hpp>
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
@@ -149,7 +149,7 @@ result<uint16_t> peer_network::start(listener tell) {
   asio::co_spawn(io_, listen(), asio::detached);
   asio::co_spawn(io_, look_for_double(), asio::detached);
   thread_ = std::thread{[this] {
-    caf::detail::set_thread_name("peers");
+    actors::set_thread_name("peers");
     io_.run();
   }};
   return port;

@@ -11,20 +11,20 @@ void actor_clock::set_ordinary_timeout(time_point due,
                                        caf::abstract_actor* actor,
                                        caf::atom_value type, uint64_t id) {
   track(*actor);
-  thread_safe_actor_clock::set_ordinary_timeout(due, actor, type, id);
+  actors::caf_actor_clock::set_ordinary_timeout(due, actor, type, id);
 }
 
 void actor_clock::set_request_timeout(time_point due,
                                       caf::abstract_actor* actor,
                                       caf::message_id id) {
   track(*actor);
-  thread_safe_actor_clock::set_request_timeout(due, actor, id);
+  actors::caf_actor_clock::set_request_timeout(due, actor, id);
 }
 
 void actor_clock::set_multi_timeout(time_point due, caf::abstract_actor* actor,
                                     caf::atom_value type, uint64_t id) {
   track(*actor);
-  thread_safe_actor_clock::set_multi_timeout(due, actor, type, id);
+  actors::caf_actor_clock::set_multi_timeout(due, actor, type, id);
 }
 
 void actor_clock::cancel_timeouts(caf::abstract_actor* actor) {
@@ -34,7 +34,7 @@ void actor_clock::cancel_timeouts(caf::abstract_actor* actor) {
       return;
     ++cancellations_;
   }
-  thread_safe_actor_clock::cancel_timeouts(actor);
+  actors::caf_actor_clock::cancel_timeouts(actor);
 }
 
 uint64_t actor_clock::cancellations() const {

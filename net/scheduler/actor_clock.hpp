@@ -4,14 +4,14 @@
 
 #pragma once
 
-#include <caf/detail/thread_safe_actor_clock.hpp>
+#include "actors/runtime/caf_internals/scheduling.hpp"
 
 #include <mutex>
 #include <unordered_set>
 
 namespace queen::net {
 
-class actor_clock final : public caf::detail::thread_safe_actor_clock {
+class actor_clock final : public actors::caf_actor_clock {
 public:
   void set_ordinary_timeout(time_point due, caf::abstract_actor* actor,
                             caf::atom_value type, uint64_t id) override;

@@ -1,9 +1,9 @@
 #include "net/scheduler/event_loop.hpp"
 
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "config/ensure.hpp"
 
 #include <boost/asio/post.hpp>
-#include <caf/detail/set_thread_name.hpp>
 
 #include <condition_variable>
 #include <thread>
@@ -50,7 +50,7 @@ void event_loop::run_work(std::unique_lock<std::mutex>& running) {
 }
 
 void event_loop::stand_by(const std::stop_token& stop) {
-  caf::detail::set_thread_name("http.standby");
+  actors::set_thread_name("http.standby");
   std::mutex sleeping;
   std::unique_lock lock{sleeping};
   std::condition_variable_any wakeup;

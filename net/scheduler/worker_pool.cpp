@@ -1,9 +1,9 @@
 #include "net/scheduler/worker_pool.hpp"
 
+#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "actors/runtime/lane_actor.hpp"
 #include "config/ensure.hpp"
 
-#include <caf/detail/set_thread_name.hpp>
 #include <caf/logger.hpp>
 #include <caf/resumable.hpp>
 
@@ -468,11 +468,11 @@ void worker_pool::start() {
   // One extra thread for blocking actors.
   for (size_t n = 0; n <= num_workers(); ++n)
     threads_.emplace_back([this, &sleep_state = sleepers_.emplace_back()] {
-      caf::detail::set_thread_name("actors");
+      actors::set_thread_name("actors");
       worker{*this, sleep_state}.run();
     });
   threads_.emplace_back([this] {
-    caf::detail::set_thread_name("actors.clock");
+    actors::set_thread_name("actors.clock");
     clock_.run_dispatch_loop();
   });
   abstract_coordinator::start();

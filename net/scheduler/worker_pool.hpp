@@ -5,8 +5,7 @@
 //
 // It replaces CAF's scheduler, which records the current actor even when
 // logging is disabled, and takes a lock and allocates a list node for every
-// runnable actor. At about 20 messages per transaction, that costs 10% of the
-// actors' CPU time. Here a thread keeps the actors that it wakes in its own
+// runnable actor. Here a thread keeps the actors that it wakes in its own
 // lane, and publishes the others in batches.
 //
 // A blocking actor (`resumable::io_actor`, such as the log writer) runs on the
@@ -36,7 +35,7 @@ class worker_pool : public caf::scheduler::abstract_coordinator {
 public:
   using abstract_coordinator::abstract_coordinator;
   static caf::actor_system::module* make(caf::actor_system& system,
-                                         caf::detail::type_list<>) {
+                                         actors::caf_module_arguments) {
     return new worker_pool(system);
   }
 
