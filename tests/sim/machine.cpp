@@ -1,73 +1,20 @@
 #include "tests/sim/machine.hpp"
 
 #include "actors/node/backup/restore.hpp"
-#include "actors/node/buffered_store.hpp"
-#include "actors/query/long_read.hpp"
-#include "actors/replication/applier/applier_actor.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 #include "tests/sim/checkers/history.hpp"
 #include "tests/sim/damage.hpp"
+#include "tests/sim/foreign_files.hpp"
 #include "tests/sim/watched_store.hpp"
 
 #include <caf/send.hpp>
-
-#include <ctime>
 
 namespace queen::sim {
 
 namespace {
 
-// Small, so that segments are recycled and checkpoints are made in short runs.
-constexpr uint64_t segment_bytes = 4 * persistence::unbuffered_block;
-constexpr uint64_t checkpoint_bytes = segment_bytes;
-// So little that a node which was away for a while needs a snapshot.
-constexpr size_t retain_bytes = segment_bytes / 4;
-constexpr uint32_t retain_ticks = 10;
-// From a store that writes every batch through and caches nothing, to one that
-// buffers a few dozen requests and caches every row.
-constexpr size_t buffer_sizes[] = {1, 1024, 16384, 16384};
-constexpr size_t cache_sizes[] = {1, 1024, 8192, 1 << 18};
-// A turn of an actor, and each row that it touches, take so long.
-constexpr int64_t turn_us = 5;
-// Turns are too short to stop for each.
-constexpr int64_t busy_least_us = 100;
-// No turn does more: others wait for it, and heartbeats are among them.
-constexpr uint64_t turn_rows_max = 8000;
-// Each range that was erased slows reads down until it is compacted away, so
-// that a few rows go one by one. Outcomes are many where it matters.
-constexpr size_t range_rows_min = 32;
-constexpr char outcomes_table = 'r', appends_table = 'a';
-constexpr struct {
-  const char *directory, *name;
-} files_of_others[] = {{"node/snapshots", "mine"}, {"node", "room"}};
 constexpr std::string_view too_many_files = "Too many open files";
-
-void shrink_limits(actors::group_limits& limits, std::mt19937_64& random) {
-  auto& slices = limits.slices;
-  for (auto* limit : {&limits.near_timers_max, &slices.participants,
-                      &slices.steps, &slices.timer_fires, &slices.watch_rows,
-                      &slices.indexed_keys, &slices.dead_letter_rows,
-                      &slices.trimmed_partitions, &slices.expired_rows})
-    *limit = 1U << random() % 4;
-  ++slices.indexed_keys;
-  slices.dead_letter_rows += actors::queries::seek_cost;
-}
-
-int64_t processor_ns() {
-  timespec now{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-  return now.tv_sec * 1'000'000'000 + now.tv_nsec;
-}
-
-/// Null unless that is the actor's next message.
-template <class Message>
-const Message* next_message(caf::resumable& actor) {
-  auto* next = static_cast<caf::scheduled_actor&>(actor).mailbox().peek();
-  return next && next->content().match_elements<Message>()
-           ? &next->content().get_as<Message>(0)
-           : nullptr;
-}
 
 // A founding member can be caught up before its first write is durable. If it
 // crashes then, it restarts like a node with a new disk.
@@ -98,7 +45,7 @@ machine::machine(surroundings& around, options what)
   if (options_.broken == sabotage::disk_ignores_sync)
     view_of_disk_.ignore_sync();
   if (options_.occupied)
-    move_in_others();
+    create_foreign_files(disk_);
 }
 
 machine::~machine() {
@@ -127,31 +74,23 @@ machine::open_store(const std::string& directory) {
     if (dying_)
       return;
     around_.applied(options_.id, group, index, digest);
-    report_committed(group, index);
+    turns_.report_committed(group, index);
   };
   who.full = [this] { return disk_.full(); };
   if (options_.broken == sabotage::store_loses_batch)
     who.loses = [this] { return chance_() % 100 == 0; };
   who.erased_range = [this](std::string_view begin, size_t rows) {
-    bool perhaps_large = begin.front() == appends_table && rows >= 4;
-    if (rows < range_rows_min && begin.front() != outcomes_table &&
-        !perhaps_large)
-      around_.object(options_.id, "a range of " + std::to_string(rows) +
-                                    " rows was erased as one, in table " +
-                                    begin.front());
+    turns_.on_erased_range(begin, rows);
   };
-  who.touched = &turn_.rows_touched;
+  who.touched = &turns_.current().rows_touched;
   if (state == store_state::fails_verification)
     who.verify_error = corrupt;
   who.read_error = [this] {
     switch_point();
     return next_read_error();
   };
-  const auto buffer_bytes = buffer_sizes[chance_() % std::size(buffer_sizes)];
-  const auto cache_bytes = cache_sizes[chance_() % std::size(cache_sizes)];
   return std::unique_ptr<persistence::store>(new watched_store(
-    actors::make_buffered_store(std::move(*opened), buffer_bytes, cache_bytes),
-    std::move(who)));
+    with_random_buffer(std::move(*opened), chance_), std::move(who)));
 }
 
 // Only actors meet it, not the checks that look at the store from outside.
@@ -159,8 +98,8 @@ std::optional<error> machine::next_read_error() {
   // A real process ends before the exception is thrown. Here it would end a
   // tenant group and leave the actors that it loaded behind, or be caught where
   // a received snapshot is compared with the store.
-  if (turn_.kind == actor_kind::tenant_group ||
-      turn_.kind == actor_kind::other || failing_read_ == 0 ||
+  if (turns_.current().kind == actor_kind::tenant_group ||
+      turns_.current().kind == actor_kind::other || failing_read_ == 0 ||
       --failing_read_ != 0)
     return std::nullopt;
   read_failed_ = true;
@@ -178,7 +117,7 @@ void machine::boot() {
   ++life_;
   stopping_ = false;
   options_.released = options_.released && life_ == 1;
-  booted_at_ = around_.now_us();
+  turns_.on_boot();
   damage spoiled;
   if (auto which = std::exchange(damaged_, 0))
     spoiled = inject_damage(disk_, *volume_, which / 2);
@@ -189,41 +128,7 @@ void machine::boot() {
   scheduler_ =
     &dynamic_cast<caf::scheduler::test_coordinator&>(system_->scheduler());
   set_clock();
-  actors::node_settings settings;
-  settings.directory = "node";
-  settings.groups = options_.groups;
-  settings.checkpoint_bytes =
-    options_.checkpoint_bytes ? options_.checkpoint_bytes : checkpoint_bytes;
-  settings.log.segment_bytes = segment_bytes;
-  settings.log.incarnation_seed = chance_() | 1;
-  // Half have so little memory for messages that they read most from the store.
-  if (settings.log.incarnation_seed % 4 == 1)
-    settings.tail_bytes = 8 << 10;
-  // Some load and unload their actors all the time.
-  settings.limits.idle_unload_us = chance_() % 4 == 0 ? 200'000 : 3'000'000;
-  if (options_.small_limits)
-    shrink_limits(settings.limits, chance_);
-  settings.limits.dedup_load_rows = 2;
-  settings.limits.partitions_per_part = 2;
-  settings.limits.tally_partitions_min = options_.tally_partitions_min;
-  if (options_.candidates_max != 0)
-    settings.limits.candidates_max = options_.candidates_max;
-  // Some evict an actor for nearly every one that they load, and some read
-  // every backlog through the block loaders.
-  if (chance_() % 3 == 0)
-    settings.loaded_actors_max = 1 + chance_() % 6;
-  if (chance_() % 2 == 0)
-    settings.slow_read_us = 0;
-  // Some keep so little that whoever lags needs a copy of their store.
-  bool forgets = chance_() % 4 == 0 && !options_.keeps_log;
-  if (!options_.keeps_log)
-    settings.retain_bytes = forgets ? 500 : retain_bytes;
-  settings.retain_ticks = forgets ? 10 : retain_ticks;
-  settings.snapshots = {2000, 3}; // so that a copy takes many messages
-  settings.self = options_.id;
-  settings.format_hold = options_.released ? 1 : 0;
-  settings.limits.reply_bytes_max = reply_bytes_max;
-  settings.members = options_.members;
+  auto settings = random_settings(options_, chance_);
   actors::node_parts parts;
   parts.env = this;
   parts.disk = &view_of_disk_;
@@ -382,32 +287,14 @@ void machine::kill() {
   dying_ = doomed_ = false;
   read_failed_ = reported_failure_ = false;
   announcements_.clear();
-  unwritten_.clear();
+  turns_.on_kill();
   failing_read_ = 0;
   fails_after_ = 0;
-  paused_until_ = busy_until_ = busy_us_ = 0;
-}
-
-// A directory that people have used for other things, in names that the product
-// uses as well.
-void machine::move_in_others() {
-  for (auto& [directory, name] : files_of_others) {
-    auto made = disk_.create(std::string{directory} + "/" + name,
-                             persistence::buffering::system);
-    (void)(*made)->write_at(0, "mine");
-    (void)(*made)->sync();
-    (void)disk_.sync_directory(directory);
-  }
+  paused_until_ = 0;
 }
 
 bool machine::spares_others() {
-  return !options_.occupied ||
-         std::all_of(std::begin(files_of_others), std::end(files_of_others),
-                     [this](auto& f) {
-                       auto bytes =
-                         disk_.bytes(std::string{f.directory} + "/" + f.name);
-                       return bytes && *bytes == "mine";
-                     });
+  return !options_.occupied || has_foreign_files(disk_);
 }
 
 void machine::wipe() {
@@ -483,70 +370,23 @@ void machine::run(size_t which) {
   if (around_.is_tracing())
     around_.tell("n" + std::to_string(id()) + " " + name_of(*actor));
   maybe_fail(*actor);
-  take_turn(*actor);
-}
-
-void machine::switch_point() {
-  if (!uses_shared_rows(turn_.kind))
-    return;
-  queue_.maybe_suspend(*turn_.actor, [this](int64_t us) {
-    const auto suspended = std::exchange(turn_, {});
-    around_.suspend_handler(us);
-    turn_ = suspended;
-    set_clock();
-  });
-}
-
-// Entries are copied from the applier's mailbox, because a node that is alone
-// sends them nowhere.
-void machine::note_committed(caf::resumable& applier) {
-  const auto* batch = next_message<actors::committed>(applier);
-  if (!batch)
-    return;
-  for (auto& entry : batch->entries)
-    if (!entry.barrier)
-      unwritten_[&applier].push_back({entry.index, entry.entry, entry.bytes});
-}
-
-// The store that an applier writes tells which group it belongs to.
-void machine::report_committed(uint32_t group, uint64_t applied) {
-  const auto applier = std::exchange(turn_, {}); // listeners are not part of it
-  for (auto& records = unwritten_[applier.actor];
-       !records.empty() && records.front().index <= applied;
-       records.pop_front())
-    around_.committed(options_.id, group, records.front());
-  turn_ = applier;
-}
-
-void machine::take_turn(caf::resumable& actor) {
-  const auto kind = kind_of(actor);
-  if (kind == actor_kind::applier)
-    note_committed(actor);
-  if (kind == actor_kind::tenant_group)
-    if (const auto* claims = next_message<actors::route_claim>(actor);
-        claims && !claims_.add(*claims))
-      around_.object(options_.id, "a pop keeps claiming instead of committing");
-  auto begun = measures_ ? processor_ns() : 0;
-  turn_ = {&actor, kind};
-  queue_.run(actor);
-  const auto rows_touched = std::exchange(turn_, {}).rows_touched;
+  turns_.run(*actor, queue_);
   if (read_failed_ && !reported_failure_)
     around_.fell(options_.id, "it went on after a read of its store failed");
-  if (measures_)
-    cpu_ns_ += processor_ns() - begun;
-  auto now = around_.now_us();
-  // Who reads for one client is as long as that client wants.
-  if (rows_touched > turn_rows_max && now > booted_at_ + second &&
-      kind != actor_kind::query)
-    around_.object(options_.id, std::string{"one turn of "} + name_of(kind) +
-                                  " touched " + std::to_string(rows_touched) +
-                                  " rows");
-  busy_us_ += turn_us + row_us_ * static_cast<int64_t>(rows_touched);
-  if (busy_us_ >= busy_least_us)
-    busy_until_ = now + std::exchange(busy_us_, 0);
   // Not every actor that hears of it ends the node.
   if (disk_.powerless())
     around_.fell(options_.id, "");
+}
+
+void machine::switch_point() {
+  if (!uses_shared_rows(turns_.current().kind))
+    return;
+  queue_.maybe_suspend(*turns_.current().actor, [this](int64_t us) {
+    const auto suspended = std::exchange(turns_.current(), {});
+    around_.suspend_handler(us);
+    turns_.current() = suspended;
+    set_clock();
+  });
 }
 
 int64_t machine::due() const {

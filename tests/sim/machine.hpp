@@ -9,50 +9,30 @@
 #include "actors/replication/peer/peer_messages.hpp"
 #include "raft/membership.hpp"
 #include "tests/sim/checkers/history.hpp"
-#include "tests/sim/claim_counter.hpp"
 #include "tests/sim/clock.hpp"
-#include "tests/sim/committed_log.hpp"
 #include "tests/sim/disk_contents.hpp"
 #include "tests/sim/edge.hpp"
 #include "tests/sim/faulty_disk.hpp"
+#include "tests/sim/machine_settings.hpp"
 #include "tests/sim/names.hpp"
 #include "tests/sim/repairing_process.hpp"
 #include "tests/sim/run_queue.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/surroundings.hpp"
+#include "tests/sim/turn_monitor.hpp"
 #include "tests/support/memory_store.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/scheduler/test_coordinator.hpp>
 
-#include <deque>
 #include <random>
 
 namespace queen::sim {
 
 class machine : private actors::environment {
 public:
-  struct options {
-    raft::node_id id = 1;
-    raft::members members{{1, {}}};
-    uint32_t groups = 1;
-    uint64_t seed = 1;
-    sabotage broken = sabotage::none;
-    /// Until it boots again, it plays the first release, which reads format
-    /// level 1 and tells nobody what it reads.
-    bool released = false;
-    uint64_t checkpoint_bytes = 0; // 0: so few that short runs make some
-    /// Its directory has files of others when it boots first.
-    bool occupied = false;
-    /// Its log keeps what its store has, to be compared with another one's.
-    bool keeps_log = false;
-    uint32_t candidates_max = 0; // see group_limits; 0: the default
-    uint64_t tally_partitions_min = 1024;
-    bool small_limits = false; // see plan
-    /// Its data may decay for good. It repairs itself, or stops and says why.
-    bool repairs = false;
-  };
+  using options = machine_options;
   machine(surroundings& around, options what);
   ~machine() override;
 
@@ -117,7 +97,7 @@ public:
   /// What its node sees of its disk.
   faulty_disk& view_of_disk() { return view_of_disk_; }
   /// Each row that a turn touches takes so long.
-  void rows_take(int64_t us) { row_us_ = us; }
+  void rows_take(int64_t us) { turns_.rows_take(us); }
   /// It has had all that was committed, and may lack only what came since.
   bool whole() const { return whole_; }
   /// All that it had is gone, as with a new disk.
@@ -188,8 +168,8 @@ public:
     return time_of(group) - wall_base - around_.now_us();
   }
   /// From now on the time that its actors take of the processor counts.
-  void measure() { measures_ = true, cpu_ns_ = 0; }
-  int64_t measured_ns() const { return cpu_ns_; }
+  void measure() { turns_.measure(); }
+  int64_t measured_ns() const { return turns_.measured_ns(); }
   /// The files of others are as they were, or it never took the directory.
   bool spares_others();
   size_t actors() const { return system_->registry().running(); }
@@ -204,13 +184,6 @@ private:
   uint64_t random() override { return chance_(); }
   bool has_threads() const override { return false; }
 
-  /// The handler that is running.
-  struct turn {
-    caf::resumable* actor = nullptr;
-    actor_kind kind = actor_kind::other;
-    uint64_t rows_touched = 0;
-  };
-
   static actors::peer_link_actor::behavior_type
   link(actors::peer_link_actor::pointer self, machine* from, raft::node_id to,
        std::string address);
@@ -223,14 +196,12 @@ private:
   void must_refuse(const actors::node_settings& settings,
                    const actors::node_parts& parts, const std::string& why);
   void set_clock();
-  void take_turn(caf::resumable& actor);
   void switch_point();
-  void note_committed(caf::resumable& applier);
-  void report_committed(uint32_t group, uint64_t applied);
   void read_announcements();
   std::optional<error> next_read_error();
-  void move_in_others();
-  int64_t busy_until() const { return std::max(paused_until_, busy_until_); }
+  int64_t busy_until() const {
+    return std::max(paused_until_, turns_.busy_until());
+  }
   void maybe_fail(caf::resumable& who);
 
   surroundings& around_;
@@ -240,13 +211,8 @@ private:
   drifting_clock steady_;
   int64_t wall_ahead_ = 0;
   int64_t paused_until_ = 0;
-  int64_t booted_at_ = 0, disk_high_since_ = never;
-  // What turns have taken, and until when the next one waits for them.
-  int64_t busy_us_ = 0, busy_until_ = 0, row_us_ = 3;
-  turn turn_;
-  claim_counter claims_;
-  bool measures_ = false;
-  int64_t cpu_ns_ = 0;
+  int64_t disk_high_since_ = never;
+  turn_monitor turns_{around_, options_.id};
 
   persistence::simulated_disk disk_;
   faulty_disk view_of_disk_{disk_};
@@ -259,9 +225,6 @@ private:
   std::shared_ptr<edge> edge_;
   std::unique_ptr<repairing_process> repair_;
   std::set<std::string> warnings_;
-
-  // The entries that each applier has received and not yet written.
-  std::map<const caf::resumable*, std::deque<committed_record>> unwritten_;
 
   bool doomed_ = false; // its disk is about to fail, and it with it
   bool dying_ = false;
