@@ -60,7 +60,6 @@ void key_source::publish() {
   auto all = fixed_;
   all.insert(all.end(), from_file_.begin(), from_file_.end());
   all.insert(all.end(), from_url_.begin(), from_url_.end());
-  std::lock_guard lock{mutex_};
   keys_ = std::make_shared<const std::vector<token_key>>(std::move(all));
 }
 
@@ -78,9 +77,17 @@ result<void> key_source::read_file() {
                  "JWT_JWKS_FILE: " + locations_.file +
                    " has no RSA, P-256, P-384 or Ed25519 key"};
   file_text_ = std::move(text);
+  std::lock_guard lock{mutex_};
   from_file_ = std::move(*set);
   publish();
   return {};
+}
+
+void key_source::reload_file() {
+  // A partly written file is read again by the next call.
+  if (!locations_.file.empty())
+    if (auto loaded = read_file(); !loaded)
+      spdlog::warn("{}; keeping the previous keys", loaded.reason().detail);
 }
 
 void key_source::reload(time_point now) {
@@ -89,10 +96,6 @@ void key_source::reload(time_point now) {
 }
 
 void key_source::tick(time_point now) {
-  // A partly written file is read again on the next tick.
-  if (!locations_.file.empty())
-    if (auto loaded = read_file(); !loaded)
-      spdlog::warn("{}; keeping the previous keys", loaded.reason().detail);
   if (!held_.empty() && permits_unknown_key_fetch(now)) {
     last_unknown_key_fetch_ = now;
     start_fetch(now);
@@ -165,6 +168,7 @@ void key_source::on_fetched(result<std::string> body) {
   last_problem_ = problem;
   // A failed fetch keeps the keys; a valid set replaces them, even if empty.
   if (loaded) {
+    std::lock_guard lock{mutex_};
     from_url_ = std::move(*loaded);
     publish();
   }

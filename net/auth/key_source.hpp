@@ -40,10 +40,11 @@ public:
   bool is_ready() const {
     return url_status_ != fetch_status::missing || !locations_.file.empty();
   }
-  /// Called periodically: rereads the file, and fetches the key set when that
-  /// is due.
+  /// Called periodically: fetches the key set when that is due.
   void tick(time_point now);
-  /// Reads the file and fetches the key set now.
+  /// Rereads the file. May wait for a disk, so one other thread calls it.
+  void reload_file();
+  /// Fetches the key set now.
   void reload(time_point now);
   enum class refresh_outcome : uint8_t {
     refreshed,  // by a fetch that began after the request, or there is no URL
@@ -60,6 +61,7 @@ public:
 private:
   key_source(boost::asio::io_context& io, key_locations locations);
   result<void> read_file();
+  /// Requires `mutex_` once other threads have access.
   void publish();
   void on_fetched(result<std::string> body);
   void start_fetch(time_point now);
@@ -69,7 +71,7 @@ private:
   boost::asio::io_context& io_;
   key_locations locations_;
   std::vector<token_key> fixed_;
-  mutable std::mutex mutex_; // guards `keys_`
+  mutable std::mutex mutex_; // guards `keys_`, `from_file_` and `from_url_`
   key_list keys_;
   std::optional<std::string> file_text_; // the source of `from_file_`
   std::vector<token_key> from_file_, from_url_;

@@ -145,6 +145,7 @@ private:
   event_loop loop_;
   node_stopper stopper_{*this};
   std::shared_ptr<client_tls> tls_;
+  std::optional<periodic_thread> peer_certificate_reader_;
   std::optional<storage_monitor> storage_monitor_;
   std::shared_ptr<backup_scheduler> backup_scheduler_;
   std::optional<clock_driver> clock_driver_;
@@ -306,6 +307,12 @@ result<void> daemon::connect_peers() {
   listener.failed = stop_process;
   if (auto started = peers_.start(std::move(listener)); !started)
     return started.reason();
+  if (peers_.tls().context())
+    peer_certificate_reader_.emplace("peers.tls", maintenance_interval, [this] {
+      if (auto reloaded = peers_.tls().reload(); !reloaded)
+        spdlog::warn("{}; keeping the previous certificate",
+                     reloaded.reason().detail);
+    });
   spdlog::info("node {} listens for peers on {}", config_.cluster.self,
                config_.cluster.listen);
   return {};
@@ -331,7 +338,7 @@ void daemon::start_monitors() {
     backup_scheduler_ = std::make_shared<backup_scheduler>(
       *config_.backups, settings_, disk_, maintenance_);
 
-  node_metrics::parts metrics{system_, *node_, env_, settings_.directory};
+  node_metrics::parts metrics{system_, *node_, env_};
   metrics.hostname = asio::ip::host_name();
   metrics.disk_high_percent =
     static_cast<unsigned>(settings_.disk_high_percent);
@@ -375,10 +382,6 @@ void daemon::maintain() {
   certificate_expiries expiries;
   if (tls_)
     expiries["QUEEN_TLS_CERT"] = chain_expiry(tls_->context().get());
-  if (is_clustered())
-    if (auto reloaded = peers_.tls().reload(); !reloaded)
-      spdlog::warn("{}; keeping the previous certificate",
-                   reloaded.reason().detail);
   if (const auto context = peers_.tls().context()) {
     expiries["QUEEN_RAFT_TLS_CERT"] = chain_expiry(context->native_handle());
     expiries["QUEEN_RAFT_TLS_CA"] = authority_expiry(context->native_handle());

@@ -75,6 +75,9 @@ result<uint16_t> frontend::start() {
       loop.run();
     }};
   }
+  if (tls_ || auth_)
+    credential_reader_.emplace("credentials", ticks_per_poll * tick_interval,
+                               [this] { reload_credentials(); });
   tick();
   await_hangup();
   stop_signals_.async_wait([this](auto failure, int) {
@@ -91,12 +94,15 @@ void frontend::await_hangup() {
     spdlog::info("SIGHUP: reloading the certificate and token keys");
     if (auth_)
       auth_->keys->reload(std::chrono::steady_clock::now());
-    reload_certificate();
+    if (credential_reader_)
+      credential_reader_->wake();
     await_hangup();
   });
 }
 
-void frontend::reload_certificate() {
+void frontend::reload_credentials() {
+  if (auth_)
+    auth_->keys->reload_file();
   if (tls_)
     if (auto reloaded = tls_->reload(); !reloaded)
       spdlog::warn("{}; keeping the previous certificate",
@@ -168,7 +174,6 @@ void frontend::poll_external_state() {
   events_.poll();
   if (auth_)
     auth_->keys->tick(std::chrono::steady_clock::now());
-  reload_certificate();
 }
 
 void frontend::tick() {

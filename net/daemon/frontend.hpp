@@ -43,7 +43,8 @@ private:
   /// Runs `action` on each worker's own thread.
   void for_each_worker(const std::function<void(http_worker&)>& action);
   void await_hangup();
-  void reload_certificate();
+  /// Runs on `credential_reader_`.
+  void reload_credentials();
   void stop();
   void stop_workers(std::function<void()> done);
   void join();
@@ -66,6 +67,7 @@ private:
   size_t workers_stopping_ = 0;
   node_events events_;
   storage_probe probe_;
+  std::optional<periodic_thread> credential_reader_;
 };
 
 } // namespace queen::net

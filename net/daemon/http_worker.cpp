@@ -61,7 +61,7 @@ http_worker::http_worker(event_loop& loop, worker_pool& workers,
   server_->set_iteration_hook([this] { end_iteration(); });
   server_->set_response_observer(
     [&metrics = services.metrics](auto route, auto status, auto duration) {
-      metrics.record_response(
+      metrics.requests().record_response(
         route, status,
         std::chrono::duration_cast<std::chrono::microseconds>(duration));
     });

@@ -2,12 +2,9 @@
 
 #include "actors/node/node.hpp"
 #include "actors/protocol/payload_encryption.hpp"
-#include "actors/runtime/caf_internals/thread_name.hpp"
 #include "net/daemon/failure_policy.hpp"
 #include "net/metrics/node_metrics.hpp"
 #include "persistence/repair.hpp"
-
-#include <condition_variable>
 
 namespace queen::net {
 
@@ -19,21 +16,12 @@ constexpr std::chrono::milliseconds storage_probe_interval{100};
 
 storage_probe::storage_probe(const node_services& services)
   : services_(services) {
-  measure_disk();
-  verify_encryption_keys();
-  thread_ = std::jthread{[this](const std::stop_token& stop) { run(stop); }};
-}
-
-void storage_probe::run(const std::stop_token& stop) const {
-  actors::set_thread_name("storage.probe");
-  std::mutex sleeping;
-  std::unique_lock lock{sleeping};
-  std::condition_variable_any wakeup;
-  while (!wakeup.wait_for(lock, stop, storage_probe_interval,
-                          [&] { return stop.stop_requested(); })) {
+  const auto check = [this] {
     measure_disk();
     verify_encryption_keys();
-  }
+  };
+  check();
+  thread_.emplace("storage.probe", storage_probe_interval, check);
 }
 
 // If the disk cannot be measured, the last measurement stands.
@@ -42,6 +30,7 @@ void storage_probe::measure_disk() const {
   auto& status = services_.metrics.maintenance().storage;
   if (const auto used = services_.disk.used_percent(directory))
     status.used_percent = *used;
+  services_.metrics.maintenance().set_disk(read_disk_usage(directory));
   if (const auto folders =
         persistence::repair{services_.disk, directory}.quarantines())
     status.quarantines = *folders;

@@ -4,8 +4,7 @@
 #pragma once
 
 #include "net/api/node_task.hpp"
-
-#include <thread>
+#include "net/daemon/periodic_thread.hpp"
 
 namespace queen::net {
 
@@ -15,12 +14,11 @@ public:
   explicit storage_probe(const node_services& services);
 
 private:
-  void run(const std::stop_token& stop) const;
   void measure_disk() const;
   void verify_encryption_keys() const;
 
   const node_services& services_;
-  std::jthread thread_;
+  std::optional<periodic_thread> thread_;
 };
 
 } // namespace queen::net

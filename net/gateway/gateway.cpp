@@ -239,7 +239,7 @@ void gateway::admit(const route& target, const request_context& context,
   if (auto steps = std::get_if<domain::commit_steps>(command.get()))
     steps->storage_full = disk_full_;
   request->command = std::move(command);
-  services_.metrics.record_command(pushed_items(*request->command));
+  services_.metrics.requests().record_command(pushed_items(*request->command));
   request->bytes = bytes;
   request->reservation = std::move(memory);
   request->target = &target;

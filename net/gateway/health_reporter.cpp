@@ -83,7 +83,7 @@ http_response health_reporter::metrics(const node_metrics& counters) {
   out.resident_bytes = usage.resident_bytes;
   out.user_s = static_cast<double>(usage.user_us) / 1e6;
   out.system_s = static_cast<double>(usage.system_us) / 1e6;
-  out.messages = counters.pushes();
+  out.messages = counters.requests().pushes();
   out.role = role_of(node_.status(0), node_.self());
   out.leader = readiness_.all_have_leaders();
   out.term = totals.term;

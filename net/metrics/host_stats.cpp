@@ -47,7 +47,7 @@ uint64_t count_open_files() {
            : static_cast<uint64_t>(std::distance(begin(entries), end(entries)));
 }
 
-host_stats read_host_stats(const std::string& directory) {
+host_stats read_host_stats(disk_usage disk) {
   host_stats out;
   out.cpus = std::max(1u, std::thread::hardware_concurrency());
   rusage used{};
@@ -63,12 +63,19 @@ host_stats read_host_stats(const std::string& directory) {
   out.memory_limit_bytes = memory_limit();
   out.disk_read_bytes = named_number("/proc/self/io", "read_bytes:");
   out.disk_written_bytes = named_number("/proc/self/io", "write_bytes:");
+  out.disk_used_bytes = disk.used_bytes;
+  out.disk_total_bytes = disk.total_bytes;
+  return out;
+}
+
+disk_usage read_disk_usage(const std::string& directory) {
+  disk_usage out;
   struct statvfs disk {};
   if (::statvfs(directory.c_str(), &disk) == 0) {
     // Like df, exclude the blocks reserved for root.
     auto used_blocks = disk.f_blocks - disk.f_bfree;
-    out.disk_used_bytes = used_blocks * disk.f_frsize;
-    out.disk_total_bytes = (used_blocks + disk.f_bavail) * disk.f_frsize;
+    out.used_bytes = used_blocks * disk.f_frsize;
+    out.total_bytes = (used_blocks + disk.f_bavail) * disk.f_frsize;
   }
   return out;
 }

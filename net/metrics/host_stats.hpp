@@ -16,9 +16,14 @@ struct host_stats {
   uint64_t disk_read_bytes = 0, disk_written_bytes = 0; // by this process
 };
 
-/// Disk figures describe the file system of `directory`. Unavailable values are
-/// 0.
-host_stats read_host_stats(const std::string& directory);
+struct disk_usage {
+  uint64_t total_bytes = 0, used_bytes = 0;
+};
+
+/// Of the directory's file system, for which it may wait; 0 if unavailable.
+disk_usage read_disk_usage(const std::string& directory);
+/// Waits for no disk. Unavailable values are 0.
+host_stats read_host_stats(disk_usage disk);
 /// Takes time proportional to the number of open files.
 uint64_t count_open_files();
 

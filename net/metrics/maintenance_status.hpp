@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/domain/ids.hpp"
+#include "net/metrics/host_stats.hpp"
 
 #include <atomic>
 #include <functional>
@@ -61,6 +62,15 @@ public:
     certificates_ = std::move(expiries);
   }
 
+  disk_usage disk() const {
+    const std::lock_guard lock{mutex_};
+    return disk_;
+  }
+  void set_disk(disk_usage measured) {
+    const std::lock_guard lock{mutex_};
+    disk_ = measured;
+  }
+
   /// `quarantine` is the directory that holds the corrupt data.
   void report_repair(std::string quarantine) {
     const std::lock_guard lock{mutex_};
@@ -79,6 +89,7 @@ private:
   mutable std::mutex mutex_;
   backup_status backups_;
   certificate_expiries certificates_;
+  disk_usage disk_;
   std::optional<std::string> repair_;
 };
 

@@ -1,22 +1,20 @@
 // The metrics of this node. The object belongs to the first I/O thread, which
-// calls `tick` once per second; the `record_*` functions for requests may be
-// called from any thread. Each completed minute is appended to the history.
+// calls `tick` once per second; any thread may use `requests` and
+// `record_reply`.
 
 #pragma once
 
 #include "actors/node/node.hpp"
 #include "net/http/server_counters.hpp"
 #include "net/metrics/backlog_scan.hpp"
-#include "net/metrics/history.hpp"
+#include "net/metrics/history_recorder.hpp"
 #include "net/metrics/host_stats.hpp"
-#include "net/metrics/http_counts.hpp"
 #include "net/metrics/maintenance_status.hpp"
 #include "net/metrics/rate_window.hpp"
-#include "net/metrics/traffic_counter.hpp"
+#include "net/metrics/request_counters.hpp"
 #include "net/peer/peer_traffic.hpp"
 
 #include <atomic>
-#include <mutex>
 
 namespace queen::net {
 
@@ -32,7 +30,6 @@ public:
     caf::actor_system& system; // runs history writes
     actors::node& node;
     actors::environment& env;
-    std::string directory; // the data directory
     std::string hostname = {};
     uint64_t port = 0;
     unsigned disk_high_percent = 85;
@@ -50,10 +47,11 @@ public:
   node_metrics(const node_metrics&) = delete;
   node_metrics& operator=(const node_metrics&) = delete;
 
-  using executor = std::function<void(std::function<void()>)>;
+  using executor = request_counters::executor;
   /// Before the first tick. `background` must finish its work before this
   /// object is destroyed; `io_thread` drops work that comes after shutdown.
   void run_with(executor background, executor io_thread) {
+    requests_.run_with(background);
     background_ = std::move(background);
     io_thread_ = std::move(io_thread);
   }
@@ -63,11 +61,8 @@ public:
     servers_.push_back(&counters);
   }
 
-  /// Counts a command that pushes `pushes` messages.
-  void record_command(size_t pushes);
-  /// Counts an HTTP response.
-  void record_response(uint16_t route, unsigned status,
-                       std::chrono::microseconds duration);
+  request_counters& requests() { return requests_; }
+  const request_counters& requests() const { return requests_; }
   /// Counts what a command did. `elapsed_us` is the time since its arrival.
   void record_reply(const domain::command& command, const domain::reply& reply,
                     uint32_t group, domain::time_us now, uint64_t elapsed_us,
@@ -77,7 +72,7 @@ public:
   /// Call once per second.
   void tick();
   /// Stores the current minute. Call after the I/O context has stopped.
-  void flush();
+  void flush() { history_.flush(); }
 
   const std::string& hostname() const { return parts_.hostname; }
   void set_port(uint16_t port) { parts_.port = port; }
@@ -93,9 +88,6 @@ public:
   uint64_t disk_limit_bytes() const {
     return machine_.disk_total_bytes / 100 * parts_.disk_high_percent;
   }
-  http_counts http() const;
-  /// Messages submitted for push since the node started.
-  uint64_t pushes() const { return pushes_; }
 
   /// Counters whose rates are reported. The channels of `peer_traffic` follow
   /// them, first received and then sent.
@@ -116,13 +108,8 @@ public:
   /// Per second, over the last minute.
   double rate(size_t counter) const { return rates_.per_second(counter); }
 
-  /// Totals over all queues and groups since the node started.
-  usage totals() const;
   /// The last completed minute.
-  const usage_map& last_minute() const { return last_minute_; }
-  std::map<std::string, uint64_t> verdicts() const;
-  using operation_counts = std::map<std::array<std::string_view, 3>, uint64_t>;
-  operation_counts operations() const;
+  const usage_map& last_minute() const { return history_.last_minute(); }
   /// The latest backlog scan of each Raft group that this node leads.
   const std::map<uint32_t, std::shared_ptr<const backlog_scan>>&
   backlog() const {
@@ -142,13 +129,7 @@ public:
 
 private:
   rates::sums read_counters() const;
-  // These require `mutex_`.
-  /// Returns whether the transaction committed a write.
-  bool count_transaction(const domain::transaction& command,
-                         const domain::transaction_reply& reply,
-                         const persistence::store& store, traffic_time time);
   void count_internal_pushes();
-  void roll_minute(int64_t next);
   void start_backlog_scan();
 
   parts parts_;
@@ -158,21 +139,8 @@ private:
   rates rates_;
   std::vector<const server_counters*> servers_;
   uint64_t loop_lag_ms_ = 0; // the maximum since the last tick
-  usage totals_;             // of completed minutes
-  usage_map last_minute_;
-  std::atomic<uint64_t> commands_{0}, pushes_{0}, transactions_{0};
-
-  // Guards the fields that all I/O threads update.
-  mutable std::mutex mutex_;
-  http_counts http_;
-  std::map<std::string, uint64_t> verdicts_;
-  operation_counts operations_;
-  usage_counter usage_;
-  traffic_counter pipeline_;
-
-  period current_; // its rows are in `usage_`
-  /// What the previous process stored for the minute in which this one started.
-  std::optional<period> before_restart_;
+  request_counters requests_;
+  history_recorder history_;
   std::map<uint32_t, std::shared_ptr<const backlog_scan>> backlog_;
   std::shared_ptr<std::atomic<bool>> scanning_; // a backlog scan is running
   int64_t next_scan_us_ = 0;

@@ -1,7 +1,5 @@
 #include "net/metrics/traffic_counter.hpp"
 
-#include "net/metrics/committed_transaction.hpp"
-
 #include <algorithm>
 
 namespace queen::net {
@@ -9,7 +7,6 @@ namespace queen::net {
 namespace {
 
 constexpr size_t worker_leases_max = 32;
-constexpr size_t worker_error_bytes_max = 256;
 // Every input gets an edge to every output, so their product needs a bound.
 constexpr size_t transaction_inputs_max = 16;
 
@@ -30,39 +27,6 @@ using edge_lookup = key_view<std::string_view, bool>;
 
 traffic_count read_count(const rolling_count& count, int64_t second) {
   return {count.total(), count.recent(second)};
-}
-
-/// Consecutive acks of one partition and consumer group.
-struct ack_run {
-  size_t end = 0;
-  uint64_t acked = 0, failed = 0;
-  std::optional<std::string_view> last_error;
-  bool released = false; // never known for a short reply
-};
-
-ack_run sum_acks(const domain::transaction& command,
-                 const domain::transaction_reply& reply, size_t begin) {
-  const auto& acks = command.acks;
-  ack_run run;
-  for (run.end = begin; run.end < acks.size(); ++run.end) {
-    const auto& ack = acks[run.end];
-    if (ack.partition != acks[begin].partition ||
-        ack.group != acks[begin].group)
-      break;
-    const auto effect = effect_of_ack(reply, run.end);
-    if (!effect.applied)
-      continue;
-    const bool completed = ack.status == domain::ack_status::completed;
-    run.acked += effect.also_completed + completed;
-    if (!completed) {
-      ++run.failed;
-      if (!ack.error.empty() || ack.status != domain::ack_status::retry)
-        run.last_error = ack.error;
-    }
-    run.released |=
-      run.end < reply.acks.size() && reply.acks[run.end].lease_released;
-  }
-  return run;
 }
 
 } // namespace
@@ -120,13 +84,10 @@ traffic_counter::worker* traffic_counter::worker_for(stream& stage,
 }
 
 traffic_counter::worker*
-traffic_counter::lease_holder(stream& stage, const domain::ack_item& ack,
+traffic_counter::lease_holder(stream& stage, const domain::uuid& lease,
                               bool released, traffic_time time) {
-  auto lease = ack.lease_id ? domain::parse_uuid(*ack.lease_id) : std::nullopt;
-  if (!lease)
-    return nullptr;
   for (auto* leases : {&leases_, &previous_leases_}) {
-    const auto found = leases->find(*lease);
+    const auto found = leases->find(lease);
     if (found == leases->end())
       continue;
     auto& [id, partitions] = found->second;
@@ -192,18 +153,10 @@ void traffic_counter::count(const domain::pop& command,
   }
 }
 
-void traffic_counter::count_acks(const domain::transaction& command,
-                                 const domain::transaction_reply& reply,
-                                 const queue_lookup& queue_of,
+void traffic_counter::count_acks(const transaction_facts& facts,
                                  traffic_time time) {
-  auto& acks = command.acks;
-  // Most requests ack one batch, which is looked up and counted as a whole.
-  for (size_t begin = 0, end = 0; begin < acks.size(); begin = end) {
-    const auto& first = acks[begin];
-    const auto run = sum_acks(command, reply, begin);
-    end = run.end;
-    auto* stage =
-      stream_for(command.tenant, queue_of(first.partition), first.group, time);
+  for (const auto& run : facts.acks) {
+    auto* stage = stream_for(facts.tenant, run.queue, run.group, time);
     if (!stage)
       continue;
     if (std::find(inputs_.begin(), inputs_.end(), stage) == inputs_.end() &&
@@ -216,13 +169,14 @@ void traffic_counter::count_acks(const domain::transaction& command,
     };
     add_to(stage->counts);
     // With several runs, a later one may belong to the same partition.
-    const bool released = run.released && end - begin == acks.size();
-    auto* holder = lease_holder(*stage, first, released, time);
+    const bool released = run.released && facts.acks.size() == 1;
+    auto* holder =
+      run.lease ? lease_holder(*stage, *run.lease, released, time) : nullptr;
     if (!holder)
       continue;
     add_to(holder->counts);
     if (run.last_error) {
-      holder->last_error = run.last_error->substr(0, worker_error_bytes_max);
+      holder->last_error = *run.last_error;
       holder->last_failed = time.now;
     }
   }
@@ -243,33 +197,24 @@ void traffic_counter::count_output(std::string_view queue, bool via_timer,
   }
 }
 
-void traffic_counter::count(const domain::transaction& command,
-                            const domain::transaction_reply& reply,
-                            const queue_lookup& queue_of, traffic_time time) {
-  if (!newly_committed(command, reply))
-    return;
+void traffic_counter::count(const transaction_facts& facts, traffic_time time) {
   inputs_.clear();
-  count_acks(command, reply, queue_of, time);
-  auto& pushes = command.pushes;
-  uint64_t stored = 0;
-  for (size_t i = 0; i < pushes.size(); ++i) {
-    auto& queue = pushes[i].queue;
-    stored += push_was_stored(reply, i);
-    if (stored == 0 || (i + 1 < pushes.size() && pushes[i + 1].queue == queue))
+  count_acks(facts, time);
+  for (const auto& run : facts.pushes) {
+    if (run.stored == 0)
       continue;
-    if (auto* output = stream_for(command.tenant, queue, {}, time)) {
-      output->pushed.add(stored, time.second);
-      if (command.acks.empty())
-        output->external.add(stored, time.second);
+    if (auto* output = stream_for(facts.tenant, run.queue, {}, time)) {
+      output->pushed.add(run.stored, time.second);
+      if (facts.acks.empty())
+        output->external.add(run.stored, time.second);
     }
-    count_output(queue, false, std::exchange(stored, 0), time);
+    count_output(run.queue, false, run.stored, time);
   }
-  for (size_t i = 0; i < command.timers.size(); ++i) {
-    auto& timer = command.timers[i];
-    if (timer_was_fired(reply, i))
-      count_internal(command.tenant, timer.queue, 1, time);
-    else if (!timer.fire && timer.kind != domain::timer_op_kind::cancel)
-      count_output(timer.queue, true, 1, time);
+  for (const auto& run : facts.timers) {
+    if (run.fired > 0)
+      count_internal(facts.tenant, run.queue, run.fired, time);
+    if (run.scheduled > 0)
+      count_output(run.queue, true, run.scheduled, time);
   }
 }
 

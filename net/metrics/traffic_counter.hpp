@@ -5,9 +5,9 @@
 
 #pragma once
 
-#include "actors/domain/replies.hpp"
 #include "net/metrics/rolling_count.hpp"
 #include "net/metrics/traffic_report.hpp"
+#include "net/metrics/transaction_facts.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 
@@ -37,12 +37,7 @@ public:
 
   explicit traffic_counter(traffic_limits limits = {}) : limits_(limits) {}
 
-  /// Returns the name of a partition's queue, or an empty name.
-  using queue_lookup = std::function<const std::string&(domain::partition_id)>;
-
-  void count(const domain::transaction& command,
-             const domain::transaction_reply& reply,
-             const queue_lookup& queue_of, traffic_time time);
+  void count(const transaction_facts& facts, traffic_time time);
   void count(const domain::pop& command, const domain::pop_reply& reply,
              std::string_view client_address, traffic_time time);
   /// Counts messages that the broker pushed itself.
@@ -103,13 +98,11 @@ private:
   worker* worker_for(stream& stage, std::string_view name,
                      std::string_view address, traffic_time time);
   /// `released`: the acks end the lease of their partition.
-  worker* lease_holder(stream& stage, const domain::ack_item& ack,
-                       bool released, traffic_time time);
+  worker* lease_holder(stream& stage, const domain::uuid& lease, bool released,
+                       traffic_time time);
   bool within(size_t used, size_t limit, traffic_time time);
 
-  void count_acks(const domain::transaction& command,
-                  const domain::transaction_reply& reply,
-                  const queue_lookup& queue_of, traffic_time time);
+  void count_acks(const transaction_facts& facts, traffic_time time);
   void count_output(std::string_view queue, bool via_timer, uint64_t messages,
                     traffic_time time);
   void remember_lease(const domain::pop_reply& reply, worker& holder);

@@ -1,14 +1,10 @@
 #include "net/metrics/usage.hpp"
 
-#include "actors/domain/stored_rows.hpp"
 #include "net/metrics/commit_latency.hpp"
-#include "net/metrics/committed_transaction.hpp"
 
 #include <algorithm>
 
 namespace queen::net {
-
-using domain::request_kind;
 
 namespace {
 
@@ -32,37 +28,6 @@ void usage::add(const usage& later) {
 void usage::set_sampled(const usage& sample) {
   for (auto i = first_gauge; i < gauges_end; ++i)
     values_[i] = sample.values_[i];
-}
-
-void partition_queue_cache::insert(domain::partition_id id,
-                                   const std::string& queue) {
-  if (!last_ || *last_ != queue)
-    last_ = std::make_shared<const std::string>(queue);
-  if (names_.size() >= capacity)
-    names_.clear();
-  names_.try_emplace(id, last_);
-}
-
-const std::string&
-partition_queue_cache::queue_of(domain::partition_id id,
-                                const persistence::store& store) {
-  static const std::string unknown;
-  if (auto entry = names_.find(id); entry != names_.end())
-    return *entry->second;
-  try {
-    auto queue = domain::read_row<uint64_t>(store, domain::key::owner(id));
-    if (!queue || *queue == 0)
-      return unknown;
-    if (auto address = domain::read_row<domain::queue_address>(
-          store, domain::key::queue_by_id(*queue)))
-      insert(id, address->name);
-  } catch (const persistence::read_failure&) {
-    // The store has already reported the failure, and the counted request
-    // succeeded.
-    return unknown;
-  }
-  auto entry = names_.find(id);
-  return entry == names_.end() ? unknown : *entry->second;
 }
 
 usage& usage_counter::row(const domain::uuid& tenant, std::string_view queue,
@@ -106,46 +71,26 @@ void usage_counter::record_sample(const usage_key& key, const usage& sample) {
   target[metric::removed_when_waiting] += sample[metric::removed_when_waiting];
 }
 
-void usage_counter::count(const domain::transaction& command,
-                          const domain::transaction_reply& reply,
-                          const persistence::store& store) {
-  // Routes that validate item by item commit the valid items.
-  if (!newly_committed(command, reply))
-    return;
-  // Most requests use one queue and one partition, so reuse the last row.
-  usage* counters = nullptr;
-  for (size_t i = 0; i < command.pushes.size(); ++i) {
-    if (i == 0 || command.pushes[i].queue != command.pushes[i - 1].queue) {
-      counters = &row(command.tenant, command.pushes[i].queue, {});
-      ++(*counters)[metric::push_requests];
-      (*counters)[metric::transactions] +=
-        command.kind == request_kind::transaction;
-    }
-    (*counters)[metric::push_messages] += push_was_stored(reply, i);
+void usage_counter::count(const transaction_facts& facts) {
+  for (const auto& run : facts.pushes) {
+    auto& counters = row(facts.tenant, run.queue, {});
+    ++counters[metric::push_requests];
+    counters[metric::transactions] += facts.is_transaction;
+    counters[metric::push_messages] += run.stored;
   }
-  for (size_t i = 0; i < command.timers.size(); ++i)
-    if (timer_was_fired(reply, i))
-      count_internal(command.tenant, command.timers[i].queue, 1);
-  usage* last = nullptr;
-  for (size_t i = 0; i < command.acks.size(); ++i) {
-    auto& ack = command.acks[i];
-    if (i == 0 || ack.partition != command.acks[i - 1].partition ||
-        ack.group != command.acks[i - 1].group)
-      counters = &row(command.tenant,
-                      partitions_.queue_of(ack.partition, store), ack.group);
-    if (counters != last) {
-      ++(*counters)[metric::ack_requests];
-      (*counters)[metric::transactions] +=
-        command.kind == request_kind::transaction;
-      last = counters;
+  for (const auto& run : facts.timers)
+    if (run.fired > 0)
+      count_internal(facts.tenant, run.queue, run.fired);
+  const usage* previous = nullptr;
+  for (const auto& run : facts.acks) {
+    auto& counters = row(facts.tenant, run.queue, run.group);
+    if (std::exchange(previous, &counters) != &counters) {
+      ++counters[metric::ack_requests];
+      counters[metric::transactions] += facts.is_transaction;
     }
-    const auto effect = effect_of_ack(reply, i);
-    if (!effect.applied)
-      continue;
-    bool completed = ack.status == domain::ack_status::completed;
-    ++(*counters)[completed ? metric::ack_success : metric::ack_failed];
-    (*counters)[metric::ack_success] += effect.also_completed;
-    (*counters)[metric::dead_letters] += effect.dead_letters;
+    counters[metric::ack_success] += run.acked;
+    counters[metric::ack_failed] += run.failed;
+    counters[metric::dead_letters] += run.dead_letters;
   }
 }
 
@@ -168,7 +113,6 @@ void usage_counter::count(const domain::pop& command,
   }
   bool first = true;
   for (auto& batch : reply.partitions) {
-    partitions_.insert(batch.id, batch.queue);
     auto& counters = row(command.tenant, batch.queue, command.group);
     if (std::exchange(first, false))
       count_request(counters);

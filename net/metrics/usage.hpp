@@ -3,10 +3,8 @@
 
 #pragma once
 
-#include "actors/domain/replies.hpp"
+#include "net/metrics/transaction_facts.hpp"
 #include "persistence/store/store.hpp"
-
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include <array>
 #include <map>
@@ -88,34 +86,13 @@ struct usage_key {
 };
 using usage_map = std::map<usage_key, usage>;
 
-/// Maps the partition id of an ack to its queue. Entries come from pops on this
-/// node, or from the store if another node served the pop.
-class partition_queue_cache {
-public:
-  /// The cache is cleared when it reaches this size.
-  static constexpr size_t capacity = 16'384;
-  void insert(domain::partition_id id, const std::string& queue);
-  /// Returns an empty name if the partition is unknown.
-  const std::string& queue_of(domain::partition_id id,
-                              const persistence::store& store);
-
-private:
-  boost::unordered_flat_map<domain::partition_id,
-                            std::shared_ptr<const std::string>>
-    names_;
-  std::shared_ptr<const std::string> last_;
-};
-
 /// Counts commands when they complete.
 class usage_counter {
 public:
   /// Further queues and groups in one minute share one unnamed row per tenant.
   static constexpr size_t rows_max = 10'000;
 
-  /// `store` is that of the tenant's Raft group.
-  void count(const domain::transaction& command,
-             const domain::transaction_reply& reply,
-             const persistence::store& store);
+  void count(const transaction_facts& facts);
   void count(const domain::pop& command, const domain::pop_reply& reply,
              domain::time_us now, uint64_t waited_ms);
   void count(const domain::fetch& command, const domain::fetch_reply& reply);
@@ -126,7 +103,6 @@ public:
   /// Records one row of a backlog scan.
   void record_sample(const usage_key& key, const usage& sample);
 
-  partition_queue_cache& partitions() { return partitions_; }
   const usage_map& rows() const { return rows_; }
   /// Returns the rows and resets the counter.
   usage_map take() {
@@ -139,7 +115,6 @@ private:
              std::string_view group);
 
   usage_map rows_;
-  partition_queue_cache partitions_;
   usage_key lookup_key_; // reused to avoid allocations
   // The row found last. Consecutive requests usually use the same queue.
   usage_map::value_type* last_ = nullptr;

@@ -1,6 +1,8 @@
 """A node whose disk stalls, or runs out of bytes or inodes."""
 
+import json
 import os
+import signal
 import struct
 
 import pytest
@@ -9,7 +11,7 @@ from queen_testing.jobs import noise
 
 # In the order of tests/support/machine.hpp.
 FIELDS = ["clock_ahead_s", "sync_takes_ms", "disk_full", "syncs", "disk_used_percent"]
-FIELDS += ["inodes_used_percent", "syncs_stalled"]
+FIELDS += ["inodes_used_percent", "syncs_stalled", "statvfs_stalled"]
 PUSH = {"items": [{"queue": "q", "partition": "q", "payload": 1}]}
 
 
@@ -60,6 +62,29 @@ def test_a_stalled_write_of_the_metrics_history_does_not_block_the_next_minute(p
         broker.set("clock_ahead_s", 60 * minute)
         broker.wait_for_ticks()
     assert broker.request("GET", "/livez")[0] == 200
+
+
+def test_a_stalled_measurement_of_the_disk_does_not_block_requests(processes):
+    broker = FaultyBroker(processes)
+    broker.set("statvfs_stalled", 1)
+    broker.wait_for_ticks()
+    assert broker.metric("queen_disk_limit_bytes") > 0
+
+
+@pytest.mark.parametrize("setting", ["QUEEN_TLS_KEY", "QUEEN_RAFT_TLS_KEY", "JWT_JWKS_FILE"])
+def test_a_stalled_read_of_credentials_does_not_block_requests(deploy, tmp_path, setting):
+    key_set = tmp_path / "keys.json"
+    key_set.write_text(json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "E" * 43}]}))
+    broker = deploy(2, create=FaultyBroker, secure=True, JWT_JWKS_FILE=str(key_set)).nodes[0]
+    link = tmp_path / "link"
+    link.symlink_to(broker.settings[setting])
+    broker.restart(**{setting: str(link)})
+    broker.wait_until_healthy()
+    os.mkfifo(tmp_path / "pipe")  # Opening it blocks.
+    (tmp_path / "pipe").replace(link)
+    broker.process.send_signal(signal.SIGHUP)
+    broker.wait_for_ticks()
+    eventually(lambda: push_status(broker) == 201)
 
 
 def test_a_node_with_a_full_disk_stops_cleanly_and_replays_its_log(processes):

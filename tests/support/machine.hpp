@@ -21,6 +21,7 @@ struct machine {
   std::atomic<int64_t> disk_used_percent; // as the node is told; 0: what is so
   std::atomic<int64_t> inodes_used_percent; // likewise
   std::atomic<int64_t> syncs_stalled;       // until this is 0 again
+  std::atomic<int64_t> statvfs_stalled;     // likewise
   // Only with tests/process/preemption/preempter.cpp; 0: never.
   std::atomic<uint64_t> unlocks_per_preemption;
   std::atomic<uint64_t> preemptions;

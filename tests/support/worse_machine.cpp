@@ -91,6 +91,8 @@ ssize_t pwrite(int fd, const void* bytes, size_t size, off_t at) {
 
 int statvfs(const char* path, struct statvfs* info) noexcept {
   static auto next = real<int(const char*, struct statvfs*)>("statvfs");
+  while (here && here->statvfs_stalled != 0)
+    std::this_thread::sleep_for(std::chrono::milliseconds{10});
   auto done = next(path, info);
   if (here && here->disk_used_percent != 0)
     info->f_bfree = info->f_bavail =

@@ -290,7 +290,7 @@ void add_limit_counters(families& out, const actors::node& node) {
 // -- client requests ----------------------------------------------------------
 
 void add_http(families& out, const node_services& services) {
-  auto counts = services.metrics.http();
+  auto counts = services.metrics.requests().http();
   auto pattern = [](uint16_t route) {
     return route < routes().size() ? std::string{routes()[route].pattern}
                                    : std::string{"other"};
@@ -348,11 +348,11 @@ void add_votes(families& out, const actors::node& node) {
 
 void add_work(families& out, const node_services& services) {
   auto& metrics = services.metrics;
-  for (auto& [verdict, count] : metrics.verdicts())
+  for (auto& [verdict, count] : metrics.requests().verdicts())
     out.counter("queen_transactions_total", "Transactions by outcome",
                 number(count), {{"verdict", verdict}});
   add_votes(out, services.node);
-  auto totals = metrics.totals();
+  auto totals = metrics.requests().totals();
   const char* help = "Messages that clients pushed, popped and acked";
   for (auto [op, id] : {std::pair{"push", metric::push_messages},
                         {"pop", metric::pop_messages},
@@ -360,7 +360,7 @@ void add_work(families& out, const node_services& services) {
     out.counter("queen_messages_total", help, number(totals[id]), {{"op", op}});
   for (auto [kind, name] : {std::pair{"kv", "queen_kv_operations_total"},
                             {"lock", "queen_lock_operations_total"}})
-    for (auto& [key, count] : metrics.operations())
+    for (auto& [key, count] : metrics.requests().operations())
       if (key[0] == kind)
         out.counter(
           name, "Committed operations by result", number(count),

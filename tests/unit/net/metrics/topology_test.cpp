@@ -42,10 +42,12 @@ struct step {
     }
   }
   void count(traffic_counter& counter, int64_t second = 100) const {
-    counter.count(
-      command, reply,
-      [](domain::partition_id) -> const std::string& { return billing.queue; },
-      {second, second});
+    auto facts = facts_of(command, reply);
+    if (!facts)
+      return;
+    for (auto& run : facts->acks)
+      run.queue = billing.queue;
+    counter.count(*facts, {second, second});
   }
 
   domain::transaction command;

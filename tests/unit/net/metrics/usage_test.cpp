@@ -1,5 +1,7 @@
+#include "actors/domain/rows.hpp"
 #include "net/metrics/backlog_scan.hpp"
-#include "net/metrics/history.hpp"
+#include "net/metrics/history_recorder.hpp"
+#include "persistence/store/write_behind.hpp"
 #include "tests/support/memory_store.hpp"
 
 #include <catch2/catch.hpp>
@@ -71,11 +73,11 @@ period minute(int64_t start_minute, const std::string& queue, uint64_t pushed) {
 
 TEST_CASE("a push counts for its queue, excluding duplicates") {
   auto store = new_store();
-  usage_counter counter;
+  request_counters counter;
   auto reply = successful_reply(3);
   reply.pushes[1].duplicate = true;
-  counter.count(pushes("a", 3), reply, *store);
-  auto& row = counter.rows().at({tenant, "a", {}});
+  counter.record_reply(pushes("a", 3), reply, {*store});
+  const auto row = counter.rows().at({tenant, "a", {}});
   CHECK(row[metric::push_requests] == 1);
   CHECK(row[metric::push_messages] == 2);
   CHECK(row[metric::transactions] == 0);
@@ -83,19 +85,19 @@ TEST_CASE("a push counts for its queue, excluding duplicates") {
 
 TEST_CASE("an aborted transaction is not counted") {
   auto store = new_store();
-  usage_counter counter;
+  request_counters counter;
   auto reply = successful_reply(3);
   reply.reason = domain::abort_reason::duplicate;
-  counter.count(pushes("a", 3), reply, *store);
+  counter.record_reply(pushes("a", 3), reply, {*store});
   CHECK(counter.rows().empty());
 }
 
 TEST_CASE(
   "a pop records time in queue, and its ack is attributed to the same queue") {
   auto store = new_store();
-  usage_counter counter;
-  counter.count(pop_of("a", "g"), batch("a", 7, {1'000'000, 3'000'000}),
-                5'000'000, 0);
+  request_counters counter;
+  counter.record_reply(pop_of("a", "g"), batch("a", 7, {1'000'000, 3'000'000}),
+                       {*store, {5, 5'000'000}});
   domain::transaction acks;
   acks.tenant = tenant;
   acks.kind = domain::request_kind::ack;
@@ -105,8 +107,8 @@ TEST_CASE(
     item.group = "g";
   }
   acks.acks[1].status = domain::ack_status::failed;
-  counter.count(acks, successful_reply(0, 2), *store);
-  auto& row = counter.rows().at({tenant, "a", "g"});
+  counter.record_reply(acks, successful_reply(0, 2), {*store});
+  const auto row = counter.rows().at({tenant, "a", "g"});
   CHECK(row[metric::pop_messages] == 2);
   CHECK(row[metric::lag_ms] == 6000);
   CHECK(row[metric::lag_max_ms] == 4000);
@@ -117,24 +119,24 @@ TEST_CASE(
 
 TEST_CASE("an ack counts every message that it completes") {
   auto store = new_store();
-  usage_counter counter;
-  counter.count(pop_of("a", "g"), batch("a", 7, {1, 1, 1}), 1, 0);
+  request_counters counter;
+  counter.record_reply(pop_of("a", "g"), batch("a", 7, {1, 1, 1}), {*store});
   domain::transaction ack;
   ack.tenant = tenant;
   ack.acks.emplace_back().partition = 7;
   ack.acks[0].group = "g";
   auto reply = successful_reply(0, 1);
   reply.acks[0].also_completed = 2;
-  counter.count(ack, reply, *store);
+  counter.record_reply(ack, reply, {*store});
   CHECK(counter.rows().at({tenant, "a", "g"})[metric::ack_success] == 3);
 }
 
 TEST_CASE("queues beyond the row limit share one row") {
   auto store = new_store();
-  usage_counter counter;
+  request_counters counter;
   for (size_t i = 0; i < usage_counter::rows_max + 10; ++i)
-    counter.count(pushes("q" + std::to_string(i), 1), successful_reply(1),
-                  *store);
+    counter.record_reply(pushes("q" + std::to_string(i), 1),
+                         successful_reply(1), {*store});
   CHECK(counter.rows().size() == usage_counter::rows_max + 1);
   CHECK(counter.rows().at({tenant, {}, {}})[metric::push_messages] == 10);
 }
@@ -216,6 +218,48 @@ TEST_CASE("the busiest rows are kept and the others are summed") {
   CHECK(rows.size() == 4);
   CHECK(rows.count({tenant, "q10", {}}) == 1);
   CHECK(rows.at({tenant, {}, {}})[metric::push_messages] == 28);
+}
+
+TEST_CASE("an ack whose queue is only on disk is counted in the background") {
+  auto backing = new_store();
+  const auto rows = backing->new_batch();
+  rows->put(domain::key::owner(7), domain::encode_number(3));
+  rows->put(domain::key::queue_by_id(3),
+            domain::encode(domain::queue_address{tenant, "a"}));
+  REQUIRE(backing->write(*rows));
+  const persistence::write_behind store{std::move(backing), 1024};
+  std::vector<std::function<void()>> tasks;
+  request_counters counter;
+  counter.run_with([&](auto task) { tasks.push_back(std::move(task)); });
+  domain::transaction ack;
+  ack.tenant = tenant;
+  ack.acks.emplace_back().partition = 7;
+  ack.acks[0].group = "g";
+  constexpr auto limit = request_counters::deferred_runs_max;
+  for (size_t i = 0; i <= limit; ++i)
+    counter.record_reply(ack, successful_reply(0, 1), {store});
+  CHECK_FALSE(counter.rows().contains({tenant, "a", "g"}));
+  REQUIRE(tasks.size() == 1);
+  std::exchange(tasks, {}).front()();
+  CHECK(tasks.empty());
+  CHECK(counter.rows().at({tenant, "a", "g"})[metric::ack_success] == limit);
+  CHECK(counter.totals()[metric::ack_success] == limit + 1);
+}
+
+TEST_CASE("a completed minute moves to the history and stays in the totals") {
+  const auto store = new_store();
+  const auto history = std::make_shared<metrics_history>(new_store());
+  request_counters counter;
+  history_recorder recorder{counter, history, [](auto write) { write(); }, 100};
+  counter.record_reply(pushes("a", 3), successful_reply(3), {*store});
+  recorder.add_sample(100, {});
+  CHECK_FALSE(history->minute(100));
+  recorder.add_sample(101, {});
+  CHECK(history->minute(100).value().rows == recorder.last_minute());
+  CHECK(recorder.last_minute().at({tenant, "a", {}})[metric::push_messages] ==
+        3);
+  CHECK(counter.rows().empty());
+  CHECK(counter.totals()[metric::push_messages] == 3);
 }
 
 } // namespace usage_test
