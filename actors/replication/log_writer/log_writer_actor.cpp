@@ -51,7 +51,8 @@ public:
 
 private:
   result<void> append_records();
-  result<void> release_segments();
+  void release_segments();
+  result<void> free_segments();
   void schedule_write();
   void retry_write();
   void publish_size() {
@@ -114,6 +115,10 @@ void log_writer_impl::write_queued() {
   write_scheduled_ = false;
   if (failed_)
     return;
+  // Before the append: an actor that this handler wakes cannot run until it
+  // returns, so no disk call may follow `written`.
+  if (auto freed = free_segments(); !freed)
+    return fail(freed.reason());
   if (auto raised = format_ ? format_->allow(level_) : result<void>{}; !raised)
     return ++format_attempts_ < format_attempts_max ? retry_write()
                                                     : fail(raised.reason());
@@ -122,8 +127,7 @@ void log_writer_impl::write_queued() {
     return log_.good() ? retry_write() : fail(appended.reason());
   for (auto& [listener, token] : std::exchange(waiting_, {}))
     self_->send(listener, written{token});
-  if (auto released = release_segments(); !released)
-    return fail(released.reason());
+  release_segments();
   schedule_preallocation();
 }
 
@@ -158,18 +162,21 @@ result<void> log_writer_impl::append_records() {
   return {};
 }
 
-result<void> log_writer_impl::release_segments() {
+void log_writer_impl::release_segments() {
   ENSURE(records_.empty());
   for (const auto& release : std::exchange(releases_, {})) {
     log_.mark_released(release.group, release.index, release.held_after);
     freeing_ = true;
   }
+  if (freeing_)
+    schedule_write();
+}
+
+result<void> log_writer_impl::free_segments() {
   if (!freeing_)
     return {};
   freeing_ = TRY(log_.free_segments(segments_freed_per_write));
   publish_size();
-  if (freeing_)
-    schedule_write();
   return {};
 }
 

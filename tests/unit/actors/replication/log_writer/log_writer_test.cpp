@@ -107,4 +107,25 @@ TEST_CASE("records wait while there is no file for them, and none is lost") {
   CHECK(found[found.size() - 2] == last + 1);
 }
 
+TEST_CASE("the handler that confirms a write frees no segment afterwards") {
+  written_log one;
+  auto& log = *one.log;
+  uint64_t last = 0;
+  while (log->segments() < 2)
+    REQUIRE(log->append(std::vector{entry(++last)}));
+  uint64_t segments_when_confirmed = 0;
+  auto listener = one.system.spawn([&]() -> write_listener::behavior_type {
+    return {[&](const written&) { segments_when_confirmed = log->segments(); }};
+  });
+  one.steps.run();
+  caf::anon_send(one.writer, write_records{1, {entry(last + 1)}, listener});
+  caf::anon_send(one.writer, release_log{0, last});
+  while (one.steps.has_job()) {
+    one.steps.prioritize(listener);
+    one.steps.run_once();
+  }
+  CHECK(segments_when_confirmed == 2);
+  CHECK(log->segments() == 1);
+}
+
 } // namespace log_writer_test
