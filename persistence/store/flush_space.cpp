@@ -29,4 +29,12 @@ error no_space_to_flush(const std::string& directory, uint64_t missing_bytes) {
                 directory, (missing_bytes >> 20) + 1)};
 }
 
+error flush_suspended(const std::string& directory) {
+  return {errc::storage_full,
+          fmt::format(
+            "store {} ran out of disk space during a flush, which continues "
+            "when there is space; enlarge the disk or remove other files",
+            directory)};
+}
+
 } // namespace queen::persistence

@@ -1,5 +1,6 @@
-// The check that precedes every flush. A flush that runs out of space disables
-// the store, while one that waits loses nothing: the log keeps its entries.
+// The check that precedes every flush. A flush that runs out of space leaves
+// none for the log, while one that waits loses nothing: the log keeps its
+// entries.
 
 #pragma once
 
@@ -22,5 +23,7 @@ uint64_t bytes_missing_to_flush(const store& rows,
 
 /// A storage_full error that says how much is missing.
 error no_space_to_flush(const std::string& directory, uint64_t missing_bytes);
+/// The same for a flush whose space was taken after the check.
+error flush_suspended(const std::string& directory);
 
 } // namespace queen::persistence

@@ -3,7 +3,6 @@
 #include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/read_cancellation.hpp"
-#include "persistence/store/rocks/blob_collection.hpp"
 #include "persistence/store/rocks/rocks_database.hpp"
 #include "persistence/store/rocks/rocks_keys.hpp"
 #include "persistence/store/rocks/rocks_manifest.hpp"
@@ -229,21 +228,7 @@ public:
 
   void reclaim(const erased_range& erased) override { now()->reclaim(erased); }
 
-  result<void> flush() override {
-    rocksdb::FlushOptions options;
-    options.wait = true;
-    // Without this RocksDB waits for a quiet moment first; the caller is about
-    // to cut the raft log and wants the flush now.
-    options.allow_write_stall = true;
-    const auto db = now();
-    const auto flush = [&] {
-      // It may start a compaction, and the disk may have filled meanwhile.
-      set_age_cutoff(*db->get());
-      return (*db)->Flush(options);
-    };
-    const auto status = TRY(db->with_flush(flush));
-    return reported(db->outcome(status));
-  }
+  result<void> flush() override { return reported(now()->flush()); }
 
   result<std::optional<std::string>>
   confirm_recovery(bool log_covers) override {
@@ -287,12 +272,14 @@ public:
 
   result<void> checkpoint(const std::string& directory) override {
     const auto db = now();
+    TRY(db->flush());
     rocksdb::Checkpoint* made = nullptr;
     auto status = rocksdb::Checkpoint::Create(db->get(), &made);
     const std::unique_ptr<rocksdb::Checkpoint> checkpoint{made};
-    const auto create = [&] { return checkpoint->CreateCheckpoint(directory); };
+    // No second flush: the copy has the state of the one above.
     if (status.ok())
-      status = TRY(db->with_flush(create));
+      status = checkpoint->CreateCheckpoint(directory,
+                                            /*log_size_for_flush=*/UINT64_MAX);
     // A target that exists is the caller's directory, not a damaged store.
     if (!status.ok() && status.IsInvalidArgument())
       return error{errc::io_failed, directory + ": " + status.ToString()};

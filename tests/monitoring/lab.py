@@ -44,6 +44,9 @@ class FaultyNode(Broker):
     def slow_syncs(self, milliseconds):
         self.set_machine(1, milliseconds)
 
+    def report_disk_used(self, percent):
+        self.set_machine(4, percent)
+
     def set_machine(self, field, value):
         with open(self.directory / "machine", "r+b") as machine:
             os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * field)

@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from lab import Lab
 from node_scenarios import push
 from queen_testing import MIB, eventually
@@ -92,6 +93,35 @@ def test_a_checkpoint_waits_until_it_fits(tmp_path):
         assert node.pop("second", autoAck="true")
         disk.remove_other_data()
         eventually(lambda: node.store_bytes() < 12 * MIB, "the deleted queue's space is freed")
+
+
+@pytest.mark.parametrize("stops", [False, True])
+def test_a_flush_that_loses_its_space_waits_for_it(tmp_path, stops):
+    with Lab(tmp_path) as lab:
+        disk = lab.disk(200)
+        node = lab.node()
+        node.quiet = True
+        store_in_one_blob_file(node, first=8)
+        payloads = [noise(MIB // 4) for _ in range(20)]
+        node.push("kept", payloads)
+        eventually(lambda: disk.spare_bytes() == 64 * MIB, "the spare log segment is complete")
+        node.report_disk_used(10)  # so that the check before the flush passes
+        disk.fill_to(99)
+
+        delete(node, "first")
+        log = node.process.output
+        eventually(lambda: "during a flush" in log.read_text(), "the flush is suspended")
+        assert node.pop("kept", autoAck="true")
+        if stops:
+            node.stop()
+        disk.remove_other_data()
+        if not stops:
+            eventually(lambda: node.store_bytes() < 7 * MIB, "the deleted queue's space is freed")
+            node.stop()
+        node.start()
+        node.wait_until_healthy()
+        for payload in payloads[1:]:
+            assert node.pop("kept", autoAck="true")[0]["data"] == payload
 
 
 def test_the_unflushed_rows_of_a_deleted_queue_need_no_space(tmp_path):

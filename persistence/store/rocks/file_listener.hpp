@@ -31,8 +31,10 @@ public:
     files_changed();
   }
 
-private:
+  /// Runs the handler soon. Never blocks.
   void files_changed();
+
+private:
   /// Whether the files have changed since the last call.
   bool take_change();
 

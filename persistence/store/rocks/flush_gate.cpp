@@ -13,6 +13,14 @@ namespace {
 
 constexpr std::chrono::milliseconds free_space_poll_interval{100};
 
+/// The last flush that began on this thread. RocksDB does not report the end of
+/// a failed one, so `db` is valid only during a write below `directory`.
+thread_local struct {
+  std::weak_ptr<flush_gate> gate;
+  rocksdb::DB* db = nullptr;
+  std::string directory;
+} current_flush;
+
 /// All stores share one flush thread, so each delayed flush needs another.
 void add_flush_threads(rocksdb::Env& env, int count) {
   static std::mutex resizing;
@@ -31,6 +39,7 @@ bool has_spare_memtable(rocksdb::DB& db) {
 } // namespace
 
 void flush_gate::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) {
+  current_flush = {weak_from_this(), db, db->GetName()};
   uint64_t unflushed = 0, predicted = 0;
   db->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
   const auto predict_once = [&] {
@@ -40,7 +49,7 @@ void flush_gate::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) {
     return predicted;
   };
   const auto missing_bytes = [&]() -> uint64_t {
-    if (bypasses_ > 0)
+    if (bypasses_ > 0 || closed_)
       return 0;
     return bytes_missing_to_flush(unflushed, predict_once,
                                   posix_disk{}.space(db->GetName()));
@@ -50,11 +59,28 @@ void flush_gate::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) {
     return;
   delayed_bytes_ += predicted;
   on_delay_(no_space_to_flush(db->GetName(), missing).detail);
-  add_flush_threads(*db->GetEnv(), 1);
-  while (missing_bytes() != 0 && has_spare_memtable(*db))
-    std::this_thread::sleep_for(free_space_poll_interval);
-  add_flush_threads(*db->GetEnv(), -1);
+  wait_until(*db, [&] { return missing_bytes() == 0; });
   delayed_bytes_ -= predicted;
+}
+
+void flush_gate::suspend(const std::string& path,
+                         const std::function<bool()>& retry) {
+  const auto gate = current_flush.gate.lock();
+  if (!gate || gate->closed_ ||
+      !path.starts_with(current_flush.directory + "/"))
+    return;
+  ++gate->suspended_;
+  gate->on_delay_(flush_suspended(current_flush.directory).detail);
+  gate->wait_until(*current_flush.db, retry);
+  --gate->suspended_;
+}
+
+void flush_gate::wait_until(rocksdb::DB& db,
+                            const std::function<bool()>& done) const {
+  add_flush_threads(*db.GetEnv(), 1);
+  while (!closed_ && !done() && has_spare_memtable(db))
+    std::this_thread::sleep_for(free_space_poll_interval);
+  add_flush_threads(*db.GetEnv(), -1);
 }
 
 } // namespace queen::persistence

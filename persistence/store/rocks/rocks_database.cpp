@@ -82,6 +82,19 @@ result<void> check_current(const std::string& directory) {
   return {};
 }
 
+/// A compaction cannot remove its inputs while a lookup or a query of metadata
+/// still uses them, and RocksDB looks again only after its next background job.
+/// An idle store has none. Enabling deletions makes it look now.
+template <class Database>
+void remove_obsolete_files(Database& db) {
+  db.DisableFileDeletions().PermitUncheckedError();
+  // Before RocksDB 9, the default would also end a checkpoint's protection.
+  if constexpr (requires { db.EnableFileDeletions(false); })
+    db.EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+  else
+    db.EnableFileDeletions().PermitUncheckedError();
+}
+
 } // namespace
 
 rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
@@ -92,12 +105,16 @@ rocks_database::rocks_database(std::unique_ptr<rocksdb::DB> db,
   : db_(std::move(db)), directory_(std::move(directory)),
     files_(std::move(files)), errors_(std::move(errors)),
     gate_(std::move(gate)) {
-  files_->start([this] { adjust_compactions(); });
+  files_->start([this] {
+    adjust_compactions();
+    remove_obsolete_files(*db_);
+  });
 }
 
 rocks_database::~rocks_database() {
   const bool flushes = !discarded_ && check_flush_space();
-  const flush_gate::bypass closing{*gate_};
+  gate_->close();
+  suspended_flushes_.clear(); // waits for them
   reclaimer_.stop();
   files_->stop();
   if (!flushes)
@@ -123,17 +140,46 @@ uint64_t rocks_database::flush_bytes() const {
 }
 
 result<void> rocks_database::check_flush_space() const {
+  if (gate_->is_suspended())
+    return flush_suspended(directory_);
   const auto missing = bytes_missing_to_flush(
     unflushed_bytes(), [this] { return flush_bytes(); },
     posix_disk{}.space(directory_));
   return missing == 0 ? result<void>{} : no_space_to_flush(directory_, missing);
 }
 
-result<rocksdb::Status> rocks_database::with_flush(
-  const std::function<rocksdb::Status()>& operation) const {
+result<void> rocks_database::flush() {
   TRY(check_flush_space());
   const flush_gate::bypass waiting{*gate_};
-  return operation();
+  // On its own thread, because a suspended flush must not block the caller.
+  auto flushed = std::async(std::launch::async, [this] {
+    rocksdb::FlushOptions options;
+    options.wait = true;
+    // Without this RocksDB waits for a quiet moment first; the caller is about
+    // to cut the raft log and wants the flush now.
+    options.allow_write_stall = true;
+    // It may start a compaction, and the disk may have filled meanwhile.
+    set_age_cutoff(*db_);
+    return db_->Flush(options);
+  });
+  using namespace std::chrono_literals;
+  while (flushed.wait_for(100ms) != std::future_status::ready) {
+    if (!gate_->is_suspended())
+      continue;
+    // If it fails later, `errors_` reports that.
+    const std::lock_guard lock{suspended_mutex_};
+    std::erase_if(suspended_flushes_, [](const auto& earlier) {
+      return earlier.wait_for(0ms) == std::future_status::ready;
+    });
+    suspended_flushes_.push_back(std::move(flushed));
+    return flush_suspended(directory_);
+  }
+  return outcome(flushed.get());
+}
+
+void rocks_database::reclaim(const erased_range& erased) {
+  reclaimer_.request(erased);
+  files_->files_changed(); // for remove_obsolete_files
 }
 
 void rocks_database::adjust_compactions() {

@@ -30,7 +30,7 @@ public:
 
   rocksdb::DB* operator->() const { return db_.get(); }
   rocksdb::DB* get() const { return db_.get(); }
-  void reclaim(const erased_range& erased) { reclaimer_.request(erased); }
+  void reclaim(const erased_range& erased);
   /// Only for a store whose successor is durable and has opened, or a trial.
   void discard_on_close() { discarded_ = true; }
   rocks_read_ahead& read_ahead() { return read_ahead_; }
@@ -38,10 +38,9 @@ public:
 
   /// What a flush would write. Takes about as much CPU time as the flush.
   uint64_t flush_bytes() const;
-  /// Runs `operation`, which flushes, if that fits on the disk. Errors:
-  /// storage_full, after which the database is unchanged and usable.
-  result<rocksdb::Status>
-  with_flush(const std::function<rocksdb::Status()>& operation) const;
+  /// Errors: as `outcome`, and storage_full, after which the database is
+  /// usable.
+  result<void> flush();
 
   /// The error names the directory and, where RocksDB knows it, the file:
   /// damaged when one is missing or fails its checksum, recovery_needed when
@@ -69,6 +68,8 @@ private:
   space_reclaimer reclaimer_{*db_};
   rocks_read_ahead read_ahead_{*db_};
   std::atomic<bool> discarded_{false};
+  std::mutex suspended_mutex_;
+  std::vector<std::future<rocksdb::Status>> suspended_flushes_;
 };
 
 enum class compactions : uint8_t { enabled, disabled };

@@ -1,6 +1,7 @@
 #include "persistence/store/rocks/rocks_files.hpp"
 
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/rocks/flush_gate.hpp"
 #include "persistence/store/rocks/rocks_logger.hpp"
 
 #include <rocksdb/file_system.h>
@@ -18,6 +19,57 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
+/// A failed write disables the database, so a flush waits for space instead.
+template <class Write>
+IOStatus retry_without_space(const std::string& path, Write write) {
+  auto status = write();
+  if (status.IsNoSpace())
+    flush_gate::suspend(path, [&] {
+      status = write();
+      return !status.IsNoSpace();
+    });
+  return status;
+}
+
+class resumable_file final : public rocksdb::FSWritableFileOwnerWrapper {
+public:
+  resumable_file(std::unique_ptr<rocksdb::FSWritableFile> file,
+                 std::string path)
+    : FSWritableFileOwnerWrapper(std::move(file)), path_(std::move(path)) {}
+
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  IODebugContext* debug) override {
+    return retry_without_space(path_, [&] {
+      auto status = has_failed_
+                      ? target()->PositionedAppend(data, size_, options, debug)
+                      : target()->Append(data, options, debug);
+      if (status.ok())
+        size_ += data.size();
+      else
+        has_failed_ = true;
+      return status;
+    });
+  }
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  const rocksdb::DataVerificationInfo&,
+                  IODebugContext* debug) override {
+    return Append(data, options, debug);
+  }
+
+private:
+  const std::string path_;
+  uint64_t size_ = 0;
+  // A failed write may be partial, which leaves the file's offset unknown.
+  bool has_failed_ = false;
+};
+
+/// Not LOG, which RocksDB also writes while it holds its mutex.
+bool is_written_by_flush(std::string_view path) {
+  const auto name = path.substr(path.rfind('/') + 1);
+  return name.ends_with(".sst") || name.ends_with(".blob") ||
+         name.starts_with("MANIFEST");
+}
+
 /// RocksDB creates world-readable files and has no option to change that.
 class private_files final : public rocksdb::FileSystemWrapper {
 public:
@@ -28,9 +80,17 @@ public:
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* created,
                            IODebugContext* debug) override {
-    return restrict_mode(
-      path, private_file_mode,
-      target()->NewWritableFile(path, options, created, debug));
+    const auto create = [&] {
+      return restrict_mode(
+        path, private_file_mode,
+        target()->NewWritableFile(path, options, created, debug));
+    };
+    if (!is_written_by_flush(path))
+      return create();
+    auto status = retry_without_space(path, create);
+    if (status.ok())
+      *created = std::make_unique<resumable_file>(std::move(*created), path);
+    return status;
   }
   IOStatus NewRandomRWFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<rocksdb::FSRandomRWFile>* created,

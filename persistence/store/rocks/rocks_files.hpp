@@ -1,5 +1,6 @@
 // The file system that RocksDB uses. It creates files that only their owner can
-// access, like everything else in the data directory.
+// access, like everything else in the data directory, and lets a flush wait for
+// disk space.
 
 #pragma once
 
