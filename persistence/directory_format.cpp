@@ -51,6 +51,23 @@ std::string format_text(format_level level, uint32_t groups,
   return text;
 }
 
+std::string join_text(const pending_join& joining) {
+  if (joining.groups.empty())
+    return {};
+  auto text = joining.former_cluster;
+  for (const auto group : joining.groups)
+    text += fmt::format(",{}", group);
+  return with_checksum(text);
+}
+
+pending_join parse_join(std::string_view text) {
+  pending_join out{std::string{text.substr(0, text.find(','))}};
+  text.remove_prefix(out.former_cluster.size());
+  for (uint64_t group = 0; take_number(text, ",", group);)
+    out.groups.insert(static_cast<uint32_t>(group));
+  return out;
+}
+
 /// Whether a level above ours is a corrupt digit. A later release names a
 /// reader that we do not know, so the file is corrupt if it names one of ours,
 /// or none as at level 1.
@@ -96,6 +113,10 @@ result<bool> directory_format::load() {
     return corrupt("the cluster id is corrupt");
   named_ = !cluster_.empty();
   recovery_mark_ = text_after(rest, "\nrecovered ");
+  const auto joining = text_after(rest, "\njoining ");
+  joining_ = parse_join(joining);
+  if (joining != join_text(joining_))
+    return corrupt("the state of the forced recovery is corrupt");
   return true;
 }
 
@@ -128,15 +149,25 @@ result<void> directory_format::write(format_level level) {
   auto text = format_text(level, groups_, cluster_);
   if (!recovery_mark_.empty())
     text += fmt::format("recovered {}\n", recovery_mark_);
+  if (!joining_.groups.empty())
+    text += fmt::format("joining {}\n", join_text(joining_));
   return replace_file(disk_, directory_, file_name, text);
 }
 
 result<void> directory_format::record_recovery(const std::string& id,
-                                               const std::string& mark) {
+                                               const std::string& mark,
+                                               pending_join joining) {
   const std::lock_guard lock{mutex_};
   cluster_ = id;
   recovery_mark_ = mark;
+  joining_ = std::move(joining);
   named_ = !cluster_.empty();
+  return write(level());
+}
+
+result<void> directory_format::record_joined(uint32_t group) {
+  const std::lock_guard lock{mutex_};
+  joining_.groups.erase(group);
   return write(level());
 }
 

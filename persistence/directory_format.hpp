@@ -6,6 +6,8 @@
 //   reader 0.2.0   the oldest version that reads it; absent at level 1
 //   cluster <id> <XXH3 of the id>   the cluster id, once it is known
 //   recovered <mark>   a forced recovery chose that id (forced_recovery.hpp)
+//   joining <former id>,<group>,... <XXH3>   see pending_join; versions before
+//                                            0.10.0 ignore this line
 //
 // The level is raised before the first byte of a higher level is written.
 // Corruption is detected by redundancy: the level determines the reader, and
@@ -18,8 +20,16 @@
 
 #include <atomic>
 #include <mutex>
+#include <set>
 
 namespace queen::persistence {
+
+/// A survivor of a forced recovery that has not met the recovered cluster in
+/// all Raft groups yet.
+struct pending_join {
+  std::string former_cluster = {}; // empty if the cluster had no id
+  std::set<uint32_t> groups = {};  // empty: nothing is pending
+};
 
 class directory_format {
 public:
@@ -45,7 +55,11 @@ public:
 
   /// Replaces the cluster id and the mark of a forced recovery in one write.
   /// Only during the boot.
-  result<void> record_recovery(const std::string& id, const std::string& mark);
+  result<void> record_recovery(const std::string& id, const std::string& mark,
+                               pending_join joining = {});
+  /// Thread safe, but not concurrently with `joining`.
+  result<void> record_joined(uint32_t group);
+  const pending_join& joining() const { return joining_; }
   /// Empty unless the directory has been through a forced recovery.
   const std::string& recovery_mark() const { return recovery_mark_; }
 
@@ -65,6 +79,7 @@ private:
   std::atomic<format_level> level_{first_level};
   uint32_t groups_ = 0;
   std::string cluster_, recovery_mark_;
+  pending_join joining_;
   std::atomic<bool> named_{false};
 };
 

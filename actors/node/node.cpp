@@ -208,14 +208,12 @@ result<std::vector<raft::restored>> node::recover_log() {
   stores.reserve(groups_.size());
   for (auto& g : groups_)
     stores.push_back({*g->store, *g->state});
-  const std::string former_identity = format_.cluster();
   auto recovered =
     TRY(actors::recover_log(settings_, parts_, format_, std::move(stores)));
   log_ = std::move(recovered.log);
-  if (settings_.recover_members && settings_.members.size() > 1 &&
-      format_.cluster() != former_identity)
-    survivor_ = std::make_unique<survivor_watch>(
-      settings_, parts_, format_, former_identity, recovered.groups);
+  if (!format_.joining().groups.empty())
+    survivor_ = std::make_unique<survivor_watch>(settings_, parts_, format_,
+                                                 recovered.groups);
   if (auto cluster = domain::parse_uuid(format_.cluster()))
     formats_->set_cluster(*cluster);
   return std::move(recovered.groups);

@@ -249,7 +249,7 @@ private:
   std::mutex naming_mutex_;
   std::future<void> naming_; // writes the cluster id to `format_`
   foreign_peers foreign_peers_;
-  std::unique_ptr<survivor_watch> survivor_; // only in a new forced recovery
+  std::unique_ptr<survivor_watch> survivor_; // see pending_join
   std::shared_ptr<peer_clocks> peer_clocks_ =
     std::make_shared<peer_clocks>(settings_.self);
   const uint64_t boot_id_ = parts_.env->random() | 1;

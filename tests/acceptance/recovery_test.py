@@ -83,6 +83,21 @@ def test_a_late_survivor_stops_and_keeps_its_writes(survivors):
     assert recover_alone(late).payloads("q", "q") == PAYLOADS
 
 
+@pytest.mark.parametrize("recover", ["true", "false"])
+def test_a_survivor_that_met_no_peer_at_its_first_start_is_still_protected(survivors, recover):
+    *early, late = survivors
+    late.start(QUEEN_RAFT_RECOVER="true")
+    eventually(late.health)
+    late.kill()
+    for node in early:
+        node.start(QUEEN_RAFT_RECOVER="true")
+    early[0].wait_until_healthy().push("q", ["after the recovery"])
+    late.start(QUEEN_RAFT_RECOVER=recover)
+    assert late.process.exit_code() == 1
+    assert "has started without this node" in late.process.output.read_text()
+    assert recover_alone(late).payloads("q", "q") == PAYLOADS
+
+
 def flip_bit(path, text, distance=0):
     with open(path, "r+b") as file:
         content = file.read(1 << 20)

@@ -56,7 +56,10 @@ result<void> force_recovery(const raft::members& members,
     return format.record_recovery({}, mark);
   const auto identity = to_string(
     sole ? parts.env->new_uuid() : derived_identity(format.cluster(), mark));
-  TRY(format.record_recovery(identity, mark));
+  persistence::pending_join joining{format.cluster()};
+  for (uint32_t group = 0; !sole && group < groups.size(); ++group)
+    joining.groups.insert(group);
+  TRY(format.record_recovery(identity, mark, joining));
   parts.warn(fmt::format(
     "QUEEN_RAFT_RECOVER: this node continues as cluster {}. Writes that only "
     "other nodes had are lost, and former members can join again only on "
@@ -70,7 +73,7 @@ result<void> end_forced_recovery(persistence::directory_format& format) {
   if (mark.empty() || mark == ended_mark)
     return {};
   const auto identity = format.cluster();
-  return format.record_recovery(identity, ended_mark);
+  return format.record_recovery(identity, ended_mark, format.joining());
 }
 
 result<void> undo_forced_recovery(persistence::directory_format& format,

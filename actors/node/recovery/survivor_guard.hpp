@@ -27,6 +27,7 @@ public:
                       int64_t now_us);
   /// For entries and snapshots.
   decision on_leader(raft::node_id leader);
+  bool has_joined() const { return joined_; }
 
 private:
   raft::log_position end_;

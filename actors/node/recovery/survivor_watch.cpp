@@ -16,10 +16,9 @@ constexpr int64_t survivor_wait_timeouts = 10;
 survivor_watch::survivor_watch(const node_settings& settings,
                                const node_parts& parts,
                                persistence::directory_format& format,
-                               std::string former_identity,
+
                                const std::vector<raft::restored>& groups)
-  : parts_(parts), format_(format),
-    former_identity_(std::move(former_identity)) {
+  : parts_(parts), format_(format) {
   auto peers = raft::voters_of(settings.members);
   peers.erase(settings.self);
   const auto until_us =
@@ -38,6 +37,8 @@ bool survivor_watch::admit(raft::node_id from, const peer_message& message,
   const std::lock_guard lock{mutex_};
   if (stopped_)
     return false;
+  if (!format_.joining().groups.contains(message.group))
+    return true;
   auto& guard = guards_.at(message.group);
   auto decided = decision::deliver;
   if (const auto* consensus = std::get_if<raft_message>(&message.body)) {
@@ -50,7 +51,13 @@ bool survivor_watch::admit(raft::node_id from, const peer_message& message,
   }
   if (decided == decision::stop)
     stop(from);
-  return decided == decision::deliver;
+  // Durable before the message can change the log.
+  if (guard.has_joined())
+    if (const auto recorded = format_.record_joined(message.group); !recorded) {
+      stopped_ = true;
+      parts_.fatal(recorded.reason());
+    }
+  return !stopped_ && decided == decision::deliver;
 }
 
 void survivor_watch::stop(raft::node_id peer) {
@@ -63,9 +70,9 @@ void survivor_watch::stop(raft::node_id peer) {
                 "start it on an empty directory (docs/backups.md)",
                 peer);
   // A node without an identity would be accepted by any cluster.
-  const auto identity = former_identity_.empty()
-                          ? to_string(parts_.env->new_uuid())
-                          : former_identity_;
+  const auto& former = format_.joining().former_cluster;
+  const auto identity =
+    former.empty() ? to_string(parts_.env->new_uuid()) : former;
   if (const auto undone = undo_forced_recovery(format_, identity); !undone)
     message += ". Copy the directory before the next start, because " +
                undone.reason().detail;

@@ -1,5 +1,6 @@
-// Applies a survivor_guard to each Raft group of a node that has just taken the
-// identity of a forced recovery, and stops the node if it is late. Thread safe.
+// Applies a survivor_guard to each Raft group of a node that has taken the
+// identity of a forced recovery, and stops the node if it is late. The FORMAT
+// file lists the groups that still need a guard after a restart. Thread safe.
 
 #pragma once
 
@@ -10,10 +11,9 @@ namespace queen::actors {
 
 class survivor_watch {
 public:
-  /// `former_identity` is empty if the cluster had none.
   survivor_watch(const node_settings& settings, const node_parts& parts,
                  persistence::directory_format& format,
-                 std::string former_identity,
+
                  const std::vector<raft::restored>& groups);
 
   /// Whether the message may be delivered.
@@ -25,7 +25,6 @@ private:
 
   const node_parts& parts_;
   persistence::directory_format& format_;
-  const std::string former_identity_;
   std::mutex mutex_;
   std::vector<survivor_guard> guards_;
   bool stopped_ = false;
