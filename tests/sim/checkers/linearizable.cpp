@@ -312,8 +312,13 @@ complaints check_linearizable(const std::string& name,
                               const std::vector<key_call>& calls,
                               uint64_t tries) {
   search s{calls, tries};
-  if (s.run() != search::answer::no)
+  const auto verdict = s.run();
+  if (verdict == search::answer::yes)
     return {};
+  if (verdict == search::answer::gave_up)
+    return {"key " + name + " is unchecked: no order of its " +
+            std::to_string(calls.size()) + " calls was found in " +
+            std::to_string(tries) + " steps"};
   return {"key " + name + " is not linearizable: no order explains the " +
           text_of(s.culprit())};
 }

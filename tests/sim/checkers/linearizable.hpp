@@ -27,8 +27,8 @@ struct key_call {
   uint64_t version = 0;
 };
 
-/// `name` is for the complaint. A search past `tries` gives up and objects to
-/// nothing: that many calls without an answer explain everything.
+/// `name` is for the complaint. A search past `tries` complains too, because
+/// refuting a history takes far longer than confirming one.
 complaints check_linearizable(const std::string& name,
                               const std::vector<key_call>& calls,
                               uint64_t tries = 2'000'000);
