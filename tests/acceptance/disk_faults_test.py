@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import struct
+from pathlib import Path
 
 import pytest
 from queen_testing import Broker, eventually, free_port
@@ -149,6 +150,54 @@ def test_a_full_memtable_waits_for_disk_space(deploy):
     full.set("disk_full", 0)
     eventually(lambda: full.store_bytes() > 10_000_000)
     full.stop()
+
+
+@pytest.mark.parametrize("source", ["log", "snapshot"])
+def test_a_leader_with_warm_caches_serves_the_new_state_after_catching_up(deploy, source):
+    cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
+    paused, *others = cluster.nodes
+
+    def leads(node):
+        return (node.health() or {}).get("raft", {}).get("role") == "leader"
+
+    def fill(node, megabytes):
+        for _ in range(megabytes):
+            node.push("filler", ["x" * 1_000_000])
+
+    def values():
+        return [paused.value("s", key) for key in ("changed", "deleted", "added")]
+
+    eventually(lambda: leads(paused), "node 1 leads")
+    for key in ("changed", "deleted"):
+        paused.kv("put", "s", key, value="old", forever=True)
+    paused.push("q", ["old"])
+    assert paused.pop("q", autoAck="true")
+    fill(paused, 8)  # Draining the write buffer builds the key filter.
+    assert values() == ["old", "old", None]
+
+    paused.process.send_signal(signal.SIGSTOP)
+    leader = eventually(lambda: next(filter(leads, others), None), "another node leads")
+    fill(leader, 64)  # more than a leader keeps in memory, and the rest of the first segment
+    for key in ("changed", "added"):
+        leader.kv("put", "s", key, value="new", forever=True)
+    leader.kv("delete", "s", "deleted")
+    for queue in ("q", "filler"):  # A checkpoint follows.
+        assert leader.request("DELETE", f"resources/queues/{queue}")[0] == 200
+    leader.push("q", ["new"])
+    for node in others if source == "snapshot" else []:
+        node.set("disk_used_percent", 90)  # A full disk holds no segments for members.
+        log = Path(node.settings["QUEEN_RAFT_DIR"]) / "log"
+        eventually(lambda: len(list(log.glob("segment-*"))) == 1, "the first segment is freed")
+        node.set("disk_used_percent", 10)
+
+    applied = leader.health()["raft"]["applied"]
+    paused.process.send_signal(signal.SIGCONT)
+    eventually(lambda: paused.health()["raft"]["applied"] >= applied, "node 1 has caught up")
+    eventually(lambda: leads(paused), "node 1 leads again")
+    assert values() == ["new", None, "new"]
+    assert [message["data"] for message in paused.pop("q", batch=2)] == ["new"]
+    if source == "snapshot":
+        eventually(lambda: any("has a copy" in node.process.output.read_text() for node in others))
 
 
 @pytest.mark.parametrize("corrupt,kept", [([], [2]), ([2], [1]), ([0, 1, 2], [0, 1, 2])])

@@ -225,7 +225,7 @@ TEST_CASE("an ack whose queue is only on disk is counted in the background") {
   const auto rows = backing->new_batch();
   rows->put(domain::key::owner(7), domain::encode_number(3));
   rows->put(domain::key::queue_by_id(3),
-            domain::encode(domain::queue_address{tenant, "a"}));
+            domain::encode(domain::queue_address{tenant, "a"}, newest_level));
   REQUIRE(backing->write(*rows));
   const persistence::write_behind store{std::move(backing), 1024};
   std::vector<std::function<void()>> tasks;
