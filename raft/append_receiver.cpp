@@ -20,9 +20,8 @@ void append_receiver::on_request(node_id from, const append_request& request) {
                         request.before_index, request.round, request.sent};
   if (recovery_.ignores_leader(from))
     return;
-  if (request.term < node_.state.term)
-    return node_.send_when_durable(from,
-                                   reply); // section 3.3: so that it steps down
+  if (request.term < node_.state.term) // section 3.3: the sender steps down
+    return node_.send_when_durable(from, reply);
   if (node_.leader == node_.settings.self)
     return; // section 3.2: a term has one leader, so the request is invalid
   follow(from, request);

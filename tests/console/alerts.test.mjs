@@ -1,26 +1,12 @@
 // Alerts on a real broker: each appears with its cause and disappears with it. The broker's clock
 // is manual, so that a week takes no time.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { startBroker } from "./broker.mjs";
-import {
-  alertItem,
-  click,
-  confirmAction,
-  launchBrowser,
-  openPage,
-  refreshUntil,
-  severityOf,
-  waitForText,
-} from "./browser.mjs";
+import { alertItem, click, confirmAction, refreshUntil, severityOf, waitForText } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 
-let browser, broker, page, closePage;
-before(async () => {
-  broker = await startBroker({ QUEEN_CLOCK: "manual" });
-  browser = await launchBrowser();
-  ({ page, close: closePage } = await openPage(browser, `${broker.url}#/alerts`));
-});
-after(() => closePage?.().finally(() => Promise.all([browser.close(), broker.stop()])));
+const { broker, page } = await startSuite(startBroker({ QUEEN_CLOCK: "manual" }), "#/alerts");
 
 const advanceMinutes = minutes => broker.post("api/v1/admin/clock", { advanceMs: minutes * 60_000 });
 

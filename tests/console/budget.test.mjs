@@ -1,20 +1,16 @@
 // What the console may cost: bytes, elements, memory and requests. measure.mjs reports times.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { launchBrowser, waitForText, withPage } from "./browser.mjs";
+import { waitForText, withPage } from "./browser.mjs";
 import { manyQueues } from "./fixtures.mjs";
 import { startMockBroker } from "./mock-broker.mjs";
+import { startSuite } from "./suite.mjs";
 
-let browser, broker;
-before(async () => {
-  [browser, broker] = await Promise.all([
-    launchBrowser(),
-    startMockBroker({ "GET /api/v1/resources/queues": manyQueues() }),
-  ]);
-});
-after(() => Promise.all([browser?.close(), broker?.stop()]));
+const { browser, broker } = await startSuite(
+  startMockBroker({ "GET /api/v1/resources/queues": manyQueues() }),
+);
 
 test("the page is at most 200,000 bytes with gzip", () => {
   const bytes = gzipSync(readFileSync(process.env.QUEEN_CONSOLE_HTML), { level: 9 }).length;

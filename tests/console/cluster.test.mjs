@@ -2,31 +2,24 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { repeatInBackground, startCluster, waitUntilLeader } from "./broker.mjs";
 import {
   alertItem,
   click,
   confirmAction,
-  launchBrowser,
   navigate,
-  openPage,
   refreshUntil,
   severityOf,
   statValue,
   tableRow,
   waitForText,
 } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually, sleep } from "./wait.mjs";
 
-let browser, nodes, page, closePage;
-before(async () => {
-  nodes = await startCluster();
-  browser = await launchBrowser();
-  // The first node serves the page, and is never stopped.
-  ({ page, close: closePage } = await openPage(browser, nodes[0].url));
-});
-after(() => closePage?.().finally(() => Promise.all([browser.close(), ...nodes.map(node => node.stop())])));
+// The first node serves the page, and is never stopped.
+const { nodes, page } = await startSuite(startCluster(), "");
 
 const nodeRow = text => tableRow(page.getByRole("grid", { name: "Nodes" }), text);
 

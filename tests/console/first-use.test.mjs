@@ -3,29 +3,22 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { startBroker } from "./broker.mjs";
 import {
   accessibilityFindings,
   click,
   confirmAction,
-  launchBrowser,
   navigate,
-  openPage,
   pressKeys,
   statValue,
   tableRow,
   waitForText,
   withPage,
 } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 
-let browser, broker, page, closePage;
-before(async () => {
-  broker = await startBroker();
-  browser = await launchBrowser();
-  ({ page, close: closePage } = await openPage(browser, broker.url));
-});
-after(() => closePage?.().finally(() => Promise.all([browser.close(), broker.stop()])));
+const { browser, broker, page } = await startSuite(startBroker(), "");
 
 const dialog = () => page.getByRole("dialog");
 const fill = (label, value) => dialog().getByLabel(label, { exact: true }).fill(value);

@@ -1,10 +1,9 @@
 // Job queues and flow policies in states that are large, rare or a matter of timing, against the mock broker.
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { describe, test } from "node:test";
 import {
   click,
   confirmAction,
-  launchBrowser,
   navigate,
   pressKeys,
   refreshUntil,
@@ -14,13 +13,10 @@ import {
 } from "./browser.mjs";
 import { flowView, shopResponses } from "./fixtures.mjs";
 import { errorResponse, startMockBroker } from "./mock-broker.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually } from "./wait.mjs";
 
-let browser;
-before(async () => {
-  browser = await launchBrowser();
-});
-after(() => browser?.close());
+const { browser } = await startSuite();
 
 const shop = shopResponses();
 const queueList = "GET /api/v1/resources/queues";

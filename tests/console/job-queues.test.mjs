@@ -1,13 +1,12 @@
 // Job queues, size limits and flow policies, set up from the console on a real broker. Its clock is
 // manual, so no lease expires and no token accrues unless a test says so.
 import assert from "node:assert/strict";
-import { after, afterEach, before, beforeEach, test } from "node:test";
+import { afterEach, beforeEach, test } from "node:test";
 import { startBroker } from "./broker.mjs";
 import {
   alertItem,
   click,
   confirmAction,
-  launchBrowser,
   navigate,
   openPage,
   refreshUntil,
@@ -15,14 +14,11 @@ import {
   tableRow,
   waitForText,
 } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually } from "./wait.mjs";
 
-let browser, broker, page, closePage;
-before(async () => {
-  broker = await startBroker({ QUEEN_CLOCK: "manual" });
-  browser = await launchBrowser();
-});
-after(() => Promise.all([browser?.close(), broker?.stop()]));
+const { browser, broker } = await startSuite(startBroker({ QUEEN_CLOCK: "manual" }));
+let page, closePage;
 beforeEach(async () => {
   ({ page, close: closePage } = await openPage(browser, `${broker.url}#/nowhere`));
 });

@@ -1,12 +1,11 @@
 // Finding, retrying and cancelling jobs, and how a retry loop is shown. The broker's clock is manual.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { startBroker } from "./broker.mjs";
 import {
   accessibilityFindings,
   click,
   confirmAction,
-  launchBrowser,
   layoutFindings,
   navigate,
   refreshUntil,
@@ -14,14 +13,10 @@ import {
   waitForText,
   withPage,
 } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually } from "./wait.mjs";
 
-let browser, broker;
-before(async () => {
-  broker = await startBroker({ QUEEN_CLOCK: "manual" });
-  browser = await launchBrowser();
-});
-after(() => Promise.all([browser?.close(), broker?.stop()]));
+const { browser, broker } = await startSuite(startBroker({ QUEEN_CLOCK: "manual" }));
 
 const visit = (hash, body) => withPage(browser, broker.url + hash, body);
 const follow = (page, name) => page.getByRole("link", { name, exact: true }).first().click();

@@ -1,25 +1,21 @@
 // A real broker on a degraded machine: a filling disk, a timer that cannot fire, a growing backlog.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { startBroker } from "./broker.mjs";
 import {
   alertItem,
   click,
   confirmAction,
-  launchBrowser,
   pressKeys,
   refreshUntil,
   severityOf,
   waitForText,
   withPage,
 } from "./browser.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually, sleep } from "./wait.mjs";
 
-let browser;
-before(async () => {
-  browser = await launchBrowser();
-});
-after(() => browser?.close());
+const { browser } = await startSuite();
 
 const hour = 3600;
 

@@ -1,16 +1,10 @@
 // Every page and dialog, in light on a desktop and in dark on a phone: no axe-core finding, no
 // clipped label, no logged error and no request to another host.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
-import {
-  accessibilityFindings,
-  click,
-  launchBrowser,
-  layoutFindings,
-  navigate,
-  withPage,
-} from "./browser.mjs";
+import { test } from "node:test";
+import { accessibilityFindings, click, layoutFindings, navigate, withPage } from "./browser.mjs";
 import { startMockBroker } from "./mock-broker.mjs";
+import { startSuite } from "./suite.mjs";
 
 /** Each page's URL, and a text that appears once it has loaded. */
 const pages = {
@@ -51,11 +45,7 @@ const screens = {
   phone: { colorScheme: "dark", width: 360 },
 };
 
-let browser, broker;
-before(async () => {
-  [browser, broker] = await Promise.all([launchBrowser(), startMockBroker()]);
-});
-after(() => Promise.all([browser?.close(), broker?.stop()]));
+const { browser, broker } = await startSuite(startMockBroker());
 
 async function show(page, name) {
   const [hash, text] = pages[name];

@@ -1,24 +1,13 @@
 // How the console behaves when something is missing, slow, large or unusual, against the mock broker.
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
-import {
-  click,
-  confirmAction,
-  launchBrowser,
-  pressKeys,
-  refresh,
-  waitForText,
-  withPage,
-} from "./browser.mjs";
+import { describe, test } from "node:test";
+import { click, confirmAction, pressKeys, refresh, waitForText, withPage } from "./browser.mjs";
 import { manyQueues, shopResponses, topology } from "./fixtures.mjs";
 import { dropConnection, errorResponse, startMockBroker } from "./mock-broker.mjs";
+import { startSuite } from "./suite.mjs";
 import { eventually } from "./wait.mjs";
 
-let browser;
-before(async () => {
-  browser = await launchBrowser();
-});
-after(() => browser?.close());
+const { browser } = await startSuite();
 
 const shop = shopResponses();
 const queueList = "GET /api/v1/resources/queues";
