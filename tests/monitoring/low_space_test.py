@@ -111,7 +111,7 @@ def test_a_flush_that_loses_its_space_waits_for_it(tmp_path, stops):
         delete(node, "first")
         log = node.process.output
         eventually(lambda: "during a flush" in log.read_text(), "the flush is suspended")
-        assert node.pop("kept", autoAck="true")
+        assert node.pop("kept", batch=1, autoAck="true")
         if stops:
             node.stop()
         disk.remove_other_data()
@@ -121,7 +121,7 @@ def test_a_flush_that_loses_its_space_waits_for_it(tmp_path, stops):
         node.start()
         node.wait_until_healthy()
         for payload in payloads[1:]:
-            assert node.pop("kept", autoAck="true")[0]["data"] == payload
+            assert node.pop("kept", batch=1, autoAck="true")[0]["data"] == payload
 
 
 def test_the_unflushed_rows_of_a_deleted_queue_need_no_space(tmp_path):

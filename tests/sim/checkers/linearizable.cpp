@@ -1,6 +1,7 @@
 #include "tests/sim/checkers/linearizable.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <unordered_set>
 #include <utility>
 
@@ -104,6 +105,10 @@ std::optional<row> after(row r, const key_call& c) {
   return r;
 }
 
+bool is_blind_put(const key_call& call) {
+  return call.what == kind::put && !call.expect && call.end != fate::refused;
+}
+
 class search {
 public:
   search(const std::vector<key_call>& calls, uint64_t tries);
@@ -130,6 +135,8 @@ private:
   void unlink(size_t at);
   void relink(size_t at);
   bool earlier_twin_waits(size_t call) const;
+  std::optional<size_t> outdated_call(const row& state) const;
+  void blame(size_t call, size_t explained);
   std::string memory(const row& r) const;
 
   std::vector<const key_call*> calls_;
@@ -139,11 +146,16 @@ private:
   std::vector<std::optional<size_t>> twin_;
   std::unordered_set<std::string> tried_;
   uint64_t tries_;
+  bool is_counter_; // the key is only read and increased
   size_t furthest_ = 0, stuck_ = 0;
 };
 
 search::search(const std::vector<key_call>& calls, uint64_t tries)
-  : tries_(tries) {
+  : tries_(tries),
+    is_counter_(std::all_of(calls.begin(), calls.end(), [](const auto& call) {
+      return call.what == kind::get ||
+             (call.what == kind::incr && call.delta > 0);
+    })) {
   // A read without an answer tells nothing.
   for (auto& c : calls)
     if (c.end != fate::unknown ||
@@ -221,6 +233,30 @@ bool search::earlier_twin_waits(size_t call) const {
   return twin_[call] && !taken_[*twin_[call]];
 }
 
+// Versions and counters only grow, so no order can explain a remaining call
+// that saw a lower one than the row has reached.
+std::optional<size_t> search::outdated_call(const row& state) const {
+  const auto count = [](const std::string& value) {
+    return std::strtoll(value.c_str(), nullptr, 10);
+  };
+  for (size_t i = 0; i < calls_.size(); ++i) {
+    const auto& call = *calls_[i];
+    if (taken_[i] || call.end == fate::unknown)
+      continue;
+    if ((call.version != 0 && call.version < state.highest + state.since) ||
+        (is_counter_ && count(call.seen) < count(state.value)))
+      return i;
+  }
+  return std::nullopt;
+}
+
+void search::blame(size_t call, size_t explained) {
+  if (explained < furthest_)
+    return;
+  furthest_ = explained;
+  stuck_ = call;
+}
+
 std::string search::memory(const row& r) const {
   std::string out(taken_.size() / 8 + 1, '\0');
   for (size_t i = 0; i < taken_.size(); ++i)
@@ -246,7 +282,11 @@ search::answer search::run() {
     if (at != 0 && !events_[at].end) {
       auto call = events_[at].call;
       bool its = calls_[call]->end == fate::unknown;
-      if (its != lost || (lost && earlier_twin_waits(call))) {
+      // An order in which a lost write is overwritten unseen also works without
+      // that write.
+      const bool hides_lost =
+        !path.empty() && path.back().lost && is_blind_put(*calls_[call]);
+      if (its != lost || hides_lost || (lost && earlier_twin_waits(call))) {
         at = events_[at].next;
         continue;
       }
@@ -255,7 +295,10 @@ search::answer search::run() {
       auto then = after(now, *calls_[call]);
       if (then && !(lost && *then == now)) {
         take(at);
-        if (tried_.insert(memory(*then)).second) {
+        if (const auto outdated = outdated_call(*then)) {
+          if (!lost)
+            blame(*outdated, explained + 1);
+        } else if (tried_.insert(memory(*then)).second) {
           path.push_back({at, lost, std::move(now)});
           now = std::move(*then);
           explained += !lost;
@@ -269,10 +312,8 @@ search::answer search::run() {
       continue;
     }
     // An answer that must have happened by now, and has not.
-    if (at != 0 && explained >= furthest_) {
-      furthest_ = explained;
-      stuck_ = events_[at].call;
-    }
+    if (at != 0)
+      blame(events_[at].call, explained);
     if (!std::exchange(lost, true)) {
       at = events_.front().next;
       continue;

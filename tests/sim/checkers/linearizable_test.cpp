@@ -141,7 +141,7 @@ TEST_CASE("an erased key is gone, and its versions are not used again") {
 
 TEST_CASE("a search that exhausts its budget does not pass") {
   const std::vector calls{put(0, 1, "a", 1), put(2, 3, "b", 2),
-                          get(4, 5, "a", 1)};
+                          get(4, 5, "c", 2)};
   const auto found = check_linearizable("k", calls, 1);
   REQUIRE(found.size() == 1);
   CHECK_THAT(found.front(), Catch::Contains("unchecked"));
