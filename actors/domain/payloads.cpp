@@ -1,5 +1,7 @@
 #include "actors/domain/payloads.hpp"
 
+#include "actors/domain/decryption_error.hpp"
+
 #include <algorithm>
 
 namespace queen::domain {
@@ -59,18 +61,13 @@ std::string_view payload_of(const std::string& payload) {
   return payload;
 }
 
-constexpr std::string_view cannot_decrypt =
-  "this node cannot decrypt the payloads: QUEEN_ENCRYPTION_KEY is missing or "
-  "wrong";
-
 /// The `decryption_error` that the leader has met in a transaction or a step.
 template <class Reply>
 std::optional<error> leaders_decryption_error(const Reply&) {
   return std::nullopt;
 }
 std::optional<error> leaders_decryption_error(const error& failure) {
-  return failure.detail.starts_with(cannot_decrypt) ? std::optional{failure}
-                                                    : std::nullopt;
+  return is_decryption_error(failure) ? std::optional{failure} : std::nullopt;
 }
 std::optional<error>
 leaders_decryption_error(const transaction_reply& outcome) {

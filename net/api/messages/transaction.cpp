@@ -1,5 +1,6 @@
 #include "net/api/messages/transaction.hpp"
 
+#include "actors/domain/decryption_error.hpp"
 #include "net/api/abort_reasons.hpp"
 #include "net/api/kv/operations.hpp"
 #include "net/api/messages/binary.hpp"
@@ -221,8 +222,10 @@ std::string_view reason_of(errc code) {
 http_response render_transaction_error(const domain::uuid& transaction_id,
                                        const error& reason) {
   // An internal error is reported as a rollback, with status 200, because
-  // nothing was written.
-  bool internal = reason.code == errc::internal;
+  // nothing was written. A missing key is an outage, and may hide the stored
+  // reply of a commit.
+  bool internal =
+    reason.code == errc::internal && !domain::is_decryption_error(reason);
   unsigned status = internal ? 200 : status_of(reason.code);
   auto word = reason_of(reason.code);
   json_writer out;
