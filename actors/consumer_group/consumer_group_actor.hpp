@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/consumer_group/consumer_group_messages.hpp"
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/leadership.hpp"
 #include "actors/runtime/wake.hpp"
 
@@ -19,8 +20,7 @@ struct continue_scan {
 
 /// The tenant group's interface for a consumer group.
 using claim_router =
-  caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>,
-                   caf::reacts_to<route_claim>,
+  caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<route_claim>,
                    caf::reacts_to<propose_subscription>>;
 
 using consumer_group_actor = caf::typed_actor<
@@ -56,7 +56,7 @@ struct consumer_group_identity {
   std::string queue, group;
   domain::queue_id queue_id = 0; // 0: no such queue yet
   labels queue_labels;
-  std::string key; // its key in the tenant group's registry
+  binding_ptr binding;
   domain::queue_options options;
   domain::queue_id deleted_queue_id = 0; // whose rows may still be stored
 };

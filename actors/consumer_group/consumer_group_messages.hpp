@@ -6,6 +6,7 @@
 #include "actors/consumer_group/consumer_group_state.hpp"
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/partition/partition_messages.hpp"
+#include "actors/protocol/pinned.hpp"
 #include "actors/protocol/released_partition.hpp"
 #include "actors/protocol/vote_messages.hpp"
 
@@ -17,12 +18,16 @@ struct claim_reply {
   ticket_id ticket = 0;
   domain::partition_id partition = 0;
   sequence_number sequence = 0;
-  participant_actor lease;
-  claim_outcome outcome;
-  std::vector<domain::effect> effects;
-  domain::popped_partition popped; // messages of the batch, with their owners
-  sync_hold_ptr pause;             // the claim's
-  std::optional<error> failure = std::nullopt; // the batch could not be read
+  claim_outcome outcome = {};
+  participant_actor lease = {}; // set if it is reserved
+  std::vector<domain::effect> effects = {};
+  domain::popped_partition popped = {};
+  sync_hold_ptr hold = nullptr; // of a granted claim
+
+  template <class Outcome>
+  bool is() const {
+    return std::holds_alternative<Outcome>(outcome);
+  }
 };
 
 using claimant_actor = caf::typed_actor<caf::reacts_to<claim_reply>>;
@@ -33,8 +38,8 @@ struct claim {
   sequence_number sequence = 0;
   ticket_id ticket = 0;
   claimant_actor claimant;
-  reader_actor partition; // the partition's own actor, to read the batch from
-  domain::uuid lease_id;  // nil: autoAck
+  pinned<reader_actor> partition; // empty: the lease reads the store
+  domain::uuid lease_id;          // nil: autoAck
   std::optional<domain::group_record> subscription; // none: queue mode
   uint32_t batch = 0;
   uint64_t bytes = UINT64_MAX; // of the payloads; one message may be larger
@@ -43,15 +48,20 @@ struct claim {
   std::string worker; // see domain::pop
   domain::queue_options options;
   domain::time_us now = 0;
-  sync_hold_ptr pause;       // of the messages that it is for, or null
+  sync_hold_ptr hold;        // of the messages that it is for, or null
   bool joins_others = false; // the pop has messages of other partitions
-  /// Claims nothing. Once no extension is in flight, the reply has
-  /// `probe_ticket`, and in `retry_at` the end of the lease, or 0.
-  bool probe = false;
   /// What the claims of its round have read so far; null if it is alone. None
   /// starts to read once that reaches `bytes`.
   std::shared_ptr<std::atomic<uint64_t>> round_bytes = nullptr;
   row_pins pins = {}; // the lease holds them while it is busy
+  actor_pin receiver_pin = {};
+
+  /// A probe claims nothing. Once no extension is in flight, its reply is
+  /// `not_before` the end of the lease, if there is a live one.
+  bool is_probe() const { return ticket == probe_ticket; }
+  claim_reply reply(domain::partition_id from, claim_outcome outcome) const {
+    return {ticket, from, sequence, std::move(outcome)};
+  }
 };
 
 struct claim_target {
@@ -98,6 +108,7 @@ using label_listener =
 /// again when it becomes ready.
 struct watch_queue {
   label_listener listener;
+  actor_pin receiver_pin = {};
 };
 
 // -- pops ---------------------------------------------------------------------
@@ -114,7 +125,8 @@ struct serve_pop {
   /// hold that lets its lease share their sync.
   std::vector<released_partition> released = {};
   sync_hold_ptr hold = nullptr;
-  bool unordered = false; // the queue is
+  bool queue_is_unordered = false;
+  actor_pin receiver_pin = {};
 };
 
 /// The client has disconnected. Claims that are not proposed yet are rolled
@@ -124,6 +136,7 @@ struct serve_pop {
 struct cancel_pop {
   domain::uuid request_id;
   domain::reply_to done = {};
+  actor_pin receiver_pin = {};
 };
 
 /// The queue of this name has been planned or created under this id.
@@ -131,6 +144,7 @@ struct queue_created {
   domain::queue_id id = 0;
   labels queue_labels;
   domain::queue_options options;
+  actor_pin receiver_pin = {};
 };
 
 /// The entry at `index` has rewritten the subscription, or removed it if there
@@ -138,23 +152,27 @@ struct queue_created {
 struct subscription_changed {
   std::optional<domain::group_record> subscription;
   uint64_t index = 0;
+  actor_pin receiver_pin = {};
 };
 
 /// The queue's options have changed, so delayed messages may be deliverable
 /// now.
 struct queue_configured {
   domain::queue_options options;
+  actor_pin receiver_pin = {};
 };
 
 /// An entry that replaces this policy is about to be proposed.
 struct flow_changing {
   std::optional<domain::flow_policy> current;
+  actor_pin receiver_pin = {};
 };
 
 /// Requests a flow_reply.
 struct report_flow {
   domain::describe_flow request;
   domain::reply_to client;
+  actor_pin receiver_pin = {};
 };
 
 } // namespace queen::actors

@@ -15,292 +15,73 @@ namespace {
 // A claim this close to the deadline would be answered after the client has
 // given up.
 constexpr time_us last_moments_us = 2000;
-// A reserved lease is retried after about one commit.
-constexpr time_us busy_retry_us = 1000;
 // Bounds the time for which one pop occupies the tenant group.
 constexpr size_t round_claims_max = 16;
 
 } // namespace
 
-// -- hints --------------------------------------------------------------------
-
-void consumer_group_state::set(partition_id id, hint& h, status state,
-                               time_us at) {
-  hints_.set(id, h, state, at);
-  if (flow_)
-    state == status::ready ? flow_->add_candidate(id, at)
-                           : flow_->remove_candidate(id);
-  if (state == status::ready)
-    pops_.reconsider_pinned(id);
-}
-
-void consumer_group_state::forget(partition_id id) {
-  if (hints_.erase(id) && flow_)
-    flow_->remove_candidate(id);
-}
-
-// Drops the newest hints, which a scan finds again.
-void consumer_group_state::shed() {
-  if (flow_ && hints_.ready().size() > candidates_max_) {
-    // It examines every key, so it makes room for many more.
-    auto evicted = flow_->evict(candidates_max_ - candidates_max_ / 8);
-    for (auto id : evicted.partitions)
-      if (!pops_.is_pinned(id))
-        forget(id);
-    if (evicted.rescan_from)
-      scan_.include(*evicted.rescan_from);
-  }
-  for (auto kept = hints_.ready().end();
-       !flow_ && hints_.ready().size() > candidates_max_ &&
-       kept != hints_.ready().begin();) {
-    auto id = std::prev(kept)->second;
-    if (pops_.is_pinned(id)) {
-      --kept;
-      continue;
-    }
-    forget(id);
-    scan_.include(id);
-  }
-}
-
-bool consumer_group_state::defers(partition_id id) {
-  return flow_ && !pops_.is_pinned(id) && flow_->defer(id);
-}
-
-void consumer_group_state::appended(partition_id id, domain::offset_t end,
-                                    time_us at, domain::offset_t first) {
-  const bool fresh = !hints_.contains(id);
-  if (fresh && defers(id))
-    return;
-  auto& h = hints_[id];
-  h.next = std::max(h.next, end);
-  if (fresh) {
-    h.from =
-      scan_.done() && !flow_ ? first : 0; // else a backlog may precede it
-    set(id, h, status::ready, at);
-    shed();
-  } else if (h.state == status::claiming) {
-    h.dirty = true;
-  }
-}
-
-void consumer_group_state::cursor_moved(partition_id id,
-                                        const domain::cursor_record& c,
-                                        time_us now) {
-  auto& h = hints_[id];
-  // A delay from the queue's options ends early if they changed while its ack
-  // was in flight, or if the failed message is settled. A claim finds out when.
-  const bool may_end_early =
-    c.held_since != 0 && (h.outdated || c.retries == 0);
-  h.from = c.cursor;
-  h.dirty = false;
-  if (!c.lease_id.nil())
-    set(id, h, status::leased, c.expires_at);
-  else if (c.held_until > now && !may_end_early)
-    set(id, h, status::delayed, c.held_until);
-  else if ((h.next == 0 || h.next > c.cursor) && // 0: the end is not known
-           !defers(id))
-    set(id, h, status::ready, now);
-  else
-    forget(id);
-  if (flow_)
-    flow_->on_cursor(id, c);
-  shed();
-}
-
-// An expired lease that the claim would have replaced keeps its slot until it
-// is probed, so the flow_control is not told.
-void consumer_group_state::rolled_back(partition_id id, time_us now) {
-  auto& h = hints_[id];
-  h.dirty = false;
-  set(id, h, status::ready, now);
-  shed();
-}
-
-void consumer_group_state::released(partition_id id, domain::offset_t cursor,
-                                    time_us now, const domain::uuid& lease,
-                                    bool refilled) {
-  if (hints_.has(id, status::leased) || hints_.has(id, status::delayed)) {
-    auto& known = hints_[id];
-    if ((refilled || known.next == 0 || known.next > cursor) && !defers(id))
-      set(id, known, status::ready, now);
-  }
-  // Last, because a key with no lease and no candidate loses its place.
-  if (flow_)
-    flow_->on_lease_ended(id, lease);
-}
-
-void consumer_group_state::scanned(partition_id id, domain::offset_t log_start,
-                                   domain::offset_t next, time_us last_at,
-                                   const domain::cursor_record* cursor,
-                                   time_us now, bool may_defer,
-                                   time_us held_until) {
-  auto from = cursor ? std::max(cursor->cursor, log_start) : log_start;
-  bool leased = cursor && !cursor->lease_id.nil() && cursor->expires_at > now;
-  if (next <= from || hints_.contains(id))
-    return; // an existing hint is newer than the row
-  if (may_defer && !leased && held_until <= now && defers(id))
-    return;
-  auto& h = hints_[id];
-  h.from = from;
-  h.next = next;
-  if (leased)
-    set(id, h, status::leased, cursor->expires_at);
-  else if (held_until > now)
-    set(id, h, status::delayed, held_until);
-  else
-    set(id, h, status::ready, last_at);
-}
-
-void consumer_group_state::scan_ended(partition_id next_from, bool done,
-                                      time_us now) {
-  scanning_ = false;
-  scan_.advance(done ? std::nullopt : std::optional{next_from}, now);
-  shed();
-  pops_.reconsider_all();
-}
-
 void consumer_group_state::forget_all() {
-  hints_ = {};
-  end_flow();
-  scan_.finish();
+  startup_.end();
+  partitions_.forget_all();
   pops_.unbind_all();
-}
-
-void consumer_group_state::rescan() {
-  while (!hints_.ready().empty())
-    forget(hints_.ready().begin()->second);
-  scan_.restart();
-}
-
-void consumer_group_state::end_delays(time_us now) {
-  for (auto& [id, h] : hints_) {
-    if (h.state == status::delayed)
-      set(id, h, status::ready, now);
-    h.outdated = true;
-  }
-}
-
-void consumer_group_state::release_due(time_us now) {
-  while (!hints_.later().empty() && hints_.later().begin()->first <= now) {
-    auto [at, id] = *hints_.later().begin();
-    set(id, hints_[id], status::ready, at);
-  }
-}
-
-// -- flow policy --------------------------------------------------------------
-
-void consumer_group_state::start_flow(std::unique_ptr<flow_control> flow,
-                                      std::set<ticket_id> busy) {
-  flow_ = std::move(flow);
-  flow_startup_ = flow_startup{std::move(busy)};
-  for (auto& [since, id] : hints_.ready())
-    flow_->add_candidate(id, since);
-  if (!scan_.done())
-    scan_.restart();
-}
-
-void consumer_group_state::change_flow(const domain::flow_policy& policy,
-                                       time_us now) {
-  if (flow_->change(policy, now))
-    scan_.restart();
-}
-
-// The keys knew which of their partitions are not in memory.
-void consumer_group_state::end_flow() {
-  if (!std::exchange(flow_, nullptr))
-    return;
-  flow_startup_ = {};
-  scan_.restart();
-  pops_.reconsider_all();
-}
-
-void consumer_group_state::flow_scan_ended() {
-  scanning_for_flow_ = false;
-  shed();
-}
-
-bool consumer_group_state::flow_is_starting() const {
-  return flow_startup_.current() != flow_startup::stage::done ||
-         scan_.is_warming_up();
-}
-
-bool consumer_group_state::flow_is_settled() const {
-  return !flow_is_starting() && flow_->knows_slots();
 }
 
 domain::hold_reason consumer_group_state::throttled_by() const {
   const bool waiting =
     !paused_ && (!pops_.seekers().empty() || pops_.any_held());
-  return flow_ && waiting ? flow_->hold() : domain::hold_reason::ready;
+  return flow() && waiting ? flow()->hold() : domain::hold_reason::ready;
 }
 
 // Whether a pop that finds no candidate should wait for reads or probes.
 bool consumer_group_state::may_find_more() const {
-  if (!flow_)
-    return !scan_.done();
-  if (!flow_is_settled())
+  if (!flow())
+    return !partitions_.scan().done();
+  if (!startup_.is_settled())
     return true;
-  return !flow_->group_is_held() &&
-         (flow_->needs_key_scan() ||
-          (!scan_.done() &&
-           scan_.paused_until(hints_.ready().size(), now_) == 0));
+  return !flow()->group_is_held() &&
+         (flow()->needs_key_scan() ||
+          (!partitions_.scan().done() &&
+           partitions_.scan_paused_until(now_) == 0));
 }
 
 size_t consumer_group_state::candidates() const {
-  return paused_ || !pick_any(true) ? 0 : hints_.ready().size();
+  return paused_ || !pick_any(true) ? 0 : partitions_.ready().size();
 }
 
 // -- pops ---------------------------------------------------------------------
 
 bool consumer_group_state::claimed(ticket_id id, partition_id partition,
                                    const claim_outcome& outcome, time_us now) {
-  const auto* pop = pops_.find(id);
-  const bool surplus = outcome.granted && pop && pop->limits.is_full();
-  if ((surplus || (!outcome.granted && !outcome.skipped)) &&
-      hints_.has(partition, status::claiming) &&
-      hints_[partition].claimant == id) {
-    auto& h = hints_[partition];
-    bool dirty = std::exchange(h.dirty, false);
-    bool outdated = std::exchange(h.outdated, false);
-    if (surplus || outcome.unread)
-      set(partition, h, status::ready, h.ready_since);
-    else if (outcome.suspect) // first in line, or it might never be alone
-      set(partition, h, status::ready, 1);
-    else if (outdated || outcome.failed)
-      set(partition, h, status::ready, now);
-    else if (outcome.retry_at != 0) // it may have passed by now
-      set(partition, h, status::delayed, outcome.retry_at);
-    else if (outcome.busy)
-      set(partition, h, status::delayed, now + busy_retry_us);
-    else if (dirty)
-      set(partition, h, status::ready, now);
-    else
-      forget(partition);
-  }
-  if (flow_)
-    flow_->end_claim(id, outcome.granted ? outcome.messages : 0);
+  auto* pop = pops_.find(id);
+  const auto* grant = std::get_if<claims::granted>(&outcome);
+  const bool surplus = grant && pop && pop->limits.is_full();
+  const auto next = surplus ? follow_up_after(claims::pop_full{}, now)
+                            : follow_up_after(outcome, now);
+  partitions_.end_claim(partition, id, next, now);
+  if (flow())
+    flow()->end_claim(id, grant ? grant->messages : 0);
   if (!pop)
     return true;
-  auto& t = pops_.at(id);
-  t.skips += outcome.skipped ? 1 : 0;
-  if (!outcome.granted && t.granted == 0)
-    flow_startup_.on_claims_ended(id);
-  if (outcome.granted && !surplus) {
-    t.claim_bytes_max = std::max(t.claim_bytes_max, outcome.bytes);
-    ++t.granted;
-    t.limits.batch -= std::min(t.limits.batch, outcome.messages);
-    t.limits.bytes -= std::min(t.limits.bytes, outcome.bytes);
-    --t.limits.partitions;
+  auto& limits = pop->limits;
+  pop->skips += std::holds_alternative<claims::skipped>(outcome) ? 1 : 0;
+  if (!grant && pop->granted == 0)
+    startup_.on_claims_ended(id);
+  if (grant && !surplus) {
+    pop->claim_bytes_max = std::max(pop->claim_bytes_max, grant->bytes);
+    ++pop->granted;
+    limits.batch -= std::min(limits.batch, grant->messages);
+    limits.bytes -= std::min(limits.bytes, grant->bytes);
+    --limits.partitions;
   }
   // Granted claims keep their leases busy until the pop commits. If a round of
-  // retries took longer than `busy_retry_us`, it would never get there.
-  const bool busy_again =
-    outcome.busy && t.granted > 0 && !t.found_busy.insert(partition).second;
-  if (outcome.ends_pop || busy_again)
-    t.limits.partitions = 0;
-  ENSURE(t.open_claims > 0);
-  if (--t.open_claims == 0)
+  // retries took longer than their delay, it would never get there.
+  const bool busy_again = std::holds_alternative<claims::lease_busy>(outcome) &&
+                          pop->granted > 0 &&
+                          !pop->found_busy.insert(partition).second;
+  if (next.ends_pop || busy_again)
+    limits.partitions = 0;
+  ENSURE(pop->open_claims > 0);
+  if (--pop->open_claims == 0)
     pops_.set_phase(id, phase::seeking);
   return !surplus;
 }
@@ -323,120 +104,117 @@ void consumer_group_state::pause(bool enabled) {
 
 void consumer_group_state::close(ticket_id id) {
   pops_.remove(id);
-  flow_startup_.on_claims_ended(id);
-  if (flow_)
-    flow_->close(id);
+  startup_.on_claims_ended(id);
+  if (flow())
+    flow()->close(id);
 }
 
 // -- decisions ----------------------------------------------------------------
 
 std::optional<consumer_group_state::candidate>
 consumer_group_state::pick_any(bool leases) const {
-  if (hints_.ready().empty())
+  if (partitions_.ready().empty())
     return std::nullopt;
-  if (!flow_)
-    return candidate{hints_.ready().begin()->second};
+  if (!flow())
+    return candidate{partitions_.ready().begin()->second};
   // A key of higher priority may be about to get an expired lease's slot back.
-  if (flow_is_starting() ||
-      (!flow_->knows_slots() &&
-       flow_->hold() == domain::hold_reason::concurrency_limit))
+  if (startup_.is_starting() ||
+      (!flow()->knows_slots() &&
+       flow()->hold() == domain::hold_reason::concurrency_limit))
     return std::nullopt;
-  auto choice = flow_->choose(leases);
+  auto choice = flow()->choose(leases);
   // The keys that a scan has yet to find have priority 0.
-  if (!choice || (choice->priority < 0 && !scan_.done() &&
-                  scan_.paused_until(hints_.ready().size(), now_) == 0))
+  if (!choice || (choice->priority < 0 && !partitions_.scan().done() &&
+                  partitions_.scan_paused_until(now_) == 0))
     return std::nullopt;
   return candidate{choice->partition, choice->messages_max};
 }
 
 std::optional<consumer_group_state::candidate>
-consumer_group_state::pick(const ticket& t) const {
-  if (t.limits.awaits_creation())
+consumer_group_state::pick(const ticket& pop) const {
+  if (pop.limits.awaits_creation())
     return std::nullopt;
-  if (!t.limits.only)
-    return pick_any(t.limits.leases);
-  if (!is_ready(*t.limits.only))
+  if (!pop.limits.only)
+    return pick_any(pop.limits.leases);
+  if (!partitions_.is_ready(*pop.limits.only))
     return std::nullopt;
-  candidate only{*t.limits.only};
-  if (flow_)
-    only.messages_max = flow_is_starting()
-                          ? 0
-                          : flow_->allowance(only.partition, t.limits.leases);
+  candidate only{*pop.limits.only};
+  if (flow())
+    only.messages_max =
+      startup_.is_starting()
+        ? 0
+        : flow()->allowance(only.partition, pop.limits.leases);
   return only.messages_max > 0 ? std::optional{only} : std::nullopt;
 }
 
-void consumer_group_state::begin_claim(ticket_id id, ticket& t,
+void consumer_group_state::begin_claim(ticket_id id, ticket& pop,
                                        const candidate& chosen,
                                        std::vector<group_action>& out) {
   pops_.set_phase(id, phase::claiming);
   const auto messages =
-    std::min({t.limits.batch, t.limits.per_partition, chosen.messages_max});
-  if (flow_)
-    flow_->begin_claim(id, chosen.partition, messages, t.limits.leases);
-  auto& h = hints_[chosen.partition];
-  h.dirty = h.outdated = false;
-  h.claimant = id;
-  h.ready_since = h.at;
-  ++t.open_claims;
-  set(chosen.partition, h, status::claiming, 0);
-  scan_.count_claim();
-  out.push_back(start_claim{id, chosen.partition, messages, t.limits.bytes,
-                            h.next != 0 && h.next <= h.from + messages});
+    std::min({pop.limits.batch, pop.limits.per_partition, chosen.messages_max});
+  if (flow())
+    flow()->begin_claim(id, chosen.partition, messages, pop.limits.leases);
+  ++pop.open_claims;
+  out.push_back(
+    start_claim{id, chosen.partition, messages, pop.limits.bytes,
+                partitions_.begin_claim(chosen.partition, id, messages)});
 }
 
 // Claims of one message each need not wait for each other. The first goes
 // alone, because it shows the size of the messages and may be a suspect. Other
 // pops keep their share of the candidates.
-size_t consumer_group_state::round_size(const ticket& t) const {
-  const auto& limits = t.limits;
-  if (flow_ || limits.name || limits.only || t.granted == 0 ||
+size_t consumer_group_state::round_size(const ticket& pop) const {
+  const auto& limits = pop.limits;
+  if (flow() || limits.name || limits.only || pop.granted == 0 ||
       (limits.per_partition != 1 && !unordered_))
     return 1;
   return std::min<size_t>({round_claims_max, limits.batch, limits.partitions,
-                           limits.bytes / t.claim_bytes_max,
-                           hints_.ready().size() / pops_.size()});
+                           limits.bytes / pop.claim_bytes_max,
+                           partitions_.ready().size() / pops_.size()});
 }
 
 // Whether it is certain that there is nothing for the pop now. Under a policy,
 // another pop's claim may still give back its slot or its tokens.
-bool consumer_group_state::is_exhausted(ticket_id id, ticket& t) {
+bool consumer_group_state::is_exhausted(ticket_id id, ticket& pop) {
   // A named partition is read when its pop opens, and is not dropped.
-  if (!flow_)
-    return !may_find_more() || (t.limits.only && !scan_.in_first_pass());
-  const bool held =
-    t.limits.only ? is_ready(*t.limits.only) : !hints_.ready().empty();
-  pops_.set_held(id, !t.limits.wait || (held && t.limits.only));
+  if (!flow())
+    return !may_find_more() ||
+           (pop.limits.only && !partitions_.scan().in_first_pass());
+  const bool held = pop.limits.only ? partitions_.is_ready(*pop.limits.only)
+                                    : !partitions_.ready().empty();
+  pops_.set_held(id, !pop.limits.wait || (held && pop.limits.only));
   if (may_find_more())
     return false;
-  if (held && !t.held_after_claim)
-    t.held_after_claim = flow_->last_claim();
-  return !held || !flow_->has_open_claim(t.held_after_claim.value_or(0));
+  if (held && !pop.held_after_claim)
+    pop.held_after_claim = flow()->last_claim();
+  return !held || !flow()->has_open_claim(pop.held_after_claim.value_or(0));
 }
 
 void consumer_group_state::evaluate(ticket_id id, time_us now,
                                     std::vector<group_action>& out) {
-  auto& t = pops_.at(id);
-  bool late = t.limits.wait && now + last_moments_us >= t.limits.deadline;
-  bool full = t.limits.is_full();
-  if (auto chosen = late || full || paused_ ? std::nullopt : pick(t)) {
-    const auto claims = round_size(t);
+  auto& pop = pops_.at(id);
+  bool late = pop.limits.wait && now + last_moments_us >= pop.limits.deadline;
+  bool full = pop.limits.is_full();
+  if (auto chosen = late || full || paused_ ? std::nullopt : pick(pop)) {
+    const auto claims = round_size(pop);
     if (claims <= 1)
-      return begin_claim(id, t, *chosen, out);
+      return begin_claim(id, pop, *chosen, out);
     out.reserve(claims);
-    while (t.open_claims < claims)
-      begin_claim(id, t, {hints_.ready().begin()->second, 1}, out);
+    while (pop.open_claims < claims)
+      begin_claim(id, pop, {partitions_.ready().begin()->second, 1}, out);
     return;
   }
-  if (t.granted > 0) {
+  if (pop.granted > 0) {
     pops_.set_phase(id, phase::ending);
-    if (flow_)
-      flow_->commit(id);
+    if (flow())
+      flow()->commit(id);
     out.push_back(commit_claims{id});
     return;
   }
-  bool over = late || paused_ || t.limits.awaits_creation() ||
-              (is_exhausted(id, t) && t.skips == 0);
-  if (over && (late || !t.limits.wait)) {
+  bool over = late || paused_ || pop.limits.awaits_creation() ||
+              (is_exhausted(id, pop) && pop.skips == 0);
+  if (over && (late || !pop.limits.wait)) {
     pops_.set_phase(id, phase::ending);
     out.push_back(reply_empty{id});
   }
@@ -453,41 +231,39 @@ void consumer_group_state::serve_seekers(time_us now,
 }
 
 bool consumer_group_state::wants_scan() const {
-  if (scan_.done() ||
-      (flow_ && scan_.paused_until(hints_.ready().size(), now_) != 0))
+  if (partitions_.scan().done() ||
+      (flow() && partitions_.scan_paused_until(now_) != 0))
     return false;
-  if (scan_.is_due(hints_.ready().size()))
+  if (partitions_.scan().is_due(partitions_.ready().size()))
     return true;
   const bool waiting = watched_ || pops_.any_seeking();
-  if (!flow_)
-    return waiting && (scan_.in_first_pass() || hints_.ready().empty());
-  return scan_.in_first_pass() ||
-         ((waiting && !paused_ && !flow_->group_is_held()) ||
-          (!pops_.auto_ack_seekers().empty() && hints_.ready().empty()));
+  if (!flow())
+    return waiting &&
+           (partitions_.scan().in_first_pass() || partitions_.ready().empty());
+  return partitions_.scan().in_first_pass() ||
+         ((waiting && !paused_ && !flow()->group_is_held()) ||
+          (!pops_.auto_ack_seekers().empty() && partitions_.ready().empty()));
 }
 
 std::vector<group_action> consumer_group_state::next(time_us now) {
   now_ = now;
   std::vector<group_action> out;
-  if (flow_) {
-    flow_->advance(now);
-    for (auto partition : flow_->take_probes())
+  if (flow()) {
+    flow()->advance(now);
+    for (auto partition : flow()->take_probes())
       out.push_back(probe_lease{partition});
   }
-  release_due(now);
+  partitions_.release_due(now);
   pops_.reconsider_due(now + last_moments_us);
   while (const auto id = pops_.take_reconsidered())
     evaluate(*id, now, out);
   serve_seekers(now, out);
-  if (!scanning_ && wants_scan()) {
-    scanning_ = true;
+  if (!partitions_.reads_slice() && wants_scan()) {
+    partitions_.begin_slice();
     out.push_back(scan_partitions{});
   }
-  if (flow_ && !scanning_for_flow_ &&
-      (counts_leases() || flow_->needs_key_scan())) {
-    scanning_for_flow_ = true;
+  if (startup_.begin_slice())
     out.push_back(scan_for_flow{});
-  }
   return out;
 }
 
@@ -500,11 +276,10 @@ time_us consumer_group_state::next_wakeup() const {
     at = std::max<time_us>(1, *deadline - last_moments_us);
   if (!watched_ && pops_.size() == 0)
     return at;
-  if (!hints_.later().empty())
-    consider(hints_.later().begin()->first);
-  if (flow_) {
-    consider(flow_->next_wakeup());
-    consider(scan_.paused_until(hints_.ready().size(), now_));
+  consider(partitions_.next_due());
+  if (flow()) {
+    consider(flow()->next_wakeup());
+    consider(partitions_.scan_paused_until(now_));
   }
   return at;
 }

@@ -35,9 +35,9 @@ void flow_binding::on_changed(const std::optional<domain::flow_policy>& policy,
   if (!loaded_)
     return; // `load` finds it in the store
   if (!policy)
-    state_.end_flow();
+    state_.startup().end();
   else if (state_.flow())
-    state_.change_flow(*policy, context_.now());
+    state_.startup().change(*policy, context_.now());
   else
     start(*policy, std::nullopt, std::move(busy));
 }
@@ -53,7 +53,7 @@ void flow_binding::start(const domain::flow_policy& policy,
     return row ? std::move(row->name) : std::string{};
   };
   next_lease_.clear();
-  state_.start_flow(
+  state_.startup().start(
     std::make_unique<flow_control>(policy, empty_at, std::move(name_of),
                                    context_.limits.candidates_max),
     std::move(busy));
@@ -62,28 +62,28 @@ void flow_binding::start(const domain::flow_policy& policy,
 void flow_binding::scan_slice(
   const std::function<void(const partition_progress&)>& add) {
   auto* flow = state_.flow();
-  if (state_.counts_leases()) {
+  if (state_.startup().counts_leases()) {
     auto next = stored_.scan_leases(
       queue_, next_lease_, candidate_scan::slice_rows,
       [flow](auto partition, auto& row) { flow->on_cursor(partition, row); });
     next_lease_ = next.value_or("");
     if (!next)
-      state_.leases_counted();
+      state_.startup().leases_counted();
   } else if (auto scan = flow ? flow->next_key_scan() : std::nullopt) {
-    const auto known = state_.known_candidates();
+    const auto known = state_.partitions().ready().size();
     auto next =
       stored_.scan_key(queue_, scan->key, flow->policy().key_separator,
                        scan->from, scan->rows_max, add);
     flow->key_scanned(scan->key, std::move(next),
-                      state_.known_candidates() - known);
+                      state_.partitions().ready().size() - known);
   }
-  state_.flow_scan_ended();
+  state_.startup().end_slice();
 }
 
 void flow_binding::publish() {
   meter_throttling();
   auto* flow = state_.flow();
-  if (reports_.empty() || (flow && !state_.flow_is_settled()))
+  if (reports_.empty() || (flow && !state_.startup().is_settled()))
     return;
   for (auto& report : std::exchange(reports_, {}))
     report.client(flow ? flow->report(report.request)

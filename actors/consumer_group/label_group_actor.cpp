@@ -2,6 +2,8 @@
 
 #include "actors/consumer_group/label_group_state.hpp"
 #include "actors/consumer_group/lease_release.hpp"
+#include "actors/consumer_group/wakeup_timer.hpp"
+#include "actors/protocol/residency.hpp"
 #include "actors/runtime/inspection.hpp"
 
 #include <caf/send.hpp>
@@ -9,8 +11,6 @@
 #include <chrono>
 
 namespace queen::actors {
-
-using domain::time_us;
 
 namespace {
 
@@ -22,22 +22,13 @@ public:
       tenant_group_(std::move(tenant_group)), identity_(std::move(identity)) {}
 
   void start();
-  void serve(serve_pop pop);
-  void cancel(const cancel_pop& cancellation);
-  void on_queue_status(const queue_status& status);
-  void on_pop_finished(const pop_finished& message);
-  void on_queue_labelled(const queue_labelled& queue);
-  void on_queues_listed(const labelled_queues& page);
-  void on_subscribed(bool accepted);
-  void
-  on_subscription_changed(const queen::actors::subscription_changed& event);
-  void wake(time_us scheduled_at);
-  void count_message() { ++messages_received_; }
-  actor_status inspect(bool detailed) const;
-  void rest() {
-    self_->send(tenant_group_, offer_passivation{context_->epoch, identity_.key,
-                                                 messages_received_});
+  template <class Message>
+  void receive(Message& message) {
+    residency_.receive(message);
+    handle(message);
   }
+  actor_status inspect(bool detailed) const;
+  void rest() { residency_.offer(self_); }
 
 private:
   struct open_pop {
@@ -45,6 +36,16 @@ private:
     domain::queue_id queue = 0; // the queue that is serving it; 0: none
     bool cancelled = false;     // the client has disconnected
   };
+
+  void handle(serve_pop& pop);
+  void handle(const cancel_pop& cancellation);
+  void handle(const queue_status& status);
+  void handle(const pop_finished& message);
+  void handle(const queue_labelled& queue);
+  void handle(const queues_listed& listed);
+  void handle(const applied& subscription);
+  void handle(const subscription_changed& event);
+  void handle(const wake& alarm);
 
   bool idle() const { return state_.idle() && before_subscription_.empty(); }
   void list(std::optional<std::string> after);
@@ -70,9 +71,8 @@ private:
   std::map<ticket_id, open_pop> pops_;
   std::map<domain::uuid, ticket_id> by_request_;
   ticket_id last_ticket_ = 0;
-  time_us wakeup_at_ = 0;
-  time_us last_used_ = 0;
-  uint64_t messages_received_ = 0;
+  wakeup_timer wakeup_;
+  residency residency_{context_, identity_.binding};
 };
 
 void label_group_impl::start() {
@@ -82,7 +82,6 @@ void label_group_impl::start() {
                           name_of(identity_.selector), identity_.group);
   subscribed_ =
     identity_.group == domain::queue_mode_group || stored_subscription_;
-  last_used_ = context_->now();
   list(std::nullopt);
 }
 
@@ -92,7 +91,8 @@ void label_group_impl::list(std::optional<std::string> after) {
                                            std::move(after)});
 }
 
-void label_group_impl::on_queues_listed(const labelled_queues& page) {
+void label_group_impl::handle(const queues_listed& listed) {
+  const auto& page = listed.page;
   for (auto queue : page.queues)
     state_.add(queue);
   if (page.done)
@@ -111,7 +111,7 @@ void label_group_impl::all_listed() {
   stored_subscription_.reset();
 }
 
-void label_group_impl::on_queue_labelled(const queue_labelled& queue) {
+void label_group_impl::handle(const queue_labelled& queue) {
   if (queue.matches)
     state_.add(queue.queue);
   else
@@ -121,8 +121,8 @@ void label_group_impl::on_queue_labelled(const queue_labelled& queue) {
 
 // -- pops ---------------------------------------------------------------------
 
-void label_group_impl::serve(serve_pop pop) {
-  last_used_ = context_->now();
+void label_group_impl::handle(serve_pop& pop) {
+  residency_.used();
   if (subscribed_)
     return open(std::move(pop));
   if (!std::exchange(subscribing_, true))
@@ -144,7 +144,8 @@ void label_group_impl::store(domain::group_record subscription,
                                    std::move(creator)});
 }
 
-void label_group_impl::on_subscribed(bool accepted) {
+void label_group_impl::handle(const applied& subscription) {
+  const bool accepted = subscription.items.front().entry != nullptr;
   subscribed_ = accepted;
   subscribing_ = false;
   for (auto& pop : std::exchange(before_subscription_, {})) {
@@ -157,8 +158,7 @@ void label_group_impl::on_subscribed(bool accepted) {
 }
 
 // After the subscription is deleted, the oldest waiting pop creates a new one.
-void label_group_impl::on_subscription_changed(
-  const queen::actors::subscription_changed& event) {
+void label_group_impl::handle(const subscription_changed& event) {
   if (event.subscription || subscribing_ ||
       identity_.group == domain::queue_mode_group)
     return;
@@ -184,7 +184,7 @@ void label_group_impl::send_empty_reply(ticket_id ticket) {
   pops_.erase(pop);
 }
 
-void label_group_impl::cancel(const cancel_pop& cancellation) {
+void label_group_impl::handle(const cancel_pop& cancellation) {
   auto early = std::find_if(before_subscription_.begin(),
                             before_subscription_.end(), [&](auto& pop_request) {
                               return pop_request.command->request_id ==
@@ -217,7 +217,7 @@ void label_group_impl::cancel(const cancel_pop& cancellation) {
   send_to_queue(pop.queue, cancellation);
 }
 
-void label_group_impl::on_pop_finished(const pop_finished& message) {
+void label_group_impl::handle(const pop_finished& message) {
   auto entry = by_request_.find(message.request_id);
   if (entry == by_request_.end())
     return;
@@ -247,7 +247,7 @@ void label_group_impl::send_to_queue(
                              std::move(message), self_});
 }
 
-void label_group_impl::on_queue_status(const queue_status& status) {
+void label_group_impl::handle(const queue_status& status) {
   state_.update(status);
   run_actions();
 }
@@ -274,28 +274,23 @@ void label_group_impl::run_actions() {
 
 void label_group_impl::schedule_wakeup() {
   auto at = state_.next_wakeup();
-  auto now = context_->now();
-  if (at == 0 && state_.idle() && before_subscription_.empty())
-    at = last_used_ + context_->limits.idle_unload_us;
-  if (at == 0 || (wakeup_at_ > now && wakeup_at_ <= at))
-    return;
-  wakeup_at_ = at;
-  wake_at(self_, *context_, at);
+  if (at == 0 && idle())
+    at = residency_.expires_at();
+  if (wakeup_.arm(at, context_->now()))
+    wake_at(self_, *context_, at);
 }
 
-void label_group_impl::wake(time_us scheduled_at) {
-  if (scheduled_at == wakeup_at_)
-    wakeup_at_ = 0; // the wakeup may be early: see wake_at
-  auto now = context_->now();
-  if (idle() && now - last_used_ >= context_->limits.idle_unload_us) {
+void label_group_impl::handle(const wake& alarm) {
+  wakeup_.fired(alarm.at);
+  if (idle() && residency_.has_expired()) {
     rest();
-    last_used_ = now; // if refused, offer again after another idle period
+    residency_.used(); // if refused, offer again after another idle period
   }
   run_actions();
 }
 
 actor_status label_group_impl::inspect(bool detailed) const {
-  actor_status out{!idle(), last_used_};
+  actor_status out{!idle(), residency_.last_used()};
   if (detailed)
     out.state.text("namespace", identity_.selector.name_space)
       .text("task", identity_.selector.task)
@@ -316,32 +311,15 @@ label_group_actor::behavior_type label_group(label_group_actor::pointer self,
   impl->start();
   enable_inspection(self, impl.get());
   return {
-    [impl](serve_pop& pop) {
-      impl->count_message();
-      impl->serve(std::move(pop));
-    },
-    [impl](const cancel_pop& cancellation) {
-      impl->count_message();
-      impl->cancel(cancellation);
-    },
-    [impl](const queue_status& status) { impl->on_queue_status(status); },
-    [impl](const pop_finished& message) { impl->on_pop_finished(message); },
-    [impl](const queue_labelled& queue) {
-      impl->count_message();
-      impl->on_queue_labelled(queue);
-    },
-    [impl](const labelled_queues& page) {
-      impl->count_message();
-      impl->on_queues_listed(page);
-    },
-    [impl](const applied& notification) {
-      impl->on_subscribed(notification.items.front().entry != nullptr);
-    },
-    [impl](const queen::actors::subscription_changed& event) {
-      impl->count_message();
-      impl->on_subscription_changed(event);
-    },
-    [impl](const wake& alarm) { impl->wake(alarm.at); },
+    handler_of<serve_pop>(impl),
+    handler_of<cancel_pop>(impl),
+    handler_of<const queue_status>(impl),
+    handler_of<const pop_finished>(impl),
+    handler_of<queue_labelled>(impl),
+    handler_of<queues_listed>(impl),
+    handler_of<const applied>(impl),
+    handler_of<subscription_changed>(impl),
+    handler_of<const wake>(impl),
     [self](const passivate&) { self->quit(); },
   };
 }

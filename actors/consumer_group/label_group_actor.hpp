@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/consumer_group/consumer_group_messages.hpp"
+#include "actors/protocol/actor_binding.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/runtime/wake.hpp"
 
@@ -25,6 +26,7 @@ struct route_to_queue {
 struct queue_labelled {
   domain::queue_id queue = 0;
   bool matches = false;
+  actor_pin receiver_pin = {};
 };
 
 /// Asks the tenant group for the matching queues whose names sort after
@@ -37,10 +39,15 @@ struct list_labelled {
   std::optional<std::string> after;
 };
 
+/// The reply to `list_labelled`.
+struct queues_listed {
+  labelled_queues page;
+  actor_pin receiver_pin = {};
+};
+
 /// The tenant group's interface for a label group.
 using label_router =
-  caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>,
-                   caf::reacts_to<route_to_queue>,
+  caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<route_to_queue>,
                    caf::reacts_to<list_labelled>,
                    caf::reacts_to<propose_subscription>>;
 
@@ -54,7 +61,7 @@ using label_group_actor = caf::typed_actor<
   // The outcome of a pop in one queue.
   caf::reacts_to<pop_finished>,
   // A queue has started or stopped matching the labels.
-  caf::reacts_to<queue_labelled>, caf::reacts_to<labelled_queues>,
+  caf::reacts_to<queue_labelled>, caf::reacts_to<queues_listed>,
   // The subscription was stored, or changed by a command.
   caf::reacts_to<applied>, caf::reacts_to<subscription_changed>,
   // A pop's deadline or the idle timeout is due.
@@ -66,7 +73,7 @@ struct label_group_identity {
   domain::uuid tenant;
   labels selector;
   std::string group;
-  std::string key; // its key in the tenant group's registry
+  binding_ptr binding;
 };
 
 label_group_actor::behavior_type label_group(label_group_actor::pointer self,
@@ -78,5 +85,5 @@ label_group_actor::behavior_type label_group(label_group_actor::pointer self,
 
 QUEEN_MESSAGE(queen::actors::route_to_queue)
 QUEEN_MESSAGE(queen::actors::queue_labelled)
-QUEEN_MESSAGE(queen::actors::labelled_queues)
+QUEEN_MESSAGE(queen::actors::queues_listed)
 QUEEN_MESSAGE(queen::actors::list_labelled)

@@ -30,7 +30,7 @@ public:
     if (!ready && (notified_empty_ || !state_.scan_complete()))
       return;
     send({queue, ready ? queue_status::ready : queue_status::empty,
-          state_.first_candidate()});
+          state_.partitions().ready_since()});
     notified_empty_ = !ready;
     if (ready)
       listeners_.clear();

@@ -10,6 +10,13 @@ namespace queen::domain {
 
 /// A pop's reply reports the consumer group's stored conflation and filter.
 inline constexpr format_level group_settings_level = 3;
+/// A cursor stores a retry delay.
+inline constexpr format_level retry_delay_level = 3;
+/// A cursor stores the worker's name and the last error.
+inline constexpr format_level worker_name_level = 5;
+/// Poison isolation, `alsoCompleted`, the origins of dead letters and filter
+/// floors.
+inline constexpr format_level isolation_level = 7;
 /// A stored result has an expiry time of its own.
 inline constexpr format_level result_expiry_level = 4;
 /// An explained pop marks counts that are upper bounds.

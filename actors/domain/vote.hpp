@@ -39,6 +39,15 @@ struct push_outcome {
   domain::offset_t offset = 0; // of a stored original
 };
 
+/// What a participant wants to receive as soon as the entry is proposed. Each
+/// includes those before it.
+enum class commit_notice : uint8_t {
+  none, // it waits until the entry has applied
+  decision,
+  entry,
+  sync_hold // a pop may follow in the same disk sync
+};
+
 /// A vote without an abort reason is a yes. It reserves the state that it
 /// depends on until the transaction is aborted or applied.
 struct vote {
@@ -58,9 +67,7 @@ struct vote {
   domain::extend_reply extended;
   bool moved = false; // `move_group` moved a cursor
   std::vector<domain::effect> effects;
-  /// Pops are waiting for the appended messages and could be served in the same
-  /// disk sync, so `decided` should include the entry.
-  bool awaited = false;
+  commit_notice on_commit = commit_notice::none;
   /// The vote depends on effects that are decided but not yet applied. A reply
   /// that writes nothing must wait until they are.
   bool on_planned = false;

@@ -2,8 +2,8 @@
 
 #include "actors/kv/kv_state.hpp"
 #include "actors/kv/watch_service.hpp"
-#include "actors/protocol/idle_passivation.hpp"
 #include "actors/protocol/reservations.hpp"
+#include "actors/protocol/residency.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
@@ -23,14 +23,13 @@ bool intersect(const key_hashes& a, const key_hashes& b) {
 class running_kv : public direct_receiver {
 public:
   running_kv(kv_actor::pointer self, context_ptr context,
-             tenant_group_handle tenant_group, const domain::uuid& tenant,
-             binding_ptr binding)
+             const domain::uuid& tenant, binding_ptr binding)
     : direct_receiver(context->lanes.of_kv(context->group).dispatch_table,
                       self),
       self_(self), context_(std::move(context)),
       state_(tenant, *context_->store),
       watches_(self, context_, tenant, state_.last_version()),
-      idle_(context_, std::move(tenant_group), std::move(binding)) {}
+      residency_(context_, std::move(binding)) {}
 
   using direct_receiver::take;
   void take(prepare& request) override { asked(std::move(request)); }
@@ -49,7 +48,7 @@ public:
   void watch_on();
   void wake();
   actor_status inspect(bool whole) const;
-  void rest() { idle_.offer(self_); }
+  void rest() { residency_.offer(self_); }
 
 private:
   bool idle() const {
@@ -80,7 +79,7 @@ private:
   /// When the lock operations were sequenced that have not applied or aborted.
   std::map<sequence_number, domain::time_us> open_locks_;
   watch_service watches_;
-  idle_passivation idle_;
+  residency residency_;
 };
 
 std::vector<sequence_number>
@@ -94,8 +93,8 @@ running_kv::writers_to(const key_hashes& spaces) const {
 }
 
 void running_kv::asked(prepare&& b) {
-  idle_.count();
-  idle_.used();
+  residency_.receive(b);
+  residency_.used();
   auto id = b.sequence;
   sequenced_at_ = b.now;
   const auto& operations = b.transaction().kv;
@@ -130,6 +129,7 @@ std::optional<sequence_number> running_kv::judge(const prepare& b) {
     out.lost = std::make_shared<domain::kv_result>(std::move(verdict.lost));
   out.kv = std::move(verdict.results);
   out.on_planned = verdict.on_planned;
+  out.on_commit = commit_notice::decision;
   bool alone = b.transaction().acks.empty() && b.transaction().pushes.empty() &&
                b.transaction().timers.empty();
   bool keeps = out.reason == domain::abort_reason::none &&
@@ -170,15 +170,15 @@ void running_kv::on_applied(const applied& a) {
     open_locks_.erase(call.sequence);
     watches_.on_applied(call);
   }
-  idle_.used();
+  residency_.used();
   tell_watches();
 }
 
 // -- watches ------------------------------------------------------------------
 
 void running_kv::watch(start_watch what) {
-  idle_.count();
-  idle_.used();
+  residency_.receive(what);
+  residency_.used();
   sequenced_at_ = what.now;
   const auto pin = std::move(what.pin);
   watches_.start(std::move(what));
@@ -211,11 +211,12 @@ void running_kv::tell_watches() {
 }
 
 void running_kv::wake() {
-  idle_.on_wake(self_, idle());
+  if (idle() && residency_.has_expired())
+    rest();
 }
 
 actor_status running_kv::inspect(bool whole) const {
-  actor_status out{!idle(), idle_.last_used()};
+  actor_status out{!idle(), residency_.last_used()};
   if (whole)
     out.state.number("lastVersion", state_.last_version())
       .number("calls", keys_.size())
@@ -228,10 +229,8 @@ actor_status running_kv::inspect(bool whole) const {
 } // namespace
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
-                           tenant_group_handle tenant_group,
                            domain::uuid tenant, binding_ptr binding) {
-  auto run = std::make_shared<running_kv>(self, std::move(context),
-                                          std::move(tenant_group), tenant,
+  auto run = std::make_shared<running_kv>(self, std::move(context), tenant,
                                           std::move(binding));
   enable_inspection(self, run.get());
   return {

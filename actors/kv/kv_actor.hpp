@@ -16,6 +16,7 @@ struct start_watch {
   domain::reply_to client;
   domain::time_us now = 0; // when it was sequenced
   row_pin pin = nullptr;   // until a missing change index is proposed
+  actor_pin receiver_pin = {};
 };
 /// To itself: the watch has waited long enough, or there is more to look at.
 struct watch_timeout {
@@ -39,7 +40,6 @@ using kv_actor = caf::typed_actor<
   caf::reacts_to<passivate>>;
 
 kv_actor::behavior_type kv(kv_actor::pointer self, context_ptr context,
-                           tenant_group_handle tenant_group,
                            domain::uuid tenant, binding_ptr binding);
 
 } // namespace queen::actors

@@ -1,7 +1,7 @@
-// The actor for one (partition, consumer group). It validates acks, claims and
-// extensions with a lease_state, and after a yes vote stays reserved until that
-// transaction is applied or aborted. It reads a claim's batch through the
-// partition actor.
+// The actor for one (partition, consumer group). It takes transactions and
+// claims one at a time: after a yes vote or a grant, it stays reserved until
+// that is applied or aborted. The decisions are in lease_votes.hpp and
+// lease_claims.hpp.
 
 #pragma once
 
@@ -45,7 +45,6 @@ using lease_actor = caf::typed_actor<
   caf::reacts_to<passivate>>;
 
 lease_actor::behavior_type lease(lease_actor::pointer self, context_ptr context,
-                                 tenant_group_handle tenant_group,
                                  dispatch_table_ptr table);
 
 } // namespace queen::actors

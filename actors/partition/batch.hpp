@@ -22,7 +22,6 @@ struct batch_request {
 
 /// The deliverable messages from the requested offset on, in whole blocks.
 struct batch_read {
-  uint64_t token = 0;
   domain::offset_t log_start = 0;
   domain::offset_t deliverable_end = 0; // takes delays into account
   domain::time_us retry_at = 0;         // when a delay ends; 0 if there is none

@@ -17,33 +17,28 @@ namespace {
 
 class partition_impl {
 public:
-  partition_impl(partition_actor::pointer self, context_ptr context,
+  partition_impl(partition_actor::pointer self, const group_context& context,
                  const dispatch_table_ptr& table, partition_identity&& identity,
-                 idle_passivation passivation)
-    : self_(self), context_(std::move(context)), table_(table),
-      queue_(identity.queue_id),
+                 residency& loaded)
+    : self_(self), context_(&context), table_(table), queue_(identity.queue_id),
       stored_(*context_->store, identity.queue_id, identity.id),
       state_({identity.queue_id, identity.id, std::move(identity.queue),
               std::move(identity.name), identity.stored},
              stored_, context_->tails),
-      idle_(std::move(passivation)) {}
+      residency_(loaded) {}
 
-  /// Leaves `out` without a token if the batch follows in a message.
-  void read_now(const read_batch& request, batch_read& out);
-
-  void on_prepare(prepare&& request);
-  void on_decided(const queen::actors::decided& decision);
-  void on_applied(const applied& notification);
-  void read(const read_batch& request);
-  void continue_loading_window();
-  void wake();
-  void on_evict(bool forced);
-  bool idle() const { return reservations_.empty() && loads_ == 0; }
-  void on_idle() { idle_.settle(self_, state_.resists_eviction()); }
+  void handle(prepare& request);
+  void handle(const decided& decision);
+  void handle(const applied& notification);
+  void handle(read_batch& request);
+  void handle(const load_dedup_window&) { continue_loading_window(); }
+  void handle(const evict& request);
+  bool idle() const { return reservations_.empty(); }
+  void on_idle() { residency_.settle(self_, state_.resists_eviction()); }
   actor_status inspect(bool detailed) const;
-  void rest() { idle_.offer(self_); }
 
 private:
+  void continue_loading_window();
   void vote_on_prepare(prepare&& request);
   /// Returns the transaction if it was rejected; the caller releases it.
   std::optional<sequence_number> cast_vote(prepare&& request);
@@ -54,22 +49,20 @@ private:
   }
 
   partition_actor::pointer self_;
-  context_ptr context_;
+  const group_context* context_;
   const dispatch_table_ptr& table_;
   domain::queue_id queue_;
   stored_blocks stored_;
   partition_state state_;
   reservations<uint64_t, prepare> reservations_;
   std::vector<prepare> waiting_for_window_; // in arrival order
-  size_t loads_ = 0; // reads that a block_loader is serving
-  idle_passivation idle_;
+  residency& residency_;
 };
 
-void partition_impl::on_prepare(prepare&& request) {
-  idle_.count();
+void partition_impl::handle(prepare& request) {
   // A job gets no further pushes, and must not displace actors that do.
   if (request.options.unordered)
-    idle_.request_eviction();
+    residency_.request_eviction();
   auto sequence = request.sequence;
   auto ids =
     partition_state::ids_to_reserve(request.transaction(), request.items);
@@ -123,13 +116,15 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare&& request) {
   auto out = vote_on(request, prepared);
   out.pushes = std::move(prepared.pushes);
   bool aborted = out.reason != domain::abort_reason::none;
-  out.awaited =
+  const bool awaited =
     !aborted && is_only_transaction(request.sequence) &&
     (request.pop_follows || !context_->consumers->waiting(queue_).empty());
-  // After the vote, the stored row may already include the append to be
-  // planned.
-  if (out.awaited)
+  if (awaited) {
+    out.on_commit = commit_notice::sync_hold;
+    // After the vote, the stored row may already include the append to be
+    // planned.
     state_.next();
+  }
   send_or_call(table_, self_, request.collector, std::move(out));
   return aborted ? std::optional{request.sequence} : std::nullopt;
 }
@@ -139,7 +134,7 @@ void partition_impl::release(sequence_number sequence) {
     sequence, [this](prepare next) { return cast_vote(std::move(next)); });
 }
 
-void partition_impl::on_decided(const queen::actors::decided& decision) {
+void partition_impl::handle(const decided& decision) {
   if (!decision.committed)
     return release(decision.sequence);
   // With several transactions in flight, only the log determines their offsets.
@@ -151,7 +146,7 @@ void partition_impl::on_decided(const queen::actors::decided& decision) {
                                            next->created_at(), decision.hold});
 }
 
-void partition_impl::on_applied(const applied& notification) {
+void partition_impl::handle(const applied& notification) {
   for (auto& item : notification.items) {
     // So it is not for an earlier binding.
     ENSURE(item.sequence == foreign_sequence ||
@@ -160,55 +155,36 @@ void partition_impl::on_applied(const applied& notification) {
       state_.applied(*item.entry);
     release(item.sequence);
   }
-  idle_.used();
+  residency_.used();
 }
 
-void partition_impl::read_now(const read_batch& request, batch_read& out) {
-  if (request.from_loader)
-    --loads_;
-  else
-    idle_.count();
-  idle_.used();
+void partition_impl::handle(read_batch& request) {
+  residency_.used();
   auto& loaders = context_->loaders;
   auto backlog = request.from_loader || !loaders
                    ? std::nullopt
                    : state_.backlog_range(request);
   if (backlog && loaders->latency->is_slow()) {
-    ++loads_;
+    auto returning = request;
+    returning.receiver_pin = residency_.pin();
     return self_->send(loaders->of(state_.id()),
                        load_blocks{context_->store, queue_, state_.id(),
-                                   *backlog, request, self_});
+                                   *backlog, std::move(returning), self_});
   }
   const auto started_us = backlog ? context_->env->steady_us() : 0;
-  out = state_.read(request);
-  out.token = request.token;
+  request.result = state_.read(request);
   if (backlog)
     loaders->latency->add(context_->env->steady_us() - started_us);
 }
 
-void partition_impl::read(const read_batch& request) {
-  if (!request.receiver) {
-    idle_.count(); // the lease declined the claim without reading
+void partition_impl::handle(const evict& request) {
+  if (!request.forced && state_.resists_eviction())
     return;
-  }
-  batch_read batch;
-  read_now(request, batch);
-  if (batch.token == request.token)
-    self_->send(request.receiver, std::move(batch));
-}
-
-void partition_impl::wake() {
-  idle_.on_wake(self_, idle());
-}
-
-void partition_impl::on_evict(bool forced) {
-  if (!forced && state_.resists_eviction())
-    return;
-  idle_.request_eviction();
+  residency_.request_eviction();
 }
 
 actor_status partition_impl::inspect(bool detailed) const {
-  actor_status out{!idle(), idle_.last_used()};
+  actor_status out{!idle(), residency_.last_used()};
   if (!detailed)
     return out;
   state_.show(out.state);
@@ -220,35 +196,31 @@ actor_status partition_impl::inspect(bool detailed) const {
 struct pooled_partition
   : pooled_participant<partition_actor, partition_identity, partition_impl> {
   using pooled_participant::pooled_participant;
-  void read_now(const read_batch& request, batch_read& out) override {
-    run(&partition_impl::read_now, request, out);
-  }
+  using pooled_participant::take;
+  void take(read_batch& request) override { receive(request); }
 };
 
 } // namespace
 
 partition_actor::behavior_type partition(partition_actor::pointer self,
                                          context_ptr context,
-                                         tenant_group_handle tenant_group,
                                          dispatch_table_ptr table) {
-  auto impl = std::make_shared<pooled_partition>(
-    self, std::move(context), std::move(tenant_group), std::move(table));
+  auto impl = std::make_shared<pooled_partition>(self, std::move(context),
+                                                 std::move(table));
   enable_inspection(self, impl.get());
   return {
-    [impl](const applied& notification) { impl->take(notification); },
-    [impl](prepare& request) { impl->take(request); },
+    handler_of<const applied>(impl),
+    handler_of<prepare>(impl),
     [impl](bind_partition& message) { impl->take(message); },
-    [impl](const decided& decision) { impl->take(decision); },
-    [impl](const read_batch& request) {
-      impl->run(&partition_impl::read, request);
+    handler_of<const decided>(impl),
+    [impl, self](read_batch& request) {
+      impl->receive(request);
+      if (request.result)
+        self->send(request.receiver, std::move(*request.result));
     },
-    [impl](const load_dedup_window&) {
-      impl->run(&partition_impl::continue_loading_window);
-    },
-    [impl](const evict& request) {
-      impl->run(&partition_impl::on_evict, request.forced);
-    },
-    [impl](const wake&) { impl->run(&partition_impl::wake); },
+    handler_of<const load_dedup_window>(impl),
+    handler_of<const evict>(impl),
+    handler_of<const wake>(impl),
     [self](const passivate&) { self->quit(); },
   };
 }

@@ -47,7 +47,6 @@ using partition_actor = caf::typed_actor<
 
 partition_actor::behavior_type partition(partition_actor::pointer self,
                                          context_ptr context,
-                                         tenant_group_handle tenant_group,
                                          dispatch_table_ptr table);
 
 } // namespace queen::actors

@@ -4,6 +4,7 @@
 
 #include "actors/partition/batch.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/protocol/actor_pin.hpp"
 #include "actors/runtime/local_message.hpp"
 
 #include <caf/replies_to.hpp>
@@ -14,9 +15,12 @@ namespace queen::actors {
 using batch_receiver = caf::typed_actor<caf::reacts_to<batch_read>>;
 
 struct read_batch : batch_request {
-  uint64_t token = 0;
-  batch_receiver receiver;  // null: only counted
+  batch_receiver receiver;
   bool from_loader = false; // the partition has received it before
+  /// A direct call returns the batch here instead, unless a loader must read
+  /// it.
+  std::optional<batch_read> result = std::nullopt;
+  actor_pin receiver_pin = {};
 };
 
 using reader_actor = caf::typed_actor<caf::reacts_to<read_batch>>;

@@ -80,7 +80,7 @@ public:
 
   // -- reads ------------------------------------------------------------------
 
-  /// The deliverable messages; the caller fills in `token`.
+  /// The deliverable messages.
   batch_read read(const batch_request& request);
   /// The blocks that `read` would fetch from the store, if the request is part
   /// of a backlog: more messages follow it, and none of it is in memory.

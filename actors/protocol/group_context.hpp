@@ -136,12 +136,10 @@ struct submit {
   uint64_t epoch = 0;
 };
 
-/// An idle actor offers to be unloaded. `received` counts the messages that it
-/// got from the tenant group, which accepts only if it has sent no more.
+/// An actor has become idle. The tenant group unloads it unless it is pinned.
 struct offer_passivation {
   uint64_t epoch = 0;
   std::string key;
-  uint64_t received = 0;
   bool evicted = false; // it leaves under load, so its actor is worth reusing
 };
 

@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "actors/protocol/idle_passivation.hpp"
+#include "actors/protocol/residency.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 
@@ -16,38 +16,42 @@ template <class Handle, class Identity, class Entity>
 class pooled_participant : public direct_receiver {
 public:
   pooled_participant(typename Handle::pointer self, context_ptr context,
-                     tenant_group_handle tenant_group, dispatch_table_ptr table)
+                     dispatch_table_ptr table)
     : direct_receiver(std::move(table), self), self_(self),
-      context_(std::move(context)), tenant_group_(std::move(tenant_group)) {}
+      context_(std::move(context)) {}
 
   using direct_receiver::take;
   void take(bind_actor<Identity>& message) override {
     ENSURE(!entity_ || entity_->idle());
     message.binding->state.store(this, std::memory_order_relaxed);
     binding_ = message.binding.get();
-    entity_.emplace(
-      self_, context_, dispatch_table(), std::move(message.identity),
-      idle_passivation{context_, tenant_group_, std::move(message.binding)});
+    entity_.reset();
+    entity_.emplace(self_, *context_, dispatch_table(),
+                    std::move(message.identity),
+                    residency_.emplace(context_, std::move(message.binding)));
   }
-  void take(prepare& request) override {
-    run(&Entity::on_prepare, std::move(request));
-  }
-  void take(const decided& decision) override {
-    run(&Entity::on_decided, decision);
-  }
-  void take(const applied& notification) override {
-    run(&Entity::on_applied, notification);
-  }
+  void take(prepare& request) override { receive(request); }
+  void take(const decided& decision) override { receive(decision); }
+  void take(const applied& notification) override { receive(notification); }
 
-  /// Every handler runs through this, so none can omit to report that the actor
-  /// has become idle.
-  template <class Handler, class... Arguments>
-  void run(Handler handler, Arguments&&... arguments) {
+  /// Every message passes through here, so the actor is pinned exactly while it
+  /// has work in flight.
+  template <class Message>
+  void receive(Message& message) {
     if (!entity_)
       return; // loading it failed, and the actor is about to exit
-    std::invoke(handler, *entity_, std::forward<Arguments>(arguments)...);
+    residency_->receive(message);
+    entity_->handle(message);
     if (entity_->idle())
       entity_->on_idle();
+    else
+      ENSURE(residency_->holds_pin());
+  }
+  /// The tenant group wakes actors that it has not used for a while, which is
+  /// cheaper than a timer in each of a million actors.
+  void receive(const wake&) {
+    if (entity_ && entity_->idle() && residency_->has_expired())
+      rest();
   }
 
   bool is_bound_to(const void* binding) const {
@@ -56,13 +60,13 @@ public:
   actor_status inspect(bool detailed) const {
     return entity_ ? entity_->inspect(detailed) : actor_status{};
   }
-  void rest() { run(&Entity::rest); }
+  void rest() { residency_->offer(self_); }
 
 private:
   typename Handle::pointer self_;
   context_ptr context_;
-  tenant_group_handle tenant_group_;
-  const actor_binding* binding_ = nullptr; // kept alive by `entity_`
+  const actor_binding* binding_ = nullptr; // kept alive by `residency_`
+  std::optional<residency> residency_;
   std::optional<Entity> entity_;
 };
 

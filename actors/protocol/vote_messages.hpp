@@ -6,6 +6,7 @@
 #include "actors/domain/applied_entry.hpp"
 #include "actors/domain/participants.hpp"
 #include "actors/domain/vote.hpp"
+#include "actors/protocol/actor_pin.hpp"
 #include "actors/protocol/row_pin.hpp"
 #include "actors/runtime/local_message.hpp"
 
@@ -28,6 +29,8 @@ struct prepare {
   vote_collector collector;
   bool queue_full = false;  // a partition may accept only duplicates
   bool pop_follows = false; // the same request may lease the pushed messages
+  bool in_series = false;   // a step or a pop of the same request may follow
+  actor_pin receiver_pin = {};
 
   /// Precondition: the command is a transaction.
   const domain::transaction& transaction() const {
@@ -45,7 +48,7 @@ using sync_hold_ptr = std::shared_ptr<const sync_hold>;
 struct decided {
   sequence_number sequence = 0;
   bool committed = false;
-  // Set for a participant whose vote was `awaited`, and for a step's leases.
+  // Set if the participant's vote has asked for them.
   std::shared_ptr<const domain::log_entry> entry = nullptr;
   sync_hold_ptr hold = nullptr;
 };

@@ -25,7 +25,6 @@ struct end_series;
 struct claim;
 struct claim_reply;
 struct read_batch;
-struct batch_read;
 struct serve_pop;
 struct lease_identity;
 struct partition_identity;
@@ -92,7 +91,7 @@ public:
   virtual void take(claim_reply&) { unhandled_message(); }
   virtual void take(bind_actor<lease_identity>&) { unhandled_message(); }
   virtual void take(bind_actor<partition_identity>&) { unhandled_message(); }
-  virtual void read_now(const read_batch&, batch_read&) { unhandled_message(); }
+  virtual void take(read_batch&) { unhandled_message(); }
 
   /// Runs `handler` as an activation of this actor, on the caller's thread.
   template <class Handler>
@@ -128,15 +127,22 @@ private:
   bool running_ = false;
 };
 
+/// Invokes the handler of `to` directly. Returns false if that is not possible.
+template <class Self, class Handle, class Message>
+bool try_call(const dispatch_table_ptr& table, Self* self, const Handle& to,
+              Message& message) {
+  auto receiver = table ? table->find_idle(to.id()) : nullptr;
+  if (receiver)
+    receiver->call(self->context(), [&] { receiver->take(message); });
+  return receiver != nullptr;
+}
+
 /// Invokes the handler of `to` directly if possible, otherwise sends a message.
 template <class Self, class Handle, class Message>
 requires(!std::is_reference_v<Message>) void send_or_call(
   const dispatch_table_ptr& table, Self* self, const Handle& to,
   Message&& message) {
-  auto receiver = table ? table->find_idle(to.id()) : nullptr;
-  if (receiver)
-    receiver->call(self->context(), [&] { receiver->take(message); });
-  else
+  if (!try_call(table, self, to, message))
     self->send(to, std::forward<Message>(message));
 }
 

@@ -62,10 +62,8 @@ private:
   }
   Handle spawn(const lane& target) {
     return self_->template spawn<lane_actor<Handle>, caf::monitored>(
-      target.number, [context = context_, parent = tenant_group_handle{self_},
-                      table = target.dispatch_table](auto self) {
-        return Behavior(self, context, parent, table);
-      });
+      target.number, [context = context_, table = target.dispatch_table](
+                       auto self) { return Behavior(self, context, table); });
   }
   // A spare actor frees its last state only when it is bound or stopped.
   Handle take_oldest(std::deque<Handle>& spares) {

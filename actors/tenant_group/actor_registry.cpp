@@ -31,22 +31,21 @@ actor_registry::actor_registry(tenant_group_actor::pointer self,
 
 template <class Table, class Spawn>
 typename Table::mapped_type&
-actor_registry::find_or_spawn(Table& table, const std::string& key,
-                              Spawn spawn) {
+actor_registry::find_or_spawn(Table& table, const std::string& key, Spawn spawn,
+                              const std::string& key_prefix) {
   using entry_type = typename Table::mapped_type;
   constexpr bool is_participant = requires(entry_type entry) {
-    entry.binding;
+    entry.listing;
   };
   if (const auto known = table.find(key); known != table.end()) {
-    ++known->second.sent;
     if constexpr (is_participant)
       known->second.listing.touch();
     return known->second;
   }
   entry_type added;
-  added.sent = 1; // not idle, so the evictions below leave it in the table
-  if constexpr (is_participant)
-    added.binding = std::make_shared<actor_binding>(key);
+  added.binding =
+    std::make_shared<actor_binding>(key_prefix + key, self_, context_->epoch);
+  const actor_pin survives_evictions{added.binding};
   spawn(added); // may throw if it reads the store
   auto& entry = table.emplace(key, std::move(added)).first->second;
   if constexpr (std::is_same_v<entry_type, loaded_partition>)
@@ -85,7 +84,7 @@ actor_registry::partition(const queue_table::entry& queue,
   auto& entry = find_or_spawn(directory_.partitions, key, [&](auto& added) {
     load_partition(queue, name, added);
   });
-  return {entry.id, entry.handle, entry.was_stored};
+  return {entry.id, pin(entry), entry.was_stored};
 }
 
 std::optional<actor_registry::partition_ref>
@@ -94,9 +93,8 @@ actor_registry::partition(const queue_table::entry& queue,
   if (auto known = directory_.partitions_by_id.find(id);
       known != directory_.partitions_by_id.end()) {
     auto& entry = *known->second;
-    ++entry.sent;
     entry.listing.touch();
-    return partition_ref{id, entry.handle, entry.was_stored};
+    return partition_ref{id, pin(entry), entry.was_stored};
   }
   auto row = domain::read_row<domain::partition_row>(
     *context_->store, domain::key::partition(queue.record.id, id));
@@ -105,9 +103,9 @@ actor_registry::partition(const queue_table::entry& queue,
   return partition(queue, row->name);
 }
 
-lease_actor actor_registry::lease(const queue_table::entry& queue,
-                                  domain::partition_id id,
-                                  const std::string& group) {
+pinned<lease_actor> actor_registry::lease(const queue_table::entry& queue,
+                                          domain::partition_id id,
+                                          const std::string& group) {
   auto key = directory::lease_key(id, group);
   auto spawn = [&](loaded_lease& entry) {
     lease_identity identity;
@@ -122,34 +120,34 @@ lease_actor actor_registry::lease(const queue_table::entry& queue,
     entry.handle = lease_pool_.bind(id, std::move(identity), entry.binding);
     entry.listing = entities_.add(entry.binding.get());
   };
-  return find_or_spawn(directory_.leases, key, spawn).handle;
+  return pin(find_or_spawn(directory_.leases, key, spawn));
 }
 
-kv_actor actor_registry::kv(const domain::uuid& tenant) {
+pinned<kv_actor> actor_registry::kv(const domain::uuid& tenant) {
   if (last_kv_key_.empty() || directory::parse_kv(last_kv_key_) != tenant)
     last_kv_key_ = directory::kv_key(tenant);
   auto spawn = [&](loaded_kv& entry) {
     entry.handle = self_->spawn<lane_actor<kv_actor>, caf::monitored>(
       context_->lanes.of_kv(context_->group).number,
-      [context = context_, parent = tenant_group_handle{self_}, tenant,
-       binding = entry.binding](auto self) {
-        return actors::kv(self, context, parent, tenant, binding);
+      [context = context_, tenant, binding = entry.binding](auto self) {
+        return actors::kv(self, context, tenant, binding);
       });
     entry.listing = kvs_.add(entry.binding.get());
   };
-  return find_or_spawn(directory_.kvs, last_kv_key_, spawn).handle;
+  return pin(find_or_spawn(directory_.kvs, last_kv_key_, spawn));
 }
 
-consumer_group_actor actor_registry::consumer_group(const domain::uuid& tenant,
-                                                    const std::string& queue,
-                                                    const std::string& name) {
+pinned<consumer_group_actor>
+actor_registry::consumer_group(const domain::uuid& tenant,
+                               const std::string& queue,
+                               const std::string& name) {
   auto source = directory::queue_key(tenant, queue);
   auto spawn = [&](loaded<consumer_group_actor>& entry) {
     consumer_group_identity identity;
     identity.tenant = tenant;
     identity.queue = queue;
     identity.group = name;
-    identity.key = source + name;
+    identity.binding = entry.binding;
     identity.deleted_queue_id = queues_.erasing_id(tenant, queue);
     if (auto known = queues_.find(tenant, queue)) {
       identity.queue_id = known->record.id;
@@ -164,19 +162,20 @@ consumer_group_actor actor_registry::consumer_group(const domain::uuid& tenant,
           return actors::consumer_group(self, context, parent, identity);
         });
   };
-  return find_or_spawn(directory_.groups[source], name, spawn).handle;
+  return pin(find_or_spawn(directory_.groups[source], name, spawn, source));
 }
 
-label_group_actor actor_registry::label_group(const domain::uuid& tenant,
-                                              const labels& selector,
-                                              const std::string& name) {
+pinned<label_group_actor>
+actor_registry::label_group(const domain::uuid& tenant, const labels& selector,
+                            const std::string& name) {
   auto source = directory::labels_key(tenant, selector);
   auto spawn = [&](loaded<label_group_actor>& entry) {
     entry.handle = self_->spawn<caf::monitored>(
       actors::label_group, context_, label_router{self_},
-      label_group_identity{tenant, selector, name, source + name});
+      label_group_identity{tenant, selector, name, entry.binding});
   };
-  return find_or_spawn(directory_.label_groups[source], name, spawn).handle;
+  return pin(
+    find_or_spawn(directory_.label_groups[source], name, spawn, source));
 }
 
 // -- send only if loaded ------------------------------------------------------
@@ -302,7 +301,7 @@ void actor_registry::unload_group(groups_by_source<Handle>& table,
   if (groups == table.end())
     return;
   const auto group = groups->second.find(offer.key.substr(size));
-  if (group == groups->second.end() || group->second.sent != offer.received)
+  if (group == groups->second.end() || !group->second.is_idle())
     return;
   self_->send(group->second.handle, passivate{});
   groups->second.erase(group);
@@ -315,7 +314,6 @@ void actor_registry::on_offer(const offer_passivation& offer) {
   case directory::table::partitions:
   case directory::table::leases:
   case directory::table::kvs:
-    // The offer may be from an earlier binding, so its count proves nothing.
     with_participant(offer.key, [&](auto& table, auto position) {
       if (position->second.is_idle())
         unload(table, position, offer.evicted);

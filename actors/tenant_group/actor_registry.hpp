@@ -2,9 +2,7 @@
 // when they are idle or the node is over its budget. Owned by the sequencer;
 // use only inside the tenant group's activation.
 //
-// Every lookup that returns a handle counts one message, which the caller must
-// send. An idle actor reports how many it has received, so it is
-// unloaded only if none is in flight.
+// A lookup pins its actor, and only actors without a pin are unloaded.
 
 #pragma once
 
@@ -29,7 +27,7 @@ public:
 
   struct partition_ref {
     domain::partition_id id = 0;
-    partition_actor handle;
+    pinned<partition_actor> actor;
     bool was_stored = false;
   };
   /// Plans an id if the partition does not exist yet.
@@ -38,16 +36,18 @@ public:
   /// Returns nothing if the partition does not exist.
   std::optional<partition_ref> partition(const queue_table::entry& queue,
                                          domain::partition_id id);
-  lease_actor lease(const queue_table::entry& queue, domain::partition_id id,
-                    const std::string& group);
-  kv_actor kv(const domain::uuid& tenant);
-  consumer_group_actor consumer_group(const domain::uuid& tenant,
-                                      const std::string& queue,
-                                      const std::string& name);
-  label_group_actor label_group(const domain::uuid& tenant,
-                                const labels& selector,
-                                const std::string& name);
-  const timer_wheel_actor& timer_wheel() const { return directory_.wheel; }
+  pinned<lease_actor> lease(const queue_table::entry& queue,
+                            domain::partition_id id, const std::string& group);
+  pinned<kv_actor> kv(const domain::uuid& tenant);
+  pinned<consumer_group_actor> consumer_group(const domain::uuid& tenant,
+                                              const std::string& queue,
+                                              const std::string& name);
+  pinned<label_group_actor> label_group(const domain::uuid& tenant,
+                                        const labels& selector,
+                                        const std::string& name);
+  pinned<timer_wheel_actor> timer_wheel() const {
+    return {directory_.wheel, {}};
+  }
 
   // -- send only if loaded ----------------------------------------------------
 
@@ -105,9 +105,15 @@ public:
   void stop();
 
 private:
+  template <class Handle>
+  static pinned<Handle> pin(const loaded<Handle>& entry) {
+    return {entry.handle, actor_pin{entry.binding}};
+  }
+  /// `key_prefix` and `key` together identify the actor in its offers.
   template <class Table, class Spawn>
   typename Table::mapped_type&
-  find_or_spawn(Table& table, const std::string& key, Spawn spawn);
+  find_or_spawn(Table& table, const std::string& key, Spawn spawn,
+                const std::string& key_prefix = {});
   void load_partition(const queue_table::entry& queue, const std::string& name,
                       loaded_partition& entry);
   /// Calls `visit` with the participant's table and position, if it is loaded.
@@ -131,8 +137,7 @@ private:
     auto group = groups->second.find(name);
     if (group == groups->second.end())
       return false;
-    ++group->second.sent;
-    self_->send(group->second.handle, std::move(message));
+    pin(group->second).send(self_, std::move(message));
     return true;
   }
   template <class Handle, class Message>
@@ -141,10 +146,8 @@ private:
     auto groups = table.find(source);
     if (groups == table.end())
       return;
-    for (auto& [name, group] : groups->second) {
-      ++group.sent;
-      self_->send(group.handle, message);
-    }
+    for (auto& [name, group] : groups->second)
+      pin(group).send(self_, message);
   }
 
   tenant_group_actor::pointer self_;

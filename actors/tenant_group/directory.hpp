@@ -24,18 +24,15 @@ namespace queen::actors {
 template <class Handle>
 struct loaded {
   Handle handle;
-  uint64_t sent = 0; // messages from the tenant group
+  binding_ptr binding;
+
+  /// Whether it has finished all the work that it was sent.
+  bool is_idle() const { return !binding->is_pinned(); }
 };
 
 template <class Handle>
 struct loaded_participant : loaded<Handle> {
-  binding_ptr binding;
   recency_list<const actor_binding*>::listing listing;
-
-  /// Whether it has finished all the work that it was sent.
-  bool is_idle() const {
-    return binding->settled_count.load(std::memory_order_acquire) == this->sent;
-  }
 };
 
 struct loaded_partition : loaded_participant<partition_actor> {

@@ -94,9 +94,8 @@ void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
     (!context_->clustered() || context_->can_write(domain::flow_warning_level));
   if (current == command.policy)
     return log_.reply_after_barrier(std::move(client), std::move(reply));
-  self_->send(
-    registry_.consumer_group(command.tenant, command.queue, command.group),
-    flow_changing{current});
+  registry_.consumer_group(command.tenant, command.queue, command.group)
+    .send(self_, flow_changing{current});
   log_.append({domain::put_flow{id, command.group, command.policy},
                log_.record(command.tenant, to_audit_event(command, current))},
               std::move(client), std::move(reply));
@@ -123,9 +122,8 @@ void flow_admin::report(const domain::describe_flow& command,
   const auto id = find_queue_id(store, command.tenant, command.queue);
   if (id == 0 || !store.get(domain::key::flow(id, command.group)))
     return client(domain::flow_reply{id != 0});
-  self_->send(
-    registry_.consumer_group(command.tenant, command.queue, command.group),
-    report_flow{command, std::move(client)});
+  registry_.consumer_group(command.tenant, command.queue, command.group)
+    .send(self_, report_flow{command, std::move(client)});
 }
 
 domain::reply_to flow_admin::with_holds(const domain::pop& pop,

@@ -55,20 +55,18 @@ void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
   if (auto queue = pop->autopilot && pop->queue
                      ? queues_.find(pop->tenant, *pop->queue)
                      : nullptr)
-    message.unordered = queue->record.options.unordered;
+    message.queue_is_unordered = queue->record.options.unordered;
   if (context_->env->manual() && pop->wait) {
     message.deadline = INT64_MAX;
     self_->delayed_send(self_, std::chrono::milliseconds(pop->timeout_ms),
                         pop_timed_out{context_->epoch, pop});
   }
   if (pop->queue)
-    send_or_call(dispatch_table(), self_,
-                 registry_.consumer_group(pop->tenant, *pop->queue, pop->group),
-                 std::move(message));
+    registry_.consumer_group(pop->tenant, *pop->queue, pop->group)
+      .send_or_call(dispatch_table(), self_, std::move(message));
   else
-    self_->send(registry_.label_group(pop->tenant, {pop->name_space, pop->task},
-                                      pop->group),
-                std::move(message));
+    registry_.label_group(pop->tenant, {pop->name_space, pop->task}, pop->group)
+      .send(self_, std::move(message));
 }
 
 std::optional<domain::reply>
@@ -116,7 +114,7 @@ pop_router::block_claims(domain::partition_id partition) {
 bool pop_router::meets_trim(const route_claim& claims,
                             domain::partition_id partition) const {
   const auto trim = trims_.find(partition);
-  if (trim == trims_.end() || claims.request.probe)
+  if (trim == trims_.end() || claims.request.is_probe())
     return false;
   const auto cursor = domain::read_row<domain::cursor_record>(
     *context_->store,
@@ -130,7 +128,7 @@ bool pop_router::pin_claim(const route_claim& claims,
                            const domain::queue_record& queue, row_pins& pins) {
   for (const auto& key : {lock_key::claims(queue.id, claims.group),
                           lock_key::all_claims(queue.tenant, claims.group)}) {
-    if (locks_.is_locked(key) && !claims.request.probe)
+    if (locks_.is_locked(key) && !claims.request.is_probe())
       return false;
     pins.push_back(locks_.pin(key));
   }
@@ -156,39 +154,35 @@ void pop_router::route(const route_claim& claims) {
 
 void pop_router::route(const route_claim& claims, const claim_target& target) {
   auto message = claims.request;
-  const auto decline = [&](bool busy) {
-    claim_reply declined;
-    declined.ticket = message.ticket;
-    declined.partition = target.partition;
-    declined.outcome.busy = busy;
-    self_->send(message.claimant, std::move(declined));
+  const auto decline = [&](claim_outcome outcome) {
+    self_->send(message.claimant,
+                message.reply(target.partition, std::move(outcome)));
   };
   if (const auto block = blocked_.find(target.partition);
-      block != blocked_.end() && !block->second.expired() && !message.probe)
-    return decline(true);
+      block != blocked_.end() && !block->second.expired() &&
+      !message.is_probe())
+    return decline(claims::lease_busy{});
   auto queue = queues_.by_id(claims.queue);
   if (queue && !pin_claim(claims, queue->record, message.pins))
-    return decline(true);
+    return decline(claims::lease_busy{});
   // Without an actor, no push is in flight, and the lease can read the store.
   // An actor is worth loading only if more batches follow.
   const bool reads_store =
     queue && (queue->record.options.unordered || target.is_last_batch) &&
     !registry_.tables().partitions_by_id.contains(target.partition) &&
     !registry_.is_removed(target.partition);
-  // The lease sends the message that this counts for the partition.
   auto partition = queue && !reads_store
                      ? registry_.partition(*queue, target.partition)
                      : std::nullopt;
   if (!partition && !reads_store)
-    return decline(false); // it has been deleted
+    return decline(claims::nothing_pending{}); // it has been deleted
   message.sequence = log_.next_sequence();
   if (partition)
-    message.partition = partition->handle;
+    message.partition = std::move(partition->actor);
   message.options = queue->record.options;
   message.now = context_->now();
-  send_or_call(dispatch_table(), self_,
-               registry_.lease(*queue, target.partition, claims.group),
-               std::move(message));
+  registry_.lease(*queue, target.partition, claims.group)
+    .send_or_call(dispatch_table(), self_, std::move(message));
 }
 
 void pop_router::route(route_to_queue routed) {
@@ -201,11 +195,12 @@ void pop_router::route(route_to_queue routed) {
                               labels_of(queue->record)));
   if (matches) {
     if (pop)
-      pop->unordered = queue->record.options.unordered;
+      pop->queue_is_unordered = queue->record.options.unordered;
     auto group = registry_.consumer_group(queue->record.tenant,
                                           queue->record.name, routed.group);
-    std::visit([&](auto& message) { self_->send(group, std::move(message)); },
-               routed.message);
+    std::visit(
+      [&](auto& message) { std::move(group).send(self_, std::move(message)); },
+      routed.message);
   } else if (pop) {
     self_->send(routed.label_group,
                 pop_finished{pop->command->request_id, false});
@@ -216,9 +211,10 @@ void pop_router::route(route_to_queue routed) {
 // receives both in order.
 void pop_router::list(const list_labelled& query) {
   constexpr size_t names_per_slice = 4096; // less than a millisecond
-  registry_.send_to_label_group(query.tenant, query.selector, query.group,
-                                queues_.labelled(query.tenant, query.selector,
-                                                 query.after, names_per_slice));
+  registry_.send_to_label_group(
+    query.tenant, query.selector, query.group,
+    queues_listed{queues_.labelled(query.tenant, query.selector, query.after,
+                                   names_per_slice)});
 }
 
 } // namespace queen::actors

@@ -359,10 +359,11 @@ void sequencer::execute(const domain::watch_keys& command, request received) {
   const bool starts_index = !index || index->until <= now;
   if (starts_index && keys_.is_locked(lock_key::cleanup()))
     return wait_for(lock_key::cleanup(), std::move(received));
-  self_->send(
-    registry_.kv(command.tenant),
-    start_watch{share_command(received, command), std::move(received.client),
-                now, starts_index ? keys_.pin(lock_key::cleanup()) : nullptr});
+  registry_.kv(command.tenant)
+    .send(self_,
+          start_watch{share_command(received, command),
+                      std::move(received.client), now,
+                      starts_index ? keys_.pin(lock_key::cleanup()) : nullptr});
 }
 
 template <>

@@ -28,14 +28,14 @@ bool has_long_votes(const voted_command& command) {
 } // namespace
 
 uint32_t transaction_draft::add(participant_plan participant,
-                                participant_actor actor,
+                                pinned<participant_actor> actor,
                                 const domain::queue_options& options) {
   auto& [recipient, message] = prepares.emplace_back();
-  recipient = actor;
+  recipient = std::move(actor).address(message);
   message.slot = size();
   message.options = options;
   plan->participants.push_back(std::move(participant));
-  plan->actors.push_back(std::move(actor));
+  plan->actors.push_back(recipient);
   return message.slot;
 }
 
@@ -151,6 +151,7 @@ void transaction_launcher::send_prepares(transaction_draft draft,
     message.command = plan.command;
     message.items = plan.participants[message.slot].items;
     message.now = plan.now;
+    message.in_series = plan.in_series;
     message.collector = coordinator;
   }
   const bool long_votes = has_long_votes(plan.command);

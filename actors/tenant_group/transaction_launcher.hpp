@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/protocol/pinned.hpp"
 #include "actors/tenant_group/leader_log.hpp"
 #include "actors/tenant_group/spawned_actors.hpp"
 #include "actors/transaction/transaction_actor.hpp"
@@ -12,7 +13,7 @@ namespace queen::actors {
 /// A transaction whose participants are being collected.
 struct transaction_draft {
   /// Adds a participant that is to vote on `items`. Returns its slot.
-  uint32_t add(participant_plan participant, participant_actor actor,
+  uint32_t add(participant_plan participant, pinned<participant_actor> actor,
                const domain::queue_options& options = {});
   /// Adds a participant that does not exist and so rejects its first item.
   void add_rejection(participant_plan participant, domain::abort_reason reason,

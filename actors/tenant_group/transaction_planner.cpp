@@ -210,7 +210,8 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     tokens.push_back(queue.push_token);
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
-  draft.add(std::move(participant), partition.handle, queue.record.options);
+  draft.add(std::move(participant), std::move(partition.actor),
+            queue.record.options);
   draft.prepares.back().message.queue_full = full;
   if (state.acks_for_next_pop(partition.id)) {
     draft.prepares.back().message.pop_follows = true;

@@ -256,23 +256,20 @@ void transaction_impl::commit(open_transaction& open,
   waiting->participants.reserve(plan.actors.size());
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
     waiting->participants.push_back({plan.sequence, plan.actors[slot]});
-    if (!hold && open.state.vote_of(slot).awaited)
+    if (!hold && open.state.vote_of(slot).on_commit == commit_notice::sync_hold)
       hold = std::make_shared<sync_hold>(context_->raft);
   }
   // Proposed first, so that whatever builds on the decision is logged after it.
   self_->send(context_->raft, propose{context_->epoch, entry,
                                       std::move(waiting), hold != nullptr});
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
-    const auto kind = open.state.participants()[slot].kind;
-    if (open.state.vote_of(slot).awaited)
-      send_or_call(dispatch_table(), self_, plan.actors[slot],
-                   decided{plan.sequence, true, entry, hold});
-    else if (kind == participant_kind::kv)
-      send_or_call(dispatch_table(), self_, plan.actors[slot],
-                   decided{plan.sequence, true});
-    else if (kind == participant_kind::lease && plan.in_series)
-      send_or_call(dispatch_table(), self_, plan.actors[slot],
-                   decided{plan.sequence, true, entry});
+    const auto wanted = open.state.vote_of(slot).on_commit;
+    if (wanted != commit_notice::none)
+      send_or_call(
+        dispatch_table(), self_, plan.actors[slot],
+        decided{plan.sequence, true,
+                wanted >= commit_notice::entry ? entry : nullptr,
+                wanted >= commit_notice::sync_hold ? hold : nullptr});
   }
 }
 

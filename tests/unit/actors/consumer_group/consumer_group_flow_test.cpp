@@ -30,18 +30,18 @@ struct group {
   explicit group(const flow_policy& policy) : group() { start_flow(policy); }
 
   void start_flow(const flow_policy& policy, std::set<ticket_id> busy = {}) {
-    state.start_flow(std::make_unique<flow_control>(
-                       policy, std::nullopt,
-                       [this](auto id) { return names.at(id); },
-                       candidates_max),
-                     std::move(busy));
+    state.startup().start(std::make_unique<flow_control>(
+                            policy, std::nullopt,
+                            [this](auto id) { return names.at(id); },
+                            candidates_max),
+                          std::move(busy));
   }
   void push(int partitions, const std::string& key = "a") {
     for (; partitions > 0; --partitions) {
       const partition_id id = names.size();
       names.push_back(key + "/" + std::to_string(10'000 + id));
       unconsumed[names.back()] = id;
-      state.appended(id, messages, pushed_at.emplace_back(id));
+      state.partitions().appended(id, messages, pushed_at.emplace_back(id));
     }
   }
   pop_limits waiting() const {
@@ -72,39 +72,40 @@ struct group {
     return out;
   }
   void scan_queue() {
-    auto id = state.scan_from();
+    auto id = state.partitions().scan().from();
     for (auto end = id + candidate_scan::slice_rows;
          id < end && id < names.size(); ++id)
       if (unconsumed.contains(names[id]))
-        state.scanned(id, 0, messages, pushed_at[id], nullptr, now, true);
-    state.scan_ended(id, id >= names.size(), now);
+        state.partitions().scanned(id, 0, messages, pushed_at[id], nullptr, now,
+                                   true);
+    state.partitions().scan_ended(id, id >= names.size(), now);
   }
   void scan_flow() {
-    if (state.counts_leases())
-      state.leases_counted();
+    if (state.startup().counts_leases())
+      state.startup().leases_counted();
     else if (const auto scan = state.flow()->next_key_scan())
       scan_key(*scan);
-    state.flow_scan_ended();
+    state.startup().end_slice();
   }
   void scan_key(const flow_control::key_scan& scan) {
     auto row = unconsumed.lower_bound(std::max(scan.from, scan.key + "/"));
     const auto end = unconsumed.lower_bound(scan.key + "0");
     size_t rows = 0;
     for (; row != end && rows < scan.rows_max; ++row, ++rows)
-      state.scanned(row->second, 0, messages, pushed_at[row->second], nullptr,
-                    now);
+      state.partitions().scanned(row->second, 0, messages,
+                                 pushed_at[row->second], nullptr, now);
     state.flow()->key_scanned(
       scan.key, row == end ? std::nullopt : std::optional{row->first}, rows);
   }
 
   /// Grants and commits a lease of ten seconds on one message.
   void grant(ticket_id ticket, partition_id partition) {
-    state.claimed(ticket, partition, {true, 1}, now);
+    state.claimed(ticket, partition, claims::granted{1}, now);
     next();
     cursor_record row;
     row.lease_id = uuid{{1}};
     row.expires_at = now + 10 * second;
-    state.cursor_moved(partition, row, now);
+    state.partitions().cursor_moved(partition, row, now);
     state.close(ticket);
   }
   void ack(partition_id partition) {
@@ -114,7 +115,7 @@ struct group {
       pushed_at[partition] = now;
     cursor_record row;
     row.cursor = 1;
-    state.cursor_moved(partition, row, now);
+    state.partitions().cursor_moved(partition, row, now);
   }
   /// Pops without waiting, and returns the leased partition or 0.
   partition_id lease() {
@@ -185,7 +186,7 @@ TEST_CASE("flow pop: a claim that precedes the policy counts against it") {
   CHECK(g.next().empty());
   g.grant(1, 1);
   CHECK(g.next() == lines{"2 claims 2 for 1"});
-  g.state.end_flow();
+  g.state.startup().end();
   CHECK(g.next() == lines{"3 claims 3 for 1"});
 }
 
@@ -220,7 +221,7 @@ TEST_CASE("flow pop: spilled partitions return, and hide no other key") {
   group g{by_key};
   g.push(100, "big");
   g.push(1, "small");
-  CHECK(g.state.known_candidates() <= candidates_max);
+  CHECK(g.state.partitions().ready().size() <= candidates_max);
   CHECK(g.consume() == 1);
   CHECK(g.consume() == 101);
   partition_id expected = 2;
@@ -266,12 +267,12 @@ TEST_CASE("pop: a named pop follows a partition that is created again") {
   limits.only = 7;
   g.state.open(1, limits);
   CHECK(g.next().empty());
-  g.state.found("p", 9);
-  g.state.found("p", 7); // a late notification
-  g.state.appended(9, 1, g.now);
+  g.state.pops().bind("p", 9);
+  g.state.pops().bind("p", 7); // a late notification
+  g.state.partitions().appended(9, 1, g.now);
   CHECK(g.next() == lines{"1 claims 9 for 1"});
   g.state.close(1);
-  CHECK_FALSE(g.state.is_named("p"));
+  CHECK_FALSE(g.state.pops().is_named("p"));
 }
 
 } // namespace consumer_group_flow_test

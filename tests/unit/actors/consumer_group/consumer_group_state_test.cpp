@@ -39,16 +39,15 @@ struct group {
     state.open(ticket, limits);
   }
   void granted(ticket_id ticket, partition_id partition, uint32_t messages) {
-    claim_outcome out;
-    out.granted = true;
-    out.messages = messages;
-    state.claimed(ticket, partition, out, now);
+    state.claimed(ticket, partition, claims::granted{messages}, now);
   }
   void declined(ticket_id ticket, partition_id partition, time_us again_at = 0,
                 bool busy = false) {
     claim_outcome out;
-    out.retry_at = again_at;
-    out.busy = busy;
+    if (again_at != 0)
+      out = claims::not_before{again_at};
+    else if (busy)
+      out = claims::lease_busy{};
     state.claimed(ticket, partition, out, now);
   }
   void cursor(partition_id partition, offset_t at, time_us leased_until = 0) {
@@ -60,7 +59,7 @@ struct group {
       row.batch_end = at + 1;
       row.expires_at = leased_until;
     }
-    state.cursor_moved(partition, row, now);
+    state.partitions().cursor_moved(partition, row, now);
   }
 
   static std::string line(const start_claim& a) {
@@ -97,9 +96,9 @@ TEST_CASE("pop: nothing to deliver is empty at once, or parks until its end") {
 
 TEST_CASE("pop: the partition that has been claimable longest comes first") {
   group g;
-  g.state.appended(7, 1, start - 2);
-  g.state.appended(3, 1, start - 1);
-  g.state.appended(7, 2, start);
+  g.state.partitions().appended(7, 1, start - 2);
+  g.state.partitions().appended(3, 1, start - 1);
+  g.state.partitions().appended(7, 2, start);
   g.open(1);
   CHECK(g.next() == lines{"1 claims 7 for 10"});
   g.open(2);
@@ -111,17 +110,17 @@ TEST_CASE("pop: a push wakes as many waiters as it can feed, oldest first") {
   for (ticket_id t : {1, 2, 3})
     g.open(t, true);
   CHECK(g.next().empty());
-  g.state.appended(5, 1, g.now);
+  g.state.partitions().appended(5, 1, g.now);
   CHECK(g.next() == lines{"1 claims 5 for 10"});
-  g.state.appended(6, 1, g.now);
+  g.state.partitions().appended(6, 1, g.now);
   CHECK(g.next() == lines{"2 claims 6 for 10"});
-  CHECK(g.state.parked() == 3);
+  CHECK(g.state.pops().size() == 3);
 }
 
 TEST_CASE("pop: one budget over several partitions, then one commit") {
   group g;
   for (partition_id p : {1, 2, 3})
-    g.state.appended(p, 5, start - 10 + static_cast<time_us>(p));
+    g.state.partitions().appended(p, 5, start - 10 + static_cast<time_us>(p));
   g.open(1, false, 8, 2);
   CHECK(g.next() == lines{"1 claims 1 for 8"});
   g.granted(1, 1, 5);
@@ -133,24 +132,20 @@ TEST_CASE("pop: one budget over several partitions, then one commit") {
 TEST_CASE("pop: one answer does not grow past its bytes") {
   group g;
   for (partition_id p : {1, 2})
-    g.state.appended(p, 5, start);
+    g.state.partitions().appended(p, 5, start);
   pop_limits limits;
   limits.batch = 100;
   limits.partitions = 2;
   limits.bytes = 1000;
   g.state.open(1, limits);
   CHECK(g.next() == lines{"1 claims 1 for 100"});
-  claim_outcome large;
-  large.granted = true;
-  large.messages = 5;
-  large.bytes = 1001;
-  g.state.claimed(1, 1, large, g.now);
+  g.state.claimed(1, 1, claims::granted{5, 1001}, g.now);
   CHECK(g.next() == lines{"1 commits"});
 }
 
 TEST_CASE("pop: what is declined is asked for again when its time comes") {
   group g;
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.open(1, true);
   CHECK(g.next() == lines{"1 claims 1 for 10"});
   g.declined(1, 1, start + 5 * second); // leased, or delayed
@@ -162,7 +157,7 @@ TEST_CASE("pop: what is declined is asked for again when its time comes") {
 
 TEST_CASE("pop: a lease that ends early frees its partition") {
   group g;
-  g.state.appended(1, 2, g.now);
+  g.state.partitions().appended(1, 2, g.now);
   g.cursor(1, 0, start + 60 * second);
   g.open(1, true);
   CHECK(g.next().empty());
@@ -172,7 +167,7 @@ TEST_CASE("pop: a lease that ends early frees its partition") {
 
 TEST_CASE("pop: a partition that is done wakes nobody") {
   group g;
-  g.state.appended(1, 2, g.now);
+  g.state.partitions().appended(1, 2, g.now);
   g.cursor(1, 2);
   g.open(1);
   CHECK(g.next() == lines{"1 is empty"});
@@ -180,17 +175,17 @@ TEST_CASE("pop: a partition that is done wakes nobody") {
 
 TEST_CASE("pop: what is pushed during a claim is not forgotten") {
   group g;
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.open(1);
   CHECK(g.next() == lines{"1 claims 1 for 10"});
-  g.state.appended(1, 2, g.now);
+  g.state.partitions().appended(1, 2, g.now);
   g.declined(1, 1); // it had looked before the push
   CHECK(g.next() == lines{"1 claims 1 for 10"});
 }
 
 TEST_CASE("pop: one partition only") {
   group g;
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.open(1, false, 10, 1, partition_id{2});
   // It may have what nobody has told of yet: the lease knows.
   auto first = g.next();
@@ -205,7 +200,7 @@ TEST_CASE("pop: one partition only") {
     g.declined(2, 2);
   }
   CHECK(g.next().empty());
-  g.state.appended(2, 1, g.now);
+  g.state.partitions().appended(2, 1, g.now);
   CHECK(g.next() == lines{"2 claims 2 for 10"});
 }
 
@@ -214,9 +209,9 @@ TEST_CASE("pop: a client that goes while parked leaves nothing behind") {
   g.open(1, true);
   CHECK(g.next().empty());
   CHECK(g.state.cancel(1));
-  CHECK(g.state.idle());
+  CHECK(g.state.pops().size() == 0);
   // With a claim out it must be handed back first.
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.open(2);
   CHECK(g.next() == lines{"2 claims 1 for 10"});
   CHECK_FALSE(g.state.cancel(2));
@@ -224,20 +219,20 @@ TEST_CASE("pop: a client that goes while parked leaves nothing behind") {
 
 TEST_CASE("pop: partitions of the store are looked for before it is empty") {
   consumer_group_state state;
-  state.start_scan();
+  state.partitions().start_scan();
   pop_limits limits;
   limits.batch = 10;
   state.open(1, limits);
   auto actions = state.next(start);
   REQUIRE(actions.size() == 1);
   CHECK(std::holds_alternative<scan_partitions>(actions[0]));
-  CHECK(state.scan_from() == 0);
+  CHECK(state.partitions().scan().from() == 0);
   CHECK(state.next(start).empty()); // one scan at a time
-  state.scanned(4, 0, 3, start - second, nullptr, start);
+  state.partitions().scanned(4, 0, 3, start - second, nullptr, start);
   cursor_record done;
   done.cursor = 2;
-  state.scanned(5, 0, 2, start - second, &done, start);
-  state.scan_ended(6, true);
+  state.partitions().scanned(5, 0, 2, start - second, &done, start);
+  state.partitions().scan_ended(6, true);
   actions = state.next(start);
   REQUIRE(actions.size() == 1);
   CHECK(std::get<start_claim>(actions[0]).partition == 4);
@@ -245,25 +240,25 @@ TEST_CASE("pop: partitions of the store are looked for before it is empty") {
 
 TEST_CASE("pop: what was too much to keep is read again") {
   consumer_group_state state{2};
-  state.start_scan();
+  state.partitions().start_scan();
   pop_limits limits;
   state.open(1, limits);
   CHECK(std::holds_alternative<scan_partitions>(state.next(start).at(0)));
-  state.scan_ended(100, false);
+  state.partitions().scan_ended(100, false);
   for (partition_id id : {7, 8, 9})
-    state.appended(id, 1, start + static_cast<time_us>(id));
-  CHECK(state.scan_from() == 100); // the pass is finished first
-  state.scan_ended(200, true);
-  CHECK(state.scan_from() == 9);
+    state.partitions().appended(id, 1, start + static_cast<time_us>(id));
+  CHECK(state.partitions().scan().from() == 100); // the pass is finished first
+  state.partitions().scan_ended(200, true);
+  CHECK(state.partitions().scan().from() == 9);
   CHECK(!state.scan_complete());
 }
 
 TEST_CASE("a pop of one partition does not scan a large backlog for ever") {
   const bool wait = GENERATE(false, true);
   consumer_group_state state{2};
-  state.scan_ended(0, true);
+  state.partitions().scan_ended(0, true);
   for (partition_id id : {7, 8, 9})
-    state.appended(id, 1, start + static_cast<time_us>(id));
+    state.partitions().appended(id, 1, start + static_cast<time_us>(id));
   pop_limits limits;
   limits.only = 20;
   limits.wait = wait;
@@ -275,33 +270,34 @@ TEST_CASE("a pop of one partition does not scan a large backlog for ever") {
     CHECK(std::holds_alternative<reply_empty>(actions[0]));
     return;
   }
-  state.appended(20, 1, start + 20); // the newest, but it is not dropped
+  state.partitions().appended(20, 1,
+                              start + 20); // the newest, but it is not dropped
   CHECK(std::get<start_claim>(state.next(start).at(0)).partition == 20);
 }
 
 TEST_CASE("pop: the end of a scan hurries nobody who has found something") {
   group g;
-  g.state.start_scan();
-  g.state.appended(7, 9, start);
+  g.state.partitions().start_scan();
+  g.state.partitions().appended(7, 9, start);
   g.open(1, false, 10, 1, 7);
   g.open(2, true, 10, 1, 7);
   g.open(3);
   CHECK(g.next() == lines{"1 claims 7 for 10", "scans"});
   SECTION("while it claims") {
-    g.state.scan_ended(8, true);
+    g.state.partitions().scan_ended(8, true);
     CHECK(g.next() == lines{"3 is empty"});
   }
   SECTION("while its commit is on its way") {
     g.granted(1, 7, 9);
     CHECK(g.next() == lines{"1 commits"});
-    g.state.scan_ended(8, true);
+    g.state.partitions().scan_ended(8, true);
     CHECK(g.next() == lines{"3 is empty"});
   }
 }
 
 TEST_CASE("pop: a deleted queue leaves no candidate") {
   group g;
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.state.forget_all();
   g.open(1);
   CHECK(g.next() == lines{"1 is empty"});
@@ -321,33 +317,33 @@ TEST_CASE("pop: who waits for a partition hears of the next one of its name") {
     g.state.forget_all(); // the queue was deleted
   }
   SECTION("while it claims") {
-    g.state.appended(1, 1, g.now);
+    g.state.partitions().appended(1, 1, g.now);
     g.state.open(1, limits);
     CHECK(g.next() == lines{"1 claims 1 for 1"});
     g.state.forget_all();
-    CHECK_FALSE(g.state.awaits("p"));
+    CHECK_FALSE(g.state.pops().awaits("p"));
     g.declined(1, 1);
   }
   CHECK(g.next().empty());
-  CHECK(g.state.unknown() == lines{"p"});
-  g.state.found("p", 2); // and made again
-  g.state.appended(2, 1, g.now);
+  CHECK(g.state.pops().unknown_names() == lines{"p"});
+  g.state.pops().bind("p", 2); // and made again
+  g.state.partitions().appended(2, 1, g.now);
   CHECK(g.next() == lines{"1 claims 2 for 1"});
-  CHECK(g.state.unknown().empty());
+  CHECK(g.state.pops().unknown_names().empty());
 }
 
 TEST_CASE("pop: other options free what a delay held back") {
   group g;
-  g.state.appended(1, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
   g.open(1, true);
   CHECK(g.next() == lines{"1 claims 1 for 10"});
   SECTION("that was declined before") {
     g.declined(1, 1, start + 25 * second);
     CHECK(g.next().empty());
-    g.state.end_delays(g.now);
+    g.state.partitions().end_delays(g.now);
   }
   SECTION("that is being asked for by the old ones") {
-    g.state.end_delays(g.now);
+    g.state.partitions().end_delays(g.now);
     g.declined(1, 1, start + 25 * second);
   }
   CHECK(g.next() == lines{"1 claims 1 for 10"});
@@ -357,10 +353,10 @@ TEST_CASE("pop: other options free what a delay held back") {
 
 TEST_CASE("pop: other options end no lease") {
   group g;
-  g.state.appended(1, 2, g.now);
+  g.state.partitions().appended(1, 2, g.now);
   g.cursor(1, 0, start + 60 * second);
   g.open(1, true);
-  g.state.end_delays(g.now);
+  g.state.partitions().end_delays(g.now);
   CHECK(g.next().empty());
 }
 
@@ -373,8 +369,8 @@ TEST_CASE("pop: who watches a queue learns what it has without a pop") {
   cursor_record leased;
   leased.lease_id = queen::test::uuid_of(1);
   leased.expires_at = start + 5 * second;
-  state.scanned(4, 0, 3, start, &leased, start);
-  state.scan_ended(5, true);
+  state.partitions().scanned(4, 0, 3, start, &leased, start);
+  state.partitions().scan_ended(5, true);
   CHECK(state.scan_complete());
   CHECK(state.candidates() == 0);
   CHECK(state.next_wakeup() == start + 5 * second);
@@ -385,8 +381,8 @@ TEST_CASE("pop: who watches a queue learns what it has without a pop") {
 TEST_CASE(
   "pause: nobody is given anything until it ends, and then all at once") {
   group g;
-  g.state.appended(1, 1, g.now);
-  g.state.appended(2, 1, g.now);
+  g.state.partitions().appended(1, 1, g.now);
+  g.state.partitions().appended(2, 1, g.now);
   g.state.pause(true);
   g.open(1, true);
   g.open(2, true, 10, 1, 2);
@@ -408,7 +404,7 @@ TEST_CASE("pop: a group that is moved back twice can have its messages") {
 
 TEST_CASE("pop: what an ack holds back comes when its delay is over") {
   group g;
-  g.state.appended(1, 3, g.now);
+  g.state.partitions().appended(1, 3, g.now);
   g.open(1, true);
   g.next();
   g.granted(1, 1, 3);
@@ -416,7 +412,7 @@ TEST_CASE("pop: what an ack holds back comes when its delay is over") {
   g.state.close(1);
   cursor_record row;
   row.held_until = g.now + 2 * second;
-  g.state.cursor_moved(1, row, g.now);
+  g.state.partitions().cursor_moved(1, row, g.now);
   g.open(2, true);
   CHECK(g.next().empty());
   CHECK(g.state.next_wakeup() == row.held_until);
@@ -426,7 +422,7 @@ TEST_CASE("pop: what an ack holds back comes when its delay is over") {
 
 TEST_CASE("pop: a delay that may have been shortened is asked for") {
   group g;
-  g.state.appended(1, 3, g.now);
+  g.state.partitions().appended(1, 3, g.now);
   g.cursor(1, 0, start + 60 * second);
   cursor_record row;
   row.retries = 2;
@@ -434,15 +430,15 @@ TEST_CASE("pop: a delay that may have been shortened is asked for") {
   row.held_until = g.now + 10 * second;
   g.open(1, true);
   SECTION("the failed message is settled") {
-    g.state.cursor_moved(1, row, g.now);
+    g.state.partitions().cursor_moved(1, row, g.now);
     CHECK(g.next().empty());
     row.cursor = 1;
     row.retries = 0;
   }
   SECTION("the options change while the ack is in flight") {
-    g.state.end_delays(g.now);
+    g.state.partitions().end_delays(g.now);
   }
-  g.state.cursor_moved(1, row, g.now);
+  g.state.partitions().cursor_moved(1, row, g.now);
   CHECK(g.next() == lines{"1 claims 1 for 10"});
   g.declined(1, 1, g.now + second);
   CHECK(g.next().empty());
@@ -451,10 +447,10 @@ TEST_CASE("pop: a delay that may have been shortened is asked for") {
 
 TEST_CASE("race: the reply to an earlier claim does not decide a later one") {
   group g;
-  g.state.appended(5, 1, g.now);
+  g.state.partitions().appended(5, 1, g.now);
   g.open(1, true);
   REQUIRE(g.next() == lines{"1 claims 5 for 10"});
-  g.state.appended(5, 2, g.now);
+  g.state.partitions().appended(5, 2, g.now);
   g.cursor(5, 1);
   g.open(2, true);
   REQUIRE(g.next() == lines{"2 claims 5 for 10"});
@@ -466,7 +462,7 @@ TEST_CASE("race: the reply to an earlier claim does not decide a later one") {
 
 TEST_CASE("race: a delay ends while the claim's reply is in flight") {
   group g;
-  g.state.appended(5, 1, g.now);
+  g.state.partitions().appended(5, 1, g.now);
   g.open(1, true);
   REQUIRE(g.next() == lines{"1 claims 5 for 10"});
   g.declined(1, 5, g.now - 1);
@@ -476,7 +472,7 @@ TEST_CASE("race: a delay ends while the claim's reply is in flight") {
 TEST_CASE("race: a pop commits although busy leases keep becoming due again") {
   group g;
   for (partition_id p : {1, 2, 3})
-    g.state.appended(p, 1, g.now);
+    g.state.partitions().appended(p, 1, g.now);
   g.open(1, GENERATE(true, false), 10, 10);
   REQUIRE(g.next() == lines{"1 claims 1 for 10"});
   g.granted(1, 1, 1);
@@ -492,14 +488,14 @@ TEST_CASE("pop: after its first job, a pop claims the others together") {
   group g;
   g.state.set_unordered(true);
   for (partition_id job = 1; job <= 5; ++job)
-    g.state.appended(job, 1, start - 10 + static_cast<time_us>(job));
+    g.state.partitions().appended(job, 1,
+                                  start - 10 + static_cast<time_us>(job));
   pop_limits limits;
   limits.batch = limits.partitions = 4;
   limits.bytes = 1000;
   g.state.open(1, limits);
   const auto grant = [&](partition_id job, uint64_t bytes) {
-    return g.state.claimed(
-      1, job, {.granted = true, .messages = 1, .bytes = bytes}, g.now);
+    return g.state.claimed(1, job, claims::granted{1, bytes}, g.now);
   };
   REQUIRE(g.next() == lines{"1 claims 1 for 4"});
   SECTION("as far as its bytes are likely to last") {

@@ -1,0 +1,172 @@
+#include "actors/lease/lease_claims.hpp"
+
+#include "actors/consumer_group/readers.hpp"
+#include "actors/protocol/reply_details.hpp"
+
+namespace queen::actors {
+
+using domain::offset_t;
+
+namespace {
+
+batch_terms terms_of(const lease_data& lease, const claim& request,
+                     offset_t start, offset_t log_start) {
+  // Two jobs can have the same name, and the ack of one would complete both.
+  const auto messages = lease.is_job ? 1 : request.batch;
+  return {request.subscription ? &*request.subscription : nullptr,
+          lease.state.plan_claim({start, std::max(start, log_start), messages,
+                                  request.options.delivery_limit}),
+          request.bytes, !request.auto_ack};
+}
+
+const std::string& partition_name_of(lease_data& lease) {
+  auto& name = lease.identity.partition_name;
+  if (name.empty())
+    if (auto row = lease.stored.row())
+      name = std::move(row->name);
+  return name;
+}
+
+lease_state::claim_grant grant_of(const group_context& context,
+                                  const claim& request,
+                                  const selected_batch& batch, bool suspect) {
+  const int64_t seconds =
+    request.lease_seconds.value_or(request.options.lease_time);
+  lease_state::claim_grant grant;
+  grant.lease_id = request.lease_id;
+  grant.from = batch.from;
+  grant.end = batch.end;
+  grant.expires_at =
+    context.now() + padded(seconds * domain::second_us, context.clock_lag_us());
+  grant.auto_ack = request.auto_ack;
+  if (!request.worker.empty() && context.can_write(domain::worker_name_level))
+    grant.worker = request.worker;
+  grant.delivery_limit = request.options.delivery_limit;
+  grant.isolates = suspect && context.can_write(domain::isolation_level);
+  return grant;
+}
+
+claim_reply grant_batch(lease_data& lease, const claim& request,
+                        selected_batch batch, bool suspect) {
+  auto& messages = batch.messages;
+  claims::granted outcome{static_cast<uint32_t>(messages.size()), 0, suspect};
+  for (const auto& message : messages)
+    outcome.bytes += message.payload.size() + message.headers.size();
+  if (request.round_bytes)
+    *request.round_bytes += outcome.bytes;
+
+  auto granted =
+    lease.state.grant(grant_of(lease.context, request, batch, suspect));
+  auto out = request.reply(lease.identity.partition, outcome);
+  out.hold = request.hold;
+  out.effects = std::move(granted.effects);
+  if (request.auto_ack)
+    lease.record_end({.delivers = true}, out.effects);
+
+  auto& popped = out.popped;
+  popped.queue = lease.identity.queue;
+  popped.partition = lease.identity.partition_name;
+  popped.id = lease.identity.partition;
+  popped.seen_below = granted.seen_below;
+  popped.attempt = granted.attempt;
+  if (can_reply_with_details(lease.context))
+    popped.retries =
+      messages.front().offset == batch.from ? granted.retries : 0;
+  popped.after_expiry = granted.after_expiry && can_mark_expiry(lease.context);
+
+  std::vector<offset_t> delivered;
+  if (messages.size() != batch.end - batch.from)
+    for (const auto& message : messages)
+      delivered.push_back(message.offset);
+  popped.messages = std::move(messages);
+  if (!request.auto_ack)
+    lease.batch.keep(std::move(batch.blocks), batch.from, batch.end,
+                     std::move(delivered));
+  return out;
+}
+
+// The consumer group logs the skips of many partitions in one entry. If more
+// messages follow, the pop waits instead, because they may have priority.
+claim_reply skip_unwanted(const lease_data& lease, const claim& request,
+                          offset_t to, bool more_follows) {
+  auto out = request.reply(lease.identity.partition, claims::skipped{});
+  if (more_follows)
+    out.outcome = claims::claim_again{};
+  out.effects = {lease.state.skip_to(to)};
+  lease.record_end({domain::job_status::skipped}, out.effects);
+  return out;
+}
+
+} // namespace
+
+std::optional<claim_outcome> reason_to_decline(const lease_data& lease,
+                                               const claim& request) {
+  const auto now = std::max(request.now, lease.context.now());
+  if (const auto until = lease.state.busy_until(request.options, now))
+    return claims::not_before{until};
+  if (request.round_bytes && *request.round_bytes >= request.bytes)
+    return claims::pop_full{};
+  return std::nullopt;
+}
+
+std::vector<domain::effect>
+dead_letter_if_exhausted(const lease_data& lease,
+                         const domain::queue_options& options) {
+  if (!lease.state.exhausted(options))
+    return {};
+  const auto row = lease.stored.row();
+  auto effects = lease.state.dead_letter_exhausted(
+    options, lease.context.env->new_uuid(), row ? row->log_start : 0,
+    lease.context.can_write(domain::isolation_level));
+  lease.keep_origins(effects);
+  lease.record_end({domain::job_status::dead, "delivery limit"}, effects);
+  return effects;
+}
+
+claim_read plan_claim_read(lease_data& lease, const claim& request) {
+  const auto& cursor = lease.state.row();
+  const auto& subscription = request.subscription;
+  claim_read out;
+  // Any job may have been cancelled.
+  if (lease.is_job || (!cursor && subscription))
+    out.row = lease.stored.row();
+  if (out.row)
+    out.start = consumed_offset(subscription, cursor, *out.row, lease.stored);
+  else if (!request.partition)
+    out.row = lease.stored.row();
+  if (out.row && lease.identity.partition_name.empty())
+    lease.identity.partition_name = std::move(out.row->name);
+  out.request = plan_read(terms_of(lease, request, out.start, 0));
+  out.request.undelivered_from = cursor ? cursor->seen_below : 0;
+  // A group's starting position is found in the store, so it cannot use planned
+  // appends.
+  out.request.planned = cursor || !subscription ||
+                        subscription->mode == domain::subscription_mode::all;
+  out.request.options = request.options;
+  out.request.now = request.now;
+  return out;
+}
+
+claim_reply decide_claim(lease_data& lease, const claim& request,
+                         const batch_read& read, offset_t start) {
+  const auto partition = lease.identity.partition;
+  const auto terms = terms_of(lease, request, start, read.log_start);
+  if (terms.range.suspect && request.joins_others)
+    return request.reply(partition, claims::needs_isolation{});
+  filter_scope scope{lease.identity.queue, {}, lease.state.filter_floor()};
+  if (!read.blocks.empty())
+    scope.partition = partition_name_of(lease);
+  auto choice = lease.selector.select(terms, read, scope);
+  if (!choice)
+    return request.reply(partition, claims::read_failed{choice.reason()});
+  if (auto* batch = std::get_if<selected_batch>(&*choice))
+    return grant_batch(lease, request, std::move(*batch), terms.range.suspect);
+  if (const auto* skip = std::get_if<skip_messages>(&*choice))
+    return skip_unwanted(lease, request, skip->offset,
+                         skip->offset < read.deliverable_end);
+  if (read.retry_at != 0)
+    return request.reply(partition, claims::not_before{read.retry_at});
+  return request.reply(partition, claims::nothing_pending{});
+}
+
+} // namespace queen::actors

@@ -1,0 +1,80 @@
+#include "actors/lease/lease_data.hpp"
+
+#include "actors/domain/feature_levels.hpp"
+#include "actors/domain/stored_rows.hpp"
+
+namespace queen::actors {
+
+namespace {
+
+std::optional<domain::cursor_record>
+stored_cursor(const persistence::store& store, const lease_identity& identity) {
+  return domain::read_row<domain::cursor_record>(
+    store,
+    domain::key::cursor(identity.queue_id, identity.group, identity.partition));
+}
+
+} // namespace
+
+lease_data::lease_data(const group_context& group, lease_identity&& names)
+  : context(group), identity(std::move(names)),
+    stored(*context.store, identity.queue_id, identity.partition),
+    state({identity.queue_id, identity.partition, identity.group},
+          stored_cursor(*context.store, identity),
+          context.clustered() ? context.limits.clock_skew_us : 0),
+    selector(identity.group, stored, context.store->payload_key) {}
+
+void lease_data::fold(const domain::log_entry& entry) {
+  for (auto& effect : entry.effects)
+    if (auto put = std::get_if<domain::put_cursor>(&effect);
+        put && put->partition == identity.partition &&
+        put->group == identity.group)
+      state.applied(put->cursor);
+  drop_finished_batch();
+}
+
+void lease_data::on_applied(const applied_entry& entry) {
+  entry.for_each_cursor(
+    identity.queue_id, identity.partition, [this](auto& cursor) {
+      if (cursor.group == identity.group)
+        cursor.erased ? state.erased() : state.applied(cursor.cursor);
+    });
+  drop_finished_batch();
+}
+
+void lease_data::drop_finished_batch() {
+  auto& row = state.row();
+  if (!row || row->cursor >= row->batch_end)
+    batch.drop();
+}
+
+void lease_data::record_end(const job_outcome& outcome,
+                            std::vector<domain::effect>& effects) const {
+  if (is_job && context.level() >= domain::job_state_level)
+    record_job_end(state, outcome, context.now(), effects);
+}
+
+void lease_data::keep_origins(std::vector<domain::effect>& effects) const {
+  for (auto& effect : effects)
+    if (auto dead_letter = std::get_if<domain::file_dead_letter>(&effect))
+      dead_letter->keeps_origin = context.can_write(domain::isolation_level);
+}
+
+void lease_data::show(inspection_fields& out) const {
+  auto row = state.row().value_or(domain::cursor_record{});
+  out.text("queue", identity.queue)
+    .number("partitionId", identity.partition)
+    .text("consumerGroup", identity.group)
+    .number("cursor", row.cursor)
+    .id("leaseId", row.lease_id);
+  if (row.lease_id.nil())
+    out.null("batchStart").null("batchEnd");
+  else
+    out.number("batchStart", row.batch_start).number("batchEnd", row.batch_end);
+  out.time("expiresAt", row.lease_id.nil() ? 0 : row.expires_at)
+    .time("heldUntil", row.held_until)
+    .number("deliveries", row.redeliveries)
+    .number("retries", row.retries);
+}
+
+} // namespace queen::actors

@@ -1,0 +1,45 @@
+// What a lease actor knows about its partition and its consumer group.
+// lease_votes.hpp and lease_claims.hpp decide from it, and send nothing. Use
+// only inside the lease's activation.
+
+#pragma once
+
+#include "actors/lease/batch_lookup.hpp"
+#include "actors/lease/batch_selector.hpp"
+#include "actors/lease/job_decisions.hpp"
+#include "actors/lease/lease_actor.hpp"
+#include "actors/runtime/inspection_fields.hpp"
+
+namespace queen::actors {
+
+struct lease_data {
+  /// Reads the stored cursor. `group` must outlive this object.
+  lease_data(const group_context& group, lease_identity&& names);
+  lease_data(const lease_data&) = delete;
+  lease_data& operator=(const lease_data&) = delete;
+
+  /// Takes its cursor from an entry that is proposed, but has not applied.
+  void fold(const domain::log_entry& entry);
+  void on_applied(const applied_entry& entry);
+  bool is_leased() const { return state.row() && !state.row()->lease_id.nil(); }
+
+  /// Adds to a job's cursor how the job ended.
+  void record_end(const job_outcome& outcome,
+                  std::vector<domain::effect>& effects) const;
+  /// Lets dead letters record their origin, if the format allows it.
+  void keep_origins(std::vector<domain::effect>& effects) const;
+  void show(inspection_fields& out) const;
+
+  const group_context& context;
+  lease_identity identity;
+  stored_blocks stored;
+  lease_state state;
+  lease_batch batch;
+  batch_selector selector;
+  bool is_job = false; // its queue is unordered
+
+private:
+  void drop_finished_batch();
+};
+
+} // namespace queen::actors
