@@ -18,6 +18,14 @@ void candidate_loader::scan_slice() {
   const auto slice = stored_.scan(
     identity_.queue_id, partitions.scan().from(), candidate_scan::slice_rows,
     [this](auto& progress) { add(progress, true); });
+  // A short scan serves the oldest work first. A long one must not hold up the
+  // work that is in progress.
+  constexpr uint32_t empty_slices_max = 16;
+  if (slice.done || !partitions.ready().empty())
+    empty_slices_ = 0;
+  else if (++empty_slices_ == empty_slices_max)
+    for (const auto id : context_.status->active.of(identity_.queue_id))
+      load(id);
   partitions.scan_ended(slice.next, slice.done, context_.now());
 }
 

@@ -40,6 +40,7 @@ private:
   const subscription_tracker& subscription_;
   const progress_reader& stored_;
   consumer_group_state& state_;
+  uint32_t empty_slices_ = 0; // in a row, in this pass
 };
 
 } // namespace queen::actors

@@ -170,6 +170,10 @@ void consumer_group_impl::handle(claim_reply& reply) {
 }
 
 void consumer_group_impl::handle(const planned_append& append) {
+  // The queue may have been recreated since.
+  if (append.queue != identity_.queue_id)
+    return;
+  flow_.on_planned(append);
   pops_.on_planned_append(append);
   run_actions();
 }
@@ -205,6 +209,8 @@ void consumer_group_impl::handle(const applied& notification) {
 
 void consumer_group_impl::on_entry(const applied_entry& entry) {
   candidates_.on_entry(entry);
+  for (const auto& created : entry.partitions)
+    flow_.on_created(created.partition);
   for (const auto& change : entry.flows)
     if (change.queue == identity_.queue_id && change.group == identity_.group)
       flow_.on_changed(change.policy, pops_.busy());

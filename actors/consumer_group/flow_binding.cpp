@@ -7,6 +7,22 @@ namespace queen::actors {
 void flow_binding::set_queue(domain::queue_id queue) {
   queue_ = queue;
   loaded_ = false;
+  unstored_names_.clear();
+}
+
+void flow_binding::on_planned(const planned_append& append) {
+  if (!append.unstored_name.empty() && name_of(append.partition).empty())
+    unstored_names_[append.partition] = append.unstored_name;
+}
+
+// A partition that was removed has no name, and its claim is declined.
+std::string flow_binding::name_of(domain::partition_id partition) const {
+  if (const auto known = unstored_names_.find(partition);
+      known != unstored_names_.end())
+    return known->second;
+  auto row = domain::read_row<domain::partition_row>(
+    *context_.store, domain::key::partition(queue_, partition));
+  return row ? std::move(row->name) : std::string{};
 }
 
 std::optional<domain::flow_policy> flow_binding::stored_policy() const {
@@ -45,17 +61,11 @@ void flow_binding::on_changed(const std::optional<domain::flow_policy>& policy,
 void flow_binding::start(const domain::flow_policy& policy,
                          std::optional<domain::time_us> empty_at,
                          std::set<ticket_id> busy) {
-  // A partition that was removed has no name, and its claim is declined.
-  auto name_of = [&store = *context_.store,
-                  queue = queue_](domain::partition_id partition) {
-    auto row = domain::read_row<domain::partition_row>(
-      store, domain::key::partition(queue, partition));
-    return row ? std::move(row->name) : std::string{};
-  };
   next_lease_.clear();
   state_.startup().start(
-    std::make_unique<flow_control>(policy, empty_at, std::move(name_of),
-                                   context_.limits.candidates_max),
+    std::make_unique<flow_control>(
+      policy, empty_at, [this](auto partition) { return name_of(partition); },
+      context_.limits.candidates_max),
     std::move(busy));
 }
 

@@ -29,6 +29,11 @@ public:
   void on_changed(const std::optional<domain::flow_policy>& policy,
                   std::set<ticket_id> busy);
 
+  /// A policy needs the name of each candidate, and the store lacks that of a
+  /// new partition between these two calls.
+  void on_planned(const planned_append& append);
+  void on_created(domain::partition_id id) { unstored_names_.erase(id); }
+
   /// Performs `scan_for_flow`. `add` receives the partitions of a key.
   void scan_slice(const std::function<void(const partition_progress&)>& add);
   void add_report(report_flow report) { reports_.push_back(std::move(report)); }
@@ -42,6 +47,7 @@ private:
   void start(const domain::flow_policy& policy,
              std::optional<domain::time_us> empty_at, std::set<ticket_id> busy);
   void meter_throttling();
+  std::string name_of(domain::partition_id partition) const;
 
   const group_context& context_;
   const progress_reader& stored_;
@@ -50,6 +56,7 @@ private:
   domain::queue_id queue_ = 0;
   bool loaded_ = false;
   std::string next_lease_;
+  std::map<domain::partition_id, std::string> unstored_names_;
   std::vector<report_flow> reports_;
   domain::hold_reason throttled_by_ = domain::hold_reason::ready;
   domain::time_us throttled_since_ = 0;

@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/protocol/lease_record.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "config/ensure.hpp"
 
@@ -157,8 +158,6 @@ bool pop_server::on_claim_reply(claim_reply& reply) {
   const auto found = pops_.find(reply.ticket);
   ENSURE(found != pops_.end()); // a pop stays open until its claims have ended
   auto& pop = found->second;
-  if (reply.is<claims::lease_busy>()) // the lease may be waiting for that sync
-    pop.release_hold();
   auto hold = std::move(reply.hold);
   std::optional<error> failure;
   if (const auto* failed = std::get_if<claims::read_failed>(&reply.outcome))
@@ -227,6 +226,8 @@ void pop_server::commit(ticket_id ticket) {
   propose_skips();
   auto& pop = pops_.at(ticket);
   auto proposal = proposal_of(ticket, pop.grants());
+  if (const auto& command = pop.command(); !command.name.nil())
+    record_lease(*proposal.entry, command.name, command.request_id);
   parts_.self->send(parts_.context.raft, std::move(proposal));
   pop.release_hold();
 }

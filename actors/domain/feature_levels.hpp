@@ -8,6 +8,8 @@
 
 namespace queen::domain {
 
+/// Named pops and `onceField`. Neither raises the level.
+inline constexpr format_level pop_hints_level = 9;
 /// A pop's reply reports the consumer group's stored conflation and filter.
 inline constexpr format_level group_settings_level = 3;
 /// A cursor stores a retry delay.

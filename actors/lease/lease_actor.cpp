@@ -166,10 +166,12 @@ void lease_impl::handle(claim& request) {
     return decline(request, claims::lease_busy{});
   }
   auto plan = plan_claim_read(lease_, request);
-  const auto start = plan.start;
+  if (!plan)
+    return decline(request, claims::nothing_pending{});
+  const auto start = plan->start;
   if (const auto batch =
         read_for_claim(self_, table_, lease_,
-                       std::exchange(request.partition, {}), std::move(plan)))
+                       std::exchange(request.partition, {}), std::move(*plan)))
     return finish_claim(request, *batch, start);
   pending_read_ =
     std::make_unique<pending_read>(pending_read{std::move(request), start});

@@ -19,8 +19,11 @@ batch_terms terms_of(const lease_data& lease, const claim& request,
           request.bytes, !request.auto_ack};
 }
 
-const std::string& partition_name_of(lease_data& lease) {
+const std::string& partition_name_of(lease_data& lease,
+                                     const batch_read& read) {
   auto& name = lease.identity.partition_name;
+  if (name.empty())
+    name = read.unstored_name;
   if (name.empty())
     if (auto row = lease.stored.row())
       name = std::move(row->name);
@@ -123,7 +126,8 @@ dead_letter_if_exhausted(const lease_data& lease,
   return effects;
 }
 
-claim_read plan_claim_read(lease_data& lease, const claim& request) {
+std::optional<claim_read> plan_claim_read(lease_data& lease,
+                                          const claim& request) {
   const auto& cursor = lease.state.row();
   const auto& subscription = request.subscription;
   claim_read out;
@@ -134,14 +138,17 @@ claim_read plan_claim_read(lease_data& lease, const claim& request) {
     out.start = consumed_offset(subscription, cursor, *out.row, lease.stored);
   else if (!request.partition)
     out.row = lease.stored.row();
+  // Messages that are not stored yet follow the subscription in the log, but
+  // may
+  // still precede a starting time.
+  if (!cursor && subscription &&
+      subscription->mode == domain::subscription_mode::timestamp &&
+      (!out.row || out.start >= out.row->next))
+    return std::nullopt;
   if (out.row && lease.identity.partition_name.empty())
     lease.identity.partition_name = std::move(out.row->name);
   out.request = plan_read(terms_of(lease, request, out.start, 0));
   out.request.undelivered_from = cursor ? cursor->seen_below : 0;
-  // A group's starting position is found in the store, so it cannot use planned
-  // appends.
-  out.request.planned = cursor || !subscription ||
-                        subscription->mode == domain::subscription_mode::all;
   out.request.options = request.options;
   out.request.now = request.now;
   return out;
@@ -155,7 +162,7 @@ claim_reply decide_claim(lease_data& lease, const claim& request,
     return request.reply(partition, claims::needs_isolation{});
   filter_scope scope{lease.identity.queue, {}, lease.state.filter_floor()};
   if (!read.blocks.empty())
-    scope.partition = partition_name_of(lease);
+    scope.partition = partition_name_of(lease, read);
   auto choice = lease.selector.select(terms, read, scope);
   if (!choice)
     return request.reply(partition, claims::read_failed{choice.reason()});

@@ -22,7 +22,9 @@ struct claim_read {
   domain::offset_t start = 0; // the lowest offset that the claim may take
   std::optional<domain::partition_row> row; // if it had to be read for that
 };
-claim_read plan_claim_read(lease_data& lease, const claim& request);
+/// None: the partition has no message for the group.
+std::optional<claim_read> plan_claim_read(lease_data& lease,
+                                          const claim& request);
 
 /// The caller must reserve the lease if the reply has effects. With
 /// `claim_again`, it must also propose them before it replies.

@@ -385,6 +385,7 @@ applier_actor node::spawn_applier(uint32_t g, const shared_actors& shared) {
   applier_wiring wiring;
   wiring.state = own.state.get();
   wiring.store = own.store.get();
+  wiring.active = {own.status, &own.status->active};
   wiring.tenants = own.tenants;
   wiring.raft = own.raft;
   wiring.checkpointer = shared.checkpointer;

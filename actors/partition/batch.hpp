@@ -13,7 +13,6 @@ struct batch_request {
   uint32_t messages = 0;
   uint64_t bytes = UINT64_MAX; // no further block is read after this many
   bool newest_only = false;    // conflation
-  bool planned = false; // include a proposed append that is not yet applied
   domain::queue_options options;
   domain::time_us now = 0;
   /// Consecutive stored blocks that a block_loader has read for this request.
@@ -26,6 +25,7 @@ struct batch_read {
   domain::offset_t deliverable_end = 0; // takes delays into account
   domain::time_us retry_at = 0;         // when a delay ends; 0 if there is none
   std::vector<domain::block_ptr> blocks; // cover [from, ...), oldest first
+  std::string unstored_name = {};        // of a partition that is only planned
 };
 
 } // namespace queen::actors

@@ -23,7 +23,8 @@ public:
     : self_(self), context_(&context), table_(table), queue_(identity.queue_id),
       stored_(*context_->store, identity.queue_id, identity.id),
       state_({identity.queue_id, identity.id, std::move(identity.queue),
-              std::move(identity.name), identity.stored},
+              std::move(identity.name), identity.stored,
+              identity.ids_may_change},
              stored_, context_->tails),
       residency_(loaded) {}
 
@@ -142,8 +143,9 @@ void partition_impl::handle(const decided& decision) {
     return;
   if (auto next = state_.plan(*decision.entry))
     for (auto& consumer : context_->consumers->waiting(queue_))
-      self_->send(consumer, planned_append{state_.id(), next->end(),
-                                           next->created_at(), decision.hold});
+      self_->send(consumer, planned_append{queue_, state_.id(), next->end(),
+                                           next->created_at(), decision.hold,
+                                           state_.unstored_name()});
 }
 
 void partition_impl::handle(const applied& notification) {

@@ -21,6 +21,9 @@ struct partition_identity {
   domain::partition_id id = 0;
   std::string queue, name;
   bool stored = false; // false: planned, no entry has created it yet
+  /// Its entry may resolve to other ids: the queue is only planned too, or a
+  /// partition of this name is being removed.
+  bool ids_may_change = false;
 };
 
 using bind_partition = bind_actor<partition_identity>;

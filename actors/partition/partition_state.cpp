@@ -293,9 +293,8 @@ void partition_state::applied(const applied_entry& entry) {
     }
 }
 
-// An entry may still turn out to create the partition under another id.
 block_ptr partition_state::plan(const log_entry& entry) {
-  if (!subject_.stored)
+  if (!subject_.stored && subject_.ids_may_change)
     return nullptr;
   for (auto& effect : entry.effects) {
     auto added = std::get_if<append>(&effect);
@@ -396,10 +395,10 @@ batch_read partition_state::read(const batch_request& request) {
   out.log_start = row().log_start;
   auto from = std::max(request.from, row().log_start);
   note_read(from);
-  if (planned_ && request.planned && !is_delayed(request.options) &&
-      from == planned_->first()) {
+  if (planned_ && !is_delayed(request.options) && from == planned_->first()) {
     out.deliverable_end = planned_->end();
     out.blocks.push_back(planned_);
+    out.unstored_name = unstored_name();
     return out;
   }
   out.deliverable_end = deliverable_end(request, from, out.retry_at);

@@ -23,6 +23,7 @@ struct partition_subject {
   domain::partition_id partition = 0;
   std::string queue_name, name;
   bool stored = false;
+  bool ids_may_change = true; // until it is stored
 };
 
 class partition_state {
@@ -87,6 +88,10 @@ public:
   std::optional<block_range> backlog_range(const batch_request& request);
 
   domain::partition_id id() const { return subject_.partition; }
+  /// Empty once the store has the name.
+  std::string unstored_name() const {
+    return subject_.stored ? std::string{} : subject_.name;
+  }
   domain::offset_t next() { return row().next; }
   /// Its offsets and memory use, for inspection.
   void show(inspection_fields& out) const;

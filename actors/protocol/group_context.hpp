@@ -76,10 +76,12 @@ struct group_limits {
 
 /// An append that has been proposed but not yet applied.
 struct planned_append {
+  domain::queue_id queue = 0;
   domain::partition_id partition = 0;
   domain::offset_t end = 0;
   domain::time_us at = 0;
   sync_hold_ptr hold;
+  std::string unstored_name = {}; // if the same entry creates the partition
 };
 using planned_listener = caf::typed_actor<caf::reacts_to<planned_append>>;
 

@@ -7,6 +7,7 @@
 #include "actors/protocol/encryption_switch.hpp"
 #include "actors/protocol/internal_pushes.hpp"
 #include "actors/protocol/queue_counters.hpp"
+#include "actors/protocol/recent_partitions.hpp"
 #include "actors/runtime/cluster_clock.hpp"
 #include "persistence/format_level.hpp"
 
@@ -34,6 +35,7 @@ struct group_status {
   vote_counts votes;          // counted while leading, since the node started
   internal_pushes own_pushes; // counted while leading
   queue_counters queue_full;  // requests that a full queue has rejected
+  recent_partitions active;
   /// Microseconds in which a limit has held back a consumer group's pops.
   queue_counters rate_throttled_us, concurrency_throttled_us;
   encryption_switch encryption;

@@ -70,6 +70,7 @@ void actor_registry::load_partition(const queue_table::entry& queue,
   identity.stored = stored_id && !is_removed(*stored_id);
   identity.id =
     identity.stored ? stored_id.value_or(0) : queues_.plan_partition();
+  identity.ids_may_change = !queue.stored || stored_id.has_value();
   entry.id = identity.id;
   entry.was_stored = identity.stored;
   entry.handle =

@@ -4,6 +4,7 @@
 #include "actors/kv/kv_state.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/query/queries.hpp"
+#include "actors/tenant_group/once_markers.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
 #include <chrono>
@@ -32,12 +33,14 @@ void read_partition_state(const persistence::store& store, domain::time_us now,
 // leases precede that entry in the log, so the state includes them.
 domain::reply_to pop_router::with_completion(const pop_ptr& pop,
                                              domain::reply_to client) {
-  if (pop->state_namespace.empty() && !leases_->in_use())
+  if (pop->state_namespace.empty() && pop->once_field.empty() &&
+      !leases_->in_use())
     return client;
   return on_reply([context = context_, leases = leases_, pop,
                    client = std::move(client)](domain::reply reply) {
     if (auto batch = std::get_if<domain::pop_reply>(&reply)) {
       read_partition_state(*context->store, context->now(), *pop, *batch);
+      read_once_markers(*context->store, context->now(), *pop, *batch);
       if (leases->in_use())
         leases->record(pop->tenant, *batch);
     }

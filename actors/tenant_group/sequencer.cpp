@@ -111,7 +111,8 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
       {self, context_, queues_, registry_, log_, launcher_, work_, keys_}),
     flows_(self, context_, queues_, registry_, log_),
     pops_(self, context_, queues_, registry_, log_, keys_, leases_),
-    steps_({self, context_, planner_, launcher_, pops_, keys_, work_}) {}
+    steps_({self, context_, planner_, launcher_, pops_, named_pops_, keys_,
+            work_}) {}
 
 // -- ordering -----------------------------------------------------------------
 
@@ -176,7 +177,8 @@ void sequencer::cancel(const domain::pop& pop, domain::reply_to done) {
   // Steps that are dropped here get the reply `retry`.
   if (unstarted && std::holds_alternative<domain::pop>(*unstarted->command))
     unstarted->client(domain::pop_reply{{}, {}, pop.group});
-  if (unstarted || steps_.cancel_pop(pop.request_id))
+  if (unstarted || steps_.cancel_pop(pop.request_id) ||
+      named_pops_.cancel(pop.request_id))
     return done(domain::pop_reply{});
   if (!pops_.cancel(pop, done) && done)
     submit({make_lease_release(pop.tenant, pop.request_id), std::move(done)});
@@ -267,11 +269,21 @@ void sequencer::execute(const domain::pop& command, request received) {
     return;
   if (!command.state_namespace.empty() || command.per_partition != 0)
     raise_level_for(*received.command, *context_, log_);
-  pops_.serve(share_command(received, command), std::move(received.client));
+  named_pops_.serve(share_command(received, command),
+                    std::move(received.client));
 }
 
 template <>
 void sequencer::execute(const domain::extend_lease& command, request received) {
+  if (const auto lease = is_lease_release(*received.command)
+                           ? domain::parse_uuid(command.lease_id)
+                           : std::nullopt) {
+    if (!keys_.drain(*lease))
+      return wait_for(*lease, std::move(received));
+    if (named_pops_.is_taken_over(*lease))
+      return received.client(domain::extend_reply{});
+    received.client = holding({keys_.pin(*lease)}, std::move(received.client));
+  }
   launcher_.launch(planner_.plan_extension(share_command(received, command),
                                            std::move(received.client)));
 }

@@ -105,6 +105,7 @@ private:
   subscription_admin subscriptions_;
   flow_admin flows_;
   pop_router pops_;
+  named_pops named_pops_{context_, pops_, log_, keys_};
   step_runner steps_;
   job_admin jobs_{{self_, context_, log_, pops_, work_}};
   cleanup_gate cleanups_{

@@ -169,8 +169,8 @@ void step_runner::on_decided(series_decided& series) {
   if (!waiting)
     return;
   auto& pop = waiting.mapped();
-  parts_.pops.serve(pop.command, std::move(pop.client),
-                    std::move(series.released), std::move(series.hold));
+  parts_.named.serve(pop.command, std::move(pop.client),
+                     std::move(series.released), std::move(series.hold));
 }
 
 bool step_runner::cancel_pop(const domain::uuid& request_id) {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "actors/tenant_group/key_locks.hpp"
-#include "actors/tenant_group/pop_router.hpp"
+#include "actors/tenant_group/named_pops.hpp"
 #include "actors/tenant_group/transaction_planner.hpp"
 #include "actors/tenant_group/work_queue.hpp"
 
@@ -20,6 +20,7 @@ public:
     transaction_planner& planner;
     transaction_launcher& launcher;
     pop_router& pops;
+    named_pops& named;
     key_locks& keys;
     work_queue& work;
   };

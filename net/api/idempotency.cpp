@@ -8,13 +8,6 @@ namespace queen::net {
 
 namespace {
 
-constexpr size_t key_bytes_max = 255;
-
-bool is_printable_key(std::string_view key) {
-  return std::all_of(key.begin(), key.end(),
-                     [](char c) { return c > ' ' && c <= '~'; });
-}
-
 // Keys are scoped to the tenant.
 domain::uuid key_id_of(const domain::uuid& tenant, const std::string& key) {
   auto input = to_string(tenant) + key;
@@ -46,13 +39,20 @@ uint64_t fingerprint_of(const request_context& request,
 
 } // namespace
 
+bool is_valid_key(std::string_view key) {
+  constexpr size_t key_bytes_max = 255;
+  return !key.empty() && key.size() <= key_bytes_max &&
+         std::all_of(key.begin(), key.end(),
+                     [](char c) { return c > ' ' && c <= '~'; });
+}
+
 result<void> add_idempotency_key(const request_context& request,
                                  domain::command& command) {
   auto key = request.header("idempotency-key");
   auto transaction = std::get_if<domain::transaction>(&command);
   if (!key || key->empty() || !transaction || transaction->explain)
     return {};
-  if (key->size() > key_bytes_max || !is_printable_key(*key))
+  if (!is_valid_key(*key))
     return error{errc::bad_request,
                  "Idempotency-Key must have 1 to 255 printable characters"};
   transaction->key_id = key_id_of(request.tenant, *key);
@@ -62,7 +62,7 @@ result<void> add_idempotency_key(const request_context& request,
 
 bool set_step_key(domain::transaction& step, const std::string& key,
                   std::string_view body) {
-  if (key.empty() || key.size() > key_bytes_max || !is_printable_key(key))
+  if (!is_valid_key(key))
     return false;
   constexpr uint64_t step_seed = 0x7374657073; // differs from other routes
   step.key_id = key_id_of(step.tenant, key);

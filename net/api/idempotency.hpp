@@ -7,6 +7,9 @@
 
 namespace queen::net {
 
+/// Whether it has 1 to 255 printable characters.
+bool is_valid_key(std::string_view key);
+
 /// Attaches the client's key, if the request has one
 /// and the command supports it. Errors: bad_request.
 result<void> add_idempotency_key(const request_context& request,

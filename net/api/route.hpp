@@ -40,7 +40,7 @@ struct route_doc {
   std::string_view responses;           // `200: Type 204`
   std::string_view error_body = "Error";
   bool idempotency_key = false; // accepts the Idempotency-Key header
-  bool worker_header = false;   // accepts the Queen-Worker header
+  bool worker_header = false;   // accepts Queen-Worker and Queen-Pop-Id
 };
 
 /// Built by `handler<>` below.

@@ -133,7 +133,7 @@ http_response preflight_response() {
           {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
            {"Access-Control-Allow-Headers",
             "Authorization, Content-Type, Idempotency-Key, Queen-Worker, "
-            "x-queen-tenant"},
+            "x-queen-tenant, Queen-Pop-Id"},
            {"Access-Control-Max-Age", "600"}}};
 }
 

@@ -6,6 +6,7 @@
 #include "config/ensure.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
+#include "net/api/messages/pop_hints.hpp"
 #include "net/gateway/reply_collector.hpp"
 #include "net/gateway/reply_scope.hpp"
 #include "net/http/encodings.hpp"
@@ -61,6 +62,16 @@ size_t pushed_items(const domain::command& command) {
 void add_ignored(http_response& response, std::string names) {
   if (!names.empty())
     response.headers.emplace_back("Queen-Ignored", std::move(names));
+}
+
+// From these, a client learns which of its URLs is the leader's.
+void add_node_ids(http_response& response, raft::node_id self,
+                  const actors::group_status& group) {
+  if (!group.has_peers)
+    return;
+  response.headers.emplace_back("Queen-Node", std::to_string(self));
+  if (const auto leader = group.leader.load(); leader != 0)
+    response.headers.emplace_back("Queen-Leader", std::to_string(leader));
 }
 
 bool has_scope(const request_context& context) {
@@ -230,6 +241,7 @@ void gateway::admit(const route& target, const request_context& context,
   add_caller(*command,
              context.principal ? context.principal->subject : std::string{},
              node_, request->group);
+  limit_pop_hints(*command, node_.status(request->group).level);
   if (disk_full_ && domain::grows(*command))
     return client.send(
       reject(target, {errc::storage_full,
@@ -491,6 +503,7 @@ void gateway::respond(response_queue::item reply) {
     if (original)
       response.headers.emplace_back("Idempotent-Replay", "true");
     add_ignored(response, std::move(request.ignored));
+    add_node_ids(response, node_.self(), node_.status(request.group));
     response.memory = std::move(reply.memory);
     if (takes_a_lease(result) && !undecryptable)
       response.pending_delivery =

@@ -24,6 +24,8 @@ uint64_t batch_bytes(const domain::pop_reply& batch) {
     bytes += messages_bytes(partition.messages);
   for (const auto& state : batch.state)
     bytes += row_overhead_bytes + state.value.size();
+  for (const auto& marker : batch.markers)
+    bytes += row_overhead_bytes + marker.key.size();
   return bytes;
 }
 

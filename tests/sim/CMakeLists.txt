@@ -33,7 +33,7 @@ if(NOT QUEEN_SANITIZE)
     "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
 endif()
 queen_test_program(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp disaster_test.cpp
-  proportion_test.cpp LIBS sim_world)
+  hops_test.cpp proportion_test.cpp LIBS sim_world)
 queen_test_run(sim COMMAND sim "-#" "~[#disaster_test]~[#proportion_test]~[seeds]~[.]" LABELS sim)
 queen_test_run(sim_seeds COMMAND sim "[seeds]" LABELS sim)
 queen_test_run(sim_disasters COMMAND sim "-#" "[#disaster_test]~[.]" LABELS sim)

@@ -2,6 +2,7 @@
 
 #include "actors/domain/operations.hpp"
 #include "actors/domain/rows.hpp"
+#include "actors/query/queries.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/world.hpp"
 
@@ -51,6 +52,10 @@ complaints check_holders(world& cluster) {
       continue;
     auto& pop = *domain::pop_of(*abandoned.command);
     auto& store = leader->node()->store(group);
+    // A repeat of a named pop may have taken the lease over.
+    if (!pop.name.nil() && actors::queries::find_stored_result(
+                             store, leader->time_of(group), pop.request_id, 0))
+      continue;
     // After a blackout with a wrong wall clock, the cluster clock may not count
     // the downtime. A lease then ends later without having been granted later.
     const auto late_us = std::max<int64_t>(0, -leader->clock_error_us(group));

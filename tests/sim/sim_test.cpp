@@ -143,7 +143,8 @@ TEST_CASE("job queues and flow policies keep their guarantees under faults") {
 }
 
 TEST_CASE("conflicting requests keep every effect true under any schedule") {
-  for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases"}) {
+  for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases",
+                    "named-pops"}) {
     auto from = everything();
     from.workloads = {name};
     from.nodes = 1;

@@ -45,6 +45,10 @@ struct pop {
   /// The KV namespace from which to read each partition's state; empty: none.
   std::string state_namespace;
   uint32_t per_partition = 0; // messages from one partition; 0: no limit
+  /// Shared by a client's attempts of one pop; nil: it has no name.
+  uuid name = {};
+  /// The member of each payload that names its marker; empty: none.
+  std::string once_field = {};
 
   uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
   void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
@@ -74,6 +78,8 @@ void describe(Codec& field, pop& x) {
   field.since(5, x.worker);
   field.since(7, x.state_namespace);
   field.since(7, x.per_partition);
+  field.since(9, x.name);
+  field.since(9, x.once_field);
 }
 
 struct popped_partition {
@@ -114,6 +120,19 @@ void describe(Codec& field, partition_key_state& x) {
   field(x.version);
 }
 
+/// The KV namespace in which the SDKs keep the markers of `step.once`.
+inline constexpr std::string_view once_namespace = "queen-once";
+
+struct once_marker {
+  std::string key;       // without the group's prefix
+  version_t version = 0; // 0: it is not set
+};
+template <class Codec>
+void describe(Codec& field, once_marker& x) {
+  field(x.key);
+  field(x.version);
+}
+
 struct pop_reply {
   std::vector<popped_partition> partitions; // empty: 204
   uuid lease_id;                            // nil: autoAck
@@ -125,6 +144,7 @@ struct pop_reply {
   std::vector<partition_key_state> state = {};
   /// The number of partitions that an autopilot pop was allowed; 0: the pop's.
   uint32_t partitions_max = 0;
+  std::vector<once_marker> markers = {}; // for some or all messages
 };
 template <class Codec>
 void describe(Codec& field, pop_reply& x) {
@@ -135,6 +155,7 @@ void describe(Codec& field, pop_reply& x) {
   field.since(3, x.filters);
   field.since(7, x.state);
   field.since(7, x.partitions_max);
+  field.since(9, x.markers);
 }
 
 /// Why a partition delivers nothing to a group, in the order of the API's

@@ -229,6 +229,7 @@ void applier_impl::notify_listeners(const finished_entries& entries) {
   for (const auto& finished : entries) {
     const auto& entry = finished.entry;
     if (entry) {
+      wiring_.active->add(*entry);
       for (const auto& listener : consumers_->affected_by(*entry))
         groups.add(listener, {foreign_sequence, entry});
       for (const auto& fetch : consumers_->fetches().woken_by(*entry))

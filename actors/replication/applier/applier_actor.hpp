@@ -6,6 +6,7 @@
 #pragma once
 
 #include "actors/protocol/leadership.hpp"
+#include "actors/protocol/recent_partitions.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/applier/disk_room.hpp"
 #include "actors/replication/applier/install_messages.hpp"
@@ -95,6 +96,8 @@ using applier_actor = caf::typed_actor<
 struct applier_wiring {
   applier_state* state = nullptr; // loaded; owned by the node
   persistence::store* store = nullptr;
+  std::shared_ptr<recent_partitions> active =
+    std::make_shared<recent_partitions>();
   leadership_listener tenants;
   progress_listener raft;
   /// Two actors, because draining the write buffer cannot wait for a

@@ -7,6 +7,7 @@
 #include "net/api/kv/operations.hpp"
 #include "net/api/messages/binary.hpp"
 #include "net/api/messages/headers.hpp"
+#include "net/api/messages/pop_hints.hpp"
 #include "net/api/messages/replay_of.hpp"
 #include "net/api/route.hpp"
 #include "net/api/where.hpp"
@@ -180,6 +181,18 @@ void write_partition_state(json_writer& out, const domain::pop_reply& reply) {
   out.end_array();
 }
 
+void write_markers(json_writer& out, const domain::pop_reply& reply) {
+  if (reply.markers.empty())
+    return;
+  out.key("markers").begin_array();
+  for (const auto& marker : reply.markers)
+    out.begin_object()
+      .text("key", marker.key)
+      .number("version", marker.version)
+      .end_object();
+  out.end_array();
+}
+
 /// Frames have no field for it, so it is listed by partition if any is not 0.
 void write_retry_counts(json_writer& out, const domain::pop_reply& reply) {
   auto has_retries = [](auto& popped) {
@@ -236,6 +249,7 @@ void write_pop_fields(json_writer& out, const domain::pop& command,
       .end_object();
   if (!command.state_namespace.empty())
     write_partition_state(out, reply);
+  write_markers(out, reply);
 }
 
 http_response render_explained_pop(const domain::explain_reply& reply) {
@@ -361,11 +375,16 @@ Popped = {
   partitionsClaimed?: int
   autopilot?: {partitions: int, batch: int, waitMs: int}
   state?: [PartitionState] "one element per leased partition, if the pop names a namespace"
+  markers?: [OnceMarker] "for some or all messages, if the pop has onceField"
   conflation?: bool
   conflationConflict?: bool
   filtered?: bool
   explain?: bool
   partitions?: [HeldBack]
+}
+OnceMarker = {
+  key: text "the value of the payload's member"
+  version: int "0 if the marker is not set"
 }
 PartitionState = {
   partitionId: digits
@@ -412,6 +431,7 @@ constexpr std::string_view pop_query = R"({
   partitions?: 1..64 "maximum number of partitions to lease"
   perPartition?: int "maximum number of messages from one partition"
   state?: text "a KV namespace; returns the key that is named after each leased partition"
+  onceField?: text "a member of the payloads; returns the step.once marker that it names"
   wait?: bool "waits for messages until the timeout"
   timeout?: int "milliseconds, at most 60000"
   leaseSeconds?: int "defaults to the queue's leaseTime"
@@ -419,7 +439,7 @@ constexpr std::string_view pop_query = R"({
   subscriptionFrom?: text "starts a new group at the first message at or after this time"
   autoAck?: bool "commits on delivery, without a lease"
   commitOnDelivery?: bool "alias of autoAck"
-  autopilot?: bool "the broker chooses batch and partitions"
+  autopilot?: bool "the broker chooses the number of partitions, unless partitions is given"
   conflation?: bool "delivers only the newest message of each partition"
   explain?: bool "consumes nothing and reports why messages are held back"
   frames?: bool "allows a binary response, see binary.md"
@@ -510,8 +530,10 @@ result<domain::pop> read_pop(const request_context& request,
   if (in.boolean("frames").value_or(false) && !request.renderer)
     request.renderer = &render_frames;
   auto filter = read_filter(in, out);
+  auto hints = read_pop_hints(request, in.text("onceField"), out);
   TRY(in.status());
   TRY(filter);
+  TRY(hints);
   return out;
 }
 

@@ -16,10 +16,10 @@ constexpr size_t steps_kv_keys_max = 4096;
 
 /// The pop parameters that `next` accepts, besides `queue` and `partition`.
 constexpr std::string_view next_parameters[] = {
-  "consumerGroup", "batch",   "partitions",       "perPartition",
-  "autopilot",     "state",   "leaseSeconds",     "subscriptionMode",
-  "conflation",    "autoAck", "commitOnDelivery", "subscriptionFrom",
-  "where"};
+  "consumerGroup", "batch",    "partitions",       "perPartition",
+  "autopilot",     "state",    "leaseSeconds",     "subscriptionMode",
+  "conflation",    "autoAck",  "commitOnDelivery", "subscriptionFrom",
+  "where",         "onceField"};
 
 /// Keeps the reason codes of the transaction route.
 http_response reject_step(size_t index, const transaction_problem& problem) {
@@ -83,6 +83,7 @@ result<domain::pop> read_next(json_value object, const request_context& request,
   request_context pop_request;
   pop_request.header = request.header;
   pop_request.tenant = request.tenant;
+  pop_request.principal = request.principal;
   fields in{object, {"next"}};
   pop_request.path.push_back(in.required_text("queue"));
   if (pop_request.path.front().empty())
@@ -96,8 +97,8 @@ result<domain::pop> read_next(json_value object, const request_context& request,
     auto value = object.present(name);
     if (!value)
       continue;
-    const bool is_text =
-      name == "consumerGroup" || name == "state" || name == "where";
+    const bool is_text = name == "consumerGroup" || name == "state" ||
+                         name == "where" || name == "onceField";
     if (is_text || value->is(json_kind::string))
       append_parameter(query, name, in.required_text(name));
     else
@@ -203,6 +204,7 @@ NextPop = {
   conflation?: bool | null
   where?: text | null
   state?: text | null
+  onceField?: text | null
   wait?: bool | null "must not be true"
 }
 StepsResult = {

@@ -207,9 +207,12 @@ json document_writer::parameters(const route& target) {
   if (target.doc.idempotency_key)
     header("Idempotency-Key", R"(text "a repeated request with the same key is
       executed once and returns the first response")");
-  if (target.doc.worker_header)
+  if (target.doc.worker_header) {
     header("Queen-Worker",
            R"(text "the consumer's name, shown in consumer group listings")");
+    header("Queen-Pop-Id", R"(text "a repeated pop with the same id returns
+      the same batch while its lease lives")");
+  }
   return out;
 }
 

@@ -38,8 +38,16 @@ private:
     case 5:
       return new_pop(true);
     default:
-      return push_to(queue, any_name("p", partitions_));
+      return new_push();
     }
+  }
+
+  domain::transaction new_push() {
+    auto push = push_to(queue, any_name("p", partitions_));
+    if (is_wide_ && below(4) == 0)
+      for (uint32_t i = 0; i < partitions_; ++i)
+        push.pushes.push_back(message(queue, "p" + std::to_string(i), "", "1"));
+    return push;
   }
 
   domain::configure_queue new_retry_delay() {
@@ -82,7 +90,9 @@ private:
     }
   }
 
-  const uint32_t partitions_ = between(2, 8);
+  // With many partitions, one round of claims takes longer than a commit.
+  const bool is_wide_ = below(8) == 0;
+  const uint32_t partitions_ = is_wide_ ? 48 : between(2, 8);
   domain::time_us last_push_at_ = 0;
 };
 

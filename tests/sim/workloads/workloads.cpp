@@ -51,6 +51,7 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"cancels", cancellations},
                            {"deletions", deletions},
                            {"trims", trims},
+                           {"named-pops", repeated_pops},
                            {"sweeps", sweeps},
                            {"hot-keys", hot_keys},
                            {"hot-leases", hot_leases}};

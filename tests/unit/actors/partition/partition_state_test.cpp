@@ -357,7 +357,6 @@ TEST_CASE("read: what is on its way is there for who may lease it behind it") {
     actors::batch_request what;
     what.from = from;
     what.messages = 10;
-    what.planned = true;
     what.options = p.options;
     what.now = p.now;
     return p.state->read(what);
@@ -366,7 +365,6 @@ TEST_CASE("read: what is on its way is there for who may lease it behind it") {
   CHECK(ids_of(got) == names{"b", "c"});
   CHECK(got.deliverable_end == 3);
   CHECK(ids_of(read(0)) == names{"a"});
-  CHECK(ids_of(p.read(1, 10)).empty());
   p.options.delayed_processing = 1;
   CHECK(read(1).blocks.empty());
   p.options.delayed_processing = 0;
@@ -378,7 +376,7 @@ TEST_CASE("read: what is on its way is there for who may lease it behind it") {
   CHECK(read(3).blocks.empty());
 }
 
-TEST_CASE("read: a partition that no entry has created yet plans nothing") {
+TEST_CASE("read: a new partition whose ids may change plans nothing") {
   partition p;
   CHECK(!p.state->plan({p.now, {}, p.judge({"a"}).effects}));
 }

@@ -1,0 +1,105 @@
+#include "actors/tenant_group/named_pops.hpp"
+
+#include "actors/protocol/lease_record.hpp"
+#include "actors/query/queries.hpp"
+#include "actors/tenant_group/reply_hooks.hpp"
+
+namespace queen::actors {
+
+namespace {
+
+domain::pop attempt_of(domain::pop pop, const domain::uuid& request_id) {
+  pop.request_id = request_id;
+  return pop;
+}
+
+domain::reply no_batch(const domain::pop& pop) {
+  return domain::pop_reply{{}, {}, pop.group};
+}
+
+} // namespace
+
+void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
+                       std::vector<released_partition> released,
+                       sync_hold_ptr hold) {
+  const auto& name = pop->name;
+  if (name.nil())
+    return router_.serve(pop, std::move(client), std::move(released),
+                         std::move(hold));
+  if (!locks_.drain(name)) {
+    // The other attempt may be a long poll whose client has given it up.
+    if (const auto other = running_.extract(name))
+      router_.cancel(attempt_of(*pop, other.mapped()), {});
+    return wait_for(name, {pop, std::move(client)});
+  }
+  if (auto record = find_record(name)) {
+    const auto* granted = std::get_if<domain::pop_reply>(&*record);
+    if (!granted)
+      return client(std::move(*record));
+    // Its node has resent it, although its client has had this lease id.
+    if (is_taken_over(pop->request_id))
+      return client(no_batch(*pop));
+    if (!locks_.drain(granted->lease_id))
+      return wait_for(granted->lease_id, {pop, std::move(client)});
+    if (const auto earlier = attempt_of(*pop, granted->lease_id);
+        router_.find_stored(earlier))
+      return take_over(earlier, std::move(client));
+  }
+  set_running(*pop);
+  router_.serve(pop, holding({locks_.pin(name)}, std::move(client)),
+                std::move(released), std::move(hold));
+}
+
+std::optional<domain::reply>
+named_pops::find_record(const domain::uuid& key) const {
+  return queries::find_stored_result(*context_->store, context_->now(), key, 0);
+}
+
+// The entry's reply comes inside this activation. Any other reply means that
+// the leadership, and this object, have ended.
+void named_pops::take_over(const domain::pop& earlier,
+                           domain::reply_to client) {
+  const auto& lease = earlier.request_id;
+  auto entry = std::make_shared<domain::log_entry>();
+  entry->stamp = context_->now();
+  record_lease(*entry, lease, lease);
+  auto on_applied =
+    on_reply([this, earlier, client = std::move(client)](domain::reply reply) {
+      if (std::holds_alternative<domain::pop_reply>(reply))
+        if (auto batch = router_.find_stored(earlier))
+          reply = std::move(*batch);
+      client(std::move(reply));
+    });
+  log_.append_entry(std::move(entry),
+                    holding({locks_.pin(lease)}, std::move(on_applied)),
+                    no_batch(earlier));
+}
+
+void named_pops::wait_for(const domain::uuid& key, waiting_pop pop) {
+  const auto id = pop.command->request_id;
+  waiting_.insert_or_assign(id, std::move(pop));
+  locks_.wait(key, [this, id] {
+    if (auto found = waiting_.extract(id))
+      serve(found.mapped().command, std::move(found.mapped().client));
+  });
+}
+
+bool named_pops::cancel(const domain::uuid& request_id) {
+  const auto found = waiting_.extract(request_id);
+  if (found)
+    found.mapped().client(no_batch(*found.mapped().command));
+  return !found.empty();
+}
+
+// Pops end on other threads, so their entries are removed later, in bulk.
+void named_pops::set_running(const domain::pop& pop) {
+  if (running_.size() >= prune_at_) {
+    constexpr size_t ended_min = 64;
+    std::erase_if(
+      running_, [this](auto& entry) { return !locks_.is_in_use(entry.first); });
+    prune_at_ = 2 * running_.size() + ended_min;
+  }
+  running_[pop.name] = pop.request_id;
+}
+
+} // namespace queen::actors
