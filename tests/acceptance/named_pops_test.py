@@ -1,6 +1,6 @@
 """Named pops, markers and the leader's header, over HTTP with TLS and tokens."""
 
-from queen_testing import JWT_SECRET, hs256_token
+from queen_testing.credentials import JWT_SECRET, hs256_token
 from queen_testing.jobs import JobClient
 
 POP = "pop/queue/q?onceField=id&leaseSeconds=600"
@@ -54,5 +54,5 @@ def test_hints_are_ignored_where_they_cannot_apply(deploy):
     current = deploy(secure=True)
     push(current, "a")
     assert named(current.nodes[0], "x" * 256).request(POP)[0] == 400
-    batch = named(current.nodes[0], "one", queen={"namespaces": []}).call(POP)
+    batch = named(current.nodes[0], "one", queen={"kv": []}).call(POP)
     assert batch["messages"] and "markers" not in batch
