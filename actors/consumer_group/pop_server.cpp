@@ -227,7 +227,8 @@ void pop_server::commit(ticket_id ticket) {
   auto& pop = pops_.at(ticket);
   auto proposal = proposal_of(ticket, pop.grants());
   if (const auto& command = pop.command(); !command.name.nil())
-    record_lease(*proposal.entry, command.name, command.request_id);
+    proposal.entry->effects.push_back(
+      lease_record(command.name, command.request_id));
   parts_.self->send(parts_.context.raft, std::move(proposal));
   pop.release_hold();
 }

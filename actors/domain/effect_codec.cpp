@@ -167,6 +167,7 @@ void describe(Codec& field, put_outcome& x) {
   field(x.appends);
   field.since(2, x.fingerprint);
   field.since(4, x.ends_at);
+  field.since(9, x.key);
 }
 
 // The answer was written before, at a level of its own.
@@ -175,6 +176,7 @@ static void describe(level_finder& finder, put_outcome& x) {
     finder.require(static_cast<format_level>(x.encoded_reply.view.front()));
   finder.since(2, x.fingerprint);
   finder.since(4, x.ends_at);
+  finder.since(9, x.key);
 }
 
 template <class Codec>

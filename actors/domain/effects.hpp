@@ -228,6 +228,8 @@ struct put_outcome {
   uint64_t fingerprint = 0;
   /// It is kept until then; 0: as long as all are.
   time_us ends_at = 0;
+  /// What it is stored under; nil: the entry's request id.
+  uuid key = {};
 };
 
 /// The group has never read the partition.

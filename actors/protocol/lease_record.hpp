@@ -8,14 +8,13 @@
 
 namespace queen::actors {
 
-/// An entry can have one such record.
-inline void record_lease(domain::log_entry& entry, const domain::uuid& key,
-                         const domain::uuid& lease) {
+inline domain::effect lease_record(const domain::uuid& key,
+                                   const domain::uuid& lease) {
   domain::put_outcome record;
   record.encoded_reply = domain::slice::own(
     domain::encode(domain::reply{domain::pop_reply{{}, lease, {}}}));
-  entry.request_id = key;
-  entry.effects.emplace_back(std::move(record));
+  record.key = key;
+  return record;
 }
 
 } // namespace queen::actors

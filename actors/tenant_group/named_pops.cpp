@@ -60,9 +60,6 @@ named_pops::find_record(const domain::uuid& key) const {
 void named_pops::take_over(const domain::pop& earlier,
                            domain::reply_to client) {
   const auto& lease = earlier.request_id;
-  auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = context_->now();
-  record_lease(*entry, lease, lease);
   auto on_applied =
     on_reply([this, earlier, client = std::move(client)](domain::reply reply) {
       if (std::holds_alternative<domain::pop_reply>(reply))
@@ -70,9 +67,9 @@ void named_pops::take_over(const domain::pop& earlier,
           reply = std::move(*batch);
       client(std::move(reply));
     });
-  log_.append_entry(std::move(entry),
-                    holding({locks_.pin(lease)}, std::move(on_applied)),
-                    no_batch(earlier));
+  log_.append({lease_record(lease, lease)},
+              holding({locks_.pin(lease)}, std::move(on_applied)),
+              no_batch(earlier));
 }
 
 void named_pops::wait_for(const domain::uuid& key, waiting_pop pop) {

@@ -121,9 +121,8 @@ complaints ready_check::poll(world& cluster) {
     auto leader = cluster.leader_of(group);
     if (!leader)
       continue;
-    deliverable_finder finder{leader->node()->store(group),
-                              leader->time_of(group), pop};
-    for (auto& position : finder.find()) {
+    for (auto& position : deliverable_to(pop, leader->node()->store(group),
+                                         leader->time_of(group))) {
       auto complaint = "a pop of group " + pop.group + " waits, " +
                        to_string(pop.request_id) + ", while it could have " +
                        position;

@@ -172,6 +172,12 @@ inline constexpr size_t members_of_8<domain::flow_reply> = 1;
 template <class T>
 inline constexpr size_t members_of_9 = 0;
 template <>
+inline constexpr size_t members_of_9<domain::pop> = 2;
+template <>
+inline constexpr size_t members_of_9<domain::pop_reply> = 1;
+template <>
+inline constexpr size_t members_of_9<domain::put_outcome> = 1;
+template <>
 inline constexpr size_t members_of_9<domain::cancel_job> = 1;
 template <>
 inline constexpr size_t members_of_9<domain::retry_jobs> = 1;

@@ -31,9 +31,9 @@ result<void> apply_effect(apply_context& context, const put_outcome& effect) {
   row.firsts.reserve(out.appends.size());
   for (const auto& applied : out.appends)
     row.firsts.push_back(applied.first);
-  const auto row_key = effect.ends_at != 0
-                         ? key::kept_outcome(out.request_id)
-                         : key::outcome(range, out.request_id);
+  const auto& id = effect.key.nil() ? out.request_id : effect.key;
+  const auto row_key =
+    effect.ends_at != 0 ? key::kept_outcome(id) : key::outcome(range, id);
   batch.rows.put_unread(row_key, encode(row, batch.level));
   batch.move_expiry(row_key, 0, effect.ends_at);
   return {};
