@@ -253,7 +253,7 @@ domain::pop_reply pop_server::empty_reply(const domain::pop& request) const {
   const bool conflates = current->conflation || request.conflation;
   const bool filters = !current->where.empty();
   if (!(conflates || filters) ||
-      !parts_.context.can_write(domain::group_settings_level))
+      !parts_.context.allows(feature::group_settings))
     return out;
   if (conflates)
     out.conflates = current->conflation;

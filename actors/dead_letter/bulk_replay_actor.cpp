@@ -2,6 +2,7 @@
 
 #include "actors/dead_letter/replay_order.hpp"
 #include "actors/dead_letter/replay_transaction.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/events.hpp"
@@ -82,8 +83,7 @@ private:
 // A group is omitted if all the dead letters are its own.
 void bulk_replay_impl::list_other_groups() {
   if (options_.own_group_only || letter_groups_.empty() ||
-      (context_->clustered() &&
-       !context_->can_write(domain::replay_origin_level)))
+      (context_->clustered() && !context_->allows(feature::replay_origin)))
     return;
   auto queue =
     queries::queue_named(*context_->store, options_.tenant, options_.queue);
@@ -152,8 +152,7 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
     }
     queries::replay_target target{
       options_.tenant, options_.queue, letter->partition_name,
-      options_.own_group_only,
-      context_->can_write(domain::replay_origin_level)};
+      options_.own_group_only, context_->allows(feature::replay_origin)};
     replay.request_id = context_->env->new_uuid();
     auto transaction = queries::replay_transaction(
       *context_->store, {ref, options_.queue, std::move(*letter)}, target,

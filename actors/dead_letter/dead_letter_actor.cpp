@@ -1,6 +1,7 @@
 #include "actors/dead_letter/dead_letter_actor.hpp"
 
 #include "actors/dead_letter/replay_transaction.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/protocol/events.hpp"
@@ -118,7 +119,7 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
   const queries::replay_target target{
     replay_->tenant, replayed_.queue, replayed_.partition,
-    replay_->own_group_only, context_->can_write(domain::replay_origin_level)};
+    replay_->own_group_only, context_->allows(feature::replay_origin)};
   replayed_.partition =
     queries::partition_of_copy(*context_->store, letter, target);
   auto transaction = queries::replay_transaction(

@@ -1,6 +1,7 @@
 #include "actors/dead_letter/replay_transaction.hpp"
 
 #include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
@@ -90,7 +91,7 @@ result<void> check_plain_copy(const persistence::store& store,
                "the filter of group \"" + group +
                  "\" would drop the replayed message: upgrade all nodes to "
                  "format level " +
-                 std::to_string(replay_origin_level)};
+                 std::to_string(feature::replay_origin)};
 }
 
 std::string copy_id(const found_dead_letter& letter) {

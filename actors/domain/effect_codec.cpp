@@ -5,6 +5,7 @@
 
 #include "actors/domain/effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/record_codec.hpp"
 
 #include <algorithm>
@@ -329,7 +330,7 @@ std::string encode(const log_entry& entry) {
   out.byte(entry.level);
   out(entry.stamp);
   out.id(entry.request_id);
-  out.since(principal_level, entry.principal);
+  out.since(feature::principal, entry.principal);
   out.number(entry.effects.size());
   for (const auto& what : entry.effects)
     out.alternative(what);
@@ -351,7 +352,7 @@ result<log_entry> decode_entry(std::shared_ptr<const std::string> bytes) {
   entry.level = in.level();
   in(entry.stamp);
   in(entry.request_id);
-  in.since(principal_level, entry.principal);
+  in.since(feature::principal, entry.principal);
   uint64_t count = in.number();
   if (!in.good() || count > in.left())
     return damaged();

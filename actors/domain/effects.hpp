@@ -363,10 +363,9 @@ struct erase_partitions {
 #define EFFECT(name, ...) , name
 using effect = one_of<void
 #include "actors/domain/operations.def"
+#include "actors/domain/feature_levels.hpp"
 >;
 // clang-format on
-
-inline constexpr format_level principal_level = 9;
 
 /// One Raft entry of the broker: the effects of one request.
 struct log_entry {
@@ -377,8 +376,8 @@ struct log_entry {
   /// from here on.
   format_level level = first_level;
   /// Who sent the request: the `sub` of its token. Empty without a token, and
-  /// for the broker's own entries. It is not encoded below `principal_level`,
-  /// and never raises the level.
+  /// for the broker's own entries. It is not encoded below
+  /// `feature::principal`, and never raises the level.
   std::string principal = {};
 };
 

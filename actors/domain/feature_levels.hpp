@@ -1,38 +1,68 @@
-// The format levels of optional fields. An actor sets such a field only if
-// `group_context::can_write` allows its level; docs/formats.md lists what each
-// level brings.
+// The format level that each optional feature needs. A feature that may raise
+// the level asks `group_context::allows`; one that must not compares with the
+// current level. docs/formats.md describes the levels.
 
 #pragma once
 
 #include "persistence/format_level.hpp"
 
-namespace queen::domain {
+namespace queen::feature {
 
-/// Named pops and `onceField`. Neither raises the level.
-inline constexpr format_level pop_hints_level = 9;
+/// The cluster has an id. A restored cluster has at least this level.
+inline constexpr format_level cluster_identity = 2;
+
 /// A pop's reply reports the consumer group's stored conflation and filter.
-inline constexpr format_level group_settings_level = 3;
+inline constexpr format_level group_settings = 3;
 /// A cursor stores a retry delay.
-inline constexpr format_level retry_delay_level = 3;
+inline constexpr format_level retry_delay = 3;
+
+/// A stored result has an expiry time of its own.
+inline constexpr format_level result_expiry = 4;
+
 /// A cursor stores the worker's name and the last error.
-inline constexpr format_level worker_name_level = 5;
+inline constexpr format_level worker_name = 5;
+/// Commands name their caller.
+inline constexpr format_level caller = 5;
+/// Older versions would treat a cluster event as a client's key.
+inline constexpr format_level cluster_events = 5;
+/// Nodes ask each other for their status and metrics.
+inline constexpr format_level peer_queries = 5;
+
 /// Poison isolation, `alsoCompleted`, the origins of dead letters and filter
 /// floors.
-inline constexpr format_level isolation_level = 7;
-/// A stored result has an expiry time of its own.
-inline constexpr format_level result_expiry_level = 4;
+inline constexpr format_level isolation = 7;
+/// A replayed message carries its origin.
+inline constexpr format_level replay_origin = 7;
 /// An explained pop marks counts that are upper bounds.
-inline constexpr format_level approximate_counts_level = 7;
+inline constexpr format_level approximate_counts = 7;
 /// Replies carry `failedIndex`, `retryCount` and renewed partitions.
-inline constexpr format_level reply_details_level = 7;
+inline constexpr format_level reply_details = 7;
 /// The log records how far the cluster clock lags.
-inline constexpr format_level recorded_lag_level = 7;
-/// A pop's reply marks the batches that follow a lease expiry.
-inline constexpr format_level expiry_mark_level = 8;
-/// The reply to a flow policy reports settings without effect.
-inline constexpr format_level flow_warning_level = 8;
-/// Cursors record how a job ended, and large queues get a tally. Neither raises
-/// the level.
-inline constexpr format_level job_state_level = 8;
+inline constexpr format_level recorded_lag = 7;
+/// Storing a subscription again does not overwrite it.
+inline constexpr format_level keeps_subscription = 7;
+/// A group remembers more than one replaced filter.
+inline constexpr format_level filter_history = 7;
+/// The groups of a deleted queue are stored.
+inline constexpr format_level former_groups = 7;
+/// Nodes report their traffic to each other.
+inline constexpr format_level traffic_report = 7;
 
-} // namespace queen::domain
+/// A pop's reply marks the batches that follow a lease expiry.
+inline constexpr format_level expiry_mark = 8;
+/// The reply to a flow policy reports settings without effect.
+inline constexpr format_level flow_warning = 8;
+/// Cursors record how a job ended, and large queues get a tally.
+inline constexpr format_level job_state = 8;
+/// Older leaders would take the subscription that a seek creates as final, and
+/// reject the filter of the group's first pop.
+inline constexpr format_level seek_subscription = 8;
+/// The timer index of a deleted queue is erased in the background.
+inline constexpr format_level sliced_timer_cleanup = 8;
+
+/// An entry records the subject of its request's token.
+inline constexpr format_level principal = 9;
+/// Named pops and `onceField`.
+inline constexpr format_level pop_hints = 9;
+
+} // namespace queen::feature

@@ -8,8 +8,6 @@
 
 namespace queen::actors::former_groups {
 
-/// Below this level nothing is stored.
-inline constexpr format_level since = 7;
 inline constexpr domain::time_us retention_us = 600ll * 1000000;
 
 /// The row's value is its expiry time.

@@ -12,9 +12,6 @@
 
 namespace queen::domain {
 
-/// The format level from which messages can carry an origin.
-inline constexpr format_level replay_origin_level = 7;
-
 struct replay_origin {
   // Of the first original, however often it has been replayed since.
   uuid message_id;

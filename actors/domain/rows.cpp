@@ -1,5 +1,6 @@
 #include "actors/domain/rows.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/record_codec.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/tally.hpp"
@@ -355,7 +356,7 @@ result<queue_address> decode_queue_address(std::string_view bytes) {
 }
 
 std::string encode(const replay_origin& origin) {
-  return encode_row(origin, replay_origin_level,
+  return encode_row(origin, feature::replay_origin,
                     48 + origin.transaction_id.size() + origin.group.size());
 }
 

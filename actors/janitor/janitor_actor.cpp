@@ -86,7 +86,7 @@ void janitor_impl::step() {
     return submit(std::move(*rotation));
   state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
-  if (context_->level() >= domain::job_state_level) {
+  if (context_->level() >= feature::job_state) {
     if (const auto slice = tallies_.step())
       effects.insert(effects.begin(), *slice);
     if (tallies_.has_work())

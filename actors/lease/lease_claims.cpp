@@ -1,6 +1,7 @@
 #include "actors/lease/lease_claims.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/protocol/reply_details.hpp"
 
 namespace queen::actors {
@@ -42,10 +43,10 @@ lease_state::claim_grant grant_of(const group_context& context,
   grant.expires_at =
     context.now() + padded(seconds * domain::second_us, context.clock_lag_us());
   grant.auto_ack = request.auto_ack;
-  if (!request.worker.empty() && context.can_write(domain::worker_name_level))
+  if (!request.worker.empty() && context.allows(feature::worker_name))
     grant.worker = request.worker;
   grant.delivery_limit = request.options.delivery_limit;
-  grant.isolates = suspect && context.can_write(domain::isolation_level);
+  grant.isolates = suspect && context.allows(feature::isolation);
   return grant;
 }
 
@@ -120,7 +121,7 @@ dead_letter_if_exhausted(const lease_data& lease,
   const auto row = lease.stored.row();
   auto effects = lease.state.dead_letter_exhausted(
     options, lease.context.env->new_uuid(), row ? row->log_start : 0,
-    lease.context.can_write(domain::isolation_level));
+    lease.context.allows(feature::isolation));
   lease.keep_origins(effects);
   lease.record_end({domain::job_status::dead, "delivery limit"}, effects);
   return effects;

@@ -50,14 +50,14 @@ void lease_data::drop_finished_batch() {
 
 void lease_data::record_end(const job_outcome& outcome,
                             std::vector<domain::effect>& effects) const {
-  if (is_job && context.level() >= domain::job_state_level)
+  if (is_job && context.level() >= feature::job_state)
     record_job_end(state, outcome, context.now(), effects);
 }
 
 void lease_data::keep_origins(std::vector<domain::effect>& effects) const {
   for (auto& effect : effects)
     if (auto dead_letter = std::get_if<domain::file_dead_letter>(&effect))
-      dead_letter->keeps_origin = context.can_write(domain::isolation_level);
+      dead_letter->keeps_origin = context.allows(feature::isolation);
 }
 
 void lease_data::show(inspection_fields& out) const {

@@ -17,8 +17,7 @@ group_rows_view group_rows(const lease_data& lease) {
 // at once, as in its release.
 domain::queue_options writable_options(const lease_data& lease,
                                        domain::queue_options options) {
-  if (options.retry_delay != 0 &&
-      !lease.context.can_write(domain::retry_delay_level))
+  if (options.retry_delay != 0 && !lease.context.allows(feature::retry_delay))
     options.retry_delay = 0;
   return options;
 }
@@ -32,7 +31,7 @@ vote vote_on_acks(lease_data& lease, const prepare& request,
   auto decision = lease.state.prepare_acks(
     request.transaction(), request.items,
     writable_options(lease, request.options), now, messages,
-    lease.context.level() >= domain::worker_name_level);
+    lease.context.level() >= feature::worker_name);
   lease.keep_origins(decision.effects);
   if (lease.is_job)
     lease.record_end(
@@ -46,7 +45,7 @@ vote vote_on_acks(lease_data& lease, const prepare& request,
     lease.context.clustered() || request.transaction().fingerprint != 0;
   for (auto& ack : out.acks)
     if (ack.also_completed != 0 && encoded &&
-        !lease.context.can_write(domain::isolation_level))
+        !lease.context.allows(feature::isolation))
       ack.also_completed = 0;
   return out;
 }
@@ -68,7 +67,7 @@ uint64_t filter_floor_after(const lease_data& lease,
                             const domain::move_group& seek) {
   auto group = seek.partition ? group_rows(lease).subscription() : std::nullopt;
   return group && group->where_since != 0 &&
-             lease.context.can_write(domain::isolation_level)
+             lease.context.allows(feature::isolation)
            ? group->where_since + 1
            : 0;
 }

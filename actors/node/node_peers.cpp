@@ -1,6 +1,7 @@
 // A node's traffic with its peers: message routing, status queries and
 // announcements.
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
@@ -53,7 +54,7 @@ void node::query_peer(raft::node_id peer, std::string query_text,
   auto link = links_ ? links_->to(peer) : peer_link_actor{};
   if (!link)
     return on_reply(error{errc::not_found, "no member has this id"});
-  if (auto supported = formats_->check_node(peer, peer_queries_since);
+  if (auto supported = formats_->check_node(peer, feature::peer_queries);
       !supported)
     return on_reply(supported.reason());
   auto deadline_us = parts_.env->steady_us() + timeout.count();

@@ -107,7 +107,7 @@ result<void> group_context::check_format(const domain::command& command) const {
                                        : formats->check_members(group, needed);
 }
 
-bool group_context::can_write(format_level level) const {
+bool group_context::allows(format_level level) const {
   return level <= this->level() || !formats ||
          formats->check_members(group, level);
 }

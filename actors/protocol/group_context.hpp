@@ -192,7 +192,7 @@ struct group_context {
   /// cannot; timeout while a member's level is unknown.
   result<void> check_format(const domain::command& command) const;
   /// Whether every member can read what is written at this level.
-  bool can_write(format_level level) const;
+  bool allows(format_level level) const;
 };
 using context_ptr = std::shared_ptr<group_context>;
 

@@ -21,7 +21,7 @@ other_active_key(const group_context& context) {
 }
 
 bool may_use_own_key(const group_context& context) {
-  return context.can_write(payload_key::named_level) &&
+  return context.allows(payload_key::named_level) &&
          (!context.formats ||
           context.formats->peers_accept_key(context.group,
                                             context.store->payload_key->id()));

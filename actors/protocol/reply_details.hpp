@@ -10,12 +10,12 @@ namespace queen::actors {
 /// In a cluster the reply may be forwarded to a node of an older version. A
 /// standalone node never encodes it.
 inline bool can_reply_with_details(const group_context& context) {
-  return !context.clustered() || context.can_write(domain::reply_details_level);
+  return !context.clustered() || context.allows(feature::reply_details);
 }
 
 /// Whether a pop's reply may set `after_expiry`. Replies raise no level.
 inline bool can_mark_expiry(const group_context& context) {
-  return !context.clustered() || context.can_write(domain::expiry_mark_level);
+  return !context.clustered() || context.allows(feature::expiry_mark);
 }
 
 } // namespace queen::actors

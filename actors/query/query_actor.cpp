@@ -53,7 +53,7 @@ void query_impl::finish(domain::reply reply) {
   done_ = true;
   // A node below that level could not read the reply.
   if (auto explained = std::get_if<domain::explain_reply>(&reply);
-      explained && !context_->can_write(domain::approximate_counts_level))
+      explained && !context_->allows(feature::approximate_counts))
     for (auto& partition : explained->partitions)
       partition.approximate = false;
   for (auto& event : watched_)

@@ -1,6 +1,7 @@
 #include "actors/tenant_group/filter_change.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -81,7 +82,7 @@ result<domain::group_record> filter_change::finish(bool has_history) {
                  "messages from before the last filter change are still "
                  "waiting: let the group consume them, or upgrade all nodes to "
                  "format level " +
-                   std::to_string(filter_history_level)};
+                   std::to_string(feature::filter_history)};
   if (history_bytes(history_) > filter_history_bytes_max)
     return error{errc::bad_request,
                  "the group's earlier filters that still have messages waiting "

@@ -10,8 +10,6 @@
 
 namespace queen::actors {
 
-/// Below this format level a group remembers one replaced filter only.
-inline constexpr format_level filter_history_level = 7;
 /// Maximum total size of the replaced filters that still have messages waiting.
 inline constexpr size_t filter_history_bytes_max = 1 << 20;
 

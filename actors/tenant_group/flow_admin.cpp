@@ -91,7 +91,7 @@ void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
   domain::flow_reply reply{true, command.policy};
   reply.lacks_separator =
     command.policy && lacks_separator(*command.policy, queue->record.options) &&
-    (!context_->clustered() || context_->can_write(domain::flow_warning_level));
+    (!context_->clustered() || context_->allows(feature::flow_warning));
   if (current == command.policy)
     return log_.reply_after_barrier(std::move(client), std::move(reply));
   registry_.consumer_group(command.tenant, command.queue, command.group)

@@ -9,10 +9,6 @@
 
 namespace queen::actors {
 
-/// Older leaders would take the subscription that a seek creates as final, and
-/// reject the filter of the group's first pop.
-inline constexpr format_level seek_subscription_level = 8;
-
 class group_scan {
 public:
   struct partition_ref {

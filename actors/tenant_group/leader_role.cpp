@@ -26,7 +26,7 @@ bool leader_role::lead(const leading& start) {
   context->consumers = start.consumers;
   auto& status = *base_->status;
   status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
-                     context->level() >= domain::recorded_lag_level);
+                     context->level() >= feature::recorded_lag);
   context->leading_since = context->now();
   load_encryption_switch(*context);
   sequencer_ = std::make_unique<sequencer>(self_, context, start, recent_,

@@ -41,7 +41,7 @@ std::shared_ptr<const Command> share_command(const request& received,
 void raise_level_for(const domain::command& command,
                      const group_context& context, leader_log& log) {
   const auto level = domain::level_needed(command);
-  if (level > context.level() && context.can_write(level))
+  if (level > context.level() && context.allows(level))
     log.append({}, {}, {}, level);
 }
 

@@ -1,6 +1,7 @@
 #include "actors/tenant_group/subscription_admin.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/tenant_group/audit_events.hpp"
@@ -38,8 +39,8 @@ public:
             domain::reply_to client)
     : admin_(admin), parts_(admin.parts_), command_(std::move(command)),
       client_(std::move(client)), event_(to_audit_event(*command_)),
-      scan_(command_, parts_.context->can_write(filter_history_level),
-            parts_.context->can_write(seek_subscription_level)),
+      scan_(command_, parts_.context->allows(feature::filter_history),
+            parts_.context->allows(feature::seek_subscription)),
       counting_scan_(scan_),
       part_size_(parts_.context->limits.partitions_per_part) {}
 
@@ -267,7 +268,7 @@ public:
     const auto& context = *parts_.context;
     if (!change_.step(*context.store, subscription_rows_per_slice))
       return false;
-    auto group = change_.finish(context.can_write(filter_history_level));
+    auto group = change_.finish(context.allows(feature::filter_history));
     if (!group)
       parts_.log.reply_after_barrier(std::move(client_), group.reason());
     else
@@ -309,7 +310,7 @@ void subscription_admin::change_filter(const domain::subscribe_group& command,
   auto queue = parts_.queues.find(command.tenant, name);
   filter_change change{std::move(*group), command.where,
                        queue ? queue->record.id : 0,
-                       context.level() < filter_history_level};
+                       context.level() < feature::filter_history};
   parts_.work.submit(std::make_shared<filter_task>(
     parts_, command, std::move(change), std::move(client)));
 }

@@ -1,5 +1,6 @@
 #include "actors/transaction/transaction_actor.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/reply_details.hpp"
@@ -294,7 +295,7 @@ domain::time_us
 transaction_impl::result_expiry(const open_transaction& open) const {
   const auto window_us = context_->limits.idempotency_window_us;
   return window_us > outcomes::kept_us &&
-             context_->can_write(domain::result_expiry_level)
+             context_->allows(feature::result_expiry)
            ? open.plan->now + window_us
            : 0;
 }

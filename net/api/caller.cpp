@@ -1,5 +1,6 @@
 #include "net/api/caller.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/text.hpp"
 #include "actors/node/node.hpp"
 
@@ -9,13 +10,10 @@ namespace queen::net {
 
 namespace {
 
-// The first format level whose commands have a field for the caller.
-constexpr format_level caller_format_level = 5;
-
 struct subject_setter {
   const std::string& subject;
   bool at_level;          // the Raft group has reached that level
-  bool records_principal; // it has reached `domain::principal_level`
+  bool records_principal; // it has reached `feature::principal`
 
   template <class Command>
   void operator()([[maybe_unused]] Command& command) const {
@@ -70,13 +68,12 @@ void add_caller(domain::command& command, const std::string& subject,
   if (subject.empty() && (!pop || pop->worker.empty()))
     return;
   const auto level = node.status(group).level.load();
-  const bool at_level = level >= caller_format_level;
+  const bool at_level = level >= feature::caller;
   const bool readable =
-    at_level || node.members_support(group, caller_format_level);
+    at_level || node.members_support(group, feature::caller);
   if (readable && !subject.empty())
-    std::visit(
-      subject_setter{subject, at_level, level >= domain::principal_level},
-      command);
+    std::visit(subject_setter{subject, at_level, level >= feature::principal},
+               command);
   if (!readable && pop)
     pop->worker.clear();
 }

@@ -14,8 +14,6 @@
 
 namespace queen::net {
 
-inline constexpr format_level traffic_report_level = 7;
-
 struct traffic_count {
   uint64_t total = 0;  // since the node started
   uint64_t recent = 0; // in the last rolling_count::window_s seconds

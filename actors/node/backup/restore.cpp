@@ -1,5 +1,6 @@
 #include "actors/node/backup/restore.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/node/backup/restore_identity.hpp"
 #include "actors/node/backup/store_copier.hpp"
 #include "actors/replication/applier/applier_state.hpp"
@@ -146,7 +147,7 @@ restorer::create_log(std::vector<persistence::log_append> records) const {
 result<void> restorer::populate() {
   // Writes FORMAT with zero groups, so that a partial restore cannot boot. That
   // precedes the long verification: an empty directory would boot without data.
-  TRY(format_.allow(std::max(manifest_.level, identity_level)));
+  TRY(format_.allow(std::max(manifest_.level, feature::cluster_identity)));
   TRY(format_.name_cluster(to_string(wiring_.env->new_uuid())));
   wiring_.notice(fmt::format(
     "{}: created by queend {} on node {} at {}; verifying checksums", backup_,

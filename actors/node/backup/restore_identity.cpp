@@ -1,5 +1,6 @@
 #include "actors/node/backup/restore_identity.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/applier/meta_rows.hpp"
 
@@ -34,8 +35,9 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
     batch->put(key::meta(cluster_row),
                {reinterpret_cast<const char*>(identity.cluster.bytes.data()),
                 identity.cluster.bytes.size()});
-    if (state.level() < identity_level)
-      batch->put(key::meta(level_row), encode_number(identity_level));
+    if (state.level() < feature::cluster_identity)
+      batch->put(key::meta(level_row),
+                 encode_number(feature::cluster_identity));
   }
   const auto first_version = static_cast<version_t>(identity.now);
   batch->put(key::meta(versions_from_row), encode_number(first_version));

@@ -9,10 +9,6 @@
 
 namespace queen::actors {
 
-/// The first format level with cluster ids. A restored cluster has at least
-/// this level.
-inline constexpr format_level identity_level = 2;
-
 struct restore_identity {
   domain::uuid cluster; // the new id, stored in group 0
   /// Microseconds since 1970. KV versions, and thus lock tokens, continue from

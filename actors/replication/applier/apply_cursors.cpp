@@ -3,6 +3,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/former_groups.hpp"
 
@@ -11,9 +12,6 @@ namespace queen::actors {
 using namespace domain;
 
 namespace {
-
-// From this level on, storing a subscription again does not overwrite it.
-constexpr format_level keeps_subscription_level = 7;
 
 result<uuid> tenant_of_head(const apply_batch& batch, partition_head& head) {
   if (head.tenant.nil()) {
@@ -87,11 +85,11 @@ result<void> apply_effect(apply_context& context, const put_group& effect) {
     key::group(effect.tenant, effect.group.queue, effect.group.group);
   // A consumer group may store its subscription again while a pause or a new
   // filter is in flight. The stored row is then the newer one.
-  if (batch.level >= keeps_subscription_level)
+  if (batch.level >= feature::keeps_subscription)
     if (auto stored = read_row<group_record>(batch.rows.store(), row_key);
         stored && stored->created_at == effect.group.created_at)
       return {};
-  if (batch.level >= former_groups::since)
+  if (batch.level >= feature::former_groups)
     former_groups::forget(batch.rows, effect.tenant, effect.group);
   auto group = effect.group;
   // The leader does not know the index of an entry that it proposes.

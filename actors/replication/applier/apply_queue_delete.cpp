@@ -5,6 +5,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/replication/applier/deleted_timers.hpp"
@@ -89,7 +90,7 @@ void erase_leases(pending_rows& rows, queue_id queue) {
 void erase_named_rows(apply_context& context, const erase_queue& effect,
                       bool written) {
   auto& rows = context.batch.rows;
-  if (effect.queue != 0 && context.batch.level >= former_groups::since)
+  if (effect.queue != 0 && context.batch.level >= feature::former_groups)
     former_groups::remember(rows, effect.tenant, effect.name,
                             context.out.stamp);
   rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);

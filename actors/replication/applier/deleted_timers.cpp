@@ -1,5 +1,6 @@
 #include "actors/replication/applier/deleted_timers.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 namespace queen::actors::deleted_timers {
@@ -45,7 +46,8 @@ void continue_at(apply_context& context, std::string_view prefix,
 void erase(apply_context& context, const erase_queue& effect, bool written) {
   auto& rows = context.batch.rows;
   const auto prefix = key::timers_of(effect.tenant, effect.name);
-  if (context.batch.level >= sliced_since && has_many(rows.store(), prefix))
+  if (context.batch.level >= feature::sliced_timer_cleanup &&
+      has_many(rows.store(), prefix))
     continue_at(context, prefix, key::timers_due());
   else
     erase_index_entries(context, prefix);

@@ -9,9 +9,6 @@
 
 namespace queen::actors::deleted_timers {
 
-/// Below this level, the deletion itself erases all index entries.
-inline constexpr format_level sliced_since = 8;
-
 /// `written`: see `pending_rows::erase_prefix`.
 void erase(apply_context& context, const domain::erase_queue& effect,
            bool written);

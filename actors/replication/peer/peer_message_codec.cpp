@@ -22,12 +22,13 @@ namespace queen::domain {
     static constexpr uint8_t number = on_the_wire;                             \
     static constexpr format_level since = first;                               \
   };
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.def"
 
 } // namespace queen::domain
 
 static_assert(queen::domain::operation<queen::actors::peer_query>::since ==
-              queen::actors::peer_queries_since);
+              feature::peer_queries);
 
 namespace queen::raft {
 

@@ -81,7 +81,6 @@ struct snapshot_progress {
 
 /// An administrative query for a peer's status or metrics. Query and response
 /// are text that only the HTTP front ends interpret.
-inline constexpr format_level peer_queries_since = 5; // as operations.def says
 struct peer_query {
   uint64_t query_id = 0; // assigned by the sender
   std::string text;

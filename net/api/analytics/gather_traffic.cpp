@@ -1,5 +1,6 @@
 #include "net/api/analytics/gather_traffic.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "net/api/peer_queries.hpp"
 #include "net/metrics/node_metrics.hpp"
 
@@ -14,7 +15,7 @@ void gather_traffic(const node_services& services, const domain::uuid& tenant,
       for (auto& [id, member] : view.members)
         if (id != view.self)
           peers.push_back(id);
-      if (!services.node.members_support(0, traffic_report_level))
+      if (!services.node.members_support(0, feature::traffic_report))
         peers.swap(skipped);
       query_peers(
         services, peers, std::string{traffic_query_prefix} + to_string(tenant),

@@ -1,5 +1,6 @@
 #include "net/api/diagnostics/events.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/event_list.hpp"
 #include "config/json/json_writer.hpp"
@@ -15,8 +16,6 @@ namespace {
 
 namespace events = actors::events;
 
-// Older versions would treat an event as a client's key.
-constexpr format_level events_format_level = 5;
 // Events queue up only while the cluster has no leader.
 constexpr size_t queued_events_max = 64;
 
@@ -73,7 +72,7 @@ parsed<local_query> list_events(const request_context& request) {
 
 void record_event(const node_services& services, const events::event& event,
                   const domain::uuid& id, std::function<void(bool)> on_done) {
-  if (!all_members_support(services.node, events_format_level)) {
+  if (!all_members_support(services.node, feature::cluster_events)) {
     if (on_done)
       on_done(false);
     return;

@@ -64,7 +64,7 @@ void limit_pop_hints(domain::command& command, format_level level) {
   if (auto* steps = std::get_if<domain::commit_steps>(&command);
       steps && steps->next)
     pop = &*steps->next;
-  if (pop && level < domain::pop_hints_level) {
+  if (pop && level < feature::pop_hints) {
     pop->name = {};
     pop->once_field.clear();
   }

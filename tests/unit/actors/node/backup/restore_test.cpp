@@ -1,5 +1,6 @@
 // A restore creates a complete cluster with a new identity, or nothing.
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/kv/kv_state.hpp"
 #include "actors/node/backup/restore.hpp"
 #include "actors/node/backup/restore_identity.hpp"
@@ -122,7 +123,7 @@ TEST_CASE("a backup of the first format level gets an identity, too") {
   CHECK_FALSE(cluster_of(*store)->nil());
   applier_state state{*store};
   REQUIRE(state.load());
-  CHECK(state.level() == identity_level);
+  CHECK(state.level() == feature::cluster_identity);
 }
 
 TEST_CASE("restored versions exceed any that the old cluster can have issued") {

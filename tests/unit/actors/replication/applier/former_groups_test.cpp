@@ -1,5 +1,6 @@
 // The mark that a deleted queue leaves for each of its consumer groups.
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/replication/applier/former_groups.hpp"
 #include "tests/unit/actors/committed.hpp"
 
@@ -51,7 +52,7 @@ struct subscribed_queue {
 } // namespace
 
 TEST_CASE("a deleted queue's groups are remembered until they subscribe") {
-  subscribed_queue queue{former_groups::since};
+  subscribed_queue queue{feature::former_groups};
   CHECK_FALSE(queue.remembers("g"));
   queue.erase();
   CHECK(queue.remembers("g"));
@@ -61,7 +62,7 @@ TEST_CASE("a deleted queue's groups are remembered until they subscribe") {
 }
 
 TEST_CASE("a former group is forgotten ten minutes after the last deletion") {
-  subscribed_queue queue{former_groups::since};
+  subscribed_queue queue{feature::former_groups};
   queue.erase();
   queue.now += former_groups::retention_us / 2;
   queue.create_and_subscribe();
@@ -74,7 +75,7 @@ TEST_CASE("a former group is forgotten ten minutes after the last deletion") {
 }
 
 TEST_CASE("former groups are not stored at a level that older nodes apply") {
-  subscribed_queue queue{former_groups::since - 1};
+  subscribed_queue queue{feature::former_groups - 1};
   queue.erase();
   CHECK_FALSE(queue.remembers("g"));
 }
