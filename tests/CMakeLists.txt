@@ -13,7 +13,7 @@ add_subdirectory(support)
 set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)
 foreach(layer docs tidy unit wire sim process fuzz client console packaging monitoring
     model compatibility deployment acceptance sdk/typescript sdk/python
-    conformance postgres sdk/go)
+    conformance postgres sdk/go drill)
   add_subdirectory(${layer})
 endforeach()
 

@@ -1,0 +1,1 @@
+"""The billing application of docs/billing-tutorial.md."""

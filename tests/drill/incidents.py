@@ -1,0 +1,293 @@
+"""What goes wrong. Each incident begins before its `yield`, and its cause ends after it.
+
+An incident never repairs what its cause has left behind; the alerts must lead to that.
+"""
+
+import contextlib
+import shutil
+import signal
+import ssl
+import subprocess
+from collections.abc import Callable, Iterator
+
+import releases
+from books import GROUPS
+from clock import LEASE_S, MINUTE, Clock
+from on_call import OnCall
+from queen_testing import DEADLINE_S, MIB, eventually
+from queen_testing.credentials import hs256_token
+from queen_testing.endpoints import Endpoint
+from queen_testing.postgres import Postgres
+from system import System
+
+Incident = Iterator[None]
+INCIDENTS: dict[str, Callable[[System], Incident]] = {}
+
+
+def incident(function: Callable[[System], Incident]) -> Callable[[System], Incident]:
+    INCIDENTS[function.__name__.replace("_", "-")] = function
+    return function
+
+
+def restart(system: System, program: str) -> None:
+    system.restart(program)
+    Clock(system).jump(LEASE_S + 1)
+
+
+def deploy(system: System, edit: releases.Edit, program: str = "workers") -> Incident:
+    system.edits.append(edit)
+    restart(system, program)
+    yield
+    system.edits.remove(edit)
+    restart(system, program)
+
+
+@incident
+def one_customer_fails(system: System) -> Incident:
+    yield from deploy(system, releases.ONE_CUSTOMER_FAILS)
+
+
+@incident
+def new_state_field(system: System) -> Incident:
+    yield from deploy(system, releases.NEW_STATE_FIELD)
+
+
+@incident
+def ledger_bug(system: System) -> Incident:
+    yield from deploy(system, releases.FAILS_AFTER_SQL)
+
+
+@incident
+def workflow_bug(system: System) -> Incident:
+    yield from deploy(system, releases.WORKFLOW_THROWS)
+
+
+@incident
+def invalid_rows(system: System) -> Incident:
+    yield from deploy(system, releases.PARTITION_TOO_LONG, "api")
+    Clock(system).drain_outbox()
+    for table in "outbox", "outbox_rejected":
+        system.sql.execute(f"UPDATE queen.{table} SET partition = payload->>'customer'")
+
+
+@incident
+def rollback(system: System) -> Incident:
+    for _ in deploy(system, releases.NEXT_VERSION):
+        system.place_orders()
+        Clock(system).settle()
+    yield
+    system.edits.append(releases.NEXT_VERSION)
+    restart(system, "workers")
+
+
+@incident
+def rolling_rewrite(system: System) -> Incident:
+    """Workers in the other language join, and then the first ones shut down."""
+    (system.languages["workers"],) = set(releases.LANGUAGES) - {system.languages["workers"]}
+    if previous := system.running.get("workers"):
+        system.start("workers")
+        system.place_orders()
+        Clock(system).settle()
+        system.place_orders()
+        previous.terminate()
+        assert previous.exit_code() == 0, f"SIGTERM ended the workers with {previous.returncode}"
+    yield
+
+
+@incident
+def payments_down(system: System) -> Incident:
+    system.provider.unavailable_paths |= {"/charges", "/transfers"}
+    yield
+    system.provider.unavailable_paths -= {"/charges", "/transfers"}
+
+
+@incident
+def mail_down(system: System) -> Incident:
+    system.provider.unavailable_paths.add("/mails")
+    yield
+    system.provider.unavailable_paths.remove("/mails")
+
+
+@incident
+def lost_responses(system: System) -> Incident:
+    system.provider.loses_responses = True
+    yield
+    system.provider.loses_responses = False
+
+
+@incident
+def workers_down(system: System) -> Incident:
+    system.kill("workers")
+    system.kill("statistics")
+    yield
+    system.start("statistics")
+    system.start("workers")
+    Clock(system).jump(LEASE_S + 1)
+
+
+@incident
+def relay_down(system: System) -> Incident:
+    system.kill("relay")
+    yield
+    system.start("relay")
+
+
+@incident
+def application_crash(system: System) -> Incident:
+    for program in "workers", "statistics", "relay":
+        restart(system, program)
+        system.place_orders(1)
+    yield
+
+
+@incident
+def database_down(system: System) -> Incident:
+    """Only for the application, because the checks read the tables."""
+    name = system.database.name
+    system.sql.execute(f"ALTER DATABASE {name} CONNECTION LIMIT 0")
+    system.column("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'")
+    system.is_database_usable = False
+    yield
+    system.sql.execute(f"ALTER DATABASE {name} CONNECTION LIMIT -1")
+    system.is_database_usable = True
+
+
+@incident
+def database_failover(system: System) -> Incident:
+    """A standby that has every commit takes over the primary's address."""
+    primary = system.postgres
+    standby = Postgres(primary.installation, primary)
+    eventually(lambda: "streaming" in system.column("SELECT state FROM pg_stat_replication"))
+    system.place_orders()
+    primary.stop()
+    standby.promote()
+    standby.crash()
+    shutil.rmtree(primary.data)
+    primary.data = standby.data
+    primary.start()
+    system.sql.close()
+    system.sql = system.database.connect(autocommit=True)
+    yield
+
+
+@incident
+def forgotten_pause(system: System) -> Incident:
+    stage = system.random.choice(GROUPS[:-1])
+    OnCall(system).run(f"queenctl cg pause {stage.group} {stage.queue}")
+    system.paused.add(stage)
+    yield
+
+
+@incident
+def seek_back(system: System) -> Incident:
+    OnCall(system).run("queenctl cg seek ledger payments --to beginning")
+    yield
+
+
+@incident
+def full_queue(system: System) -> Incident:
+    """The filler is in a partition of its own, which the groups skip."""
+    clock, groups = Clock(system), [stage for stage in GROUPS if stage.queue == "orders"]
+    for stage in groups:
+        clock.set_paused(stage, True)
+    system.broker.push("orders", [system.random.randbytes(MIB).hex()], "filler")
+    system.broker.configure("orders", maxStoredBytes=MIB)
+    for stage in groups:
+        path = f"consumer-groups/{stage.group}/queues/orders/partitions/filler/seek"
+        system.broker.api(path, {"toEnd": True})
+        clock.set_paused(stage, stage in system.paused)
+    yield
+    system.broker.configure("orders", maxStoredBytes=0)
+
+
+@contextlib.contextmanager
+def broker_down(system: System, clean: bool = False) -> Iterator[None]:
+    clock, broker = Clock(system), system.broker
+    now = clock.now()
+    (broker.stop if clean else broker.kill)()
+    yield
+    system.place_orders()
+    broker.start()
+    broker.wait_until_healthy()
+    clock.jump(max(0, now - clock.now()) + LEASE_S + 1)
+
+
+@incident
+def broker_restart(system: System) -> Incident:
+    with broker_down(system, clean=system.random.random() < 0.5):
+        system.place_orders()
+    yield
+
+
+@incident
+def proxy_errors(system: System) -> Incident:
+    """While the broker is down, a proxy at its address responds with its own error page."""
+    page = system.random.choice([400, 401, 404, 502]), b"<html>", {"Content-Type": "text/html"}
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*system.processes.certificate)
+    with broker_down(system):
+        proxy = Endpoint(lambda _: page, system.broker.port)
+        proxy.socket = tls.wrap_socket(proxy.socket, True, do_handshake_on_connect=False)
+        with proxy:
+            system.place_orders()
+            eventually(lambda: len(proxy.requests) >= 3 * (len(system.running) - 1))
+    yield
+
+
+@incident
+def secret_rotation(system: System) -> Incident:
+    """The clients find their new token only after the broker has rejected the old one."""
+    broker, secret = system.broker, system.random.randbytes(16).hex()
+    with broker_down(system):
+        broker.settings["JWT_SECRET"] = secret
+        broker.token = hs256_token(secret, sub="drill", role="admin")
+        broker.connection.headers = broker.connect().headers
+        system.token_file.with_suffix(".new").write_text(broker.token)
+        system.token_file.with_suffix(".new").replace(system.token_file)
+    yield
+
+
+@contextlib.contextmanager
+def frozen(system: System) -> Iterator[None]:
+    programs = [system.running[name] for name in {"workers", "statistics"} & set(system.running)]
+    for program in programs:
+        program.send_signal(signal.SIGSTOP)
+    system.place_orders()
+    Clock(system).drain_outbox()
+    yield
+    for program in programs:
+        program.send_signal(signal.SIGCONT)
+
+
+@incident
+def frozen_workers(system: System) -> Incident:
+    """They wake up with messages whose leases have expired."""
+    with frozen(system):
+        Clock(system).jump(10 * MINUTE)
+    yield
+
+
+def restore_broker(system: System, safe_orders: set[str], *arguments: str) -> None:
+    """The clients keep running, with whatever they have cached."""
+    broker = system.broker
+    with broker_down(system):
+        shutil.rmtree(broker.settings["QUEEN_RAFT_DIR"])
+        command = [broker.program, "--restore", *arguments]
+        result = subprocess.run(
+            command, env=broker.settings, capture_output=True, timeout=DEADLINE_S
+        )
+        assert result.returncode == 0, result
+        system.may_be_lost |= system.published_orders() - safe_orders
+
+
+@incident
+def restore(system: System) -> Incident:
+    """The backup has a backlog, which the ledger and the provider see before it is restored."""
+    backup = str(system.processes.folder / "backup")
+    with frozen(system):
+        safe_orders = system.published_orders()
+        system.broker.api("admin/backups", {"to": backup})
+    system.place_orders()
+    Clock(system).pass_time(20, jumps=system.random.randint(1, 3))
+    restore_broker(system, safe_orders, backup)
+    yield

@@ -1,0 +1,64 @@
+"""An operator who knows only `queenctl needs`, and pastes what it prints into a terminal."""
+
+import contextlib
+import os
+import re
+import select
+import subprocess
+
+from queen_testing import DEADLINE_S, Json
+from system import System
+
+# These describe the test's machine.
+IGNORED_RULES = "manual-clock", "disk-today", "disk-soon"
+SUGGESTION = re.compile(r"^ +([^:\n]+):  ((?:queenctl|curl) .*)$", re.M)
+
+
+class OnCall:
+    def __init__(self, system: System) -> None:
+        self.system = system
+
+    def alerts(self) -> list[Json]:
+        alerts = self.system.broker.api("needs")["needs"]
+        return [alert for alert in alerts if alert["rule"] not in IGNORED_RULES]
+
+    def paste(self, command: str) -> tuple[int, str]:
+        """Confirms if the command asks. Returns its exit status and output."""
+        variables = self.system.environment() | {"QUEEN_TOKEN": self.system.broker.token}
+        keyboard, terminal = os.openpty()
+        shell = subprocess.Popen(
+            ["bash", "-c", command],
+            env=variables | {"NO_COLOR": "1"},
+            stdin=terminal,
+            stdout=terminal,
+            stderr=terminal,
+        )
+        self.system.processes.callback(shell.kill)
+        os.close(terminal)
+        output = b""
+        with contextlib.suppress(OSError):  # The command has closed the terminal.
+            while select.select([keyboard], [], [], DEADLINE_S)[0]:
+                output += os.read(keyboard, 1 << 16)
+                if output.endswith(b"[y/N]\r\n"):
+                    os.write(keyboard, b"y\n")
+        status = shell.wait(DEADLINE_S)
+        os.close(keyboard)
+        text = output.decode().replace("\r", "")
+        with open(self.system.processes.folder / "terminal.log", "a") as log:
+            log.write(f"$ {command}\n{text}\n")
+        return status, text
+
+    def run(self, command: str) -> str:
+        status, output = self.paste(command)
+        assert status == 0, f"`{command}` exited with {status}: {output}"
+        return output
+
+    def follow_suggestions(self) -> list[str]:
+        """Returns the failures."""
+        failures = []
+        for _, command in SUGGESTION.findall(self.paste("queenctl needs")[1]):
+            status, output = self.paste(command)
+            is_warning = status == 1 and command.startswith("queenctl outbox status")
+            if status != 0 and not is_warning:
+                failures.append(f"`{command}` exited with {status}: {output.strip()}")
+        return failures
