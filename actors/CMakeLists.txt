@@ -1,5 +1,6 @@
 queen_library(queen_actors LIBS queen_raft CAF::core absl::time)
 queen_unit(queen_actors node COLD node)
+queen_unit(queen_actors archive COLD node/archive node/history)
 queen_unit(queen_actors domain domain protocol runtime flow node/admission)
 queen_unit(queen_actors delivery consumer_group lease partition)
 queen_unit(queen_actors transactions transaction kv timer_wheel janitor dead_letter)

@@ -398,6 +398,16 @@ std::vector<std::string> effective(const settings& what) {
   return out;
 }
 
+static const std::string archive_usage =
+  "queend --restore <archive> [--until <time> | --before-entry "
+  "[<group>:]<index>] [--cluster <id>]: creates a data directory from an "
+  "archive.\n"
+  "queend --fork <archive> [the same options]: serves a local copy with a "
+  "manual clock.\n"
+  "queend --history <archive> [--from <time> | --after-entry "
+  "[<group>:]<index>] [--until <time>] [--entity <name>] [--tenant <id>] "
+  "[--cluster <id>] [--no-values]: prints what each entry changed.\n";
+
 command_line_response
 respond_to_arguments(const std::vector<std::string>& arguments) {
   auto& first = arguments.at(0);
@@ -409,6 +419,8 @@ respond_to_arguments(const std::vector<std::string>& arguments) {
     return {"queend --restore <directory> creates a data directory at "
             "QUEEN_RAFT_DIR from a backup\n",
             2};
+  if (first.starts_with("--fork") || first.starts_with("--history"))
+    return {archive_usage, 2};
   // `--raft-dir=/x` and `--port 7000` mean settings.
   auto equals = first.find('=');
   auto name = first.substr(0, equals);
@@ -438,7 +450,9 @@ std::string settings_help() {
   settings usual;
   std::string out = "queend: a node of the Queen message broker.\nqueend "
                     "--restore <directory>: creates a data directory from a "
-                    "backup.\nqueend --rebuild: replaces the corrupt log or "
+                    "backup.\n" +
+                    archive_usage +
+                    "queend --rebuild: replaces the corrupt log or "
                     "FORMAT file of a single node."
                     "\nqueend --check: validates the settings.\nqueend "
                     "--health: exits with 0 if the running node is healthy."

@@ -5,7 +5,7 @@ else()
   set(rocksdb RocksDB::rocksdb-shared)
 endif()
 queen_library(queen_persistence LIBS queen_config fmt::fmt absl::strings
-  ${rocksdb} OpenSSL::Crypto ${XXHASH_LIBRARY})
+  ${rocksdb} OpenSSL::Crypto ${XXHASH_LIBRARY} ${ZSTD_LIBRARY})
 if(rocksdb STREQUAL RocksDB::rocksdb AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   set(crc_symbol _ZN7rocksdb6crc32c6ExtendEjPKcm) # rocksdb::crc32c::Extend
   target_compile_definitions(queen_persistence PRIVATE QUEEN_ROCKS_CRC_SYMBOL="${crc_symbol}")

@@ -12,7 +12,7 @@ add_subdirectory(support)
 # A command prefix for suites that start many nodes and do not test the disk.
 set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)
 foreach(layer docs tidy unit wire sim process fuzz client console packaging monitoring
-    model compatibility deployment acceptance sdk/typescript sdk/python
+    model compatibility deployment acceptance archive sdk/typescript sdk/python
     conformance postgres sdk/go drill)
   add_subdirectory(${layer})
 endforeach()

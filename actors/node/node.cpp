@@ -1,5 +1,6 @@
 #include "actors/node/node.hpp"
 
+#include "actors/node/archive/archiver.hpp"
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/recovery/log_recovery.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
@@ -132,6 +133,9 @@ result<void> node::start() {
   TRY(remove_stale_snapshots());
   TRY(check_free_space());
   TRY(persistence::catch_read_failure([this] { return open_stores(); }));
+  if (!settings_.archive.directory.empty())
+    settings_.log.archive =
+      std::make_shared<persistence::archive_hold>(settings_.groups);
   auto recovered =
     TRY(persistence::catch_read_failure([this] { return recover_log(); }));
   const auto& on_failure =
@@ -198,6 +202,9 @@ result<void> node::open_stores() {
     TRY(opened->state->load());
     opened->status->level = opened->state->level();
     opened->status->clock.attach(peer_clocks_, g, settings_.reset_clock);
+    if (settings_.fork)
+      opened->status->clock.on_peer_clock(*parts_.env,
+                                          settings_.fork->stamps[g]);
     groups_.push_back(std::move(opened));
   }
   return {};
@@ -249,6 +256,11 @@ void node::spawn(std::vector<raft::restored> recovered) {
       supervisor, watch{caf::actor_cast<caf::strong_actor_ptr>(shared.reader)});
     disk_readers_.push_back(
       unnamed(caf::actor_cast<caf::actor>(shared.reader)));
+  }
+  if (settings_.log.archive) {
+    disk_readers_.push_back(unnamed(spawn_archiver()));
+    caf::anon_send(supervisor, watch{caf::actor_cast<caf::strong_actor_ptr>(
+                                 disk_readers_.back().handle)});
   }
   for (auto& loader : shared.loaders->actors) {
     caf::anon_send(supervisor,
@@ -499,6 +511,8 @@ void node::stop() {
     else
       parts_.fatal(flushed.reason());
   }
+  if (archiver_)
+    archiver_->finish();
 }
 
 } // namespace queen::actors

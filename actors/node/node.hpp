@@ -17,6 +17,7 @@
 
 #pragma once
 
+#include "actors/node/archive/archive_settings.hpp"
 #include "actors/node/foreign_peers.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/replication/log_writer/log_writer_actor.hpp"
@@ -37,6 +38,7 @@
 
 namespace queen::actors {
 
+class archiver;
 struct backup_request;
 class survivor_watch;
 
@@ -93,6 +95,8 @@ struct node_settings {
   format_level format_hold = 0;
   snapshot_pace snapshots;
   domain::time_us events_kept_us = 30ll * 86400 * 1000000;
+  archive_settings archive;
+  std::optional<fork_origin> fork;
 };
 
 /// The node's dependencies, which the simulator replaces. All must outlive the
@@ -202,6 +206,12 @@ public:
   /// Starts an online backup of every Raft group. Only one runs at a time. Call
   /// from the thread that stops the node.
   void back_up(backup_request order);
+  /// Starts a base of the archive if one is due. Call regularly, from that
+  /// thread.
+  void start_due_base();
+  /// Empty if the node does not archive. From any thread.
+  std::optional<archive_status> archive() const;
+  const std::optional<fork_origin>& fork() const { return settings_.fork; }
 
   /// Stops every actor and flushes the stores if that fits, so that the next
   /// boot has nothing to replay. No request may be in flight.
@@ -236,6 +246,7 @@ private:
   tenant_group_actor spawn_tenant_group(uint32_t g,
                                         const shared_actors& shared);
   applier_actor spawn_applier(uint32_t g, const shared_actors& shared);
+  caf::actor spawn_archiver();
   void learn_cluster();
   fitness own_fitness() const;
   void on_peer_query(raft::node_id from, peer_query query);
@@ -270,6 +281,7 @@ private:
                                          // operators in shutdown order
   caf::actor backup_;                    // the most recent one
   std::weak_ptr<void> backup_running_;   // expires when the backup ends
+  std::shared_ptr<archiver> archiver_;   // null: no archive
   bool stopped_ = false;
 };
 

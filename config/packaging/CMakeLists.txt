@@ -18,7 +18,7 @@ install(FILES /usr/share/doc/librocksdb-dev/copyright
   DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.rocksdb OPTIONAL)
 
 # A service has one place on a machine, so only the package brings it.
-install(FILES queen.service queen-work@.service queen-outbox@.service
+install(FILES queen.service queen-work@.service queen-outbox@.service queen-archive.service
   DESTINATION /lib/systemd/system
   COMPONENT service EXCLUDE_FROM_ALL)
 # Secrets stand in it; systemd reads it as root.
@@ -42,7 +42,7 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Recurring timers read time zones, and key sets are fetched over HTTPS.
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, ca-certificates, tzdata")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "tzdata-legacy")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libpq5") # for the outbox relay
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libpq5, rclone") # for the outbox relay and the archive
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA

@@ -170,6 +170,18 @@ groups:
         `queenctl needs` have the error; a full or read-only QUEEN_BACKUP_DIR is the usual cause. Raise
         the limit if a backup takes longer than an hour.
 
+  - alert: QueenArchiveBehind
+    expr: >-
+      queen_archive_delay_seconds > 60 or min_over_time(queen_archive_failing[1m]) > 0
+      or increase(queen_archive_gaps_total[1h]) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.instance }}: the archive is failing, over a minute behind, or has a gap"
+      description: >-
+        `queenctl needs` has the cause. Check queen-archive.service and the disk of QUEEN_ARCHIVE_DIR.
+        After a gap the node takes a new base, and the alert ends within an hour.
+
   - alert: QueenCertificateExpiring
     expr: queen_certificate_expiry_timestamp_seconds - time() < 14 * 86400
     for: 10m

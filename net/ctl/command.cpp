@@ -16,8 +16,9 @@ const std::vector<command>& all_commands() {
                          &outbox_commands,         &diagnostic_commands,
                          &topology_commands,       &analytics_commands,
                          &cluster_commands,        &backup_commands,
-                         &config_commands,         &token_commands,
-                         &encryption_commands,     &utility_commands})
+                         &archive_commands,        &config_commands,
+                         &token_commands,          &encryption_commands,
+                         &utility_commands})
       for (auto& row : section())
         out.push_back(std::move(row));
     return out;

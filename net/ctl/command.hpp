@@ -86,6 +86,7 @@ std::vector<command> topology_commands();
 std::vector<command> cluster_commands();
 std::vector<command> encryption_commands();
 std::vector<command> backup_commands();
+std::vector<command> archive_commands();
 std::vector<command> config_commands();
 std::vector<command> token_commands();
 std::vector<command> utility_commands();

@@ -1,6 +1,7 @@
 #include "net/daemon/check_settings.hpp"
 
 #include "net/auth/key_source.hpp"
+#include "net/daemon/archive_config.hpp"
 #include "net/daemon/backup_scheduler.hpp"
 #include "net/daemon/platform.hpp"
 #include "net/daemon/wiring.hpp"
@@ -41,6 +42,8 @@ int run_settings_check(const config::environment& variables) {
   check(gateway_settings_of(*settings));
   check(cluster_config_of(*settings));
   check(payload_key_of(*settings));
+  check(archive_settings_of(*settings));
+  check(check_not_fork(*settings));
   auto backups =
     backup_schedule::from_settings(*settings, settings->raft_node_id);
   check(backups);

@@ -2,6 +2,7 @@
 
 #include "actors/node/buffered_store.hpp"
 #include "config/version.hpp"
+#include "net/daemon/archive_config.hpp"
 #include "net/daemon/backup_scheduler.hpp"
 #include "net/daemon/certificate_expiry.hpp"
 #include "net/daemon/clock_driver.hpp"
@@ -55,6 +56,8 @@ struct daemon_config {
   cluster_config cluster;
   persistence::payload_key_ptr payload_key;
   std::optional<backup_schedule> backups;
+  actors::archive_settings archive;
+  std::optional<actors::fork_origin> fork;
 };
 
 result<daemon_config> configure_daemon(const config::settings& settings) {
@@ -74,6 +77,7 @@ result<daemon_config> configure_daemon(const config::settings& settings) {
   out.gateway = TRY(gateway_settings_of(settings));
   out.cluster = TRY(cluster_config_of(settings));
   out.payload_key = TRY(payload_key_of(settings));
+  out.archive = TRY(archive_settings_of(settings));
   out.backups = TRY(backup_schedule::from_settings(settings, out.cluster.self));
   if (out.backups) {
     const auto warning = TRY(check_backup_location(*out.backups, settings));
@@ -282,8 +286,10 @@ actors::node_parts daemon::node_parts() {
 }
 
 result<void> daemon::boot_node() {
-  auto booted =
-    actors::node::boot(system_, repair_.boot_settings(), node_parts());
+  auto settings = repair_.boot_settings();
+  settings.archive = config_.archive;
+  settings.fork = config_.fork;
+  auto booted = actors::node::boot(system_, std::move(settings), node_parts());
   if (!booted && booted.reason().code == errc::damaged)
     on_storage_failure(booted.reason(), repair_);
   node_ = TRY(std::move(booted));
@@ -379,6 +385,7 @@ domain::time_us daemon::maintenance_time() {
 void daemon::maintain() {
   if (backup_scheduler_ && node_->caught_up())
     backup_scheduler_->poll(*node_);
+  node_->start_due_base();
   certificate_expiries expiries;
   if (tls_)
     expiries["QUEEN_TLS_CERT"] = chain_expiry(tls_->context().get());
@@ -395,9 +402,12 @@ void daemon::maintain() {
     });
 }
 
-result<void> serve(const config::settings& settings,
-                   const std::string& manager) {
+result<void> serve(const config::settings& settings, const std::string& manager,
+                   const std::optional<actors::fork_origin>& fork) {
+  if (!fork)
+    TRY(check_not_fork(settings));
   auto parsed = TRY(configure_daemon(settings));
+  parsed.fork = fork;
   daemon broker{settings, std::move(parsed)};
   if (!TRY(broker.resume_repair()))
     return {};
@@ -422,9 +432,10 @@ int log_failure(const error& failure) {
   return 1;
 }
 
-int run_broker(const config::settings& settings, const std::string& manager) {
+int run_broker(const config::settings& settings, const std::string& manager,
+               const std::optional<actors::fork_origin>& fork) {
   set_up_logging(settings);
-  if (auto served = serve(settings, manager); !served)
+  if (auto served = serve(settings, manager, fork); !served)
     return log_failure(served.reason());
   spdlog::info("stopped");
   return 0;

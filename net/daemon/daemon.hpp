@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/node/archive/archive_settings.hpp"
 #include "config/error.hpp"
 #include "config/settings.hpp"
 
@@ -13,6 +14,7 @@ int log_failure(const error& failure);
 
 /// Runs until a signal stops it, and returns the exit status. `manager` is the
 /// service manager's notification socket (service_manager.hpp).
-int run_broker(const config::settings& settings, const std::string& manager);
+int run_broker(const config::settings& settings, const std::string& manager,
+               const std::optional<actors::fork_origin>& fork = std::nullopt);
 
 } // namespace queen::net

@@ -32,11 +32,11 @@ int main(int argc, char** argv) {
   using namespace queen;
   spdlog::set_default_logger(spdlog::stderr_logger_mt("queend"));
   const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const bool restore = arguments.size() == 2 && arguments[0] == "--restore";
+  const bool replay = net::is_replay_command(arguments);
   const bool check = arguments.size() == 1 && arguments[0] == "--check";
   const bool probe = arguments.size() == 1 && arguments[0] == "--health";
   const bool rebuild = arguments.size() == 1 && arguments[0] == "--rebuild";
-  if (!arguments.empty() && !restore && !rebuild && !check && !probe) {
+  if (!arguments.empty() && !replay && !rebuild && !check && !probe) {
     const auto response = config::respond_to_arguments(arguments);
     std::fputs(response.text.c_str(), response.status == 0 ? stdout : stderr);
     return response.status;
@@ -48,6 +48,8 @@ int main(int argc, char** argv) {
     std::signal(SIGHUP, SIG_IGN);
   ::umask(0077); // stored data is private to the broker's user
   auto variables = read_environment();
+  if (replay && arguments[0] == "--fork")
+    variables.emplace("QUEEN_BIND_ADDR", "127.0.0.1");
   if (check)
     return net::run_settings_check(variables);
   const auto settings = net::load_settings(variables, net::this_platform());
@@ -57,6 +59,6 @@ int main(int argc, char** argv) {
     return net::run_health_probe(*settings);
   if (rebuild)
     return net::run_rebuild(*settings);
-  return restore ? net::run_restore(*settings, arguments[1])
-                 : net::run_broker(*settings, variables["NOTIFY_SOCKET"]);
+  return replay ? net::run_replay_command(*settings, arguments, variables)
+                : net::run_broker(*settings, variables["NOTIFY_SOCKET"]);
 }

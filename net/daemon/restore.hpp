@@ -1,4 +1,5 @@
-// `queend --restore <directory>`: creates a data directory from a backup.
+// The commands that read a backup or an archive: `queend --restore`, `--fork`
+// and `--history`.
 
 #pragma once
 
@@ -8,8 +9,12 @@
 
 namespace queen::net {
 
-/// Restores into QUEEN_RAFT_DIR and returns the exit status.
-int run_restore(const config::settings& settings,
-                const std::string& backup_directory);
+/// Whether the arguments start with one of these commands and its directory.
+bool is_replay_command(const std::vector<std::string>& arguments);
+
+/// Returns the exit status.
+int run_replay_command(const config::settings& settings,
+                       const std::vector<std::string>& arguments,
+                       const config::environment& variables);
 
 } // namespace queen::net

@@ -4,9 +4,11 @@
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
 #include "config/ensure.hpp"
+#include "config/fork_guard.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
 #include "net/api/messages/pop_hints.hpp"
+#include "net/gateway/fork_policy.hpp"
 #include "net/gateway/reply_collector.hpp"
 #include "net/gateway/reply_scope.hpp"
 #include "net/http/encodings.hpp"
@@ -246,6 +248,9 @@ void gateway::admit(const route& target, const request_context& context,
     return client.send(
       reject(target, {errc::storage_full,
                       "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"}));
+  if (node_.fork() && uses_outbox_checkpoint(*command))
+    return client.send(reject(
+      target, {errc::bad_request, std::string{config::fork_rejects_relay}}));
   // The leader rejects the steps that add data one by one, because some of them
   // may have committed earlier.
   if (auto steps = std::get_if<domain::commit_steps>(command.get()))

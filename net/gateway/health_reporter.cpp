@@ -108,6 +108,13 @@ http_response health_reporter::health() {
     .text("engine", "raft")
     .text("version", version)
     .text("clock", env_.manual() ? "manual" : "system");
+  if (const auto& origin = node_.fork())
+    out.key("fork")
+      .begin_object()
+      .text("cluster", origin->cluster)
+      .number("group", origin->group)
+      .number("entry", origin->entry)
+      .end_object();
   if (!missing.empty())
     out.text("reason", missing);
   out.key("raft").begin_object();

@@ -98,8 +98,9 @@ std::optional<backup_owner> owner_of_incomplete(disk& storage,
 
 result<void> begin_backup(disk& storage, const std::string& backup,
                           const backup_manifest& manifest) {
+  // The shipping of an archive skips files with this suffix.
   return replace_file(storage, backup, backup_manifest::incomplete_name,
-                      encode(manifest));
+                      encode(manifest), ".tmp");
 }
 
 result<void> complete_backup(disk& storage, const std::string& backup,

@@ -51,6 +51,16 @@ result<void> check_backup_directory(const std::string& target,
   return {};
 }
 
+bool is_inside(const std::string& path, const std::string& directory) {
+  const auto resolve = [](const std::string& name) {
+    std::error_code failed;
+    const auto absolute = std::filesystem::absolute(name, failed);
+    const auto resolved = std::filesystem::weakly_canonical(absolute, failed);
+    return failed ? absolute.lexically_normal() : resolved;
+  };
+  return !directory.empty() && is_within(resolve(path), resolve(directory));
+}
+
 std::string location_warning(const std::string& path, file_system_kind kind) {
   if (is_within(path, "/tmp") || is_within(path, "/var/tmp"))
     return path +

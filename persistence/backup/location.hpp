@@ -13,6 +13,9 @@ namespace queen::persistence {
 result<void> check_backup_directory(const std::string& target,
                                     const std::string& data);
 
+/// Whether `path` is `directory` or lies in it. Neither needs to exist. Blocks.
+bool is_inside(const std::string& path, const std::string& directory);
+
 enum class file_system_kind { durable, memory, overlay };
 
 /// Why a backup at this canonical path may vanish; empty if it is safe.

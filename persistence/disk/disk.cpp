@@ -48,9 +48,10 @@ read_file(disk& on, const std::string& directory, const std::string& name) {
 }
 
 result<void> replace_file(disk& on, const std::string& directory,
-                          const std::string& name, std::string_view bytes) {
+                          const std::string& name, std::string_view bytes,
+                          std::string_view temporary_suffix) {
   auto path = directory + "/" + name;
-  auto temporary = path + ".new";
+  auto temporary = path + std::string{temporary_suffix};
   auto fresh = TRY(on.create(temporary));
   TRY(fresh->write_at(0, bytes));
   TRY(fresh->sync());

@@ -102,6 +102,7 @@ result<std::optional<std::string>>
 read_file(disk& on, const std::string& directory, const std::string& name);
 /// Replaces a small file so that a crash leaves the old or the new one.
 result<void> replace_file(disk& on, const std::string& directory,
-                          const std::string& name, std::string_view bytes);
+                          const std::string& name, std::string_view bytes,
+                          std::string_view temporary_suffix = ".new");
 
 } // namespace queen::persistence

@@ -21,6 +21,8 @@ void entry_index::add(const log_append& record, const segment_range& bytes) {
   if (record.kind == record_kind::snapshot || group.base_index == 0 ||
       record.index <= group.base_index || record.index > group.last() + 1) {
     group = {record.index, record.term, {}};
+    if (record.kind == record_kind::entry)
+      group.base_bytes = bytes;
     return;
   }
   if (record.index <= group.last()) {
@@ -39,22 +41,51 @@ void entry_index::add(const log_append& record, const segment_range& bytes) {
 
 void entry_index::remove_segment(uint64_t sequence) {
   const std::lock_guard lock{mutex_};
-  for (auto& [id, group] : groups_)
+  for (auto& [id, group] : groups_) {
+    if (group.base_bytes && group.base_bytes->sequence <= sequence)
+      group.base_bytes.reset();
     while (!group.extents.empty() &&
            group.extents.front().bytes.sequence <= sequence) {
       group.base_index = group.extents.front().last;
       group.base_term = group.extents.front().term;
       group.extents.pop_front();
     }
+  }
 }
 
-std::optional<located_entries>
-entry_index::locate(uint32_t group, uint64_t first, size_t extents_max) const {
+uint64_t entry_index::matching_end(uint32_t group, uint64_t index,
+                                   uint64_t term) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = groups_.find(group);
+  if (found == groups_.end())
+    return 0;
+  const auto& entries = found->second;
+  if (index < entries.base_index)
+    return index;
+  const auto end = std::min(index, entries.last());
+  if (end == entries.base_index)
+    return entries.base_term == term ? end : 0;
+  const auto extent =
+    std::partition_point(entries.extents.begin(), entries.extents.end(),
+                         [end](const auto& each) { return each.last < end; });
+  return extent->term == term ? end : 0;
+}
+
+std::optional<located_entries> entry_index::locate(uint32_t group,
+                                                   uint64_t first,
+                                                   size_t extents_max,
+                                                   bool allows_oldest) const {
   const std::lock_guard lock{mutex_};
   const auto found = groups_.find(group);
   if (found == groups_.end())
     return std::nullopt;
   const auto& entries = found->second;
+  if (allows_oldest && first == entries.base_index && entries.base_bytes)
+    return located_entries{
+      first - 1,
+      0,
+      newest_sequence_,
+      {{first, first, entries.base_term, *entries.base_bytes}}};
   if (first <= entries.base_index || first > entries.last())
     return std::nullopt;
   const auto extent_of = [&](uint64_t index) {

@@ -50,8 +50,12 @@ public:
 
   /// The extent with entry `first` and those after it. Nothing if the index
   /// lacks that entry or the term of its predecessor, as for entry 1.
+  /// With `allows_oldest`, that term is 0 instead.
   std::optional<located_entries> locate(uint32_t group, uint64_t first,
-                                        size_t extents_max) const;
+                                        size_t extents_max,
+                                        bool allows_oldest = false) const;
+  /// See entry_reader::matching_end.
+  uint64_t matching_end(uint32_t group, uint64_t index, uint64_t term) const;
 
 private:
   struct group_entries {
@@ -59,6 +63,7 @@ private:
     uint64_t base_index = 0;
     uint64_t base_term = 0;
     std::deque<entry_extent> extents;
+    std::optional<segment_range> base_bytes = std::nullopt; // if it is stored
 
     uint64_t last() const {
       return extents.empty() ? base_index : extents.back().last;

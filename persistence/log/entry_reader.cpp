@@ -37,8 +37,8 @@ error entry_released(const entry_range& range) {
 
 result<entry_batch> entry_reader::read(const entry_range& range) const {
   ENSURE(range.first <= range.last);
-  const auto located =
-    index_->locate(range.group, range.first, extents_per_read);
+  const auto located = index_->locate(range.group, range.first,
+                                      extents_per_read, range.allows_oldest);
   if (!located)
     return entry_released(range);
   entry_batch batch{located->released, located->before_term, {}, 0};
@@ -50,7 +50,7 @@ result<entry_batch> entry_reader::read(const entry_range& range) const {
                         : buffering::system;
     const auto has_room = read_extent(extent, mode, range, batch);
     if (!has_room)
-      return index_->locate(range.group, range.first, 0)
+      return index_->locate(range.group, range.first, 0, range.allows_oldest)
                ? has_room.reason()
                : entry_released(range);
     if (!*has_room)

@@ -14,6 +14,8 @@ struct entry_range {
   uint64_t first = 0;
   uint64_t last = 0;    // durable, and never to be replaced
   size_t bytes_max = 0; // of payload, but at least one entry
+  /// Also reads an entry whose predecessor is gone; `before_term` is then 0.
+  bool allows_oldest = false;
 };
 
 struct entry_batch {
@@ -33,6 +35,13 @@ public:
   /// Returns the start of the range, at least one entry. Errors: not_found if
   /// the log no longer has it, io_failed, damaged.
   result<entry_batch> read(const entry_range& range) const;
+
+  /// Takes a committed entry, and returns an index up to which every stored
+  /// entry is committed too; 0 if that is unknown. By Raft's log matching
+  /// property, that holds up to any earlier entry of the same term.
+  uint64_t matching_end(uint32_t group, uint64_t index, uint64_t term) const {
+    return index_->matching_end(group, index, term);
+  }
 
 private:
   /// Returns whether the batch can take more entries.

@@ -331,7 +331,9 @@ result<bool> log::free_segments(size_t count_max) {
 }
 
 bool log::is_front_held() const {
-  if (!holds_.covers(live_.front().newest))
+  const auto& newest = live_.front().newest;
+  if (!holds_.covers(newest) &&
+      !(options_.archive && options_.archive->covers(newest)))
     return false;
   uint64_t held_bytes = 0;
   for (size_t i = 0; i + 1 < live_.size() && is_released(live_[i]); ++i)

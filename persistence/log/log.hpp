@@ -40,6 +40,7 @@ struct log_options {
   uint64_t incarnation_seed = 1;
   /// The directory was used before: one without a segment is damage.
   bool must_exist = false;
+  std::shared_ptr<archive_hold> archive = nullptr;
 };
 
 class log {
@@ -79,7 +80,7 @@ public:
                      std::optional<uint64_t> held_after);
   /// Returns whether more segments could be freed than `count_max`.
   result<bool> free_segments(size_t count_max);
-  bool has_holds() const { return !holds_.empty(); }
+  bool has_holds() const { return !holds_.empty() || options_.archive; }
 
   entry_reader reader() const { return {disk_, directory_, index_}; }
 

@@ -24,4 +24,10 @@ bool segment_holds::fits(uint64_t held_bytes, disk_space space,
                            held_bytes * (100 - share_percent) / share_percent);
 }
 
+bool archive_hold::covers(const std::map<uint32_t, uint64_t>& newest) const {
+  return std::any_of(newest.begin(), newest.end(), [this](const auto& group) {
+    return group.first < after_.size() && group.second > after_[group.first];
+  });
+}
+
 } // namespace queen::persistence

@@ -1,10 +1,12 @@
 // Decides whether a segment that the node itself no longer needs stays for
-// lagging members. A hold gives way before the disk reaches its limit. Pure.
+// lagging members or the archive. A hold gives way before the disk reaches its
+// limit. Pure.
 
 #pragma once
 
 #include "persistence/disk/disk.hpp"
 
+#include <atomic>
 #include <map>
 
 namespace queen::persistence {
@@ -27,6 +29,22 @@ public:
 
 private:
   std::map<uint32_t, uint64_t> after_;
+};
+
+/// Holds the entries that are not archived yet, at first all. The archiver
+/// moves it, and the log reads it on its own thread.
+class archive_hold {
+public:
+  explicit archive_hold(size_t groups) : after_(groups) {}
+
+  /// Returns whether the hold has changed.
+  bool set(uint32_t group, uint64_t after) {
+    return after_[group].exchange(after) != after;
+  }
+  bool covers(const std::map<uint32_t, uint64_t>& newest) const;
+
+private:
+  std::vector<std::atomic<uint64_t>> after_;
 };
 
 } // namespace queen::persistence

@@ -34,6 +34,16 @@ def test_kubernetes_manifests_match_the_api():
         to_model(each, "V1" + each["kind"])
 
 
+def test_the_archive_patch_gives_the_broker_and_its_sidecar_one_directory():
+    [patch] = kubernetes_objects("archive.yaml")
+    broker, sidecar = to_model(patch["spec"]["template"]["spec"], "V1PodSpec").containers
+    base = to_model(kubernetes_objects()[-1], "V1StatefulSet").spec
+    [mount] = broker.volume_mounts
+    assert broker.name == base.template.spec.containers[0].name
+    assert sidecar.volume_mounts == [mount] and broker.env[0].value == mount.mount_path
+    assert mount.name in [claim.metadata.name for claim in base.volume_claim_templates]
+
+
 def test_the_controller_never_restarts_a_pod_itself():
     assert kubernetes_objects()[-1]["spec"]["updateStrategy"] == {"type": "OnDelete"}
 

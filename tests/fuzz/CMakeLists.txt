@@ -17,7 +17,7 @@ endif()
 
 add_library(fuzz_seeded_driver OBJECT parsers/seeded_driver.cpp)
 target_link_libraries(fuzz_seeded_driver PRIVATE catch_main)
-foreach(parser json binary where cron)
+foreach(parser json binary where cron archive)
   queen_test(fuzz_${parser} SOURCES parsers/${parser}_target.cpp
     LIBS fuzz_seeded_driver queen_net test_support LABELS fuzz)
   if(QUEEN_LIBFUZZER)

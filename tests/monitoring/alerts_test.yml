@@ -85,6 +85,21 @@ tests:
     - {labels: '{alertname="QueenBackupOverdue", instance="late"}', value: 1}
     - {labels: '{alertname="QueenBackupOverdue", instance="failing"}', value: 1}
 
+- name: an archive alerts when it is late, failing or has a gap
+  interval: 1m
+  input_series:
+  - {series: 'queen_archive_delay_seconds{job="queen", instance="current"}', values: '9x10'}
+  - {series: 'queen_archive_delay_seconds{job="queen", instance="late"}', values: '0+60x10'}
+  - {series: 'queen_archive_failing{job="queen", instance="failing"}', values: '0 1x10'}
+  - {series: 'queen_archive_gaps_total{job="queen", instance="gap"}', values: '0 1x10'}
+  promql_expr_test:
+  - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    eval_time: 5m
+    exp_samples:
+    - {labels: '{alertname="QueenArchiveBehind", instance="late"}', value: 1}
+    - {labels: '{alertname="QueenArchiveBehind", instance="failing"}', value: 1}
+    - {labels: '{alertname="QueenArchiveBehind", instance="gap"}', value: 1}
+
 - name: a certificate with less than 14 days left alerts
   interval: 1m
   input_series:

@@ -143,6 +143,7 @@ SIGNALS = {
     "QueenClusterClockOffset": lambda m: any(
         abs(offset) > 1 for offset in m.values("queen_cluster_clock_offset_seconds")),
     "QueenBackupOverdue": lambda m: m.any_above("queen_backup_overdue_seconds", 3600),
+    "QueenArchiveBehind": lambda m: m.any_above("queen_archive_delay_seconds", 60),
     "QueenCertificateExpiring": lambda m: any(
         expiry - time.time() < 14 * 86400
         for expiry in m.values("queen_certificate_expiry_timestamp_seconds")),

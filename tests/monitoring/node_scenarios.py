@@ -71,6 +71,22 @@ def repair_the_backup_directory(lab):
     eventually(lambda: list(volume.glob("backups/*/MANIFEST.json")), "a backup is complete")
 
 
+def ship_the_archive(lab):
+    archive = lab.folder / "archive"
+    node = lab.node(QUEEN_ARCHIVE_DIR=str(archive), QUEEN_ARCHIVE_INTERVAL_S="1",
+                    QUEEN_RAFT_DISK_HIGH_PCT="100")
+    eventually(lambda: push(node) and list(archive.rglob("*.qlog")), "a file waits")
+    node.set_clock_ahead(120)
+    yield node
+
+    def ship():
+        for file in archive.rglob("*.qlog"):
+            file.unlink()
+        return node.metric("queen_archive_delay_seconds") == 0
+
+    eventually(ship, "all files are shipped")
+
+
 def replace_the_certificate(lab, days):
     certificate, key = write_certificate(lab.folder, days)
     yield lab.node(QUEEN_TLS_CERT=certificate, QUEEN_TLS_KEY=key)

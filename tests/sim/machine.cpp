@@ -154,6 +154,8 @@ void machine::boot() {
     parts.link_to = [this](raft::node_id to, const raft::member& member) {
       return system_->spawn(link, this, to, member.raft);
     };
+  if (options_.archives)
+    add_archive(settings, parts);
   if (options_.repairs)
     return boot_repairing(std::move(settings), std::move(parts));
   // People try other settings, and start a second process now and then.
@@ -295,6 +297,21 @@ void machine::kill() {
 
 bool machine::spares_others() {
   return !options_.occupied || has_foreign_files(disk_);
+}
+
+void machine::add_archive(actors::node_settings& settings,
+                          actors::node_parts& parts) {
+  settings.archive.directory = archive_directory;
+  // At the longer interval, several checkpoints pass between two files.
+  settings.archive.interval_us = chance_() % 2 ? second / 10 : 3 * second;
+  settings.archive.file_bytes = 8 << 10;
+  settings.archive.next_base = [](domain::time_us last) {
+    return last < wall_base + 5 * second ? last + 5 * second : INT64_MAX;
+  };
+  parts.warn = [this](const std::string& text) {
+    archive_failed_ |= text.starts_with("archive:") &&
+                       !text.starts_with("archive: gap") && !disk_.powerless();
+  };
 }
 
 void machine::wipe() {
@@ -465,6 +482,7 @@ void machine::tick() {
   if (!paused()) {
     read_announcements();
     node_->tick();
+    node_->start_due_base();
     edge_->tick(steady_us());
   }
   whole_ = whole_ ||

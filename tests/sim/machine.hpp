@@ -33,6 +33,7 @@ namespace queen::sim {
 class machine : private actors::environment {
 public:
   using options = machine_options;
+  static constexpr const char* archive_directory = "archive";
   machine(surroundings& around, options what);
   ~machine() override;
 
@@ -120,6 +121,7 @@ public:
   /// It is over the mark from which on nothing may grow.
   void set_disk_high(bool high) {
     view_of_disk_.set_used_percent(high ? 95 : 0);
+    archive_failed_ |= high;
     disk_high_since_ = high ? around_.now_us() : never;
   }
   bool disk_high_for(int64_t us) const {
@@ -172,6 +174,8 @@ public:
   int64_t measured_ns() const { return turns_.measured_ns(); }
   /// The files of others are as they were, or it never took the directory.
   bool spares_others();
+  /// Its archive has had an excuse for a gap.
+  bool archive_has_failed() const { return archive_failed_; }
   size_t actors() const { return system_->registry().running(); }
 
 private:
@@ -190,6 +194,7 @@ private:
   result<std::unique_ptr<persistence::store>>
   open_store(const std::string& directory);
   void boot_repairing(actors::node_settings settings, actors::node_parts parts);
+  void add_archive(actors::node_settings& settings, actors::node_parts& parts);
   void scrub();
   bool meant_to_fall(const error& why) const;
   /// A boot with these settings must be refused, in words that have `why`.
@@ -232,6 +237,7 @@ private:
   bool stopping_ = false;
   bool off_ = false, recover_ = false, lost_tail_ = false;
   bool whole_ = false;
+  bool archive_failed_ = false;
   bool tail_corrupt_ = false; // injected since the node last ran
   bool foreign_ = false;
   bool may_refuse_ = false; // its data is not of this cluster

@@ -29,6 +29,7 @@ struct machine_options {
   bool small_limits = false; // see plan
   /// Its data may decay for good. It repairs itself, or stops and says why.
   bool repairs = false;
+  bool archives = false;
 };
 
 /// Small, so that short runs recycle segments and make checkpoints.

@@ -103,6 +103,13 @@ plan draw_plan(uint64_t seed, const choice& options) {
     out.begins = begins && !out.has("members") && !needs_level
                    ? beginning::foreign
                    : beginning::grown;
+  // An archive needs a cluster id, is checked from the first entry on, and is
+  // never idle.
+  if (out.has("archive")) {
+    out.released = 0;
+    out.begins = beginning::empty;
+    out.watches_idle = out.cleans_up = false;
+  }
   spare = spare && out.begins == beginning::empty;
   if (out.begins == beginning::foreign)
     out.released = 0; // an older version has no identity

@@ -73,6 +73,7 @@ private:
     out.small_limits = what.small_limits;
     out.members_change = what.has("members");
     out.keeps_log = what.has("restarts");
+    out.archives = what.has("archive");
     out.trace = trace;
     return out;
   }

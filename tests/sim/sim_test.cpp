@@ -133,6 +133,15 @@ TEST_CASE("a backup has all that was answered before it, and nothing by "
     try_it(draw_plan(seed, from));
 }
 
+TEST_CASE("an archive restores every entry that it has, and no other") {
+  auto from = everything();
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    from.workloads = {"archive", seed % 2 ? "pipeline" : "dead-letters"};
+    from.nodes = seed % 3 == 0 ? 1 : 0;
+    try_it(draw_plan(seed, from));
+  }
+}
+
 TEST_CASE("job queues and flow policies keep their guarantees under faults") {
   for (auto name : {"jobs", "flow", "cancels"}) {
     auto from = everything();

@@ -57,6 +57,7 @@ world::world(options what)
     its.tally_partitions_min = options_.tally_partitions_min;
     its.candidates_max = options_.candidates_max;
     its.small_limits = options_.small_limits;
+    its.archives = options_.archives && id <= 2;
     its.repairs = options_.beyond_fault_model;
     auto made = std::make_unique<machine>(around, its);
     order_.push_back(made.get());

@@ -61,6 +61,7 @@ public:
     bool small_limits = false; // see plan
     /// Histories may end and fork, so only clients judge: see disaster.hpp.
     bool beyond_fault_model = false;
+    bool archives = false; // the first two nodes do
   };
   explicit world(options what);
   ~world() override;
@@ -83,6 +84,9 @@ public:
   /// Passes on every entry that the group commits from now on. All nodes must
   /// be up.
   void follow_log(uint32_t group, committed_log::listener on_entry);
+  uint64_t committed_index(uint32_t group) const {
+    return log_.last_index(group);
+  }
   /// Judges every entry from now on: see effect_check.hpp.
   void check_effects();
   /// The time on the clock of the group's leader; none if it has no leader.

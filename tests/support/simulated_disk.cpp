@@ -154,7 +154,7 @@ result<void> simulated_disk::remove(const std::string& path) {
 result<std::vector<std::string>> simulated_disk::list(const std::string& path) {
   std::vector<std::string> out;
   for (auto& [name, what] : now_)
-    if (parent_of(name) == path)
+    if ((path == "." || name.starts_with(path)) && parent_of(name) == path)
       out.push_back(name.substr(name.rfind('/') + 1));
   return out;
 }

@@ -100,6 +100,12 @@ struct backup_facts {
   std::string last_error = {};
 };
 
+struct archive_facts {
+  int64_t delay_us = 0;
+  domain::time_us last_gap_at = 0; // 0: none
+  std::string last_error = {};
+};
+
 struct node_facts {
   uint64_t id = 0;
   bool responded = false;
@@ -113,6 +119,7 @@ struct node_facts {
   std::optional<backup_facts> backup = std::nullopt; // empty: no schedule
   /// The expiry of each certificate, by the setting that names its file.
   std::map<std::string, domain::time_us> certificates = {};
+  std::optional<archive_facts> archive = std::nullopt; // empty: no archive
 };
 
 struct raft_group_facts {

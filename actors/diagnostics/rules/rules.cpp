@@ -458,6 +458,42 @@ void find_overdue_backups(const facts& input, std::vector<finding>& out) {
   }
 }
 
+bool has_archive(const node_facts& node) {
+  return node.archive.has_value();
+}
+
+void find_archive_problems(const facts& input, std::vector<finding>& out) {
+  for (auto& node : input.nodes) {
+    if (!node.archive)
+      continue;
+    const auto& archive = *node.archive;
+    finding alert;
+    alert.node = node.id;
+    alert.id = std::to_string(node.id);
+    alert.since = input.now - archive.delay_us;
+    alert.title = "Node " + alert.id + ": the archive ";
+    if (!archive.last_error.empty()) {
+      alert.title += "is failing";
+      alert.explanation = "Last error: " + archive.last_error;
+    } else if (archive.delay_us > minute) {
+      alert.title += "is delayed";
+      alert.explanation =
+        "The writes since " + format_time(alert.since) +
+        " have not left the node. Check the shipping service.";
+    } else if (archive.last_gap_at != 0 &&
+               input.now - archive.last_gap_at < 60 * minute) {
+      alert.since = archive.last_gap_at;
+      alert.title += "has a gap";
+      alert.explanation = "The node takes a new base. `queenctl archive list` "
+                          "shows whether another node's files fill the gap.";
+    } else {
+      continue;
+    }
+    alert.actions = {view_members()};
+    out.push_back(std::move(alert));
+  }
+}
+
 bool has_certificates(const node_facts& node) {
   return !node.certificates.empty();
 }
@@ -589,6 +625,10 @@ constexpr rule table[] = {
    "the last scheduled backup failed, or one is overdue by an hour",
    "a restore would lose more than planned", &find_overdue_backups, true,
    &has_backup_schedule},
+  {"archive", finding_level::warning,
+   "the archive is failing, a minute behind, or had a gap within an hour",
+   "a restore would lose more than planned", &find_archive_problems, true,
+   &has_archive},
   {"certificate-soon", finding_level::warning,
    "a certificate in use expires within 14 days",
    "automatic renewal should have happened", &find_expiring_certificates<3, 14>,

@@ -27,17 +27,15 @@ bool is_ignorable(std::string_view name) {
 
 class restorer {
 public:
-  restorer(const restore_wiring& wiring, std::string backup,
+  restorer(const restore_wiring& wiring, const restore_plan& plan,
            std::string directory)
-    : wiring_(wiring), backup_(std::move(backup)),
-      directory_(std::move(directory)), format_(*wiring_.target, directory_) {}
+    : wiring_(wiring), plan_(plan), directory_(std::move(directory)),
+      format_(*wiring_.target, directory_) {}
 
-  result<void> read_backup();
   result<void> make_directory();
   result<void> populate();
   /// Removes everything that was created.
   void undo();
-  backup_manifest& manifest() { return manifest_; }
 
 private:
   result<void> check_empty() const;
@@ -45,21 +43,12 @@ private:
   result<void> create_log(std::vector<persistence::log_append> records) const;
 
   const restore_wiring& wiring_;
-  const std::string backup_, directory_;
+  const restore_plan& plan_;
+  const std::string directory_;
   persistence::directory_format format_;
   std::unique_ptr<persistence::directory_lock> lock_;
-  backup_manifest manifest_;
   bool existed_ = false; // the directory, before the restore
 };
-
-// -- the backup ---------------------------------------------------------------
-
-result<void> restorer::read_backup() {
-  manifest_ = TRY(persistence::read_manifest(*wiring_.source, backup_));
-  return {};
-}
-
-// -- the directory ------------------------------------------------------------
 
 result<void> restorer::check_empty() const {
   auto entries = TRY(wiring_.target->list(directory_));
@@ -80,7 +69,7 @@ result<void> restorer::make_directory() {
   lock_ = std::move(lock);
   // Under the lock, this proves that `undo` removes only what was restored.
   TRY(check_empty());
-  uint64_t bytes = wiring_.log.segment_bytes + total_bytes(manifest_);
+  uint64_t bytes = wiring_.log.segment_bytes + plan_.bytes;
   auto free_bytes = TRY(wiring_.free_space ? wiring_.free_space(directory_)
                                            : result<uint64_t>{bytes});
   if (free_bytes < bytes)
@@ -93,35 +82,20 @@ result<void> restorer::make_directory() {
 
 /// Returns the snapshot record with which the group's log starts.
 result<persistence::log_append> restorer::restore_group(uint32_t number) {
-  std::vector<snapshot_file> files;
-  for (auto& file : manifest_.groups[number].files)
-    files.push_back({file.name, file.bytes});
-  incoming_snapshot copy{*wiring_.target, directory_ + snapshots_directory +
-                                            incoming_name(number)};
-  store_copier copier{
-    {*wiring_.source, backup_ + "/" + backup_directory(number)},
-    {*wiring_.target, copy.directory()},
-    wiring_.disk_full_percent};
-  auto finished = result<bool>{false};
-  TRY(copier.begin(files));
-  while (finished && !*finished)
-    finished = copier.step();
-  if (!finished)
-    return finished.reason();
-  if (copier.copied() != manifest_.groups[number].files)
-    return error{errc::io_failed, backup_ + " changed during the restore"};
   auto store =
     TRY(wiring_.open_store(directory_ + "/group-" + std::to_string(number)));
-  auto last = TRY(copy.check(wiring_.open_store, *store));
-  TRY(store->replace_by(copy.directory()));
+  TRY(plan_.fill(number, *store));
+  applier_state filled{*store};
+  TRY(filled.load());
+  TRY(format_.allow(filled.level()));
   const restore_identity identity{*domain::parse_uuid(format_.cluster()),
                                   wiring_.env->wall_us()};
   TRY(reset_for_restore(*store, number, identity));
   persistence::log_append out;
   out.kind = persistence::record_kind::snapshot;
   out.group = number;
-  out.term = last.term;
-  out.index = last.index;
+  out.term = filled.applied_term();
+  out.index = filled.applied_index();
   return out;
 }
 
@@ -147,14 +121,11 @@ restorer::create_log(std::vector<persistence::log_append> records) const {
 result<void> restorer::populate() {
   // Writes FORMAT with zero groups, so that a partial restore cannot boot. That
   // precedes the long verification: an empty directory would boot without data.
-  TRY(format_.allow(std::max(manifest_.level, feature::cluster_identity)));
+  TRY(format_.allow(std::max(plan_.level, feature::cluster_identity)));
   TRY(format_.name_cluster(to_string(wiring_.env->new_uuid())));
-  wiring_.notice(fmt::format(
-    "{}: created by queend {} on node {} at {}; verifying checksums", backup_,
-    manifest_.version, manifest_.node, manifest_.created_at));
-  TRY(persistence::verify_backup(*wiring_.source, backup_, manifest_));
+  TRY(plan_.prepare());
   std::vector<persistence::log_append> records;
-  const auto groups = static_cast<uint32_t>(manifest_.groups.size());
+  const auto groups = plan_.groups;
   for (uint32_t number = 0; number < groups; ++number) {
     auto record = TRY(restore_group(number));
     records.push_back(std::move(record));
@@ -182,17 +153,60 @@ void restorer::undo() {
 
 } // namespace
 
+result<void> install_backup(const restore_wiring& wiring,
+                            const std::string& backup,
+                            const backup_manifest& manifest, uint32_t group,
+                            const std::string& directory,
+                            persistence::store& store) {
+  std::vector<snapshot_file> files;
+  for (auto& file : manifest.groups[group].files)
+    files.push_back({file.name, file.bytes});
+  incoming_snapshot copy{*wiring.target, directory + snapshots_directory +
+                                           incoming_name(group)};
+  store_copier copier{{*wiring.source, backup + "/" + backup_directory(group)},
+                      {*wiring.target, copy.directory()},
+                      wiring.disk_full_percent};
+  TRY(copier.begin(files));
+  for (bool finished = false; !finished;) {
+    TRY(wiring.check_interrupt());
+    finished = TRY(copier.step());
+  }
+  if (copier.copied() != manifest.groups[group].files)
+    return error{errc::io_failed, backup + " changed during the restore"};
+  TRY(copy.check(wiring.open_store, store));
+  return store.replace_by(copy.directory());
+}
+
+result<void> create_data_directory(const restore_wiring& wiring,
+                                   const restore_plan& plan,
+                                   const std::string& directory) {
+  restorer job{wiring, plan, directory};
+  TRY(job.make_directory());
+  auto done = persistence::catch_read_failure([&] { return job.populate(); });
+  if (!done)
+    job.undo();
+  return done;
+}
+
 result<backup_manifest> restore(const restore_wiring& wiring,
                                 const std::string& backup,
                                 const std::string& directory) {
-  restorer job{wiring, backup, directory};
-  TRY(job.read_backup());
-  TRY(job.make_directory());
-  if (auto done = job.populate(); !done) {
-    job.undo();
-    return done.reason();
-  }
-  return std::move(job.manifest());
+  auto manifest = TRY(persistence::read_manifest(*wiring.source, backup));
+  restore_plan plan;
+  plan.groups = static_cast<uint32_t>(manifest.groups.size());
+  plan.level = manifest.level;
+  plan.bytes = total_bytes(manifest);
+  plan.prepare = [&] {
+    wiring.notice(fmt::format(
+      "{}: created by queend {} on node {} at {}; verifying checksums", backup,
+      manifest.version, manifest.node, manifest.created_at));
+    return persistence::verify_backup(*wiring.source, backup, manifest);
+  };
+  plan.fill = [&](uint32_t group, persistence::store& store) {
+    return install_backup(wiring, backup, manifest, group, directory, store);
+  };
+  TRY(create_data_directory(wiring, plan, directory));
+  return manifest;
 }
 
 } // namespace queen::actors

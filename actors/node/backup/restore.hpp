@@ -22,6 +22,8 @@ struct restore_wiring {
   /// Free bytes in a directory; null means unlimited.
   std::function<result<uint64_t>(const std::string&)> free_space;
   std::function<void(const std::string&)> notice = [](const std::string&) {};
+  /// Called regularly during long work, which an error ends.
+  std::function<result<void>()> check_interrupt = [] { return result<void>{}; };
 };
 
 /// `directory` must be absent or empty. It becomes a single-node cluster with a
@@ -30,5 +32,27 @@ struct restore_wiring {
 result<persistence::backup_manifest> restore(const restore_wiring& wiring,
                                              const std::string& backup,
                                              const std::string& directory);
+
+/// What a new data directory gets its contents from.
+struct restore_plan {
+  uint32_t groups = 1;
+  format_level level = first_level; // raised to that of the stores
+  uint64_t bytes = 0;               // that the stores need at least
+  /// Runs once the directory cannot boot.
+  std::function<result<void>()> prepare;
+  std::function<result<void>(uint32_t group, persistence::store&)> fill;
+};
+
+/// `restore` for any source.
+result<void> create_data_directory(const restore_wiring& wiring,
+                                   const restore_plan& plan,
+                                   const std::string& directory);
+
+/// Replaces a store in `directory` with one group of a verified backup.
+result<void> install_backup(const restore_wiring& wiring,
+                            const std::string& backup,
+                            const persistence::backup_manifest& manifest,
+                            uint32_t group, const std::string& directory,
+                            persistence::store& store);
 
 } // namespace queen::actors

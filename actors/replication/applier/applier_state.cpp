@@ -33,19 +33,31 @@ result<uuid> cluster_of(const persistence::store& store) {
   return out;
 }
 
+static result<applier_state::position>
+decode_applied_row(std::string_view row) {
+  field_reader in{row};
+  const uint8_t version = in.byte();
+  if (in.good() && version > applied_version)
+    return error{errc::format_newer,
+                 "applied row of version " + std::to_string(version)};
+  applier_state::position out;
+  out.index = in.fixed<uint64_t>();
+  out.term = in.fixed<uint64_t>();
+  in(out.stamp);
+  if (!in.done() || version != applied_version)
+    return error{errc::damaged, "invalid applied row"};
+  return out;
+}
+
+result<applier_state::position>
+applier_state::stored_position(const persistence::store& store) {
+  const auto row = store.get(key::meta(applied_row));
+  return row ? decode_applied_row(*row) : position{};
+}
+
 result<void> applier_state::load() {
-  if (const auto row = batch_.rows.get(key::meta(applied_row))) {
-    field_reader in{*row};
-    const uint8_t version = in.byte();
-    if (in.good() && version > applied_version)
-      return error{errc::format_newer,
-                   "applied row of version " + std::to_string(version)};
-    applied_.index = in.fixed<uint64_t>();
-    applied_.term = in.fixed<uint64_t>();
-    in(applied_.stamp);
-    if (!in.done() || version != applied_version)
-      return error{errc::damaged, "invalid applied row"};
-  }
+  if (const auto row = batch_.rows.get(key::meta(applied_row)))
+    applied_ = TRY(decode_applied_row(*row));
   written_index_ = applied_.index;
   return batch_.load();
 }

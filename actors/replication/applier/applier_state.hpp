@@ -20,6 +20,13 @@ public:
   // About what a busy group has in flight. The store caches the rows as well.
   static constexpr size_t default_head_capacity = 4096;
 
+  struct position {
+    uint64_t index = 0, term = 0;
+    domain::time_us stamp = 0;
+  };
+  /// The last entry that a store has. From any thread.
+  static result<position> stored_position(const persistence::store& store);
+
   explicit applier_state(persistence::store& store,
                          size_t head_capacity = default_head_capacity)
     : batch_(store, head_capacity) {}
@@ -59,11 +66,6 @@ public:
   space_changes take_space_changes() { return std::exchange(batch_.space, {}); }
 
 private:
-  struct position {
-    uint64_t index = 0, term = 0;
-    domain::time_us stamp = 0;
-  };
-
   apply_batch batch_;
   position applied_;
   uint64_t written_index_ = 0;

@@ -477,6 +477,18 @@ void add_actors(families& out, const actor_counts& counts) {
               number(count), {{"kind", kind}});
 }
 
+void add_archive(families& out, const actors::archive_status& status) {
+  out.gauge("queen_archive_delay_seconds",
+            "Age of the oldest entry that is unwritten or not shipped",
+            static_cast<double>(status.delay_us) / 1e6);
+  out.counter("queen_archive_gaps_total",
+              "Times that this node could not archive some entries",
+              number(status.gaps));
+  out.gauge("queen_archive_failing",
+            "1 while a log file or a base cannot be written",
+            status.last_error.empty() ? 0 : 1);
+}
+
 void add_maintenance(families& out, const maintenance_status& status) {
   auto seconds = [](int64_t us) { return static_cast<double>(us) / 1e6; };
   const auto now = status.now();
@@ -543,6 +555,8 @@ node_task show_prometheus() {
       count_actors(services); // for the next scrape
       add_machine(output, services.metrics);
       add_maintenance(output, services.metrics.maintenance());
+      if (const auto archive = services.node.archive())
+        add_archive(output, *archive);
       http_response out{200, output.text(), {}};
       out.headers.emplace_back("Content-Type",
                                "text/plain; version=0.0.4; charset=utf-8");

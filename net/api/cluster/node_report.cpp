@@ -209,6 +209,14 @@ std::string report_node(const node_services& services,
   write_traffic(out, services.metrics);
   write_work(out, services.metrics);
   write_maintenance(out, services.metrics.maintenance());
+  if (const auto archive = services.node.archive())
+    out.key("archive")
+      .begin_object()
+      .number("delaySeconds", archive->delay_us / domain::second_us)
+      .number("gaps", archive->gaps)
+      .time("lastGapAt", archive->last_gap_at)
+      .text_or_null("lastError", archive->last_error)
+      .end_object();
   return out.end_object().take();
 }
 

@@ -225,6 +225,7 @@ RaftNode = {
     connections: {broker: int}
   }
   backup?: {lastSuccessAt: time | null, dueAt: time, lastError: text | null}
+  archive?: {delaySeconds: int, gaps: int, lastGapAt: time | null, lastError: text | null}
   certificates?: [{setting: text, expiresAt: time | null}]
   matchIndex?: int | null
   lagEntries?: int | null

@@ -78,6 +78,7 @@ Health = {
   engine: text
   version: text
   clock: 'system' | 'manual'
+  fork?: {cluster: text, group: int, entry: int "the first entry that the fork lacks"}
   reason?: text "why the node is unhealthy"
   raft: {
     node: int

@@ -56,6 +56,12 @@ void parse_maintenance(const rapidjson::Value& report,
     node.backup = {json_time(json_member(backup, "lastSuccessAt")),
                    json_time(json_member(backup, "dueAt")),
                    json_text(json_member(backup, "lastError"))};
+  if (auto archive = json_member(&report, "archive"))
+    node.archive = {
+      static_cast<int64_t>(json_number(json_member(archive, "delaySeconds"))) *
+        domain::second_us,
+      json_time(json_member(archive, "lastGapAt")),
+      json_text(json_member(archive, "lastError"))};
   auto certificates = json_member(&report, "certificates");
   if (certificates && certificates->IsArray())
     for (auto& certificate : certificates->GetArray())
@@ -99,6 +105,9 @@ diagnostics::node_facts local_node_facts(const node_services& services) {
   auto& maintenance = services.metrics.maintenance();
   if (auto backups = maintenance.backups(); backups.due != 0)
     out.backup = {backups.last_success, backups.due, backups.last_error};
+  if (const auto archive = services.node.archive())
+    out.archive = {archive->delay_us, archive->last_gap_at,
+                   archive->last_error};
   out.certificates = maintenance.certificates();
   return out;
 }

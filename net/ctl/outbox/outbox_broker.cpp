@@ -1,5 +1,6 @@
 #include "net/ctl/outbox/outbox_broker.hpp"
 
+#include "config/fork_guard.hpp"
 #include "net/ctl/command_context.hpp"
 #include "net/ctl/outbox/status.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
@@ -29,6 +30,10 @@ void throw_failure(const client::response& failure) {
                         fmt::format("{}; the relay needs a read-write token "
                                     "for the KV namespaces {} and queen-locks",
                                     describe(failure), kv_namespace)};
+  if (failure.status == 400 &&
+      failure.body.find(config::fork_rejects_relay) != std::string::npos)
+    throw command_error{exit_code::usage_error,
+                        std::string{config::fork_rejects_relay}};
   throw broker_error{describe(failure)};
 }
 

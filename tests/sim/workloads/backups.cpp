@@ -7,29 +7,12 @@
 #include "actors/node/backup/restore.hpp"
 #include "actors/query/queries.hpp"
 #include "tests/sim/machine.hpp"
+#include "tests/sim/workloads/restore_machine.hpp"
 #include "tests/sim/workloads/workloads.hpp"
 
 namespace queen::sim {
 
 namespace {
-
-/// The machine on which a backup is restored.
-struct restore_machine : actors::environment {
-  explicit restore_machine(world& cluster) : cluster_(cluster) {}
-
-  int64_t wall_us() override {
-    return 1'800'000'000'000'000 + cluster_.now_us();
-  }
-  int64_t steady_us() override { return 1; }
-  uint64_t random() override { return ++last_; }
-  bool has_threads() const override { return false; }
-
-  persistence::simulated_disk disk;
-
-private:
-  world& cluster_;
-  uint64_t last_ = 0;
-};
 
 class backups_workload : public workload {
   static constexpr uint32_t clients = 4;
@@ -106,17 +89,9 @@ private:
       failures_.push_back(backup + " of node " + std::to_string(node_id) +
                           ": " + problem);
     };
-    restore_machine target{in_};
-    auto volume = std::make_shared<persistence::memory_volume>(&target.disk);
-    actors::restore_wiring wiring;
-    wiring.env = &target;
     auto& source = in_.at_node(node_id).view_of_disk();
-    wiring.source = &source;
-    wiring.target = &target.disk;
-    wiring.log.segment_bytes = 4 * persistence::unbuffered_block;
-    wiring.open_store = [&volume](const std::string& directory) {
-      return persistence::open_memory_store(volume, directory);
-    };
+    restore_machine target{in_, source};
+    const auto& wiring = target.wiring;
     // The restore is another process, with its own limit of open files.
     const bool refused = source.refuses_files();
     source.refuse_files(false);

@@ -57,7 +57,7 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"hot-leases", hot_leases}};
 
 // Seeds do not draw these: each backup is read and restored whole.
-constexpr named rare[] = {{"backups", backups}};
+constexpr named rare[] = {{"backups", backups}, {"archive", archives}};
 
 template <size_t Size>
 std::vector<std::string> names_of(const named (&workloads)[Size]) {

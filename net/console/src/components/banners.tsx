@@ -36,6 +36,12 @@ function mostUrgentNotice(
   if (!raft.storageReady)
     return ["critical", "Disk limit reached: pushes are rejected.", "Acks and deletions still work."];
   if (data.status !== "healthy") return ["warning", "This node is not ready:", data.reason ?? data.status];
+  if (data.fork)
+    return [
+      "warning",
+      "This is a fork, and its clock is frozen.",
+      `It has the data of cluster ${data.fork.cluster} before entry ${data.fork.group}:${data.fork.entry}.`,
+    ];
   if (data.clock === "manual")
     return ["warning", "The clock is frozen.", "QUEEN_CLOCK=manual is meant for tests."];
   return null;

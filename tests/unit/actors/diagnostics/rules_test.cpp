@@ -120,6 +120,8 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.nodes[0].backup = backup_facts{0, now - day};
      }},
+    {"archive",
+     [](facts& input) { input.nodes[0].archive = archive_facts{2 * minute}; }},
     {"certificate-expiring",
      [](facts& input) { input.nodes[0].certificates["cert"] = now + day; }},
     {"certificate-soon",

@@ -72,6 +72,33 @@ TEST_CASE("a group's entries are read across segments, also after a restart") {
   CHECK(stored.terms(63, 63) == "absent");
 }
 
+TEST_CASE("the archive's hold keeps released entries, even the oldest") {
+  readable_log stored;
+  stored.options.archive = std::make_shared<archive_hold>(2);
+  stored.append(1, 60, 1);
+  stored.reopen();
+  const auto has_first_after_release = [&] {
+    REQUIRE(stored.log->release(0, 60));
+    REQUIRE(stored.log->release(1, 60));
+    return bool{stored.log->reader().read({1, 1, 60, SIZE_MAX, true})};
+  };
+  stored.options.archive->set(0, 60);
+  CHECK(has_first_after_release());
+  stored.options.archive->set(1, 60);
+  CHECK_FALSE(has_first_after_release());
+}
+
+TEST_CASE("stored entries count as committed only up to a matching term") {
+  readable_log stored;
+  stored.append(1, 9, 1);
+  const auto reader = stored.log->reader();
+  CHECK(reader.matching_end(1, 5, 1) == 5);
+  CHECK(reader.matching_end(1, 8, 2) == 0);
+  CHECK(reader.matching_end(1, 12, 2) == 0);
+  stored.append(6, 7, 2);
+  CHECK(reader.matching_end(1, 8, 2) == 7);
+}
+
 TEST_CASE("a read has a bound in bytes, but returns at least one entry") {
   readable_log stored{8 << 20};
   stored.append(1, 9, 1, 200'000);

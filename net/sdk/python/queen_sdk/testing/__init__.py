@@ -1,5 +1,6 @@
 """Test handlers against a real broker on a manual clock."""
 
 from .broker import Broker
+from .fork import Fork
 
-__all__ = ["Broker"]
+__all__ = ["Broker", "Fork"]

@@ -19,6 +19,7 @@ from ..worker.suspects import suspect_gate
 from ..worker.worker import Worker, running_workers
 from ..workflows.replay_cache import uncached_urls
 from .crashes import CrashPlan
+from .fork import Fork
 from .process import BrokerProcess
 from .proxy import FaultProxy
 
@@ -32,13 +33,18 @@ class Broker:
     """Runs `queend` until `close`. Clients connect to `url`.
 
     The program comes from `QUEEND`, the package `queen-server` or the path, in that order.
+    With `fork`, it starts with production's state from an archive.
     """
 
     def __init__(
-        self, environment: Mapping[str, str] | None = None, *, settle_timeout: Duration = "10s"
+        self,
+        environment: Mapping[str, str] | None = None,
+        *,
+        settle_timeout: Duration = "10s",
+        fork: Fork | None = None,
     ) -> None:
         self.settle_timeout = settle_timeout
-        self._process = BrokerProcess({"QUEEN_CLOCK": "manual", **(environment or {})})
+        self._process = BrokerProcess({"QUEEN_CLOCK": "manual", **(environment or {})}, fork)
         self._proxy = FaultProxy(self._process.port, self._inject_faults)
         self.url = self._proxy.url
         uncached_urls.add(self.url)

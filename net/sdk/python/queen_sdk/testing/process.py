@@ -11,7 +11,10 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from .fork import Fork, fork_arguments
+
 _START_SECONDS = 60
+_FORK_SECONDS = 3600  # A fork first restores its archive.
 
 
 def free_port() -> int:
@@ -41,8 +44,8 @@ def _find_broker() -> str:
 class BrokerProcess:
     """A node on loopback with a temporary directory."""
 
-    def __init__(self, environment: Mapping[str, str]) -> None:
-        self._executable = _find_broker()
+    def __init__(self, environment: Mapping[str, str], fork: Fork | None = None) -> None:
+        self._command = [_find_broker(), *(fork_arguments(fork) if fork else [])]
         self._directory = Path(tempfile.mkdtemp(prefix="queen-"))
         # The developer's own broker settings must not leak into a test.
         inherited = {
@@ -61,12 +64,12 @@ class BrokerProcess:
         self.port = int(self._environment["PORT"])
         self.start()
         if self.port == 0:
-            self.port = self._read_port()
+            self.port = self._read_port(_FORK_SECONDS if fork else _START_SECONDS)
             self._environment["PORT"] = str(self.port)
 
-    def _read_port(self) -> int:
+    def _read_port(self, seconds: int) -> int:
         # A port that was chosen here could be taken before the node binds it.
-        deadline = time.monotonic() + _START_SECONDS
+        deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             log = (self._directory / "log").read_text(errors="replace")
             if announced := re.search(r"^PORT=(\d+)\n", log, re.MULTILINE):
@@ -78,13 +81,13 @@ class BrokerProcess:
                 raise
             time.sleep(0.005)
         self.remove()
-        raise TimeoutError(f"queend did not listen within {_START_SECONDS} seconds")
+        raise TimeoutError(f"queend did not listen within {seconds} seconds")
 
     def start(self) -> None:
         """Starts the node, or restarts it on its data after `kill`."""
         with open(self._directory / "log", "ab") as log:
             self._process = subprocess.Popen(
-                [self._executable],
+                self._command,
                 env=self._environment,
                 stdin=subprocess.DEVNULL,
                 stdout=log,

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 
 const startMillis = 60_000
+const forkMillis = 3_600_000 // a fork first restores its archive
 const keptLogChars = 16_384
 
 /**
@@ -22,8 +23,9 @@ export class BrokerProcess {
   constructor(
     private readonly program: string,
     env: Record<string, string>,
+    private readonly forkArguments: string[] = [],
   ) {
-    const child = spawn(program, {
+    const child = spawn(program, forkArguments, {
       env: { PATH: process.env.PATH, ...env, PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1' },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
@@ -50,10 +52,12 @@ export class BrokerProcess {
 
   /** Resolves with the port once the broker listens. */
   async listening(): Promise<number> {
-    const timer = setTimeout(() => void this.kill(), startMillis)
+    const isFork = this.forkArguments.length > 0
+    const timer = setTimeout(() => void this.kill(), isFork ? forkMillis : startMillis)
     const port = await Promise.race([this.#port, this.#exited])
     clearTimeout(timer)
     if (port) return port
+    if (isFork) throw new Error(`could not fork with "${this.program}"\n${this.#log}`)
     throw new Error(
       `could not start "${this.program}"; install the release's queen-server package, or set QUEEND to the broker's path\n${this.#log}`,
     )

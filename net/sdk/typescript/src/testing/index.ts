@@ -19,6 +19,9 @@ import { rejectUnknown } from '../support/options.js'
 import { workflowGroup } from '../workflow/formats.js'
 import { BrokerProcess } from './broker-process.js'
 import { findBroker } from './find-broker.js'
+import { type ForkOptions, forkArguments } from './fork.js'
+
+export type { ForkOptions }
 
 /** Options of `startBroker`. */
 export interface BrokerOptions {
@@ -30,6 +33,8 @@ export interface BrokerOptions {
   client?: QueenOptions
   /** How long `settle` waits. Default `'10s'`. */
   settleTimeout?: Duration
+  /** Starts with production's state from an archive, instead of empty. */
+  fork?: ForkOptions
 }
 
 /** A stored message or dead letter with a typed payload. */
@@ -284,10 +289,11 @@ export class TestBroker {
 
 /** Starts `queend` on loopback with a temporary directory and `QUEEN_CLOCK=manual`. */
 export async function startBroker(options: BrokerOptions = {}): Promise<TestBroker> {
-  rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout'], 'startBroker()')
+  rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout', 'fork'], 'startBroker()')
+  const fork = options.fork && forkArguments(options.fork)
   const directory = await mkdtemp(join(tmpdir(), 'queen-test-'))
   const env = { QUEEN_CLOCK: 'manual', ...options.env, QUEEN_RAFT_DIR: directory }
-  const broker = new BrokerProcess(options.program ?? findBroker(), env)
+  const broker = new BrokerProcess(options.program ?? findBroker(), env, fork)
   const cleanUp = async () => {
     await broker.kill()
     await rm(directory, { recursive: true, force: true })

@@ -1,0 +1,80 @@
+#include "actors/node/archive/archive_restore.hpp"
+
+#include "actors/domain/stored_rows.hpp"
+#include "actors/node/archive/archive_replay.hpp"
+#include "actors/node/archive/archive_settings.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::actors {
+
+namespace {
+
+/// Earlier versions would boot a fork as an ordinary node.
+constexpr format_level fork_marker_level = 9;
+
+/// The cursor as if its batch had not been delivered.
+domain::cursor_record without_delivery(domain::cursor_record row) {
+  if (row.redeliveries > 0 && --row.redeliveries == 0)
+    row.seen_below = row.cursor;
+  row.lease_id = {};
+  row.worker.clear();
+  row.batch_start = row.batch_end = row.cursor;
+  row.expires_at = 0;
+  return row;
+}
+
+result<void> release_live_leases(persistence::store& store) {
+  applier_state state{store};
+  TRY(state.load());
+  domain::log_entry entry;
+  entry.stamp = state.last_stamp();
+  entry.level = state.level();
+  for (auto rows = domain::scan_prefix(store, domain::key::all_leases());
+       rows->valid(); rows->next()) {
+    domain::uuid id;
+    domain::partition_id partition = 0;
+    domain::require_key(domain::key::parse_lease(rows->key(), id, partition));
+    const auto lease = domain::stored_row<domain::lease_row>(rows->value());
+    const auto cursor = domain::read_row<domain::cursor_record>(
+      store, domain::key::cursor(lease.queue, lease.group, partition));
+    if (cursor && cursor->lease_id == id &&
+        has_live_lease(*cursor, entry.stamp))
+      entry.effects.emplace_back(domain::put_cursor{
+        lease.queue, partition, lease.group, without_delivery(*cursor), id});
+  }
+  TRY(state.apply(state.applied_index() + 1, state.applied_term(), entry));
+  return state.commit();
+}
+
+} // namespace
+
+result<std::vector<persistence::archive_position>>
+restore_archive(const restore_wiring& wiring,
+                const persistence::archive_catalog& catalog,
+                const replay_bounds& bounds, restore_purpose purpose,
+                const std::string& directory) {
+  const bool is_fork = purpose == restore_purpose::fork;
+  replay_source source{wiring, catalog, directory};
+  std::vector<persistence::archive_position> ends;
+  restore_plan plan;
+  plan.groups = catalog.groups();
+  plan.level = is_fork ? fork_marker_level : first_level;
+  plan.prepare = [&]() -> result<void> {
+    if (!is_fork)
+      return {};
+    return persistence::replace_file(*wiring.target, directory,
+                                     fork_origin::file_name,
+                                     "cluster " + catalog.cluster + "\n");
+  };
+  plan.fill = [&](uint32_t group, persistence::store& store) -> result<void> {
+    archive_replay replay{source, group, store, bounds[group]};
+    TRY(replay.seek(bounds[group]));
+    ends.push_back(replay.position());
+    return is_fork ? release_live_leases(store) : result<void>{};
+  };
+  TRY(create_data_directory(wiring, plan, directory));
+  return ends;
+}
+
+} // namespace queen::actors

@@ -1,0 +1,339 @@
+#include "actors/node/archive/archiver.hpp"
+
+#include "actors/domain/field_codec.hpp"
+#include "actors/replication/applier/applier_state.hpp"
+#include "config/ensure.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace queen::actors {
+
+namespace {
+
+// Shipped files and due bases are noticed within this time.
+constexpr int64_t archive_scan_interval_us = 5 * domain::second_us;
+constexpr int64_t identity_poll_us = 200'000;
+constexpr int64_t identity_timeout_us = 30 * domain::second_us;
+// The archive may share the data disk, so it stops before clients' writes do.
+constexpr unsigned archive_disk_margin_percent = 5;
+constexpr size_t archived_entry_overhead_bytes = 40;
+
+result<persistence::archive_position>
+applied_position_of(const persistence::store& store) {
+  const auto applied = TRY(applier_state::stored_position(store));
+  return persistence::archive_position{applied.index, applied.term,
+                                       applied.stamp};
+}
+
+/// Skips the effects, which would cost more than all else that is done here.
+result<domain::log_entry> decode_level_and_stamp(std::string_view bytes) {
+  domain::field_reader in{bytes};
+  in.read_level();
+  domain::log_entry entry;
+  entry.level = in.level();
+  in(entry.stamp);
+  if (!in.good() || in.newer())
+    return error{errc::damaged, "an entry of the log is invalid"};
+  return entry;
+}
+
+} // namespace
+
+archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
+  : wiring_(std::move(wiring)), log_(std::move(log)),
+    booted_us_(wiring_.env->steady_us()),
+    written_until_(wiring_.groups.size(), now()) {
+  progress_.archived.resize(wiring_.groups.size());
+  publish("");
+}
+
+domain::time_us archiver::now() const {
+  auto& env = *wiring_.env;
+  const auto ahead_us = wiring_.groups[0].status->clock_ahead.load();
+  return env.manual() && ahead_us != 0 ? env.broker_us() + ahead_us
+                                       : env.wall_us();
+}
+
+unsigned archiver::disk_percent_max() const {
+  return wiring_.disk_high_percent -
+         std::min(wiring_.disk_high_percent, archive_disk_margin_percent);
+}
+
+int64_t archiver::run() {
+  const auto started_us = wiring_.env->steady_us();
+  const bool writes = started_us >= next_write_us_;
+  if (run_round(writes))
+    return 0;
+  if (!spool_)
+    return identity_poll_us;
+  if (writes)
+    next_write_us_ = started_us + wiring_.settings.interval_us;
+  return std::clamp<int64_t>(next_write_us_ - wiring_.env->steady_us(), 0,
+                             archive_scan_interval_us);
+}
+
+void archiver::finish() {
+  while (run_round(true)) {
+  }
+}
+
+bool archiver::run_round(bool writes) {
+  const auto has_more =
+    persistence::catch_read_failure([&] { return try_round(writes); });
+  bool moved = false;
+  for (uint32_t group = 0; group < wiring_.groups.size(); ++group)
+    if (!has_more || spool_)
+      moved |= wiring_.hold->set(group, has_more ? saved_.archived[group].index
+                                                 : UINT64_MAX);
+  if (moved)
+    wiring_.on_hold_moved();
+  publish(has_more ? base_error_ : has_more.reason().detail);
+  return has_more && *has_more;
+}
+
+result<bool> archiver::try_round(bool writes) {
+  if (!spool_)
+    TRY(start());
+  if (!spool_)
+    return false;
+  collect_base();
+  TRY(save_progress());
+  TRY(spool_->scan());
+  TRY(spool_->check_capacity());
+  bool has_more = false;
+  for (uint32_t group = 0; writes && group < wiring_.groups.size(); ++group)
+    has_more |= TRY(archive_group(group));
+  TRY(save_progress());
+  TRY(request_base());
+  return has_more;
+}
+
+result<void> archiver::start() {
+  const auto id = TRY(cluster_of(*wiring_.groups[0].store));
+  if (const auto recorded = wiring_.cluster();
+      id.nil() || (!recorded.nil() && recorded != id)) {
+    if (wiring_.env->steady_us() < booted_us_ + identity_timeout_us)
+      return {};
+    return error{errc::cluster_version,
+                 "the cluster has no id yet; if it serves at format level 1, "
+                 "run `queenctl cluster format 2`"};
+  }
+  persistence::archive_progress fresh;
+  fresh.cluster = to_string(id);
+  fresh.directory = wiring_.settings.directory;
+  for (const auto& group : wiring_.groups) {
+    const auto applied = TRY(applied_position_of(*group.store));
+    fresh.archived.push_back(applied);
+  }
+  const auto text =
+    TRY(persistence::read_file(*wiring_.disk, wiring_.data_directory,
+                               persistence::archive_progress::file_name));
+  progress_ = fresh;
+  if (text) {
+    const auto stored = persistence::decode_archive_progress(*text);
+    if (!stored)
+      record_gap(stored.reason().detail);
+    else if (stored->cluster == fresh.cluster &&
+             stored->directory == fresh.directory &&
+             stored->archived.size() == fresh.archived.size())
+      progress_ = saved_ = *stored;
+  }
+  spool_.emplace(*wiring_.disk,
+                 persistence::archive_spool::options{
+                   fresh.directory, fresh.cluster,
+                   static_cast<uint32_t>(wiring_.groups.size()), wiring_.self,
+                   wiring_.settings.waiting_bytes_max, disk_percent_max(),
+                   [env = wiring_.env] { return env->random(); }});
+  return {};
+}
+
+result<void> archiver::save_progress() {
+  if (progress_ == saved_)
+    return {};
+  TRY(persistence::replace_file(*wiring_.disk, wiring_.data_directory,
+                                persistence::archive_progress::file_name,
+                                encode(progress_)));
+  saved_ = progress_;
+  return {};
+}
+
+// -- log files ----------------------------------------------------------------
+
+result<bool> archiver::archive_group(uint32_t group) {
+  const auto started_at = now();
+  const auto applied = TRY(applied_position_of(*wiring_.groups[group].store));
+  auto& archived = progress_.archived[group];
+  const auto skip = [&](const std::string& reason) {
+    record_gap(fmt::format("group {} skips from entry {} to {}: {}", group,
+                           archived.index, applied.index, reason));
+    archived = applied;
+    written_until_[group] = started_at;
+    return false;
+  };
+  if (applied.index <= archived.index) {
+    if (applied.term > archived.term)
+      return skip("the log has lost entries that were archived");
+    written_until_[group] = started_at;
+    return false;
+  }
+  // The store can be ahead of the log's files, which then may still have
+  // entries that were never committed.
+  const auto last = log_.matching_end(group, applied.index, applied.term);
+  if (last <= archived.index)
+    return false;
+  auto contents = read_entries(group, last);
+  if (!contents && contents.reason().code == errc::io_failed)
+    return contents.reason();
+  if (!contents)
+    return skip(contents.reason().detail);
+  TRY(spool_->write(*contents));
+  archived = contents->last();
+  if (archived.index == last)
+    written_until_[group] = started_at;
+  return archived.index < last;
+}
+
+result<persistence::archive_file> archiver::read_entries(uint32_t group,
+                                                         uint64_t last) {
+  persistence::archive_file out;
+  out.cluster = progress_.cluster;
+  out.group = group;
+  out.pending_since = written_until_[group];
+  out.previous = progress_.archived[group];
+  for (const auto& each : wiring_.groups)
+    out.commits.push_back(
+      std::max(each.status->commit.load(), each.status->leader_commit.load()));
+  const auto bytes_max = std::min<uint64_t>(
+    wiring_.settings.file_bytes, wiring_.settings.waiting_bytes_max / 2);
+  auto position = out.previous;
+  for (size_t bytes = 0; position.index < last && bytes < bytes_max;) {
+    auto batch = TRY(
+      log_.read({group, position.index + 1, last, bytes_max - bytes, true}));
+    if (batch.before_term != 0 && batch.before_term != position.term)
+      return error{errc::damaged,
+                   "the log has lost entries that were archived"};
+    for (auto& record : batch.records) {
+      ENSURE(record.index == position.index + 1 && record.index <= last);
+      position = {record.index, record.term, position.stamp};
+      if (record.tag == static_cast<uint8_t>(raft::entry_kind::command)) {
+        const auto entry = TRY(decode_level_and_stamp(*record.payload));
+        position.stamp = std::max(position.stamp, entry.stamp);
+        out.level = std::max(out.level, entry.level);
+      }
+      bytes += record.payload->size() + archived_entry_overhead_bytes;
+      out.entries.push_back({position, record.tag, std::move(record.payload)});
+    }
+  }
+  return out;
+}
+
+void archiver::record_gap(const std::string& reason) {
+  wiring_.warn("archive: gap, so a new base follows: " + reason);
+  progress_.needs_base = gap_during_base_ = true;
+  const std::lock_guard lock{mutex_};
+  ++shared_.status.gaps;
+  shared_.status.last_gap_at = now();
+}
+
+// -- bases --------------------------------------------------------------------
+
+result<void> archiver::request_base() {
+  if (base_running_ || wiring_.env->steady_us() < next_base_us_)
+    return {};
+  // A clock that was once ahead must not suspend the schedule.
+  const bool clock_went_back =
+    progress_.base_started_at > now() + 3600 * domain::second_us;
+  if (!progress_.needs_base && !clock_went_back &&
+      now() < wiring_.settings.next_base(progress_.base_started_at))
+    return {};
+  TRY(spool_->remove_base_remains());
+  // The last base may be shipped already, and its name must not be reused.
+  progress_.base_started_at =
+    clock_went_back
+      ? now()
+      : std::max(now(), progress_.base_started_at + domain::second_us);
+  progress_.needs_base = true;
+  TRY(save_progress());
+  base_running_ = true;
+  gap_during_base_ = false;
+  const std::lock_guard lock{mutex_};
+  shared_.due_base = spool_->base_path(progress_.base_started_at);
+  return {};
+}
+
+std::optional<backup_request> archiver::take_due_base() {
+  const std::lock_guard lock{mutex_};
+  if (shared_.due_base.empty())
+    return std::nullopt;
+  backup_request request;
+  request.destination = std::exchange(shared_.due_base, {});
+  request.free_space = [disk = wiring_.disk,
+                        percent = disk_percent_max()](const std::string& path) {
+    return persistence::space_below(*disk, path, percent);
+  };
+  request.on_done = [self = shared_from_this()](result<backup_report> outcome) {
+    const std::lock_guard done_lock{self->mutex_};
+    self->shared_.base_outcome = std::move(outcome);
+  };
+  return request;
+}
+
+void archiver::collect_base() {
+  std::unique_lock lock{mutex_};
+  const auto outcome = std::exchange(shared_.base_outcome, std::nullopt);
+  lock.unlock();
+  if (!outcome)
+    return;
+  base_running_ = false;
+  if (*outcome) {
+    progress_.needs_base = gap_during_base_;
+    base_failures_ = 0;
+    base_error_.clear();
+    return;
+  }
+  // From two seconds, doubling up to 17 minutes.
+  next_base_us_ = wiring_.env->steady_us() +
+                  (domain::second_us << std::min(++base_failures_, 10U));
+  if (outcome->reason().code != errc::shutting_down)
+    base_error_ = "the base failed: " + outcome->reason().detail;
+}
+
+// -- status -------------------------------------------------------------------
+
+void archiver::publish(const std::string& failure) {
+  const auto unshipped_since = spool_ ? spool_->pending_since() : std::nullopt;
+  std::unique_lock lock{mutex_};
+  shared_.unshipped_since = unshipped_since;
+  shared_.archived = progress_.archived;
+  shared_.written_until = written_until_;
+  const auto previous = std::exchange(shared_.status.last_error, failure);
+  lock.unlock();
+  if (previous.empty() && !failure.empty())
+    wiring_.warn("archive: " + failure);
+}
+
+// The delay is computed here, so that it also grows while a write hangs.
+archive_status archiver::status() const {
+  const auto time = now();
+  const std::lock_guard lock{mutex_};
+  auto since = shared_.unshipped_since.value_or(time);
+  for (size_t group = 0; group < wiring_.groups.size(); ++group)
+    if (wiring_.groups[group].status->applied > shared_.archived[group].index)
+      since = std::min(since, shared_.written_until[group]);
+  auto out = shared_.status;
+  out.delay_us = std::max<int64_t>(time - since, 0);
+  return out;
+}
+
+archiver_actor::behavior_type run_archiver(archiver_actor::pointer self,
+                                           std::shared_ptr<archiver> work) {
+  self->send(self, archive_due{});
+  return {[self, work = std::move(work)](const archive_due&) {
+    self->delayed_send(self, std::chrono::microseconds{work->run()},
+                       archive_due{});
+  }};
+}
+
+} // namespace queen::actors

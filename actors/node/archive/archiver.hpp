@@ -1,0 +1,102 @@
+// Copies a node's committed entries from its log into the archive's directory,
+// and decides when a base is due. It reads the log's files on its own thread,
+// so no write waits for it. While the directory fails, the log is released as
+// usual; entries that are gone by the time it works again are a gap.
+
+#pragma once
+
+#include "actors/node/archive/archive_settings.hpp"
+#include "actors/node/backup/backup_actor.hpp"
+#include "persistence/archive/archive_progress.hpp"
+#include "persistence/archive/archive_spool.hpp"
+#include "persistence/log/log.hpp"
+
+#include <mutex>
+
+namespace queen::actors {
+
+struct archiver_wiring {
+  struct group {
+    std::shared_ptr<const group_status> status;
+    std::shared_ptr<const persistence::store> store;
+  };
+  archive_settings settings;
+  environment* env = nullptr;
+  persistence::disk* disk = nullptr;
+  std::string data_directory;
+  raft::node_id self = 1;
+  unsigned disk_high_percent = 100;
+  std::vector<group> groups;
+  /// The id in FORMAT, or nil. A forced recovery changes it before the store's.
+  std::function<domain::uuid()> cluster;
+  std::shared_ptr<persistence::archive_hold> hold;
+  std::function<void()> on_hold_moved;
+  std::function<void(const std::string&)> warn;
+};
+
+/// A running base holds a reference, so it must be owned by a shared_ptr.
+class archiver : public std::enable_shared_from_this<archiver> {
+public:
+  archiver(archiver_wiring wiring, persistence::entry_reader log);
+
+  /// Does the work that is due, and returns the microseconds until the next
+  /// call. Blocks.
+  int64_t run();
+  /// Writes what is left. Call after the last `run`, once nothing is applied.
+  void finish();
+
+  /// From any thread.
+  archive_status status() const;
+  /// From any thread. The caller must start the backup.
+  std::optional<backup_request> take_due_base();
+
+private:
+  /// Returns whether more entries are ready.
+  bool run_round(bool writes);
+  result<bool> try_round(bool writes);
+  result<void> start();
+  result<bool> archive_group(uint32_t group);
+  result<persistence::archive_file> read_entries(uint32_t group, uint64_t last);
+  void record_gap(const std::string& reason);
+  void collect_base();
+  result<void> request_base();
+  result<void> save_progress();
+  void publish(const std::string& failure);
+  unsigned disk_percent_max() const;
+  domain::time_us now() const;
+
+  const archiver_wiring wiring_;
+  const persistence::entry_reader log_;
+  const int64_t booted_us_;
+  std::optional<persistence::archive_spool>
+    spool_; // once the cluster has an id
+  persistence::archive_progress progress_, saved_;
+  /// By group: every entry that was applied before this time is written.
+  std::vector<domain::time_us> written_until_;
+  int64_t next_write_us_ = 0, next_base_us_ = 0; // on the steady clock
+  bool base_running_ = false, gap_during_base_ = false;
+  unsigned base_failures_ = 0;
+  std::string base_error_;
+
+  struct shared_state {
+    archive_status status;
+    std::optional<domain::time_us> unshipped_since;
+    std::vector<persistence::archive_position> archived;
+    std::vector<domain::time_us> written_until;
+    std::string due_base; // its path
+    std::optional<result<backup_report>> base_outcome;
+  };
+  mutable std::mutex mutex_;
+  shared_state shared_;
+};
+
+struct archive_due {};
+using archiver_actor = caf::typed_actor<caf::reacts_to<archive_due>>;
+
+/// Calls `run` until the actor exits.
+archiver_actor::behavior_type run_archiver(archiver_actor::pointer self,
+                                           std::shared_ptr<archiver> work);
+
+} // namespace queen::actors
+
+QUEEN_MESSAGE(queen::actors::archive_due)

@@ -1,0 +1,341 @@
+#include "actors/node/history/entry_describer.hpp"
+
+#include "actors/domain/stored_rows.hpp"
+#include "actors/kv/kv_locks.hpp"
+#include "actors/node/history/cursor_change.hpp"
+#include "actors/partition/group_filter.hpp"
+#include "actors/partition/message_range.hpp"
+#include "actors/protocol/events.hpp"
+
+namespace queen::actors {
+
+using namespace domain;
+
+namespace {
+
+template <class Effect>
+std::string cursor_key_of(const Effect& effect) {
+  return std::string{std::string_view{
+    key::cursor(effect.queue, effect.group, effect.partition)}};
+}
+
+void describe_message(history_item& item, const message_view& message) {
+  item.members.number("offset", message.offset)
+    .id("id", message.message_id)
+    .text("transactionId", message.transaction_id);
+  item.add_value("headers", message.headers);
+  item.add_value("data", message.payload);
+}
+
+} // namespace
+
+entry_describer::entry_describer(const persistence::store& store,
+                                 const log_entry& entry)
+  : store_(store), entry_(entry) {
+  for (const auto& change : entry.effects)
+    if (const auto* pushed = std::get_if<domain::append>(&change))
+      for (const auto& message : pushed->messages)
+        pushed_ids_.insert(message.message_id);
+  for (const auto& change : entry.effects)
+    std::visit([this](const auto& typed) { this->add(typed); }, change);
+}
+
+std::deque<history_line> entry_describer::finish(const applied_entry& applied,
+                                                 const uuid& candidate) {
+  for (const auto& pushed : applied.appends) {
+    const auto name = find_name(pushed.queue, pushed.partition);
+    for (uint32_t i = 0; name && pushed.block && i < pushed.block->count(); ++i)
+      describe_message(add_item(history_list::pushed, *name),
+                       append_block::view(pushed.block, i));
+  }
+  for (const auto* event : audit_events_)
+    add_audit_event(*event, candidate);
+  std::erase_if(lines_, [](const auto& line) { return line.items.empty(); });
+  return std::move(lines_);
+}
+
+history_line& entry_describer::line_of(const std::optional<uuid>& tenant) {
+  for (auto& line : lines_)
+    if (line.tenant == tenant)
+      return line;
+  return lines_.emplace_back(history_line{tenant});
+}
+
+// -- messages -----------------------------------------------------------------
+
+std::optional<entry_describer::partition_name>
+entry_describer::find_name(queue_id queue, partition_id partition) const {
+  auto address = read_row<queue_address>(store_, key::queue_by_id(queue));
+  auto row = read_row<partition_row>(store_, key::partition(queue, partition));
+  if (!address || !row)
+    return std::nullopt;
+  return partition_name{address->tenant, std::move(address->name),
+                        std::move(row->name)};
+}
+
+history_item& entry_describer::add_item(history_list list,
+                                        const partition_name& name) {
+  auto& item = line_of(name.tenant).add(list, {name.partition});
+  item.members.text("queue", name.queue).text("partition", name.partition);
+  return item;
+}
+
+template <class Effect>
+void entry_describer::add_failed(const partition_name& name,
+                                 const Effect& effect, offset_t offset,
+                                 std::string_view outcome,
+                                 std::string_view error_text) {
+  auto& item = add_item(history_list::failed, name);
+  item.members.text("consumerGroup", effect.group).text("outcome", outcome);
+  item.add_error(error_text);
+  if (const auto block =
+        stored_blocks{store_, effect.queue, effect.partition}.holding(offset))
+    describe_message(
+      item, append_block::view(block,
+                               static_cast<uint32_t>(offset - block->first())));
+  else
+    item.members.number("offset", offset);
+}
+
+void entry_describer::add(const file_dead_letter& effect) {
+  dead_letters_[cursor_key_of(effect)].insert(effect.offset);
+  if (const auto name = find_name(effect.queue, effect.partition))
+    add_failed(*name, effect, effect.offset, "dead_letter", effect.error);
+}
+
+void entry_describer::add(const cancel_messages& effect) {
+  cancelled_.insert(effect.partition);
+  if (const auto name = find_name(effect.queue, effect.partition))
+    add_item(history_list::events, *name)
+      .members.text("kind", "cancelled")
+      .number("to", effect.end);
+}
+
+void entry_describer::add(const put_cursor& effect) {
+  const auto row_key = cursor_key_of(effect);
+  const auto [row, is_first] = cursors_.try_emplace(row_key);
+  if (is_first)
+    row->second =
+      read_row<cursor_record>(store_, row_key).value_or(cursor_record{});
+  const auto& after = effect.cursor;
+  const auto before = std::exchange(row->second, after);
+  const bool has_dead_letter = !dead_letters_[row_key].empty();
+  const auto change =
+    classify_cursor(before, after, entry_.stamp, has_dead_letter);
+  if (change == cursor_change{})
+    return;
+  const auto name = find_name(effect.queue, effect.partition);
+  if (!name)
+    return;
+  if (change.acked_from < change.acked_end)
+    add_acked(*name, effect, before, change.acked_from, change.acked_end);
+  if (change.retried)
+    add_failed(*name, effect, after.cursor, "retry", after.last_error);
+  if (change.delay_ended || (change.moved && !has_dead_letter &&
+                             !cancelled_.contains(effect.partition)))
+    add_item(history_list::events, *name)
+      .members.text("kind", change.moved ? "cursor" : "retried")
+      .text("consumerGroup", effect.group)
+      .number("from", before.cursor)
+      .number("to", after.cursor);
+}
+
+void entry_describer::add_acked(const partition_name& name,
+                                const put_cursor& effect,
+                                const cursor_record& before, offset_t from,
+                                offset_t end) {
+  const auto subscription = read_row<group_record>(
+    store_, key::group(name.tenant, name.queue, effect.group));
+  const auto filter = subscription
+                        ? group_filter{*subscription, store_.payload_key}
+                        : group_filter{effect.group};
+  const auto queue =
+    read_row<queue_record>(store_, key::queue(name.tenant, name.queue));
+  const auto& dead_letters = dead_letters_[cursor_key_of(effect)];
+  const auto& job = effect.cursor.end;
+  auto next = from;
+  const auto add_removed_until = [&](offset_t offset) {
+    if (next < offset) // retention has removed them
+      add_item(history_list::events, name)
+        .members.text("kind", "cursor")
+        .text("consumerGroup", effect.group)
+        .number("from", next)
+        .number("to", offset);
+    next = offset + 1;
+  };
+  const auto blocks = read_range(
+    stored_blocks{store_, effect.queue, effect.partition}, {from, end});
+  for_each_message(blocks, from, end, [&](const block_message& stored) {
+    add_removed_until(stored.offset);
+    const auto message = stored.view();
+    const auto accepted =
+      filter.accepts(*stored.block, message,
+                     {name.queue, name.partition, before.filter_floor});
+    if (dead_letters.contains(stored.offset) || (accepted && !*accepted))
+      return true;
+    if (job && job->status == job_status::dead && stored.offset + 1 == end) {
+      add_failed(name, effect, stored.offset, "dropped", job->error);
+      return true;
+    }
+    auto& item = add_item(history_list::acked, name);
+    item.members.text("consumerGroup", effect.group);
+    describe_message(item, message);
+    // Without dead letters, the last failure writes the same row as a success.
+    const auto retries = stored.offset == before.cursor ? before.retries : 0;
+    if (!accepted || (!job && queue && !keeps_dead_letters(queue->options) &&
+                      retries >= queue->options.retry_limit))
+      item.members.boolean("uncertain", true);
+    return true;
+  });
+  add_removed_until(end);
+}
+
+// -- keys ---------------------------------------------------------------------
+
+template <class Effect>
+history_item* entry_describer::add_key(const Effect& effect,
+                                       std::string_view value) {
+  const auto [known, is_first] = values_.emplace(
+    std::string_view{key::kv(effect.tenant, effect.ns, effect.key)}, "");
+  if (is_first)
+    if (auto row = read_row<kv_row>(store_, known->first);
+        row && (row->expires_at == 0 || row->expires_at > entry_.stamp))
+      known->second = std::move(row->value);
+  const auto before = std::exchange(known->second, value);
+  if (before.empty() && value.empty())
+    return nullptr;
+  auto& item = line_of(effect.tenant).add(history_list::keys, {effect.key});
+  item.members.text("ns", effect.ns)
+    .text("key", effect.key)
+    .number("version", effect.version);
+  item.add_value("before", before);
+  item.add_value("after", value);
+  return &item;
+}
+
+void entry_describer::add(const put_kv& effect) {
+  if (effect.ns == events::kv_namespace)
+    return audit_events_.push_back(&effect);
+  if (effect.ns == lock_space) {
+    // An extension keeps the permit's version, and a renewal names it.
+    const auto held =
+      read_row<kv_row>(store_, key::kv(effect.tenant, effect.ns, effect.key));
+    if (held && (effect.renewed != 0 || effect.version == held->version))
+      return;
+  }
+  if (auto* item = add_key(effect, effect.value.view);
+      item && effect.expires_at != 0)
+    item->members.time("expiresAt", effect.expires_at);
+}
+
+void entry_describer::add(const erase_kv& effect) {
+  if (auto* item = add_key(effect, ""))
+    item->members.boolean("deleted", true);
+}
+
+// -- timers -------------------------------------------------------------------
+
+std::optional<timer_record>
+entry_describer::replace_timer(std::string_view row_key,
+                               std::optional<timer_record> timer) {
+  const auto [known, is_first] = timers_.emplace(row_key, std::nullopt);
+  if (is_first)
+    known->second = read_row<timer_record>(store_, row_key);
+  return std::exchange(known->second, std::move(timer));
+}
+
+history_item& entry_describer::add_timer(const uuid& tenant,
+                                         std::string_view action,
+                                         const timer_record& timer) {
+  auto& item = line_of(tenant).add(history_list::timers,
+                                   {timer.timer_key, timer.partition});
+  item.members.text("action", action)
+    .text("queue", timer.queue)
+    .text("partition", timer.partition)
+    .text("timerKey", timer.timer_key)
+    .time("deliverAt", timer.deliver_at);
+  item.add_error(timer.last_error);
+  item.add_value("headers", timer.headers);
+  item.add_value("data", timer.payload.view);
+  return item;
+}
+
+void entry_describer::add(const put_timer& effect) {
+  const auto& timer = effect.timer;
+  const auto before = replace_timer(
+    key::timer(effect.tenant, timer.queue, timer.timer_key), timer);
+  if (before && pushed_ids_.contains(before->message_id))
+    add_timer(effect.tenant, "fired", *before);
+  add_timer(effect.tenant, "scheduled", timer);
+}
+
+void entry_describer::add(const erase_timer& effect) {
+  const auto before = replace_timer(
+    key::timer(effect.tenant, effect.queue, effect.timer_key), std::nullopt);
+  if (!before)
+    return;
+  const bool fired = pushed_ids_.contains(before->message_id);
+  auto& item = add_timer(effect.tenant, fired ? "fired" : "cancelled", *before);
+  // A timer whose message is a duplicate fires without a push.
+  if (!fired && before->deliver_at <= entry_.stamp)
+    item.members.boolean("uncertain", true);
+}
+
+void entry_describer::add(const file_timer_dead_letter& effect) {
+  add_timer(effect.tenant, "dead_letter", effect.timer);
+}
+
+// -- audit events -------------------------------------------------------------
+
+// It may be the tenant's last queue, and its event needs the tenant.
+void entry_describer::add(const erase_queue& effect) {
+  line_of(effect.tenant);
+}
+
+std::optional<uuid> entry_describer::find_tenant(const uuid& storage_tenant,
+                                                 const uuid& candidate) const {
+  const auto matches = [&](const uuid& tenant) {
+    return events::storage_tenant(tenant) == storage_tenant;
+  };
+  for (const auto& line : lines_)
+    if (line.tenant && matches(*line.tenant))
+      return line.tenant;
+  for (const auto& tenant : {default_tenant(), candidate})
+    if (matches(tenant))
+      return tenant;
+  for (const auto& change : entry_.effects)
+    if (const auto* group = std::get_if<change_group>(&change);
+        group && matches(group->tenant))
+      return group->tenant;
+  for (auto rows = scan_prefix(store_, key::all_queues()); rows->valid();) {
+    uuid tenant;
+    std::string queue;
+    require_key(key::parse_queue(rows->key(), tenant, queue));
+    if (matches(tenant))
+      return tenant;
+    rows->seek(key::prefix_end(key::queues_of(tenant)));
+  }
+  return std::nullopt;
+}
+
+void entry_describer::add_audit_event(const put_kv& effect,
+                                      const uuid& candidate) {
+  const auto event = events::read(effect.key, effect.value.view);
+  if (!event)
+    throw persistence::read_failure{{errc::damaged, "invalid audit event"}};
+  auto& item = line_of(find_tenant(effect.tenant, candidate))
+                 .add(history_list::events, {});
+  const auto add_text = [&](std::string_view name, const std::string& text) {
+    if (!text.empty())
+      item.members.text(name, text);
+  };
+  item.members.text("kind", event->kind);
+  add_text("who", event->principal);
+  add_text("queue", event->queue);
+  add_text("consumerGroup", event->group);
+  add_text("text", event->text);
+  item.add_value("before", event->before);
+  item.add_value("after", event->after);
+}
+
+} // namespace queen::actors

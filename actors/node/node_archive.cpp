@@ -1,0 +1,41 @@
+// Connects the archiver to a node.
+
+#include "actors/node/archive/archiver.hpp"
+#include "actors/node/node.hpp"
+
+#include <caf/send.hpp>
+
+namespace queen::actors {
+
+caf::actor node::spawn_archiver() {
+  archiver_wiring wiring;
+  wiring.settings = settings_.archive;
+  wiring.env = parts_.env;
+  wiring.disk = parts_.disk;
+  wiring.data_directory = settings_.directory;
+  wiring.self = settings_.self;
+  wiring.disk_high_percent = settings_.disk_high_percent;
+  for (const auto& each : groups_)
+    wiring.groups.push_back({each->status, each->store});
+  wiring.cluster = [this] { return cluster(); };
+  wiring.hold = settings_.log.archive;
+  wiring.on_hold_moved = [this] { caf::anon_send(log_writer_, check_space{}); };
+  wiring.warn = parts_.warn;
+  archiver_ = std::make_shared<archiver>(std::move(wiring), log_->reader());
+  return caf::actor_cast<caf::actor>(
+    parts_.env->has_threads()
+      ? system_.spawn<caf::detached>(run_archiver, archiver_)
+      : system_.spawn(run_archiver, archiver_));
+}
+
+void node::start_due_base() {
+  if (archiver_ && backup_running_.expired())
+    if (auto request = archiver_->take_due_base())
+      back_up(std::move(*request));
+}
+
+std::optional<archive_status> node::archive() const {
+  return archiver_ ? std::optional{archiver_->status()} : std::nullopt;
+}
+
+} // namespace queen::actors

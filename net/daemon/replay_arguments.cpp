@@ -1,0 +1,96 @@
+#include "net/daemon/replay_arguments.hpp"
+
+#include <absl/strings/numbers.h>
+#include <fmt/format.h>
+
+#include <set>
+
+namespace queen::net {
+
+namespace {
+
+std::optional<actors::entry_id> parse_entry_id(const std::string& text) {
+  actors::entry_id out;
+  const auto colon = text.find(':');
+  const bool has_group = colon != std::string::npos;
+  if ((has_group && !absl::SimpleAtoi(text.substr(0, colon), &out.group)) ||
+      !absl::SimpleAtoi(text.substr(has_group ? colon + 1 : 0), &out.index))
+    return std::nullopt;
+  return out;
+}
+
+result<void> set_replay_option(replay_arguments& out, const std::string& name,
+                               const std::string& value) {
+  const auto require = [&](bool is_valid, const char* form) -> result<void> {
+    if (is_valid)
+      return {};
+    return error{errc::bad_request,
+                 fmt::format("{} \"{}\": must be {}", name, value, form)};
+  };
+  const bool is_history = out.mode == replay_mode::history;
+  if (name == "--until" || (is_history && name == "--from")) {
+    auto& time = name == "--until" ? out.query.until : out.query.from;
+    time = domain::parse_iso(value);
+    return require(time > 0, "a time with a zone, like 2027-01-04T09:12:44Z");
+  }
+  if (name == (is_history ? "--after-entry" : "--before-entry")) {
+    const auto entry = parse_entry_id(value);
+    if (entry && is_history)
+      out.query.after.push_back(*entry);
+    else
+      out.before = entry;
+    return require(entry.has_value(), "INDEX or GROUP:INDEX");
+  }
+  if (name == "--cluster") {
+    out.cluster = value;
+    return require(!value.empty(), "a cluster's id");
+  }
+  if (is_history && name == "--entity") {
+    out.query.entity = value;
+    return require(!value.empty(), "a name");
+  }
+  if (is_history && name == "--tenant") {
+    out.query.tenant = domain::parse_uuid(value);
+    return require(out.query.tenant.has_value(), "a UUID");
+  }
+  return error{errc::bad_request,
+               "unknown option " + name + " (see queend --help)"};
+}
+
+} // namespace
+
+result<replay_arguments>
+parse_replay_arguments(const std::vector<std::string>& arguments) {
+  replay_arguments out;
+  if (arguments[0] != "--restore")
+    out.mode =
+      arguments[0] == "--fork" ? replay_mode::fork : replay_mode::history;
+  out.source = arguments[1];
+  std::set<std::string> given;
+  for (size_t i = 2; i < arguments.size(); ++i) {
+    if (out.mode == replay_mode::history && arguments[i] == "--no-values") {
+      out.query.has_values = false;
+      continue;
+    }
+    const auto equals = arguments[i].find('=');
+    const auto name = arguments[i].substr(0, equals);
+    std::string value;
+    if (equals != std::string::npos)
+      value = arguments[i].substr(equals + 1);
+    else if (i + 1 < arguments.size())
+      value = arguments[++i];
+    if (!given.insert(name).second && name != "--after-entry")
+      return error{errc::bad_request, name + " is given twice"};
+    TRY(set_replay_option(out, name, value));
+  }
+  const auto& query = out.query;
+  if (out.before && query.until)
+    return error{errc::bad_request, "give either --until or --before-entry"};
+  if (query.from && !query.after.empty())
+    return error{errc::bad_request, "give either --from or --after-entry"};
+  if (query.until && query.from > query.until)
+    return error{errc::bad_request, "--until is before --from"};
+  return out;
+}
+
+} // namespace queen::net

@@ -1,0 +1,74 @@
+// What an archive holds, by its file names and manifests. Only reads. Blocks.
+//
+//   <cluster>/base/queen-20270104T023000Z-node1/   a backup
+//   <cluster>/log/<group>/*.qlog                   see log_file.hpp
+
+#pragma once
+
+#include "persistence/archive/log_file.hpp"
+#include "persistence/backup/catalog.hpp"
+
+#include <functional>
+
+namespace queen::persistence {
+
+using archive_warning = std::function<void(const std::string&)>;
+
+std::string archive_base_directory(const std::string& root,
+                                   const std::string& cluster);
+std::string archive_log_directory(const std::string& root,
+                                  const std::string& cluster, uint32_t group);
+
+/// The clusters that have a directory in `root`. Errors: io_failed.
+result<std::vector<std::string>> archived_clusters(disk& storage,
+                                                   const std::string& root);
+
+/// Errors, which name the file: io_failed, damaged, format_newer.
+result<archive_file> read_archive_file(disk& storage, const std::string& path);
+
+struct archive_base {
+  std::string path;
+  backup_manifest manifest;
+};
+
+/// A restore can end at any index from `first`, which is a base's, to `last`.
+struct restorable_range {
+  uint64_t first = 0, last = 0;
+};
+
+/// The part of an archive that belongs to one cluster.
+struct archive_catalog {
+  /// `cluster` may be empty if there is only one. Errors: bad_request;
+  /// format_newer; io_failed.
+  static result<archive_catalog> open(disk& storage, const std::string& root,
+                                      std::string cluster,
+                                      archive_warning warn);
+
+  uint32_t groups() const { return static_cast<uint32_t>(files.size()); }
+  std::string path_of(uint32_t group, const archive_file_name& name) const;
+  /// Like read_archive_file, and checks that the file belongs where it is.
+  result<archive_file> read(uint32_t group,
+                            const archive_file_name& name) const;
+  /// The highest index that any file or base has.
+  uint64_t last_index(uint32_t group) const;
+  /// In order, assuming that all files are intact. Gaps lie between them.
+  std::vector<restorable_range> ranges(uint32_t group) const;
+  /// Empty unless an intact log file has it.
+  std::optional<int64_t> stamp_of(uint32_t group, uint64_t index) const;
+  /// The intact file that ends first at or after this time. Errors:
+  /// format_newer.
+  result<std::optional<archive_file>> file_reaching(uint32_t group,
+                                                    int64_t stamp) const;
+  /// The ranges of all groups, for an error message.
+  std::string describe_ranges() const;
+
+  disk* storage = nullptr;
+  std::string root, cluster;
+  archive_warning warn;
+  std::vector<archive_base> bases; // their files are not verified yet
+  /// By group, in the order of their first index. Empty without a base.
+  std::vector<std::vector<archive_file_name>> files;
+  size_t corrupt_manifests = 0, unknown_files = 0;
+};
+
+} // namespace queen::persistence

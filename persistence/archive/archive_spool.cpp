@@ -1,0 +1,156 @@
+#include "persistence/archive/archive_spool.hpp"
+
+#include "config/scalars.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace queen::persistence {
+
+static constexpr std::string_view unfinished_suffix = ".tmp";
+
+result<uint64_t> space_below(disk& storage, const std::string& path,
+                             unsigned percent) {
+  const auto space = TRY(storage.space(path));
+  const auto limit = (space.used + space.available) / 100 * percent;
+  return limit - std::min(limit, space.used);
+}
+
+archive_spool::archive_spool(disk& storage, options settings)
+  : disk_(storage), options_(std::move(settings)), writer_(options_.random()),
+    waiting_(options_.groups) {}
+
+result<void> archive_spool::scan() {
+  for (uint32_t group = 0; group < options_.groups; ++group)
+    TRY(scan_group(group));
+  has_scanned_ = true;
+  return {};
+}
+
+result<void> archive_spool::scan_group(uint32_t group) {
+  const auto directory =
+    archive_log_directory(options_.root, options_.cluster, group);
+  auto names = disk_.list(directory);
+  if (!names || !has_scanned_) {
+    TRY(disk_.make_directory(directory));
+    names = TRY(disk_.list(directory));
+  }
+  auto& waiting = waiting_[group];
+  std::erase_if(waiting, [&](const auto& known) {
+    return !std::binary_search(names->begin(), names->end(), known.first);
+  });
+  for (const auto& name : *names) {
+    if (waiting.contains(name))
+      continue;
+    const bool is_unfinished = name.ends_with(unfinished_suffix);
+    const auto parsed = archive_file_name::parse(
+      is_unfinished ? name.substr(0, name.rfind('.')) : name);
+    if (!parsed || parsed->node != options_.node)
+      continue;
+    const auto path = fmt::format("{}/{}", directory, name);
+    if (is_unfinished)
+      TRY(disk_.remove(path));
+    else if (const auto opened = disk_.open(path)) // or it was just shipped
+      waiting[name].bytes = TRY((*opened)->size());
+  }
+  // A file from before the boot has its age only in its header.
+  for (auto& [name, oldest] : waiting) {
+    if (!oldest.pending_since)
+      if (const auto contents =
+            read_archive_file(disk_, fmt::format("{}/{}", directory, name)))
+        oldest.pending_since = contents->pending_since;
+    if (oldest.pending_since)
+      break;
+  }
+  return {};
+}
+
+std::optional<int64_t> archive_spool::pending_since() const {
+  int64_t oldest = INT64_MAX;
+  for (const auto& files : waiting_)
+    for (const auto& [name, waiting] : files)
+      oldest = std::min(oldest, waiting.pending_since.value_or(INT64_MAX));
+  return oldest == INT64_MAX ? std::nullopt : std::optional{oldest};
+}
+
+result<void> archive_spool::check_capacity() const {
+  uint64_t total = 0;
+  for (const auto& files : waiting_)
+    for (const auto& [name, waiting] : files)
+      total += waiting.bytes;
+  // A single entry above the limit must not stop the archive for good.
+  if (total != 0 && total + needed_bytes_ > options_.bytes_max)
+    return error{errc::storage_full,
+                 "the files in " + options_.root +
+                   " have reached QUEEN_ARCHIVE_MAX_MB; check their shipping"};
+  const auto available =
+    TRY(space_below(disk_, options_.root, options_.disk_percent_max));
+  if (available <= needed_bytes_)
+    return error{errc::storage_full,
+                 fmt::format("the disk of {} would be more than {}% full",
+                             options_.root, options_.disk_percent_max)};
+  return {};
+}
+
+result<void> archive_spool::write(const archive_file& contents) {
+  const auto bytes = encode(contents);
+  needed_bytes_ = bytes.size();
+  TRY(check_capacity());
+  needed_bytes_ = 0;
+  const auto directory =
+    archive_log_directory(options_.root, options_.cluster, contents.group);
+  const auto name =
+    archive_file_name{contents.previous.index + 1, contents.last().index,
+                      options_.node, writer_}
+      .text();
+  const auto written =
+    replace_file(disk_, directory, name, bytes, unfinished_suffix);
+  if (!written) {
+    writer_ = options_.random(); // the file may have its final name already
+    return written.reason();
+  }
+  waiting_[contents.group][name] = {bytes.size(), contents.pending_since};
+  return {};
+}
+
+std::string archive_spool::base_suffix() const {
+  return fmt::format("Z-node{}", options_.node);
+}
+
+std::string archive_spool::base_path(int64_t time_us) const {
+  auto time = domain::to_iso(time_us);
+  time.erase(time.find('.'));
+  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  return archive_base_directory(options_.root, options_.cluster) + "/queen-" +
+         time + base_suffix();
+}
+
+result<void> archive_spool::remove_base_remains() {
+  const auto directory =
+    archive_base_directory(options_.root, options_.cluster);
+  TRY(disk_.make_directory(directory));
+  const auto names = TRY(disk_.list(directory));
+  for (const auto& name : names) {
+    if (!name.starts_with("queen-") || !name.ends_with(base_suffix()))
+      continue;
+    const auto path = fmt::format("{}/{}", directory, name);
+    const auto entries = TRY(disk_.list(path));
+    const auto has = [&](const char* entry) {
+      return std::count(entries.begin(), entries.end(), entry) != 0;
+    };
+    const auto is_empty_store = [&](const std::string& entry) {
+      const auto files = disk_.list(fmt::format("{}/{}", path, entry));
+      return entry.starts_with("group-") && files && files->empty();
+    };
+    // A base without a manifest may be complete and partly shipped.
+    if (has(backup_manifest::incomplete_name) &&
+        !has(backup_manifest::file_name))
+      TRY(remove_backup(disk_, path));
+    else if (std::all_of(entries.begin(), entries.end(), is_empty_store))
+      TRY(disk_.remove_directory(path));
+  }
+  return {};
+}
+
+} // namespace queen::persistence

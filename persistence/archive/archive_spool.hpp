@@ -1,0 +1,61 @@
+// The directory in which a node's archive files wait for shipping. Another
+// process removes finished files at any time. Used by one thread; blocks.
+
+#pragma once
+
+#include "persistence/archive/archive_catalog.hpp"
+
+#include <map>
+
+namespace queen::persistence {
+
+class archive_spool {
+public:
+  struct options {
+    std::string root, cluster;
+    uint32_t groups = 1;
+    uint64_t node = 1;
+    uint64_t bytes_max = UINT64_MAX; // of waiting log files
+    unsigned disk_percent_max = 100;
+    std::function<uint64_t()> random;
+  };
+  archive_spool(disk& storage, options settings);
+
+  /// Finds the files that still wait, and removes this node's unfinished ones.
+  /// Errors: io_failed.
+  result<void> scan();
+  /// The `pending_since` of the oldest waiting file.
+  std::optional<int64_t> pending_since() const;
+  /// Errors: storage_full if the file that was last refused still does not fit.
+  result<void> check_capacity() const;
+  /// The file is durable afterwards. Errors: storage_full, io_failed.
+  result<void> write(const archive_file& contents);
+
+  /// Removes this node's incomplete bases, and the empty directories of shipped
+  /// ones. No base may be in progress. Errors: io_failed.
+  result<void> remove_base_remains();
+  std::string base_path(int64_t time_us) const;
+
+private:
+  struct waiting_file {
+    uint64_t bytes = 0;
+    std::optional<int64_t> pending_since;
+  };
+  using waiting_files = std::map<std::string, waiting_file>; // by name
+
+  result<void> scan_group(uint32_t group);
+  std::string base_suffix() const;
+
+  disk& disk_;
+  const options options_;
+  uint64_t writer_;
+  uint64_t needed_bytes_ = 0;
+  bool has_scanned_ = false;           // the directories are then durable
+  std::vector<waiting_files> waiting_; // by group
+};
+
+/// The bytes that can be written before the disk is `percent` full.
+result<uint64_t> space_below(disk& storage, const std::string& path,
+                             unsigned percent);
+
+} // namespace queen::persistence

@@ -1,0 +1,194 @@
+#include "persistence/archive/log_file.hpp"
+
+#include "config/ensure.hpp"
+#include "persistence/log/record.hpp"
+#include "persistence/sha256.hpp"
+
+#include <fmt/format.h>
+#include <zstd.h>
+
+#include <bit>
+#include <charconv>
+#include <cstring>
+
+namespace queen::persistence {
+
+namespace {
+
+static_assert(std::endian::native == std::endian::little);
+
+constexpr std::string_view qlog_magic = "QLOG";
+constexpr uint64_t qlog_version = 1;
+constexpr size_t qlog_digest_bytes = 64;
+constexpr size_t qlog_body_bytes_max = record_payload_bytes_max + (64U << 20);
+
+struct qlog_writer {
+  std::string bytes;
+
+  void number(uint64_t value) {
+    bytes.append(reinterpret_cast<const char*>(&value), sizeof value);
+  }
+  void text(std::string_view value) {
+    number(value.size());
+    bytes += value;
+  }
+  void position(const archive_position& value) {
+    number(value.index);
+    number(value.term);
+    number(static_cast<uint64_t>(value.stamp));
+  }
+};
+
+struct qlog_reader {
+  std::string_view rest;
+  bool good = true;
+
+  std::string_view take(uint64_t size) {
+    good = good && size <= rest.size();
+    const auto taken = rest.substr(0, good ? size : 0);
+    rest.remove_prefix(taken.size());
+    return taken;
+  }
+  uint64_t number(uint64_t max = INT64_MAX) {
+    uint64_t value = 0;
+    if (const auto bytes = take(sizeof value); good)
+      std::memcpy(&value, bytes.data(), sizeof value);
+    good = good && value <= max;
+    return good ? value : 0;
+  }
+  std::string_view text() { return take(number()); }
+  archive_position position() {
+    return {number(), number(), static_cast<int64_t>(number())};
+  }
+};
+
+std::string qlog_digest(std::string_view bytes) {
+  sha256 digest;
+  digest.add(bytes);
+  return digest.take();
+}
+
+/// Allocates for what the frame contains, not for the size that it declares.
+result<std::string> decompress_qlog(std::string_view frame) {
+  const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context{
+    ZSTD_createDCtx(), &ZSTD_freeDCtx};
+  ENSURE(context);
+  std::string body;
+  ZSTD_inBuffer input{frame.data(), frame.size(), 0};
+  while (body.size() < qlog_body_bytes_max) {
+    const auto used = body.size();
+    body.resize(used + std::min(4 * frame.size() + 64, ZSTD_DStreamOutSize()));
+    ZSTD_outBuffer output{body.data(), body.size(), used};
+    const auto status = ZSTD_decompressStream(context.get(), &output, &input);
+    body.resize(output.pos);
+    if (status == 0 && input.pos == input.size)
+      return body;
+    if (status == 0 || ZSTD_isError(status) || output.pos == used)
+      break;
+  }
+  return error{errc::damaged, "the entries cannot be decompressed"};
+}
+
+result<void> decode_qlog_entries(std::string_view frame, archive_file& out) {
+  const auto body = TRY(decompress_qlog(frame));
+  qlog_reader in{body};
+  auto previous = out.previous;
+  do {
+    const auto position = in.position();
+    const auto kind = static_cast<uint8_t>(in.number(UINT8_MAX));
+    const auto payload = in.text();
+    if (!in.good || position.index != previous.index + 1 ||
+        position.term < previous.term || position.stamp < previous.stamp)
+      return error{errc::damaged,
+                   fmt::format("entry {} is invalid", previous.index + 1)};
+    out.entries.push_back(
+      {position, kind, std::make_shared<const std::string>(payload)});
+    previous = position;
+  } while (!in.rest.empty());
+  return {};
+}
+
+} // namespace
+
+std::string encode(const archive_file& contents) {
+  ENSURE(!contents.entries.empty());
+  qlog_writer body;
+  for (const auto& entry : contents.entries) {
+    body.position(entry.position);
+    body.number(entry.kind);
+    body.text(*entry.payload);
+  }
+  qlog_writer out{std::string{qlog_magic}};
+  out.number(qlog_version);
+  out.number(contents.level);
+  out.text(version_reading(contents.level));
+  out.text(contents.cluster);
+  out.number(contents.group);
+  out.number(static_cast<uint64_t>(contents.pending_since));
+  out.position(contents.previous);
+  out.number(contents.commits.size());
+  for (const auto commit : contents.commits)
+    out.number(commit);
+  const auto header_size = out.bytes.size();
+  const auto capacity = ZSTD_compressBound(body.bytes.size());
+  out.bytes.resize(header_size + capacity);
+  const auto size = ZSTD_compress(out.bytes.data() + header_size, capacity,
+                                  body.bytes.data(), body.bytes.size(), 1);
+  ENSURE(!ZSTD_isError(size));
+  out.bytes.resize(header_size + size);
+  out.bytes += qlog_digest(out.bytes);
+  return std::move(out.bytes);
+}
+
+result<archive_file> decode_archive_file(std::string_view bytes) {
+  if (!bytes.starts_with(qlog_magic) ||
+      bytes.size() < qlog_magic.size() + qlog_digest_bytes)
+    return error{errc::damaged, "truncated, or not a log file of an archive"};
+  const auto covered = bytes.substr(0, bytes.size() - qlog_digest_bytes);
+  if (!bytes.ends_with(qlog_digest(covered)))
+    return error{errc::damaged, "the checksum does not match"};
+  qlog_reader in{covered.substr(qlog_magic.size())};
+  const auto file_version = in.number(), level = in.number();
+  const auto reader = in.text();
+  if (in.good && (file_version > qlog_version || level > newest_level))
+    return error{errc::format_newer,
+                 fmt::format("its format needs Queen {} or a later version",
+                             reader.substr(0, 32))};
+  archive_file out;
+  out.level = static_cast<format_level>(level);
+  out.cluster = in.text();
+  out.group = static_cast<uint32_t>(in.number(UINT32_MAX));
+  out.pending_since = static_cast<int64_t>(in.number());
+  out.previous = in.position();
+  out.commits.resize(in.number(in.rest.size() / sizeof(uint64_t)));
+  for (auto& commit : out.commits)
+    commit = in.number();
+  if (!in.good || file_version == 0 || level < first_level ||
+      out.group >= out.commits.size())
+    return error{errc::damaged, "the header is invalid"};
+  TRY(decode_qlog_entries(in.rest, out));
+  return out;
+}
+
+std::string archive_file_name::text() const {
+  return fmt::format("{:016}-{:016}-{}.{:016x}.qlog", first, last, node,
+                     writer);
+}
+
+std::optional<archive_file_name>
+archive_file_name::parse(std::string_view name) {
+  const auto *next = name.data(), *end = next + name.size();
+  const auto field = [&](int base) {
+    uint64_t value = 0;
+    next = std::from_chars(next, end, value, base).ptr;
+    next += next == end ? 0 : 1;
+    return value;
+  };
+  const archive_file_name out{field(10), field(10), field(10), field(16)};
+  if (out.first == 0 || out.first > out.last || out.last > INT64_MAX ||
+      out.text() != name)
+    return std::nullopt;
+  return out;
+}
+
+} // namespace queen::persistence

@@ -1,0 +1,47 @@
+#include "tests/sim/archive_bucket.hpp"
+
+#include "config/ensure.hpp"
+#include "persistence/backup/manifest.hpp"
+
+namespace queen::sim {
+
+static void list_finished_files(persistence::simulated_disk& disk,
+                                const std::string& directory,
+                                std::set<std::string>& out) {
+  const auto names = *disk.list(directory);
+  const auto prefix = directory + "/";
+  if (disk.bytes(prefix + persistence::backup_manifest::incomplete_name))
+    return;
+  for (const auto& name : names)
+    if (name.ends_with(".qlog") || name.ends_with(".json") || name == "rows")
+      out.insert(prefix + name);
+    else if (!name.ends_with(".tmp"))
+      list_finished_files(disk, prefix + name, out);
+}
+
+complaints archive_bucket::ship(machine& source,
+                                const std::function<bool()>& moves) {
+  complaints out;
+  std::set<std::string> finished;
+  list_finished_files(source.disk(), machine::archive_directory, finished);
+  auto& waiting = waiting_[{source.id(), source.life()}];
+  for (const auto& path : std::exchange(waiting, {}))
+    if (!finished.contains(path))
+      out.push_back(path + " was deleted before it was shipped");
+  for (const auto& path : finished) {
+    const auto& bytes = *source.disk().bytes(path);
+    if (const auto* shipped = disk.bytes(path)) {
+      if (*shipped != bytes)
+        out.push_back(path + " has changed");
+    } else {
+      ENSURE(disk.make_directory(persistence::parent_of(path)));
+      const auto copy = disk.create(path, persistence::buffering::system);
+      ENSURE(copy && (*copy)->write_at(0, bytes));
+    }
+    if (!moves() || !source.disk().remove(path))
+      waiting.insert(path);
+  }
+  return out;
+}
+
+} // namespace queen::sim

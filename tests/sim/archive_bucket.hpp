@@ -1,0 +1,23 @@
+// Ships the archives of simulated machines to one disk, as `rclone move` does,
+// and checks that no node changes or deletes a finished file.
+
+#pragma once
+
+#include "tests/sim/checkers/history.hpp"
+#include "tests/sim/machine.hpp"
+
+namespace queen::sim {
+
+class archive_bucket {
+public:
+  /// Copies the finished files, and removes those for which `moves` is true.
+  complaints ship(machine& source, const std::function<bool()>& moves);
+
+  persistence::simulated_disk disk;
+
+private:
+  /// By node and boot, because a crash may undo the last rename.
+  std::map<std::pair<raft::node_id, uint64_t>, std::set<std::string>> waiting_;
+};
+
+} // namespace queen::sim
