@@ -82,7 +82,7 @@ def open_application(idle_applications, cleanup, broker, database):
         idle_applications[application.sdk].append(application)
 
     def create(sdk, address=database.as_app(), **options):
-        idle = idle_applications[sdk]
+        idle = idle_applications.setdefault(sdk, [])
         application = idle.pop() if idle else Application(sdk)
         cleanup.callback(close, application)
         return application.open(broker, address, **options)
