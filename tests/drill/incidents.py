@@ -4,11 +4,14 @@ An incident never repairs what its cause has left behind; the alerts must lead t
 """
 
 import contextlib
+import json
 import shutil
 import signal
 import ssl
 import subprocess
+import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import releases
 from books import GROUPS
@@ -290,4 +293,64 @@ def restore(system: System) -> Incident:
     system.place_orders()
     Clock(system).pass_time(20, jumps=system.random.randint(1, 3))
     restore_broker(system, safe_orders, backup)
+    yield
+
+
+def start_archiving(system: System) -> Path:
+    directory = Path(tempfile.mkdtemp(dir=system.processes.data_folder))
+    with broker_down(system, clean=True):
+        system.broker.settings["QUEEN_ARCHIVE_DIR"] = str(directory)
+        system.broker.settings["QUEEN_ARCHIVE_INTERVAL_S"] = "1"
+    del system.broker.settings["QUEEN_ARCHIVE_DIR"]
+    eventually(lambda: list(directory.glob("*/base/*/MANIFEST.json")), "the archive has a base")
+    return directory
+
+
+def ship_archive(system: System, directory: Path) -> str:
+    """Returns a copy that has all writes so far."""
+    applied = system.broker.health()["raft"]["applied"]
+
+    def is_archived() -> bool:
+        return any(int(file.name.split("-")[1]) >= applied for file in directory.rglob("*.qlog"))
+
+    eventually(is_archived, f"entry {applied} is archived")
+
+    def unfinished(folder: str, names: list[str]) -> list[str]:
+        return [
+            n for n in names if n.endswith(".tmp") or Path(folder, n, "INCOMPLETE.json").exists()
+        ]
+
+    copy = f"{directory}-copy"
+    shutil.copytree(directory, copy, ignore=unfinished)
+    OnCall(system).run(f"queenctl archive verify {copy}")
+    return copy
+
+
+@incident
+def lost_site(system: System) -> Incident:
+    """Of the broker, only the shipped part of its archive remains."""
+    directory = start_archiving(system)
+    system.place_orders()
+    Clock(system).settle()
+    safe_orders = system.published_orders()
+    archive = ship_archive(system, directory)
+    system.place_orders(1)
+    Clock(system).pass_time(10)
+    restore_broker(system, safe_orders, archive)
+    yield
+
+
+@incident
+def wrong_queue_deleted(system: System) -> Incident:
+    directory, on_call = start_archiving(system), OnCall(system)
+    queue = system.random.choice(["orders", "wf.invoice", "payments"])
+    Clock(system).settle()
+    with frozen(system):
+        safe_orders = system.published_orders()
+        on_call.run(f"queenctl queue delete {queue} --yes")
+    archive = ship_archive(system, directory)
+    history = on_call.run(f"LOG_LEVEL=error {system.broker.program} --history {archive}")
+    entries = [json.loads(line) for line in history.splitlines() if line.startswith("{")]
+    (deletion,) = (each for each in entries if "'deleted'" in str(each.get("events")))
+    restore_broker(system, safe_orders, archive, "--before-entry", str(deletion["entry"]))
     yield
