@@ -43,10 +43,13 @@ TEST_CASE(
     });
   };
 
+  rocksdb::CompactRangeOptions rewrite;
+  rewrite.bottommost_level_compaction =
+    rocksdb::BottommostLevelCompaction::kForce;
   bool outlived_compaction = false;
   interrupting_allocator::interruption = [&] {
     outlived_compaction = db->Delete({}, "a1").ok() &&
-                          db->CompactRange({}, nullptr, nullptr).ok() &&
+                          db->CompactRange(rewrite, nullptr, nullptr).ok() &&
                           has_blob_file();
   };
   std::string value;
