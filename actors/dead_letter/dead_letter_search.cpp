@@ -23,6 +23,7 @@ dead_letter_search::dead_letter_search(const remove_dead_letters& command)
 dead_letter_search::dead_letter_search(const replay_dead_letters& command)
   : queue_name_(command.queue), group_(command.group),
     partition_name_(command.partition), signature_(command.signature),
+    job_names_(command.job_names.begin(), command.job_names.end()),
     from_(command.from), to_(command.to),
     queues_(key::queues_of(command.tenant)) {
   if (command.where.empty())
@@ -67,6 +68,7 @@ void dead_letter_search::add_queue(const store& store, std::string_view value) {
 bool dead_letter_search::matches(const dead_letter_row& row,
                                  bool unordered) const {
   return (!group_ || *group_ == row.group) &&
+         (job_names_.empty() || job_names_.contains(row.partition_name)) &&
          (!partition_name_ ||
           selects_partition(*partition_name_, unordered, row.partition_name,
                             row.transaction_id)) &&

@@ -8,6 +8,7 @@
 
 #include <deque>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace queen::actors::queries {
@@ -46,6 +47,7 @@ private:
 
   domain::uuid id_; // nil: select by the other criteria
   std::optional<std::string> queue_name_, group_, partition_name_, signature_;
+  std::set<std::string> job_names_; // empty: all
   domain::where where_;
   domain::time_us from_ = 0, to_ = INT64_MAX; // failure time
   domain::partition_id partition_ = 0;

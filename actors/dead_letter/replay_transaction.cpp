@@ -105,6 +105,20 @@ bool returns_to_its_partition(const found_dead_letter& letter,
          target.partition == letter.row.partition_name;
 }
 
+/// Whether a cancellation covers the message, or the one that it is a copy of.
+bool is_cancelled_job(const persistence::store& store, queue_id queue,
+                      const dead_letter_row& letter) {
+  const auto row = stored_blocks{store, queue, letter.partition}.row();
+  if (!letter.offset || !row || row->cancelled_end == 0)
+    return false;
+  if (letter.replay_of.empty())
+    return *letter.offset < row->cancelled_end;
+  const auto origin = decode_replay_origin(letter.replay_of);
+  if (!origin)
+    throw persistence::read_failure{origin.reason()};
+  return origin->newer_from <= row->cancelled_end;
+}
+
 } // namespace
 
 std::string partition_of_copy(const persistence::store& store,
@@ -152,6 +166,28 @@ result<transaction> replay_transaction(const persistence::store& store,
   out.fingerprint = replay_fingerprint;
   out.pushes.push_back(std::move(item));
   out.removed.push_back(letter.ref);
+  return out;
+}
+
+std::shared_ptr<const transaction>
+without_cancelled_groups(const persistence::store& store,
+                         const transaction& replay,
+                         const queue_record& source) {
+  const auto& ref = replay.removed.front();
+  const auto& copy = replay.pushes.front();
+  if (!source.options.unordered || copy.queue != source.name)
+    return nullptr;
+  auto row =
+    read_row<dead_letter_row>(store, key::dead_letter(ref.queue, ref.id));
+  if (!row || !is_cancelled_job(store, ref.queue, *row))
+    return nullptr;
+  const auto origin =
+    origin_of_letter(store, {ref, source.name, std::move(*row)},
+                     {replay.tenant, copy.queue, copy.partition, true});
+  if (!origin)
+    throw persistence::read_failure{origin.reason()};
+  auto out = std::make_shared<transaction>(replay);
+  out->pushes.front().replay_of = encode(*origin);
   return out;
 }
 

@@ -26,6 +26,14 @@ result<domain::transaction> replay_transaction(const persistence::store& store,
                                                const replay_target& target,
                                                const domain::uuid& request_id);
 
+/// If the transaction replays a cancelled job within its queue, a copy that
+/// reaches only the dead letter's group; otherwise null. No cancellation of the
+/// job may be in flight.
+std::shared_ptr<const domain::transaction>
+without_cancelled_groups(const persistence::store& store,
+                         const domain::transaction& replay,
+                         const domain::queue_record& source);
+
 /// Whether `reply` is the stored reply of a concurrent replay, in which case
 /// the request with this id moved nothing.
 inline bool replayed_concurrently(const domain::transaction_reply& reply,

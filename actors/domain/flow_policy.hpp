@@ -76,6 +76,8 @@ const named_key* find_named_key(const flow_policy& policy,
                                 std::string_view key);
 flow_limits limits_of(const flow_policy& policy, std::string_view key);
 
+inline constexpr size_t named_keys_max = 1'000;
+
 /// The policy as the API shows and accepts it.
 std::string to_json(const flow_policy& policy);
 

@@ -157,7 +157,8 @@ trim_partition janitor_state::plan_trim(
       policy.keeps_finished_jobs ? job_finished_at(row, groups) : 0;
     if (finished_at != 0 && consumed == row.next && consumed > out.upto)
       readable_until = finished_at + policy.consumed_age;
-    if (readable_until > now)
+    // A dead job stays in counts and lists while it has a dead letter.
+    if (readable_until > now || (readable_until != 0 && row.dead_letters != 0))
       --consumed;
     if (consumed > out.upto)
       out.upto = first_younger(policy.consumed_age, out.upto, consumed);

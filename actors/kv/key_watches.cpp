@@ -201,7 +201,7 @@ key_watches::poll(version_t upto, time_us now, size_t rows) {
   behind_ = false;
   for (auto i = waiting_.begin(); i != waiting_.end();) {
     auto& pending = i->second;
-    if (pending.started && pending.response.rows.empty() &&
+    if (pending.has_scanned && pending.response.rows.empty() &&
         !pending.response.reset &&
         (pending.newest_change <= pending.upto || pending.upto >= upto)) {
       ++i;
@@ -218,7 +218,9 @@ key_watches::poll(version_t upto, time_us now, size_t rows) {
       check_key(pending, upto, now);
     bool scanned = pending.upto >= upto || read(pending, upto, now, rows);
     behind_ |= !scanned;
-    if (scanned && (!pending.response.rows.empty() || pending.response.reset)) {
+    pending.has_scanned = pending.has_scanned || scanned;
+    if (scanned && (pending.timed_out || !pending.response.rows.empty() ||
+                    pending.response.reset)) {
       out.push_back(finish(pending));
       i = waiting_.erase(i);
     } else {
@@ -231,6 +233,9 @@ key_watches::poll(version_t upto, time_us now, size_t rows) {
 std::optional<key_watches::completion> key_watches::expire(ticket id) {
   auto i = waiting_.find(id);
   if (i == waiting_.end())
+    return std::nullopt;
+  i->second.timed_out = true;
+  if (!i->second.has_scanned && i->second.response.rows.empty())
     return std::nullopt;
   auto out = finish(i->second);
   waiting_.erase(i);

@@ -61,7 +61,8 @@ public:
                                size_t rows);
   /// Whether the last `poll` ran out of rows.
   bool any_behind() const { return behind_; }
-  /// Ends a watch that timed out. Empty if it was already answered.
+  /// Ends a watch that timed out. Empty if it was already answered, or has not
+  /// yet read the existing keys; `poll` then ends it when it has.
   std::optional<completion> expire(ticket id);
 
   /// The watched namespaces whose index is missing, incomplete or about to
@@ -75,6 +76,7 @@ private:
     std::shared_ptr<const domain::watch_keys> request;
     domain::reply_to client;
     bool started = false;
+    bool has_scanned = false, timed_out = false;
     bool first_page = false;    // initial listing, which omits deletions
     domain::version_t upto = 0; // scanned up to this version
     domain::version_t newest_change = 0; // newest change that may match

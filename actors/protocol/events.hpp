@@ -21,6 +21,8 @@ struct event {
 
 /// Reserved: clients cannot use this namespace.
 inline constexpr std::string_view kv_namespace = "!events";
+/// Likewise, for the marks of disturbed_runs.hpp.
+inline constexpr std::string_view disturbed_namespace = "!disturbed-runs";
 
 /// Formats a count: `1 dead letter`, `1,164 dead letters`.
 std::string pluralize(uint64_t number, std::string_view noun);

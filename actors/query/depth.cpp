@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/query/queue_view.hpp"
 
 #include <algorithm>
 
@@ -11,13 +12,21 @@ using namespace domain;
 
 namespace {
 
-partition_depth initial_depth(const position& pos) {
+auto scan_partitions_from(const persistence::store& store, queue_id queue,
+                          partition_id first) {
+  return scan_prefix(store, key::partitions_of(queue),
+                     key::partition(queue, first));
+}
+
+partition_depth initial_depth(std::string_view row_key,
+                              const partition_row& row) {
   partition_depth out;
-  out.partition = pos.partition;
-  out.name = pos.name;
-  out.next = pos.next;
-  out.retained = pos.next - pos.start;
-  out.unread = pos.next - std::max(pos.start, pos.cancelled_end);
+  queue_id owner = 0;
+  require_key(key::parse_partition(row_key, owner, out.partition));
+  out.name = row.name;
+  out.next = row.next;
+  out.retained = row.next - row.log_start;
+  out.unread = row.next - row.first_deliverable();
   return out;
 }
 
@@ -50,27 +59,63 @@ void add_position(partition_depth& depth, const position& pos) {
     add_delivered(depth, pos.cursor);
 }
 
+/// Reads the groups' positions from the marks in each row, not from cursors.
+std::vector<partition_depth> tallied_depths(const persistence::store& store,
+                                            const queue_view::tallied& source,
+                                            partition_range range) {
+  const auto& tally = source.view.tally();
+  const auto& leases = source.view.leases();
+  std::vector<partition_depth> out;
+  for (const auto rows =
+         scan_partitions_from(store, tally.queue.id, range.first);
+       rows->valid() && out.size() < range.limit; rows->next()) {
+    const auto row = stored_row<partition_row>(rows->value());
+    auto& depth = out.emplace_back(initial_depth(rows->key(), row));
+    offset_t consumed = row.next, delivered = 0;
+    for (size_t reader = 0; reader < tally.readers.size(); ++reader) {
+      const auto mark = tallied_mark(row, reader);
+      if (reader == source.reader.value_or(reader))
+        consumed = std::min(consumed, mark.consumed);
+      if (mark.has_cursor)
+        delivered = std::max({delivered, mark.consumed, mark.delivered});
+    }
+    depth.pending = row.next - first_pending(row, consumed);
+    depth.oldest = depth.pending == 0 ? 0 : row.next - depth.pending;
+    depth.unread = row.next - first_pending(row, delivered);
+    if (const auto leased = leases.find(depth.partition);
+        leased != leases.end())
+      for (const auto& [reader, messages] : leased->second.messages)
+        if (reader == source.reader.value_or(reader))
+          depth.processing += messages;
+  }
+  return out;
+}
+
 } // namespace
 
 std::vector<partition_depth> depth_for(const persistence::store& store,
                                        time_us now, const queue_record& queue,
                                        const queue_readers& readers,
                                        partition_range range) {
-  // Every scan visits the partitions in the same order. Partitions created
-  // after the first scan are ignored.
+  // A row grows with the number of groups, so each is decoded only once.
+  constexpr size_t slice_rows = 1024;
   std::vector<partition_depth> out;
-  for (const auto& [name, subscription] : readers) {
-    bool first = out.empty();
-    size_t index = 0;
-    auto visit = [&](const position& pos) {
-      if (first)
-        out.push_back(initial_depth(pos));
-      while (index < out.size() && out[index].partition < pos.partition)
-        ++index;
-      if (index < out.size() && out[index].partition == pos.partition)
-        add_position(out[index], pos);
-    };
-    each_position(store, now, queue, name, subscription, visit, range);
+  const auto rows = scan_partitions_from(store, queue.id, range.first);
+  while (!readers.empty() && rows->valid() && out.size() < range.limit) {
+    const auto first = out.size();
+    std::vector<partition_row> slice;
+    for (;
+         rows->valid() && out.size() < range.limit && slice.size() < slice_rows;
+         rows->next())
+      out.push_back(initial_depth(
+        rows->key(),
+        slice.emplace_back(stored_row<partition_row>(rows->value()))));
+    for (const auto& [name, subscription] : readers) {
+      position_reader positions{store, now, queue, name, subscription};
+      for (size_t i = 0; i < slice.size(); ++i)
+        add_position(out[first + i],
+                     positions.at(out[first + i].partition, slice[i]));
+    }
   }
   return out;
 }
@@ -80,6 +125,15 @@ std::vector<partition_depth> depth_of(const persistence::store& store,
                                       const std::optional<std::string>& group,
                                       partition_range range) {
   auto readers = readers_of(store, queue);
+  // The tally's leases cost a scan, which does not pay for a few cursors.
+  constexpr size_t scanned_readers_max = 2, scanned_partitions_max = 100;
+  if (readers.size() > scanned_readers_max &&
+      range.limit > scanned_partitions_max) {
+    const queue_view view{store, now, queue, readers};
+    if (const auto source = view.find_tally(group);
+        source && !source->approximate)
+      return tallied_depths(store, *source, range);
+  }
   if (!group)
     return depth_for(store, now, queue, or_default_reader(std::move(readers)),
                      range);

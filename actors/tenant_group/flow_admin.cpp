@@ -7,6 +7,7 @@
 #include "actors/tenant_group/audit_events.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
+#include <algorithm>
 #include <set>
 
 namespace queen::actors {
@@ -75,9 +76,30 @@ bool lacks_separator(const domain::flow_policy& policy,
          (policy.per_key != domain::flow_limits{} || !policy.keys.empty());
 }
 
+/// Errors: bad_flow.
+result<void> add_stored_keys(domain::flow_policy& policy,
+                             const domain::flow_policy& stored) {
+  std::vector<domain::named_key> keys;
+  std::set_union(policy.keys.begin(), policy.keys.end(), stored.keys.begin(),
+                 stored.keys.end(), std::back_inserter(keys),
+                 [](const auto& a, const auto& b) { return a.name < b.name; });
+  if (keys.size() > domain::named_keys_max)
+    return error{errc::bad_flow,
+                 "with the stored keys, the policy would have more than " +
+                   std::to_string(domain::named_keys_max) + " keys"};
+  for (const auto& key : keys)
+    if (key_of(policy, key.name) != key.name)
+      return error{
+        errc::bad_flow,
+        "the stored key " + key.name +
+          " contains the keySeparator; set the policy without keepKeys"};
+  policy.keys = std::move(keys);
+  return {};
+}
+
 } // namespace
 
-void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
+void flow_admin::set(domain::set_flow command, domain::reply_to client) {
   const auto* queue = queues_.find(command.tenant, command.queue);
   // Until a push has created its queue, that push may still abort.
   const bool exists =
@@ -88,6 +110,9 @@ void flow_admin::set(const domain::set_flow& command, domain::reply_to client) {
     return log_.reply_after_barrier(std::move(client), domain::flow_reply{});
   const auto id = queue->record.id;
   const auto current = stored_flow(*context_->store, id, command.group);
+  if (command.keeps_keys && command.policy && current)
+    if (const auto added = add_stored_keys(*command.policy, *current); !added)
+      return log_.reply_after_barrier(std::move(client), added.reason());
   domain::flow_reply reply{true, command.policy};
   reply.lacks_separator =
     command.policy && lacks_separator(*command.policy, queue->record.options) &&

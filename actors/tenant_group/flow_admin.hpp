@@ -16,7 +16,7 @@ public:
       registry_(registry), log_(log) {}
 
   /// Precondition: no other change of this consumer group is in flight.
-  void set(const domain::set_flow& command, domain::reply_to client);
+  void set(domain::set_flow command, domain::reply_to client);
   void describe(const domain::describe_flow& command, domain::reply_to client);
   /// A reply address that adds the group's limits to the explanation of a pop.
   domain::reply_to with_holds(const domain::pop& pop,

@@ -4,7 +4,11 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
+#include "actors/query/unfinished_jobs.hpp"
+#include "actors/tenant_group/job_locks.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
+
+#include <mutex>
 
 namespace queen::actors {
 
@@ -138,6 +142,34 @@ std::string add_next_retries(const persistence::store& store,
   return {};
 }
 
+/// Sums the replies of a page's cancellations, which arrive on any thread.
+class cancellation_sum final : public domain::reply_port {
+public:
+  cancellation_sum(const queries::job_name_page& page, domain::reply_to client)
+    : missing_(page.names.size()), sum_{0, page.resume_at},
+      client_(std::move(client)) {}
+
+  void deliver(uint64_t, domain::reply reply) override {
+    {
+      const std::lock_guard lock{mutex_};
+      if (const auto* job = std::get_if<domain::job_reply>(&reply))
+        sum_.cancelled += job->changed ? 1 : 0;
+      else
+        failure_ = std::move(reply);
+      if (--missing_ != 0)
+        return;
+    }
+    client_(failure_.value_or(domain::reply{sum_}));
+  }
+
+private:
+  std::mutex mutex_;
+  size_t missing_;
+  domain::cancel_jobs_reply sum_;
+  std::optional<domain::reply> failure_;
+  domain::reply_to client_;
+};
+
 } // namespace
 
 job_admin::submitter job_admin::make_submitter() const {
@@ -182,11 +214,12 @@ void job_admin::cancel(const domain::cancel_job& command,
     timer.queue = command.queue;
     timer.timer_key = command.name;
   }
+  row_pins pins;
+  job_locks{command}.pin(parts_.locks, pins);
   // A group that subscribes from now on does not vote, so it must not claim.
-  std::shared_ptr<const void> claims_blocked;
   if (const auto partition = domain::read_row<uint64_t>(
         store, domain::key::partition_by_name(queue->id, command.name))) {
-    claims_blocked = parts_.pops.block_claims(*partition);
+    pins.push_back(parts_.pops.block_claims(*partition));
     add_readers(store, now, *queue, *partition, change);
   }
   if (change.timers.empty() && change.acks.empty())
@@ -195,9 +228,9 @@ void job_admin::cancel(const domain::cancel_job& command,
   run(
     std::move(change),
     on_reply([context = parts_.context, submit_again = make_submitter(),
-              command, queue = *queue, claims_blocked,
+              command, queue = *queue, pins = std::move(pins),
               client = std::move(client)](const domain::reply& reply) mutable {
-      claims_blocked.reset();
+      pins.clear();
       const auto* done = committed_or_reply(reply, client);
       if (!done)
         return;
@@ -213,6 +246,24 @@ void job_admin::cancel(const domain::cancel_job& command,
       else
         client(std::move(out));
     }));
+}
+
+void job_admin::cancel_many(const domain::cancel_jobs& command,
+                            domain::reply_to client) {
+  auto page = queries::select_jobs_to_cancel(*parts_.context->store,
+                                             parts_.context->now(), command);
+  if (!page)
+    return parts_.log.reply_after_barrier(std::move(client), page.reason());
+  if (page->names.empty())
+    return parts_.log.reply_after_barrier(
+      std::move(client), domain::cancel_jobs_reply{0, page->resume_at});
+  const auto sum = std::make_shared<cancellation_sum>(*page, std::move(client));
+  const auto submit_one = make_submitter();
+  for (auto& name : page->names)
+    submit_one(domain::cancel_job{parts_.context->env->new_uuid(),
+                                  command.tenant, command.queue,
+                                  std::move(name), command.principal},
+               {sum, 0});
 }
 
 void job_admin::retry(const domain::retry_jobs& command,

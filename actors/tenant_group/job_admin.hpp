@@ -17,12 +17,16 @@ public:
     leader_log& log;
     pop_router& pops;
     work_queue& work;
+    row_locks& locks;
   };
   explicit job_admin(dependencies parts) : parts_(std::move(parts)) {}
 
-  /// `is_retry`: an earlier leader may have executed it.
+  /// `is_retry`: an earlier leader may have executed it. Precondition: its
+  /// job_locks do not block it.
   void cancel(const domain::cancel_job& command, domain::reply_to client,
               bool is_retry);
+  /// Cancels each job on its own, so an error can leave some cancelled.
+  void cancel_many(const domain::cancel_jobs& command, domain::reply_to client);
   void retry(const domain::retry_jobs& command, domain::reply_to client);
 
 private:

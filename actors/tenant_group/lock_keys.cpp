@@ -10,6 +10,9 @@ enum class locked_rows : uint8_t {
   subscription,
   claims,
   all_claims,
+  job_push,
+  job_control,
+  creation,
   expiry,
   cleanup
 };
@@ -41,6 +44,23 @@ void for_each_shared_key(const domain::transaction& command,
       visit(lock_key::queue(command.tenant, source->record.name));
 }
 
+// Further creators would keep a waiting `configure` from ever running.
+std::optional<domain::uuid>
+find_awaited_creation(const domain::transaction& command, queue_table& queues,
+                      const row_locks& locks) {
+  const std::string* previous = nullptr;
+  for (const auto& push : command.pushes) {
+    if (previous && *previous == push.queue)
+      continue;
+    previous = &push.queue;
+    const auto* queue = queues.find(command.tenant, push.queue);
+    if (queue && queue->creators > 0 &&
+        locks.is_locked(lock_key::creation(queue->record.id)))
+      return lock_key::creation(queue->record.id);
+  }
+  return std::nullopt;
+}
+
 } // namespace
 
 domain::uuid lock_key::queue(const domain::uuid& tenant,
@@ -69,6 +89,23 @@ domain::uuid lock_key::all_claims(const domain::uuid& tenant,
   return make_lock_key(locked_rows::all_claims, tenant, domain::id_hash(group));
 }
 
+domain::uuid lock_key::job_push(const domain::uuid& tenant,
+                                std::string_view queue, std::string_view name) {
+  return make_lock_key(locked_rows::job_push, tenant,
+                       domain::id_hash(queue, name));
+}
+
+domain::uuid lock_key::job_control(const domain::uuid& tenant,
+                                   std::string_view queue,
+                                   std::string_view name) {
+  return make_lock_key(locked_rows::job_control, tenant,
+                       domain::id_hash(queue, name));
+}
+
+domain::uuid lock_key::creation(domain::queue_id queue) {
+  return make_lock_key(locked_rows::creation, {}, queue);
+}
+
 domain::uuid lock_key::expiry() {
   return make_lock_key(locked_rows::expiry);
 }
@@ -80,7 +117,7 @@ domain::uuid lock_key::cleanup() {
 std::optional<domain::uuid>
 find_blocking_key(const domain::transaction& command, queue_table& queues,
                   row_locks& locks) {
-  std::optional<domain::uuid> locked;
+  auto locked = find_awaited_creation(command, queues, locks);
   for_each_shared_key(command, queues, [&](const domain::uuid& key) {
     if (locks.is_locked(key))
       locked = key;

@@ -22,6 +22,13 @@ domain::uuid subscription(const domain::uuid& tenant, std::string_view source);
 /// Exclusive for the deletion of the group, which finds only stored cursors.
 domain::uuid claims(domain::queue_id queue, std::string_view group);
 domain::uuid all_claims(const domain::uuid& tenant, std::string_view group);
+/// The two kinds of work on a job's name: see job_locks.hpp.
+domain::uuid job_push(const domain::uuid& tenant, std::string_view queue,
+                      std::string_view name);
+domain::uuid job_control(const domain::uuid& tenant, std::string_view queue,
+                         std::string_view name);
+/// Locked while a `configure` waits for the pushes that have planned its queue.
+domain::uuid creation(domain::queue_id queue);
 /// Pinned by every KV transaction. A sweep follows those that preceded it.
 domain::uuid expiry();
 /// Pinned by seeks, changes of subscriptions and new change indexes. Exclusive

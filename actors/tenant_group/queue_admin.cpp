@@ -59,25 +59,15 @@ queue_admin::check_options(const domain::configure_queue& command) {
   return {};
 }
 
-// A queue that only an unfinished push has planned is stored here, because that
-// push may still abort.
-void queue_admin::keep_unchanged(queue_table::entry& queue,
-                                 domain::reply_to client) {
-  domain::configure_reply reply{queue.record, false};
-  reply.queue.options =
-    reported_options(*context_->store, queue.record.options);
-  if (queue.stored || queue.configured)
-    return log_.reply_after_barrier(std::move(client), std::move(reply));
-  queue.configured = true;
-  std::vector<domain::effect> effects{domain::put_queue{queue.record, false}};
-  log_.append(std::move(effects), std::move(client), std::move(reply));
-}
-
 void queue_admin::configure(const domain::configure_queue& command,
                             domain::reply_to client) {
   auto known = queues_.find(command.tenant, command.queue);
-  if (known && command.create_only)
-    return keep_unchanged(*known, std::move(client));
+  if (known && command.create_only) {
+    domain::configure_reply reply{known->record, false};
+    reply.queue.options =
+      reported_options(*context_->store, known->record.options);
+    return log_.reply_after_barrier(std::move(client), std::move(reply));
+  }
   const bool encrypts_all =
     context_->status->encryption.key_in(context_->epoch).has_value();
   const bool encrypts = !encrypts_all && enables_encryption(command);

@@ -43,7 +43,6 @@ public:
 
 private:
   result<void> check_options(const domain::configure_queue& command);
-  void keep_unchanged(queue_table::entry& queue, domain::reply_to client);
   bool has_partitions(const queue_table::entry& queue) const;
   void announce(const domain::queue_record& queue);
   void notify_label_groups(const domain::queue_record& queue, bool matches);

@@ -7,8 +7,10 @@
 #include "actors/domain/operations.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
+#include "actors/tenant_group/job_locks.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
@@ -149,6 +151,8 @@ std::optional<domain::uuid> sequencer::reserve(request& received) {
       lock_until_reply(transaction->key_id, received);
     return std::nullopt;
   }
+  if (const auto* cancellation = std::get_if<domain::cancel_job>(&command))
+    return job_locks{*cancellation}.blocking_key(keys_);
   const auto group_key = group_change_key(command);
   if (group_key)
     for (const auto& needed : {*group_key, lock_key::cleanup()})
@@ -214,6 +218,9 @@ void sequencer::handle(const applied& notification) {
 void sequencer::handle(const queue_creator_finished& message) {
   for (auto queue : message.queues)
     queue_admin_.on_creator_finished(queue);
+  for (auto id : message.queues)
+    if (const auto* queue = queues_.by_id(id); !queue || queue->creators == 0)
+      keys_.unlock(lock_key::creation(id));
 }
 
 void sequencer::sweep() {
@@ -291,6 +298,13 @@ void sequencer::execute(const domain::extend_lease& command, request received) {
 template <>
 void sequencer::execute(const domain::configure_queue& command,
                         request received) {
+  // The pushes that have planned the queue decide whether it is a new one.
+  if (const auto* queue = queues_.find(command.tenant, command.queue);
+      queue && queue->creators > 0 && !queue->configured) {
+    const auto key = lock_key::creation(queue->record.id);
+    keys_.try_lock(key);
+    return wait_for(key, std::move(received));
+  }
   if (command.create_only)
     raise_level_for(*received.command, *context_, log_);
   queue_admin_.configure(command, std::move(received.client));
@@ -327,6 +341,12 @@ void sequencer::execute(const domain::cancel_job& command, request received) {
 }
 
 template <>
+void sequencer::execute(const domain::cancel_jobs& command, request received) {
+  raise_level_for(*received.command, *context_, log_);
+  jobs_.cancel_many(command, std::move(received.client));
+}
+
+template <>
 void sequencer::execute(const domain::retry_jobs& command, request received) {
   raise_level_for(*received.command, *context_, log_);
   jobs_.retry(command, std::move(received.client));
@@ -334,6 +354,8 @@ void sequencer::execute(const domain::retry_jobs& command, request received) {
 
 template <>
 void sequencer::execute(const domain::set_flow& command, request received) {
+  if (command.keeps_keys)
+    raise_level_for(*received.command, *context_, log_);
   flows_.set(command, std::move(received.client));
 }
 
@@ -356,7 +378,16 @@ void sequencer::execute(const domain::remove_dead_letters&, request received) {
 }
 
 template <>
-void sequencer::execute(const domain::replay_dead_letters&, request received) {
+void sequencer::execute(const domain::replay_dead_letters& command,
+                        request received) {
+  if (command.jobs_only) {
+    raise_level_for(*received.command, *context_, log_);
+    const auto queue =
+      queries::job_queue_named(*context_->store, command.tenant, command.queue);
+    if (!queue)
+      return log_.reply_after_barrier(std::move(received.client),
+                                      queue.reason());
+  }
   self_->spawn(bulk_replay_behavior, context_, tenant_group_handle{self_},
                std::move(received.command), std::move(received.client));
 }

@@ -107,7 +107,7 @@ private:
   pop_router pops_;
   named_pops named_pops_{context_, pops_, log_, keys_};
   step_runner steps_;
-  job_admin jobs_{{self_, context_, log_, pops_, work_}};
+  job_admin jobs_{{self_, context_, log_, pops_, work_, keys_}};
   cleanup_gate cleanups_{
     {self_, context_, registry_, queue_admin_, log_, pops_, keys_}};
 };

@@ -52,6 +52,14 @@ void transaction_draft::add_rejection(participant_plan participant,
   plan->actors.emplace_back();
 }
 
+void transaction_draft::add_duplicate(uint32_t item,
+                                      const domain::uuid& original) {
+  add_rejection({participant_kind::partition, {item}},
+                domain::abort_reason::none, {});
+  rejections.back().pushes.push_back(
+    {.duplicate = true, .message_id = original});
+}
+
 transaction_launcher::transaction_launcher(
   tenant_group_actor::pointer self, context_ptr context, leader_log& log,
   std::shared_ptr<recent_transactions> recent)

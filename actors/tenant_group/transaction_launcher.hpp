@@ -18,6 +18,9 @@ struct transaction_draft {
   /// Adds a participant that does not exist and so rejects its first item.
   void add_rejection(participant_plan participant, domain::abort_reason reason,
                      std::string error);
+  /// Adds a participant that does not exist and reports its push as a
+  /// duplicate.
+  void add_duplicate(uint32_t item, const domain::uuid& original);
   uint32_t size() const {
     return static_cast<uint32_t>(plan->participants.size());
   }

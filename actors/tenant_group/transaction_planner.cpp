@@ -1,10 +1,14 @@
 #include "actors/tenant_group/transaction_planner.hpp"
 
+#include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/lease/lease_state.hpp"
+#include "actors/protocol/disturbed_runs.hpp"
 #include "actors/tenant_group/audit_events.hpp"
+#include "actors/tenant_group/job_locks.hpp"
 #include "actors/tenant_group/job_names.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
+#include "actors/timer_wheel/job_duplicates.hpp"
 
 #include <algorithm>
 #include <numeric>
@@ -42,11 +46,34 @@ std::vector<domain::uuid> leases_to_find(const domain::transaction& command) {
   return leases;
 }
 
+std::optional<domain::uuid>
+transaction_planner::blocking_key(const domain::transaction& command) {
+  auto& queues = parts_.queues.table();
+  if (const auto key = find_blocking_key(command, queues, parts_.locks))
+    return key;
+  return job_locks{command, queues, *parts_.context->store}.blocking_key(
+    parts_.locks);
+}
+
 transaction_planner::progress
 transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
   auto draft = parts_.launcher.new_draft(command, std::move(client));
   auto& plan = *draft.plan;
   pin_rows(*command, parts_.queues.table(), parts_.locks, plan.pins);
+  const auto& store = *parts_.context->store;
+  job_locks{*command, parts_.queues.table(), store}.pin(parts_.locks,
+                                                        plan.pins);
+  const auto* source =
+    command->removed.empty()
+      ? nullptr
+      : parts_.queues.table().by_id(command->removed.front().queue);
+  if (source && command->is_replay())
+    if (auto limited =
+          queries::without_cancelled_groups(store, *command, source->record))
+      command = std::move(limited);
+  for (const auto& mark :
+       mark_disturbed_runs(store, *command, source ? &source->record : nullptr))
+    plan.preamble.push_back(parts_.log.record(command->tenant, mark));
   if (auto due = with_due_message(*command, *parts_.context->store, plan.now))
     command = std::move(due);
   if (auto sorted = with_sorted_leases(*command))
@@ -60,12 +87,14 @@ transaction_planner::begin(transaction_ptr command, domain::reply_to client) {
       parts_.log.record(command->tenant, *command->audit_event));
   if (fired || (!command->kv.empty() && events::is_event(command->kv.back())))
     command = extract_events(*command, fired != nullptr, plan.preamble);
-  if (auto named = with_job_partitions(*command, parts_.queues.table()))
-    command = std::move(named);
+  const auto named = with_job_partitions(*command, parts_.queues.table());
+  if (named)
+    command = named;
   if (!command->removed.empty())
     plan.preamble.emplace_back(domain::erase_dead_letters{command->removed});
   plan.command = command;
   progress state{std::move(command), std::move(draft)};
+  state.pushes_jobs_ = named != nullptr;
   state.required_ = leases_to_find(*state.command_);
   return state;
 }
@@ -169,11 +198,38 @@ void transaction_planner::add_required_lease(progress& state,
   }
 }
 
+/// If it does, this adds its result. The job has no partition that could vote.
+bool transaction_planner::repeats_scheduled_job(progress& state,
+                                                uint32_t item) {
+  const auto& command = *state.command_;
+  const auto& push = command.pushes[item];
+  auto& queues = parts_.queues.table();
+  const auto* queue = queues.find(command.tenant, push.queue);
+  if (!queue || queues.erasing(command.tenant, push.queue))
+    return false;
+  const auto original = find_scheduled_job(*parts_.context->store, command,
+                                           push, queue->record.options);
+  if (!original)
+    return false;
+  if (command.kind == domain::request_kind::transaction)
+    state.draft_.add_rejection(
+      {participant_kind::partition, {item}}, domain::abort_reason::duplicate,
+      "QDUP transactionId '" + push.transaction_id +
+        "' is already scheduled in queue '" + push.queue + "' as job '" +
+        push.partition + "'");
+  else
+    state.draft_.add_duplicate(item, *original);
+  state.previous_slot_ = no_slot;
+  return true;
+}
+
 void transaction_planner::add_push(progress& state, uint32_t item) {
+  if (state.pushes_jobs_ && repeats_scheduled_job(state, item))
+    return;
   const auto& command = *state.command_;
   auto& draft = state.draft_;
   auto& push = command.pushes[item];
-  bool known = item > 0 &&
+  bool known = item > 0 && state.previous_slot_ != no_slot &&
                push.partition == command.pushes[item - 1].partition &&
                push.queue == command.pushes[item - 1].queue;
   if (!known && command.pushes.size() > 1) {

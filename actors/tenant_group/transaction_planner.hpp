@@ -50,6 +50,7 @@ public:
     transaction_ptr command_;
     const domain::pop* next_pop_ = nullptr;
     transaction_draft draft_;
+    bool pushes_jobs_ = false;
     uint32_t next_ack_ = 0, next_push_ = 0;
     std::vector<domain::uuid> required_; // leases that are still to be found
     // The slots of the participants found so far.
@@ -66,9 +67,7 @@ public:
   explicit transaction_planner(dependencies parts) : parts_(std::move(parts)) {}
 
   /// The key that the transaction must wait for before `begin`, if any.
-  std::optional<domain::uuid> blocking_key(const domain::transaction& command) {
-    return find_blocking_key(command, parts_.queues.table(), parts_.locks);
-  }
+  std::optional<domain::uuid> blocking_key(const domain::transaction& command);
   progress begin(transaction_ptr command, domain::reply_to client);
   /// Adds a bounded number of participants. Returns true when all are found.
   bool plan_slice(progress& state);
@@ -83,6 +82,7 @@ private:
   void add_ack(progress& state, uint32_t item);
   void add_required_lease(progress& state, const domain::uuid& lease);
   void add_push(progress& state, uint32_t item);
+  bool repeats_scheduled_job(progress& state, uint32_t item);
   bool is_full(progress& state, const domain::queue_record& queue);
   bool may_have_partition(domain::queue_id queue,
                           const std::string& name) const;

@@ -2,6 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/slew.hpp"
+#include "actors/timer_wheel/job_duplicates.hpp"
 #include "config/ensure.hpp"
 
 #include <algorithm>
@@ -244,6 +245,12 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
                         "' is over its ceiling");
       if (auto wrong = too_long(op); !wrong.empty())
         return refuse(abort_reason::name_too_long, wrong);
+      if (auto pushed = op.ensure && !there
+                          ? find_pushed_job(store_, call, op, now)
+                          : std::nullopt) {
+        out.results.push_back(std::move(*pushed));
+        continue;
+      }
       auto record = op.ensure && there ? ensured(op, *there) : std::nullopt;
       result.status = record  ? timer_status::kept
                       : there ? timer_status::rescheduled

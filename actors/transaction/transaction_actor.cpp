@@ -256,7 +256,8 @@ void transaction_impl::commit(open_transaction& open,
   auto waiting = notifying(self_, open.plan->sequence);
   waiting->participants.reserve(plan.actors.size());
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
-    waiting->participants.push_back({plan.sequence, plan.actors[slot]});
+    if (plan.actors[slot])
+      waiting->participants.push_back({plan.sequence, plan.actors[slot]});
     if (!hold && open.state.vote_of(slot).on_commit == commit_notice::sync_hold)
       hold = std::make_shared<sync_hold>(context_->raft);
   }

@@ -56,6 +56,31 @@ groups:
         Less than 10% of the disk remains below QUEEN_RAFT_DISK_HIGH_PCT, above which pushes are rejected.
         Retention frees space only after a queue's deduplication window has passed.
 
+  - alert: QueenInodesSoonFull
+    expr: >-
+      queen_disk_used_ratio > queen_disk_limit_bytes / ignoring (kind) queen_disk_bytes{kind="total"} - 0.1
+      and queen_disk_used_ratio
+      > queen_disk_bytes{kind="used"} / ignoring (kind) queen_disk_bytes{kind="total"} + 0.02
+      unless on (job, instance) queen_raft_storage_full == 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.instance }}: the data disk is running out of inodes"
+      description: >-
+        QUEEN_RAFT_DISK_HIGH_PCT also applies to inodes, and less than 10% of them remain below it. Check
+        `df -i`, and remove other programs' files from the volume or enlarge it.
+
+  - alert: QueenCompactionsFail
+    expr: increase(queen_store_compaction_failures_total[15m]) > 0
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.instance }}: compactions fail for lack of disk space"
+      description: >-
+        The store needs free space to rewrite its files, and until then deleted data frees none.
+        Enlarge the disk, or remove other programs' files from it. The node's log has the errors.
+
   - alert: QueenGroupStandsStill
     expr: >-
       deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
@@ -204,7 +229,8 @@ groups:
       description: >-
         These runs have not recovered within the time of a deployment. Blocked runs need corrected code,
         stalled ones have a dead letter, overdue ones wait for a worker, and unsupported ones for a worker
-        of a newer version. `queenctl needs` names the oldest run, its error and the next step.
+        of a newer version. Others have lost a timer or rejected a signal. `queenctl needs` names a run,
+        its error and the next step.
 
   - alert: QueenWorkflowRunsFailed
     expr: max by (job, tenant, workflow) (queen_workflow_runs{state="failed"}) > 0
@@ -214,7 +240,8 @@ groups:
       summary: "Workflow {{ $labels.workflow }}: {{ $value }} runs failed in the last 24 hours"
       description: >-
         A failed run does not continue by itself. `queenctl workflow runs` with `--status failed` lists the
-        errors. Raise the threshold for workflows in which a failure is a normal outcome.
+        errors, and `queenctl workflow retry` continues a run at its failed function.
+        Raise the threshold for workflows in which a failure is a normal outcome.
 
   - alert: QueenOutboxStopped
     expr: >-

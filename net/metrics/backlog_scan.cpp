@@ -1,7 +1,6 @@
 #include "net/metrics/backlog_scan.hpp"
 
 #include "actors/domain/stored_rows.hpp"
-#include "actors/domain/tenant_keys.hpp"
 #include "actors/query/queue_view.hpp"
 #include "actors/query/stored_bytes.hpp"
 #include "actors/query/timers.hpp"
@@ -87,20 +86,6 @@ usage sample_group(const queries::group_backlog& backlog) {
   return out;
 }
 
-// A tenant can have an outbox before it has a queue.
-void sample_outboxes(const persistence::store& store, domain::time_us now,
-                     backlog_scan& out) {
-  for (const auto keys = domain::scan_prefix(store, "k"); keys->valid();) {
-    domain::uuid tenant;
-    std::string ns, name;
-    domain::require_key(key::parse_kv(keys->key(), tenant, ns, name));
-    auto reported = actors::diagnostics::read_outboxes(store, now, tenant);
-    for (auto& outbox : reported.outboxes)
-      out.outboxes.emplace(tenant, std::move(outbox));
-    keys->seek(key::prefix_end(key::keys_of_tenant(tenant)));
-  }
-}
-
 } // namespace
 
 uint64_t bytes_in(const persistence::store& store, const std::string& prefix) {
@@ -138,8 +123,6 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       sample[metric::partitions_deleted] =
         partitions_before - std::min(partitions_now, partitions_before);
     }
-    if (auto runs = actors::diagnostics::read_workflow(store, now, queue, view))
-      out.workflows.emplace(queue.tenant, std::move(*runs));
     sample[metric::groups] = groups.size();
     out.rows[row_key] = sample;
     for (auto& [group, subscription] : groups) {
@@ -157,7 +140,6 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       out.leases += backlog.leases;
     }
   }
-  sample_outboxes(store, now, out);
   out.timers = rows_in(store, key::timers_due());
   out.keys = rows_in(store, "k");
   out.timer_lag_us = timer_lag_us(store, now, out.sizes);

@@ -4,8 +4,6 @@
 
 #pragma once
 
-#include "actors/diagnostics/rules/outbox_facts.hpp"
-#include "actors/diagnostics/rules/workflow_facts.hpp"
 #include "net/metrics/usage.hpp"
 #include "persistence/store/store.hpp"
 
@@ -27,9 +25,6 @@ struct backlog_scan {
   std::map<domain::queue_id, uint64_t> removed;
   std::map<usage_key, queue_size> sizes;   // of the queues that have a limit
   std::map<usage_key, int64_t> overdue_us; // by consumer group
-  // Both by tenant.
-  std::multimap<domain::uuid, actors::diagnostics::workflow_facts> workflows;
-  std::multimap<domain::uuid, actors::diagnostics::outbox_facts> outboxes;
 };
 
 /// Consumer groups beyond this many cursors are skipped.

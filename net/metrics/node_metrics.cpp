@@ -15,6 +15,7 @@ constexpr int64_t minute_us = 60'000'000;
 // A scan of millions of cursors takes seconds. The next one waits this many
 // times as long as the last one took.
 constexpr int64_t backlog_scan_idle_factor = 400;
+constexpr int64_t application_scan_idle_factor = 20;
 
 } // namespace
 
@@ -160,6 +161,7 @@ void node_metrics::tick() {
   count_internal_pushes();
   requests_.expire(parts_.env.steady_us() / 1'000'000);
   history_.add_sample(minute(), sample);
+  start_application_scan();
   start_backlog_scan();
 }
 
@@ -213,6 +215,44 @@ void node_metrics::start_backlog_scan() {
     });
   };
   background_(std::move(scan));
+}
+
+void node_metrics::start_application_scan() {
+  const auto started_us = parts_.env.steady_us();
+  std::map<uint32_t, std::function<application_scan()>> due;
+  for (uint32_t group = 0; group < parts_.node.groups(); ++group) {
+    auto& status = parts_.node.status(group);
+    if (!status.leads.load())
+      applications_.erase(group);
+    else if (started_us >= next_application_scan_us_)
+      due[group] = [rows = parts_.node.rows(group),
+                    now = parts_.env.broker_us() + status.clock_ahead.load()] {
+        return scan_applications(*rows, now);
+      };
+  }
+  if (due.empty())
+    return;
+  next_application_scan_us_ = INT64_MAX;
+  background_([this, due = std::move(due), post = io_thread_, &env = parts_.env,
+               started_us] {
+    const auto running_since_us = env.steady_us();
+    std::map<uint32_t, application_scan> scans;
+    try {
+      for (const auto& [group, scan] : due)
+        scans[group] = scan();
+    } catch (const persistence::read_failure& failure) {
+      spdlog::error("the scan of workflows and outboxes failed: {}",
+                    failure.what());
+    }
+    const auto pause_us =
+      (env.steady_us() - running_since_us) * application_scan_idle_factor;
+    post([this, scans = std::move(scans), started_us, pause_us] {
+      applications_ = scans;
+      next_application_scan_us_ =
+        started_us +
+        std::max<int64_t>(pause_us, parts_.backlog_scan_interval / 1us);
+    });
+  });
 }
 
 // -- history ------------------------------------------------------------------

@@ -6,6 +6,7 @@
 
 #include "actors/node/node.hpp"
 #include "net/http/server_counters.hpp"
+#include "net/metrics/application_scan.hpp"
 #include "net/metrics/backlog_scan.hpp"
 #include "net/metrics/history_recorder.hpp"
 #include "net/metrics/host_stats.hpp"
@@ -115,6 +116,9 @@ public:
   backlog() const {
     return backlog_;
   }
+  const std::map<uint32_t, application_scan>& applications() const {
+    return applications_;
+  }
 
   /// The latest actor counts; empty until they are first set.
   const actor_counts& actors() const { return actors_; }
@@ -131,6 +135,7 @@ private:
   rates::sums read_counters() const;
   void count_internal_pushes();
   void start_backlog_scan();
+  void start_application_scan();
 
   parts parts_;
   executor background_, io_thread_;
@@ -144,6 +149,8 @@ private:
   std::map<uint32_t, std::shared_ptr<const backlog_scan>> backlog_;
   std::shared_ptr<std::atomic<bool>> scanning_; // a backlog scan is running
   int64_t next_scan_us_ = 0;
+  std::map<uint32_t, application_scan> applications_;
+  int64_t next_application_scan_us_ = 0; // INT64_MAX while one is running
   actor_counts actors_;
 };
 

@@ -80,6 +80,74 @@ def test_a_job_stays_readable_for_the_retention_after_its_end(node, jobs, queue)
     eventually(lambda: node.request("GET", f"jobs/{queue}/Default/0")[0] == 404)
 
 
+def schedule(client, queue, number, **timing):
+    timer = {"op": "ensure", "queue": queue, "timerKey": f"Default/{number}", "txn": str(number)}
+    operations = [{**timer, "data": 0, **(timing or {"delayMs": 24 * HOUR_MS})}]
+    return client.call("timers", {"operations": operations})["results"][0]["status"]
+
+
+def test_a_scheduled_job_holds_its_name_until_its_timer_is_cancelled(jobs, queue):
+    schedule(jobs, queue, 1)
+    items = [{"queue": queue, "transactionId": name, "payload": 0} for name in "0112"]
+    statuses = [each["status"] for each in jobs.call("push", {"items": items})]
+    assert statuses == ["queued", "duplicate", "duplicate", "queued"]
+    push = [{"type": "push", "items": [items[1]]}]
+    refusal = jobs.call("transaction", {"operations": push})
+    assert (refusal["reason"], refusal["failedIndex"]) == ("duplicate", 0)
+    jobs.commit(push, timers=[{"op": "cancel", "queue": queue, "timerKey": "Default/1"}])
+    assert counts(jobs, queue) == {"waiting": 3}
+
+
+def test_a_cancelled_job_is_scheduled_again_only_if_it_will_run(jobs, queue):
+    jobs.push(queue, range(1))
+    assert schedule(jobs, queue, 0) == "kept"
+    jobs.call(f"jobs/{queue}/Default/0", method="DELETE")
+    assert schedule(jobs, queue, 0, delayMs=HOUR_MS - 1) == "kept"
+    assert schedule(jobs, queue, 0, delayMs=HOUR_MS) == "scheduled"
+    jobs.advance(HOUR_MS)
+    assert jobs.drain(queue) == ["0"]
+
+
+def test_a_dead_job_stays_while_it_has_a_dead_letter(jobs, queue):
+    jobs.push(queue, range(3))
+    jobs.commit([ack(each, "dlq" if each["data"] else "completed") for each in jobs.pop(queue)])
+    jobs.advance(3 * HOUR_MS)
+    eventually(lambda: counts(jobs, queue) == {"dead": 2})
+    assert listed(jobs, queue, status="dead") == ["Default/1", "Default/2"]
+    selection = {"names": ["Default/1", "Default"], "dead": True}
+    assert jobs.call(f"jobs/{queue}/retry", selection)["retried"] == len(jobs.drain(queue)) == 1
+    jobs.call("dlq", method="DELETE", queue=queue)
+    jobs.advance(2 * HOUR_MS)
+    eventually(lambda: counts(jobs, queue) == {})
+
+
+def test_a_bulk_cancellation_on_any_node_fences_workers_and_spares_schedules(processes):
+    cluster = Cluster(processes, 3)
+    for index in range(3):
+        client, queue = JobClient(cluster, index), f"mail{index}"
+        client.configure(queue, unordered=True)
+        client.push(queue, range(3))
+        schedule(client, queue, 3)
+        schedule(client, queue, 4, every=HOUR_MS)
+        [running] = client.pop(queue, 1)
+        assert client.call(f"jobs/{queue}/cancel", {"all": True})["cancelled"] == 4
+        assert not client.call("transaction", {"operations": [ack(running)]})["success"]
+        assert client.call(f"jobs/{queue}/Default/4")["status"] == "scheduled"
+
+
+def test_the_depth_of_many_groups_lists_what_their_cursors_say(jobs, queue):
+    jobs.push(queue, range(1100))
+    for group, count, acks in ("a", 3, "true"), ("b", 2, "true"), ("c", 1, "false"):
+        for number in range(count):
+            path = f"pop/queue/{queue}/partition/Default%2F{number}"
+            jobs.call(path, consumerGroup=group, subscriptionMode="all", autoAck=acks)
+    jobs.advance(10_000)  # The janitor counts the partitions.
+    for group, pending, processing in ("", 1, 1), ("b", 0, 0), ("c", 1, 1):
+        depth = jobs.call(f"resources/queues/{queue}/depth", group=group)
+        rows = [(each["pending"], each["processing"]) for each in depth["partitions"][:3]]
+        assert (rows, depth["unread"]) == ([(pending, processing), (pending, 0), (1, 0)], 1097)
+
+
 def test_roles_and_scopes_limit_what_a_token_sees_and_changes(node, jobs, queue):
     jobs.push(queue, range(1))
     jobs.commit([ack(jobs.pop(queue)[0], "failed", error="private")])
@@ -91,6 +159,8 @@ def test_roles_and_scopes_limit_what_a_token_sees_and_changes(node, jobs, queue)
     for client in reader, other:
         assert client.request(path, None, "DELETE")[0] == 403
         assert client.request(f"jobs/{queue}/retry", {"all": True})[0] == 403
+        assert client.request(f"jobs/{queue}/retry", {"all": True, "dead": True})[0] == 403
+        assert client.request(f"jobs/{queue}/cancel", {"all": True})[0] == 403
     assert counts(jobs, queue) == {"retrying": 1}
 
 
@@ -98,6 +168,12 @@ def test_bad_requests_are_rejected(node, queue):
     node.configure("ordered")
     for body in {}, {"names": "a"}, {"names": [1]}, {"names": [], "all": True}:
         assert node.request("POST", f"jobs/{queue}/retry", body)[0] == 400
+        assert node.request("POST", f"jobs/{queue}/cancel", body)[0] == 400
+    for extra in {"status": "dead"}, {"status": ""}, {"partiton": "a"}, {"after": "AAAA"}:
+        assert node.request("POST", f"jobs/{queue}/cancel", {"all": True, **extra})[0] == 400
+    assert node.request("POST", f"jobs/{queue}/cancel?partition=a", {"all": True})[0] == 400
+    assert node.request("POST", f"jobs/{queue}/retry", {"names": [], "dead": True})[0] == 400
+    assert node.request("POST", "jobs/ordered/retry", {"all": True, "dead": True})[0] == 400
     for path in "ordered", "ordered/a/b", f"{queue}?status=done", f"{queue}?after=AAAA":
         assert node.request("GET", f"jobs/{path}")[0] == 400
     assert node.request("DELETE", f"jobs/{queue}/a/b")[0] == 404

@@ -124,3 +124,16 @@ def test_a_waiting_job_names_its_limit(broker, queue, ctl):
     assert consume(broker, queue, "g") == [1]
     broker.push(queue, [2], "p", transactionId="second")
     assert "held back for g: rate limit" in ctl(f"job get {queue} p/second -o table").stderr
+
+
+def test_dead_jobs_are_retried_and_others_cancelled_in_bulk(broker, queue, ctl):
+    broker.configure(queue, unordered=True)
+    broker.push(queue, [1], "p", transactionId="dead")
+    consume(broker, queue, "g", "dlq")
+    broker.push(queue, list(range(260)), "acme")
+    assert "--dead" in ctl(f"job retry {queue} p/dead").stderr
+    assert ctl(f"job retry {queue} p/dead --dead").stdout == "retried 1 dead job\n"
+    for mistake in "", "--all", "--all --yes --partition=", "p/dead --status=running":
+        assert ctl(f"job cancel {queue} {mistake}").returncode == 1
+    assert ctl(f"job cancel {queue} --all --partition=acme --yes").stdout == "cancelled 260 jobs\n"
+    assert [ctl(f"job cancel {queue} p/dead p/none").returncode for _ in range(2)] == [0, 4]

@@ -103,6 +103,27 @@ def test_a_step_commits_with_the_ack_and_only_with_steps(work, broker, queue):
             assert command.exit_code() == 0
 
 
+def test_a_repeated_step_emits_the_same_identities(work, broker, queue):
+    out = {"queue": queue + ".out", "payload": 1}
+    timer = {**out, "op": "schedule", "key": "k", "delayMs": 1e7}
+    step, ids = {"push": [out, {**out, "transactionId": None}], "timers": [timer]}, []
+    with Endpoint(lambda request: (200, step, {})) as endpoint:
+        broker.push(queue, [1])
+        for _ in range(2):
+            command = work(endpoint.url, "--steps")
+            assert outcomes(command, 1) == ["completed"]
+            command.terminate()
+            assert command.exit_code() == 0
+            pushed = broker.pop(out["queue"], batch=2, autoAck="true")
+            ids += [each["transactionId"] for each in pushed]
+            ids.append(broker.api(f"timers/{queue}.out/k")["txn"])
+            start = {"timestamp": "2000-01-01T00:00:00Z"}
+            broker.api(f"consumer-groups/g/queues/{queue}/seek", start)
+    identities = [each[10:] for each in ids]
+    assert identities[:3] == identities[3:]
+    assert (len(set(identities)), len(set(ids))) == (3, 6)
+
+
 def test_state_is_kept_when_absent_and_deleted_by_null(work, broker, queue):
     broker.push(queue, [{"state": {"a": 1}}, {}, {"state": None}, {"state": None}])
     broker.push(queue, [{}], "x" * 513)

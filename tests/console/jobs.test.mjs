@@ -47,6 +47,18 @@ async function assertAccessible(page) {
   }
 }
 
+test("a dead job runs again, and a waiting one says what holds it back", async () => {
+  await pushJobs("faxes", "acme", ["1"]);
+  await ackNext("faxes", "sender", { status: "dlq", error: "delivery limit" });
+  await broker.post("api/v1/consumer-groups/sender/queues/faxes/pause", { paused: true });
+  await visit("#/job?queue=faxes&name=acme%2F1", async page => {
+    await waitForText(page, "crashes or hangs its worker");
+    await click(page, "Run again…");
+    await confirmAction(page, { confirm: "Run again", outcome: "The job runs again." });
+    await waitForText(page, "Held back by");
+  });
+});
+
 test("a new user finds a retrying job, reads its error, retries it and cancels another", async () => {
   for (const id of ["invoice-7", "invoice-8", "invoice-9"]) {
     await pushJobs("emails", "acme", [id]);

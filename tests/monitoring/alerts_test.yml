@@ -28,6 +28,33 @@ tests:
     - {labels: '{alertname="QueenGroupFarBehind", queue="stuck"}', value: 1}
     - {labels: '{alertname="QueenGroupFarBehind", queue="busy"}', value: 1}
 
+- name: inodes and bytes have separate alerts, and the alert of a failed compaction ends
+  interval: 1m
+  input_series:
+  - {series: 'queen_disk_used_ratio{job="queen", instance="inodes"}', values: '0.8x40'}
+  - {series: 'queen_disk_limit_bytes{job="queen", instance="inodes"}', values: '85x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="inodes", kind="total"}', values: '100x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="inodes", kind="used"}', values: '30x40'}
+  - {series: 'queen_disk_used_ratio{job="queen", instance="bytes"}', values: '0.8x40'}
+  - {series: 'queen_disk_limit_bytes{job="queen", instance="bytes"}', values: '85x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="bytes", kind="total"}', values: '100x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="bytes", kind="used"}', values: '80x40'}
+  - {series: 'queen_disk_used_ratio{job="queen", instance="healthy"}', values: '0.7x40'}
+  - {series: 'queen_disk_limit_bytes{job="queen", instance="healthy"}', values: '85x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="healthy", kind="total"}', values: '100x40'}
+  - {series: 'queen_disk_bytes{job="queen", instance="healthy", kind="used"}', values: '30x40'}
+  - {series: 'queen_store_compaction_failures_total{job="queen", instance="bytes"}', values: '0x5 1x35'}
+  promql_expr_test:
+  - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    eval_time: 12m
+    exp_samples:
+    - {labels: '{alertname="QueenInodesSoonFull", instance="inodes"}', value: 1}
+    - {labels: '{alertname="QueenDiskSoonFull", instance="bytes"}', value: 1}
+    - {labels: '{alertname="QueenCompactionsFail", instance="bytes"}', value: 1}
+  - expr: ALERTS{alertname="QueenCompactionsFail"}
+    eval_time: 30m
+    exp_samples: []
+
 - name: a change of leaders is no growth of dead letters, and no group stands still by it
   interval: 1m
   input_series:

@@ -106,6 +106,15 @@ def replay_the_dead_letters(lab):
     queue.api("dlq/replay", {"queue": "mail", "signature": "bounce"})
 
 
+def replay_the_forgotten_dead_letters(lab):
+    queue = backlog(lab, 1)
+    queue.ack(queue.pop()[:1], "dlq")
+    queue.advance(25 * HOUR)
+    findings = yield queue.node
+    assert queue.follow(findings["dead-letters-old"], "Preview a replay")["matched"] == 1
+    queue.api("dlq/replay", {"queue": "mail", "signature": "bounce"})
+
+
 def add_a_consumer_group(lab):
     queue = Queue(lab)
     queue.push(1)

@@ -2,7 +2,10 @@
 
 import asyncio
 import importlib
+import os
+import subprocess
 import sys
+from urllib.parse import quote
 
 from queen_testing import SOURCE, eventually
 
@@ -26,14 +29,20 @@ class Run:
     def has_status(self, status):
         return lambda: (self.node.value("wf.invoice", RUN) or {}).get("status") == status
 
-    def work(self, code, until, version=1):
+    def work(self, code, until, version=1, **options):
         async def serve():
             async with sdk.AsyncQueen(self.node.url, handle_signals=False) as queen:
-                definition = sdk.workflow("invoice", version=version)(code)
+                definition = sdk.workflow("invoice", version=version, **options)(code)
                 await queen.workflow(definition).worker().start()
                 await asyncio.to_thread(eventually, until)
 
         asyncio.run(serve())
+
+    def follow(self, finding, *flags):
+        """Runs the command of the finding's last action."""
+        noun, verb, *arguments = finding["actions"][-1]["command"]
+        subprocess.run([os.environ["QUEENCTL"], noun, verb, f"--server={self.node.url}", *flags,
+                        "--", *arguments], check=True, timeout=60)
 
     def resume(self, finding):
         assert (finding["workflow"], finding["partition"], finding["count"]) == ("invoice", RUN, 1)
@@ -70,7 +79,54 @@ def let_the_failure_age(lab):
     run.work(fails, run.has_status("failed"))
     findings = yield run.node
     assert "declined" in findings["workflow-failed"]["why"]
+    assert len(findings["workflow-failed"]["actions"]) == 1  # It cannot be retried.
     run.node.advance(25 * 3600_000)
+
+
+def retry_the_forgotten_run(lab):
+    async def pays(ctx, _):
+        await ctx.run("charge", lambda step: prices["book"], attempts=1)
+
+    run, prices = Run(lab), {}
+    run.work(pays, run.has_status("failed"))
+    run.node.advance(25 * 3600_000)
+    findings = yield run.node
+    prices["book"] = 5
+    run.follow(findings["workflow-failed-old"])
+    run.work(pays, run.has_status("completed"))
+
+
+def restore_the_deleted_timer(lab):
+    async def sleeps(ctx, _):
+        await ctx.sleep("grace", "1h")
+
+    def timers():
+        return run.node.api("timers/wf.invoice?limit=1000")["rows"]
+
+    run = Run(lab)
+    # These fill the sample of open runs, because their ids sort first.
+    run.node.api("push", {"items": [
+        {"queue": "wf.invoice", "partition": f"+{n}", "payload": {"type": "start"}}
+        for n in range(100)]})
+    run.work(sleeps, lambda: len(timers()) == 101)
+    key, = [timer["timerKey"] for timer in timers() if timer["partition"] == RUN]
+    run.node.request("DELETE", f"timers/wf.invoice/{quote(key)}")
+    findings = yield run.node
+    assert findings["workflow-timer"]["count"] == 1
+    run.follow(findings["workflow-timer"])
+    run.work(sleeps, lambda: len(timers()) == 101)
+
+
+def delete_the_unknown_signal(lab):
+    async def waits(ctx, _):
+        await ctx.receive("approve")
+
+    run = Run(lab)
+    run.node.push("wf.invoice", [{"type": "signal", "name": "aprove"}], RUN)
+    run.work(waits, lambda: run.node.api("dlq")["messages"], signals={"approve": str})
+    findings = yield run.node
+    assert "workflow-stalled" not in findings
+    run.follow(findings["workflow-signal"], "--yes")
 
 
 def start_the_first_worker(lab):

@@ -104,6 +104,8 @@ std::vector<row> resource_rows() {
     {"listJobs", level::read, "GET /api/v1/jobs/$Q?consumerGroup=$G"},
     {"getJob", level::read, "GET /api/v1/jobs/$Q/p0/dead"},
     {"cancelJob", level::read_write, "DELETE /api/v1/jobs/$Q/p0/dead"},
+    {"cancelJobs", level::read_write,
+     R"(POST /api/v1/jobs/$Q/cancel {"all":true})"},
     {"retryJobs", level::read_write,
      R"(POST /api/v1/jobs/$Q/retry {"all":true,"consumerGroup":"$G"})"},
     {"getDepth", level::read, "GET /api/v1/resources/queues/$Q/depth?group=$G"},

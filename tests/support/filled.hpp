@@ -182,6 +182,10 @@ inline constexpr size_t members_of_9<domain::cancel_job> = 1;
 template <>
 inline constexpr size_t members_of_9<domain::retry_jobs> = 1;
 template <>
+inline constexpr size_t members_of_9<domain::replay_dead_letters> = 2;
+template <>
+inline constexpr size_t members_of_9<domain::set_flow> = 1;
+template <>
 inline constexpr size_t members_of_9<domain::add_trace> = 1;
 template <>
 inline constexpr size_t members_of_9<domain::log_entry> = 1;

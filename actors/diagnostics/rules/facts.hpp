@@ -59,7 +59,7 @@ struct group_facts {
   std::optional<activity> recent = std::nullopt;
 };
 
-struct dead_letter_facts {         // of the last 24 hours
+struct dead_letter_facts {
   std::string queue, group, error; // `error` is a signature
   uint64_t count = 0;
   domain::time_us first = 0, last = 0;
@@ -132,7 +132,8 @@ struct raft_group_facts {
 struct facts {
   domain::time_us now = 0;
   std::vector<group_facts> groups;
-  std::vector<dead_letter_facts> dead_letters;
+  std::vector<dead_letter_facts> dead_letters;     // of the last 24 hours
+  std::vector<dead_letter_facts> old_dead_letters; // of other groups and errors
   std::vector<unread_facts> unread;
   std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
@@ -154,6 +155,7 @@ struct row_limits {
   size_t partitions_per_size = 1'000; // examined to explain a queue's size
   size_t late_per_group = 100;        // examined in detail
   size_t dead_letters_per_queue = 1'000, timers = 1'000;
+  size_t old_dead_letters_per_queue = 100;
 };
 void read_facts(const persistence::store& store, const domain::uuid& tenant,
                 const row_limits& limits, facts& out);

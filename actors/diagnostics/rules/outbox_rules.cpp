@@ -82,6 +82,11 @@ void find_rejected_rows(const facts& input, std::vector<finding>& out) {
         "\"queenctl outbox rejected list\" shows their errors; then retry or "
         "delete them."));
       out.back().count = outbox.rejected_rows;
+      auto retry = out.back().actions.front();
+      retry.text = "With those settings, retry the rows";
+      retry.command = {"outbox", "rejected", "retry"};
+      retry.flag = "--all";
+      out.back().actions.push_back(std::move(retry));
     }
 }
 

@@ -183,16 +183,19 @@ void fact_reader::read_dead_letters(const queue_record& queue) {
   auto prefix = key::dead_letters_of(queue.id);
   auto end = key::prefix_end(prefix);
   auto cursor = store_.scan(prefix, end);
-  size_t scanned = 0;
+  size_t scanned = 0, scanned_old = 0;
   for (cursor->seek_for_prev(end); cursor->valid(); cursor->prev()) {
     auto row = stored_row<dead_letter_row>(cursor->value());
-    if (out_.now - row.failed_at > day_us)
+    const bool is_old = out_.now - row.failed_at > day_us;
+    if (is_old && scanned_old++ == limits_.old_dead_letters_per_queue)
       break;
-    if (scanned++ == limits_.dead_letters_per_queue) {
+    if (!is_old && scanned++ == limits_.dead_letters_per_queue) {
       out_.complete = false;
       break;
     }
     auto& summary = by_signature[{row.group, signature_of(row.error)}];
+    if (is_old && summary.count > 0 && out_.now - summary.last <= day_us)
+      continue; // the replay of the new ones includes it
     summary.last = std::max(summary.last, row.failed_at);
     summary.first = summary.count++ == 0
                       ? row.failed_at
@@ -201,7 +204,9 @@ void fact_reader::read_dead_letters(const queue_record& queue) {
   for (auto& [identity, summary] : by_signature) {
     summary.queue = queue.name;
     std::tie(summary.group, summary.error) = identity;
-    out_.dead_letters.push_back(std::move(summary));
+    auto& list = out_.now - summary.last > day_us ? out_.old_dead_letters
+                                                  : out_.dead_letters;
+    list.push_back(std::move(summary));
   }
 }
 

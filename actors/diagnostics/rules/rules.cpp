@@ -191,7 +191,8 @@ void find_abandoned(const facts& input, std::vector<finding>& out) {
       format_age(consumer.oldest, input.now) + " old" +
       (consumer.blocks_retention ? ", and the group blocks retention"
                                  : std::string{}) +
-      ". Delete the group if it is no longer needed.";
+      ". Delete the group if it is no longer needed. Otherwise start its "
+      "workers: after a deletion they could process old messages again.";
     // Without its cursors, a workflow would handle old messages again.
     if (consumer.group != "workflow" || !consumer.queue.starts_with("wf."))
       alert.actions.push_back({"Delete the consumer group", "DELETE",
@@ -230,17 +231,23 @@ std::vector<action> dead_letter_actions(const dead_letter_facts& letters) {
                        json_string(letters.error))}};
 }
 
+bool has_old_dead_letters(const facts& input) {
+  return !input.old_dead_letters.empty();
+}
+
+template <bool IsOld>
 void find_dead_letters(const facts& input, std::vector<finding>& out) {
-  for (auto& letters : input.dead_letters) {
+  for (auto& letters : IsOld ? input.old_dead_letters : input.dead_letters) {
     finding alert;
     alert.id = letters.queue + "/" + letters.group + "/" + letters.error;
     alert.queue = letters.queue;
     alert.group = letters.group;
     alert.count = letters.count;
     alert.since = letters.first;
-    alert.title = letters.queue + ": " +
-                  pluralize(letters.count, "new dead letter") + " from " +
-                  group_label(letters.group);
+    alert.title =
+      letters.queue + (IsOld ? ": at least " : ": ") +
+      pluralize(letters.count, IsOld ? "old dead letter" : "new dead letter") +
+      " from " + group_label(letters.group);
     alert.explanation =
       fmt::format("{} Last failure: {}.",
                   letters.error.empty() ? "The acks had no error text."
@@ -577,7 +584,7 @@ constexpr rule table[] = {
    &find_groups<group_state::partly_stalled>},
   {"dead-letters", finding_level::warning,
    "there are dead letters from the last 24 hours",
-   "they must be replayed or purged", &find_dead_letters},
+   "they must be replayed or purged", &find_dead_letters<false>},
   {"unread", finding_level::warning,
    "a queue without consumer groups or fetches has messages over an hour old "
    "and is still "
@@ -596,6 +603,13 @@ constexpr rule table[] = {
    "a run that has not ended has a dead letter",
    "it may never continue without that message", &find_stalled_runs, false,
    nullptr, &has_workflows},
+  {"workflow-timer", finding_level::warning,
+   "a run waits for a timer that was deleted", "it would wait forever",
+   &find_lost_timers, false, nullptr, &has_workflows},
+  {"workflow-signal", finding_level::warning,
+   "a run that has not ended has rejected an unknown signal",
+   "the sender is not notified", &find_unknown_signals, false, nullptr,
+   &has_workflows},
   {"workflow-failed", finding_level::warning,
    "runs have failed in the last 24 hours", "their work is unfinished",
    &find_failed_runs, false, nullptr, &has_workflows},
@@ -636,6 +650,12 @@ constexpr rule table[] = {
   {"paused", finding_level::info,
    "a paused group has messages over 5 minutes old",
    "it may have been forgotten", &find_paused},
+  {"dead-letters-old", finding_level::info,
+   "there are dead letters over 24 hours old", "they may have been forgotten",
+   &find_dead_letters<true>, false, nullptr, &has_old_dead_letters},
+  {"workflow-failed-old", finding_level::info, "runs failed over 24 hours ago",
+   "they can be retried only until their records expire", &find_old_failed_runs,
+   false, nullptr, &has_workflows},
   {"idle-group", finding_level::info,
    "a group has not popped its pending messages for a week",
    "it may block retention", &find_abandoned},

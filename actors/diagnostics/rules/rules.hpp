@@ -24,6 +24,7 @@ struct action {
   std::string body = {}; // JSON; empty: none
   /// The arguments of queenctl, if they do not follow from the route.
   std::vector<std::string> command = {};
+  std::string_view flag = {}; // of that command
 };
 
 struct finding {

@@ -35,4 +35,21 @@ std::optional<double> number_field(const domain::kv_row& row,
   return real >= 0 && real <= 1e12 ? std::optional{real} : std::nullopt;
 }
 
+std::vector<std::string> members_with(const domain::kv_row& row,
+                                      const field_path& path,
+                                      std::string_view name) {
+  const auto document = parse_field(row, path);
+  const auto object = document.at_path();
+  if (!object || !object->is(json_kind::object))
+    return {};
+  const auto members = json_document::parse_stored(
+    std::make_shared<const std::string>(object->raw()), 2);
+  std::vector<std::string> names;
+  for (const auto& member : std::get<json_document>(members).root().children())
+    if (auto key = member.key();
+        key && member.is(json_kind::object) && member.present(name))
+      names.push_back(std::move(*key));
+  return names;
+}
+
 } // namespace queen::actors::diagnostics

@@ -18,6 +18,10 @@ std::string text_field(const domain::kv_row& row, const field_path& path);
 /// None unless the field is a number from 0 to 10^12.
 std::optional<double> number_field(const domain::kv_row& row,
                                    const field_path& path);
+/// The names of the object's members that have a member `name` themselves.
+std::vector<std::string> members_with(const domain::kv_row& row,
+                                      const field_path& path,
+                                      std::string_view name);
 
 inline bool is_live(const domain::kv_row& row, domain::time_us now) {
   return row.expires_at == 0 || row.expires_at > now;

@@ -1,9 +1,11 @@
 #include "actors/diagnostics/rules/workflow_facts.hpp"
 
+#include "actors/diagnostics/rules/lost_timers.hpp"
 #include "actors/diagnostics/rules/stored_json.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/disturbed_runs.hpp"
 #include "actors/query/queue_view.hpp"
 
 #include <set>
@@ -45,16 +47,19 @@ public:
     out_.name = name;
     out_.blocked = read_index("blocked/", 0);
     out_.failed = read_index("failed/", now_ - failure_window_us);
+    out_.failed_earlier = read_index("failed/", 0, now_ - failure_window_us);
     if (out_.blocked.count > 0)
       out_.blocked_uid = record_field(out_.blocked.id, "uid");
     read_stalled();
+    read_lost_timers();
     read_waiting(view);
     return out_;
   }
 
 private:
   static constexpr const char* worker_group = "workflow";
-  static constexpr size_t rows_max = 10'000, dead_letters_max = 1'000;
+  static constexpr size_t rows_max = 10'000, dead_letters_max = 1'000,
+                          sampled_runs = 100;
   static constexpr time_us failure_window_us = 86'400 * second_us;
   static constexpr time_us wait_max_us = 300 * second_us;
 
@@ -72,23 +77,40 @@ private:
     return {};
   }
 
-  std::string record_field(const std::string& id, const char* field) {
+  template <class... Names>
+  std::string record_field(const std::string& id, Names... path) {
     const auto record =
       read_row<kv_row>(store_, key::kv(queue_.tenant, queue_.name, id));
-    return record && is_live(*record, now_) ? decrypted_field(*record, {field})
-                                            : "";
+    return record && is_live(*record, now_)
+             ? decrypted_field(*record, {std::string{path}...})
+             : "";
   }
 
-  run_summary read_index(std::string_view section, time_us from) {
+  bool is_retryable(const std::string& id) {
+    return record_field(id, "status") == "failed" &&
+           record_field(id, "noRetry").empty() &&
+           record_field(id, "parent", "uid").empty();
+  }
+
+  run_summary read_index(std::string_view section, time_us from,
+                         time_us until = INT64_MAX) {
     run_summary runs;
+    size_t candidates = 0;
     const std::string prefix =
       key::kv(queue_.tenant, queue_.name + ".index", section).str();
     const auto rows = scan_prefix(store_, prefix);
     for (size_t visited = 0; rows->valid() && is_within(visited++, rows_max);
          rows->next()) {
       const auto row = stored_row<kv_row>(rows->value());
-      if (is_live(row, now_) && row.updated_at >= from &&
-          count_run(runs, rows->key().substr(prefix.size()), row.created_at))
+      if (!is_live(row, now_) || row.updated_at < from ||
+          row.updated_at >= until)
+        continue;
+      const std::string id{rows->key().substr(prefix.size())};
+      if (runs.retryable_id.empty() &&
+          decrypted_field(row, {"error", "code"}) == "step_failed" &&
+          candidates++ < sampled_runs && is_retryable(id))
+        runs.retryable_id = id;
+      if (count_run(runs, id, row.created_at))
         runs.error = decrypted_field(row, {"error", "message"});
     }
     return runs;
@@ -96,7 +118,7 @@ private:
 
   // Newest first, because the runs of old dead letters have mostly ended.
   void read_stalled() {
-    std::set<std::string> seen;
+    std::set<std::string> signalled;
     const auto prefix = key::dead_letters_of(queue_.id);
     const auto end = key::prefix_end(prefix);
     const auto rows = store_.scan(prefix, end);
@@ -105,14 +127,55 @@ private:
          rows->valid() && is_within(visited++, dead_letters_max);
          rows->prev()) {
       const auto row = stored_row<dead_letter_row>(rows->value());
+      // The error with which the SDKs reject it. The run itself goes on.
+      const bool is_signal =
+        row.error.find("unknown signal \"") != std::string::npos;
+      auto& seen = is_signal ? signalled : stalled_;
       if (row.group != worker_group || !seen.insert(row.partition_name).second)
         continue;
       const auto status = record_field(row.partition_name, "status");
-      if (status != "completed" && status != "failed" &&
-          status != "cancelled" &&
-          count_run(out_.stalled, row.partition_name, row.failed_at))
-        out_.stalled.error = excerpt(row.error);
+      auto& runs = is_signal ? out_.unknown_signal : out_.stalled;
+      if (status == "completed" || status == "failed" ||
+          status == "cancelled" ||
+          !count_run(runs, row.partition_name, row.failed_at))
+        continue;
+      runs.error = excerpt(row.error);
+      if (is_signal) {
+        out_.signal_partition = row.partition;
+        out_.signal_transaction_id = row.transaction_id;
+      }
     }
+  }
+
+  // A deletion of the queue or a seek marks no run, but affects many.
+  std::set<std::string> sample_open_runs() {
+    std::set<std::string> ids;
+    const auto prefix =
+      key::kv(queue_.tenant, queue_.name + ".index", "open/").str();
+    size_t limit = sampled_runs;
+    for (const auto rows = scan_prefix(store_, prefix);
+         rows->valid() && ids.size() < limit; rows->next()) {
+      if (stored_row<kv_row>(rows->value()).created_at < queue_.created_at)
+        limit = rows_max;
+      const auto version_and_id = rows->key().substr(prefix.size());
+      ids.emplace(version_and_id.substr(version_and_id.find('/') + 1));
+    }
+    out_.complete = out_.complete && ids.size() < rows_max;
+    return ids;
+  }
+
+  void read_lost_timers() {
+    auto ids = sample_open_runs();
+    const auto prefix = disturbed_runs_prefix(queue_);
+    const auto marks = scan_prefix(store_, prefix);
+    for (size_t visited = 0; marks->valid() && is_within(visited++, rows_max);
+         marks->next())
+      ids.emplace(marks->key().substr(prefix.size()));
+    for (const auto& id : ids)
+      if (!stalled_.contains(id) && record_field(id, "status") == "running" &&
+          has_lost_timer(store_, queue_, id) &&
+          count_run(out_.lost_timer, id, 0))
+        out_.lost_timer_uid = record_field(id, "uid");
   }
 
   void read_waiting(const queries::queue_view& view) {
@@ -159,6 +222,7 @@ private:
   time_us now_;
   const queue_record& queue_;
   workflow_facts out_;
+  std::set<std::string> stalled_;
 };
 
 } // namespace

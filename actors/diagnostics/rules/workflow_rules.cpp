@@ -20,7 +20,10 @@ finding run_finding(const workflow_facts& workflow, const run_summary& runs,
   out.title = fmt::format("Workflow {}: {} {}", workflow.name,
                           events::pluralize(runs.count, "run"), state);
   out.explanation = fmt::format(
-    "The {} is {}{}. {}", runs.count == 1 ? "run" : "oldest",
+    "The {} is {}{}. {}",
+    runs.count == 1   ? "run"
+    : runs.since == 0 ? "first"
+                      : "oldest",
     json_string(runs.id),
     runs.error.empty() ? "" : ", with the error " + json_string(runs.error),
     advice);
@@ -48,6 +51,38 @@ void add_resume(finding& alert, const char* path, const std::string& body) {
      {"workflow", "resume", alert.workflow, alert.partition}});
 }
 
+void add_wake(finding& alert, const std::string& uid) {
+  add_resume(alert, "/api/v1/push",
+             fmt::format(R"({{"items":[{{"queue":"{}","partition":{},)"
+                         R"("payload":{{"type":"retry","uid":{}}}}}]}})",
+                         alert.queue, json_string(alert.partition),
+                         json_string(uid)));
+}
+
+finding failure_finding(const workflow_facts& workflow, const run_summary& runs,
+                        std::string_view state) {
+  auto alert = run_finding(workflow, runs, state,
+                           "A failed run does not continue by itself.");
+  add_listing_hint(alert, "failed");
+  const auto& id = runs.retryable_id;
+  if (id.empty())
+    return alert;
+  alert.explanation += " Once the cause is gone, a retry continues at the "
+                       "failed function and repeats no finished one.";
+  if (alert.count > 1)
+    alert.explanation += fmt::format(
+      R"( "queenctl workflow retry {} --all --dry-run" previews all retries.)",
+      workflow.name);
+  // A retry takes two requests, of which this read is the first.
+  alert.actions.push_back(
+    {"Retry the run",
+     "GET",
+     fmt::format("/api/v1/kv/{}/{}", alert.queue, path_segment(id)),
+     "",
+     {"workflow", "retry", workflow.name, id}});
+  return alert;
+}
+
 } // namespace
 
 bool has_workflows(const facts& input) {
@@ -64,11 +99,7 @@ void find_blocked_runs(const facts& input, std::vector<finding>& out) {
                   "retry, or when it is resumed."));
     add_listing_hint(alert, "blocked");
     if (!workflow.blocked_uid.empty())
-      add_resume(alert, "/api/v1/push",
-                 fmt::format(R"({{"items":[{{"queue":"{}","partition":{},)"
-                             R"("payload":{{"type":"retry","uid":{}}}}}]}})",
-                             alert.queue, json_string(alert.partition),
-                             json_string(workflow.blocked_uid)));
+      add_wake(alert, workflow.blocked_uid);
   }
 }
 
@@ -89,14 +120,48 @@ void find_stalled_runs(const facts& input, std::vector<finding>& out) {
   }
 }
 
+void find_lost_timers(const facts& input, std::vector<finding>& out) {
+  for (const auto& workflow : input.workflows)
+    if (workflow.lost_timer.count > 0)
+      add_wake(out.emplace_back(run_finding(
+                 workflow, workflow.lost_timer, "waiting for a deleted timer",
+                 "Its sleep, timeout or backoff cannot end. Resuming the run "
+                 "sets the timer again, for the same time.")),
+               workflow.lost_timer_uid);
+}
+
+void find_unknown_signals(const facts& input, std::vector<finding>& out) {
+  for (const auto& workflow : input.workflows) {
+    if (workflow.unknown_signal.count == 0)
+      continue;
+    auto& alert = out.emplace_back(run_finding(
+      workflow, workflow.unknown_signal, "received an unknown signal",
+      "The run goes on without it. If the name was a mistake, send the signal "
+      "again and delete this dead letter. Otherwise deploy code that declares "
+      "the signal, and then resume the run."));
+    const auto partition = std::to_string(workflow.signal_partition);
+    const auto& id = workflow.signal_transaction_id;
+    alert.actions.push_back(
+      {"Delete the signal's dead letter",
+       "DELETE",
+       fmt::format("/api/v1/messages/{}/{}", partition, path_segment(id)),
+       "",
+       {"messages", "delete", partition, id}});
+  }
+}
+
 void find_failed_runs(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows)
-    if (workflow.failed.count > 0) {
-      out.push_back(run_finding(workflow, workflow.failed,
-                                "failed in the last 24 hours",
-                                "A failed run does not continue by itself."));
-      add_listing_hint(out.back(), "failed");
-    }
+    if (workflow.failed.count > 0)
+      out.push_back(failure_finding(workflow, workflow.failed,
+                                    "failed in the last 24 hours"));
+}
+
+void find_old_failed_runs(const facts& input, std::vector<finding>& out) {
+  for (const auto& workflow : input.workflows)
+    if (workflow.failed_earlier.count > 0)
+      out.push_back(failure_finding(workflow, workflow.failed_earlier,
+                                    "failed over 24 hours ago"));
 }
 
 void find_overdue_runs(const facts& input, std::vector<finding>& out) {

@@ -11,7 +11,10 @@ bool has_workflows(const facts& input);
 
 void find_blocked_runs(const facts& input, std::vector<finding>& out);
 void find_stalled_runs(const facts& input, std::vector<finding>& out);
+void find_lost_timers(const facts& input, std::vector<finding>& out);
+void find_unknown_signals(const facts& input, std::vector<finding>& out);
 void find_failed_runs(const facts& input, std::vector<finding>& out);
+void find_old_failed_runs(const facts& input, std::vector<finding>& out);
 void find_overdue_runs(const facts& input, std::vector<finding>& out);
 void find_unsupported_runs(const facts& input, std::vector<finding>& out);
 

@@ -111,6 +111,9 @@ struct replay_dead_letters {
   bool dry_run = false;
   std::string principal;
   bool own_group_only = false; // only the dead letter's group gets the copy
+  /// The queue must exist and be unordered.
+  bool jobs_only = false;
+  std::vector<std::string> job_names = {}; // empty: all
 };
 template <class Codec>
 void describe(Codec& field, replay_dead_letters& x) {
@@ -126,6 +129,8 @@ void describe(Codec& field, replay_dead_letters& x) {
   field(x.dry_run);
   field.since(5, x.principal);
   field.since(7, x.own_group_only);
+  field.since(9, x.jobs_only);
+  field.since(9, x.job_names);
 }
 
 /// The result of a bulk replay.

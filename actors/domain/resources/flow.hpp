@@ -13,6 +13,7 @@ struct set_flow {
   std::string group, queue;
   std::optional<flow_policy> policy; // none: remove it
   std::string principal;
+  bool keeps_keys = false; // stored keys that the policy does not name stay
 };
 template <class Codec>
 void describe(Codec& field, set_flow& x) {
@@ -21,6 +22,7 @@ void describe(Codec& field, set_flow& x) {
   field(x.queue);
   field(x.policy);
   field(x.principal);
+  field.since(9, x.keeps_keys);
 }
 
 /// Asks for the policy and the leader's view of it.

@@ -118,6 +118,41 @@ void describe(Codec& field, job_reply& x) {
   field(x.changed);
 }
 
+/// Cancels the named jobs, or one page of all that match the filters.
+struct cancel_jobs {
+  uuid tenant;
+  std::string queue;
+  std::vector<std::string> names;
+  bool all = false;
+  std::optional<std::string> partition; // as the producer named it
+  bool has_status = false;
+  job_status status = job_status::waiting;
+  std::string resume_at; // from the previous page's reply
+  std::string principal = {};
+};
+template <class Codec>
+void describe(Codec& field, cancel_jobs& x) {
+  field(x.tenant);
+  field(x.queue);
+  field(x.names);
+  field(x.all);
+  field(x.partition);
+  field(x.has_status);
+  field.choice(x.status, job_status::skipped);
+  field(x.resume_at);
+  field(x.principal);
+}
+
+struct cancel_jobs_reply {
+  uint64_t cancelled = 0;
+  std::string resume_at = {}; // a store key; empty after the last page
+};
+template <class Codec>
+void describe(Codec& field, cancel_jobs_reply& x) {
+  field(x.cancelled);
+  field(x.resume_at);
+}
+
 /// Ends retry delays. The reply counts them.
 struct retry_jobs {
   uuid tenant;

@@ -25,7 +25,7 @@ policy = FlowPolicy(
 
 def workers(queen: Queen) -> list[Worker[Blocking]]:
     queen.queue(outgoing).create()
-    queen.admin.set_flow("mailer", outgoing.name, policy)
+    queen.admin.ensure_flow("mailer", outgoing.name, policy)
 
     @queen.worker(outgoing, group="mailer")
     def send(message: Message[str], step: Step[Any]) -> None:

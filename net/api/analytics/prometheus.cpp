@@ -217,13 +217,16 @@ void add_queue_sizes(families& out, const node_metrics& metrics) {
 }
 
 void add_workflows(families& out, const node_metrics& metrics) {
-  for (auto& [group, scan] : metrics.backlog())
-    for (auto& [tenant, workflow] : scan->workflows)
-      for (auto [state, count] : {std::pair{"blocked", workflow.blocked.count},
-                                  {"stalled", workflow.stalled.count},
-                                  {"failed", workflow.failed.count},
-                                  {"overdue", workflow.overdue.count},
-                                  {"unsupported", workflow.unsupported.count}})
+  for (auto& [group, scan] : metrics.applications())
+    for (auto& [tenant, workflow] : scan.workflows)
+      for (auto [state, count] :
+           {std::pair{"blocked", workflow.blocked.count},
+            {"stalled", workflow.stalled.count},
+            {"lost_timer", workflow.lost_timer.count},
+            {"unknown_signal", workflow.unknown_signal.count},
+            {"failed", workflow.failed.count},
+            {"overdue", workflow.overdue.count},
+            {"unsupported", workflow.unsupported.count}})
         out.gauge("queen_workflow_runs",
                   "Runs that need attention; failed ones count for 24 hours",
                   number(count),
@@ -233,8 +236,8 @@ void add_workflows(families& out, const node_metrics& metrics) {
 
 void add_outboxes(families& out, const node_metrics& metrics) {
   auto each = [&](auto write) {
-    for (auto& [group, scan] : metrics.backlog())
-      for (auto& [tenant, outbox] : scan->outboxes)
+    for (auto& [group, scan] : metrics.applications())
+      for (auto& [tenant, outbox] : scan.outboxes)
         write(outbox, subject_labels(tenant, "outbox", outbox.name));
   };
   each([&](auto& outbox, const labels& names) {

@@ -192,6 +192,8 @@ void write_finding(json_writer& out, const diagnostics::finding& finding) {
         out.text(argument);
       out.end_array();
     }
+    if (!action.flag.empty())
+      out.text("flag", action.flag);
     out.end_object();
   }
   out.end_array().end_object();
@@ -448,7 +450,8 @@ Need = {
   why: text
   actions: [{
     text: text, method: text, path: text, body?: any
-    command?: [text] "the arguments of the equivalent queenctl command"}]
+    command?: [text] "the arguments of the equivalent queenctl command"
+    flag?: text "a flag of that command"}]
 }
 )";
 

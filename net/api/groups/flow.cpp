@@ -15,7 +15,8 @@ namespace {
 
 constexpr int64_t concurrency_max = 100'000, rate_messages_max = 1'000'000,
                   per_ms_max = 3'600'000, weight_max = 1'000, priority_max = 9;
-constexpr size_t named_keys_max = 1'000, separator_bytes_max = 8;
+constexpr size_t separator_bytes_max = 8;
+using domain::named_keys_max;
 constexpr uint32_t reported_keys_max = 100;
 
 /// One object of a policy. Errors: bad_flow.
@@ -174,6 +175,9 @@ result<Command> flow_command(const request_context& request,
 parsed<domain::set_flow> parse_put_flow(const request_context& request,
                                         const limits& bounds) {
   auto command = TRY(flow_command<domain::set_flow>(request, bounds));
+  query_reader query{request.query};
+  command.keeps_keys = query.boolean("keepKeys").value_or(false);
+  TRY(query.status());
   TRY(read_body(request));
   // That document does not record objects under arbitrary names. It is dropped,
   // or its members would be reported as ignored.
@@ -299,6 +303,8 @@ constexpr route flow_routes[] = {
    handler<&parse_put_flow, &render_flow<domain::set_flow>>,
    {.id = "setFlow",
     .summary = "Replaces a consumer group's flow policy on a queue",
+    .query =
+      R"({keepKeys?: bool "keeps the stored keys that the policy does not name"})",
     .body = "FlowPolicy",
     .responses = "200: FlowSet"}},
   {"GET",

@@ -160,6 +160,34 @@ http_response render_retried_jobs(const domain::retry_jobs& command,
   return {200, out.end_object().take(), {}};
 }
 
+http_response
+render_retried_dead_jobs(const domain::replay_dead_letters& command,
+                         const domain::replays_reply& reply,
+                         const job_writer&) {
+  json_writer out;
+  out.begin_object()
+    .text("queue", command.queue)
+    .number("retried", reply.moved)
+    .number("remaining", reply.remaining);
+  return {200, out.end_object().take(), {}};
+}
+
+/// Replays the jobs' dead letters, each to the group in which it failed.
+node_task retry_dead_jobs(const request_context& request,
+                          const domain::retry_jobs& selection) {
+  constexpr uint32_t dead_jobs_max = 10'000;
+  domain::replay_dead_letters command;
+  command.tenant = selection.tenant;
+  command.queue = selection.queue;
+  command.group = selection.group;
+  command.to = INT64_MAX;
+  command.limit = dead_jobs_max;
+  command.own_group_only = command.jobs_only = true;
+  command.job_names = selection.names;
+  return job_task<domain::replays_reply>(request, std::move(command),
+                                         &render_retried_dead_jobs);
+}
+
 parsed<node_task> parse_retry_jobs(const request_context& request,
                                    const limits& bounds) {
   domain::retry_jobs command;
@@ -168,6 +196,7 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   const auto body = TRY(read_body(request));
   fields in{body, {}};
   command.all = in.optional_boolean("all").value_or(false);
+  const bool dead = in.optional_boolean("dead").value_or(false);
   command.group = in.optional_id("consumerGroup");
   in.check_length("consumerGroup", command.group.value_or(""),
                   bounds.name_bytes_max);
@@ -178,9 +207,70 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   TRY(require_filter(scope_of(request), std::nullopt, command.group));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
-  auto task =
-    job_task<domain::count_reply>(request, command, &render_retried_jobs);
+  if (dead && names && command.names.empty())
+    return error{errc::bad_request, "names must not be empty"};
+  // A dead letter can belong to a group that no longer reads the queue.
+  if (dead && !command.group && scope_of(request).limits_groups())
+    return error{errc::scope_denied, "a token that is limited to some consumer "
+                                     "groups must send consumerGroup"};
+  auto task = dead ? retry_dead_jobs(request, command)
+                   : job_task<domain::count_reply>(request, command,
+                                                   &render_retried_jobs);
   return command.group ? task : for_all_readers(request, task);
+}
+
+http_response render_cancelled_jobs(const domain::cancel_jobs& command,
+                                    const domain::cancel_jobs_reply& reply,
+                                    const job_writer&) {
+  json_writer out;
+  out.begin_object()
+    .text("queue", command.queue)
+    .number("cancelled", reply.cancelled)
+    .text_or_null("nextAfter", absl::WebSafeBase64Escape(reply.resume_at));
+  return {200, out.end_object().take(), {}};
+}
+
+void read_cancellation_filters(fields& in, const limits& bounds,
+                               domain::cancel_jobs& command) {
+  command.partition = in.optional_text("partition");
+  in.check_length("partition", command.partition.value_or(""),
+                  bounds.name_bytes_max);
+  if (const auto name = in.optional_text("status")) {
+    command.has_status = true;
+    command.status = static_cast<domain::job_status>(
+      std::find(job_status_names.begin(), job_status_names.end(), *name) -
+      job_status_names.begin());
+    if (is_finished(command.status))
+      in.fail("status must be scheduled, waiting, running or retrying");
+  }
+  if (!absl::WebSafeBase64Unescape(in.optional_text("after").value_or(""),
+                                   &command.resume_at))
+    in.fail("after must be the nextAfter of the previous page");
+}
+
+parsed<node_task> parse_cancel_jobs(const request_context& request,
+                                    const limits& bounds) {
+  domain::cancel_jobs command;
+  command.tenant = request.tenant;
+  command.queue = TRY(read_job_queue(request, bounds));
+  const auto body = TRY(read_body(request));
+  fields in{body, {}};
+  command.all = in.optional_boolean("all").value_or(false);
+  const auto names = body.present("names");
+  if (names.has_value() == command.all)
+    in.fail(R"(send either names or "all": true)");
+  if (command.all)
+    read_cancellation_filters(in, bounds, command);
+  // An ignored filter would cancel jobs that the client meant to keep.
+  if (!request.document->unread(1).empty() || !request.query.raw().empty())
+    in.fail(
+      R"(the only filters are status and partition, in a body with "all": true)");
+  TRY(in.status());
+  if (names)
+    command.names = TRY(read_job_names(*names, bounds));
+  return for_all_readers(
+    request, job_task<domain::cancel_jobs_reply>(request, std::move(command),
+                                                 &render_cancelled_jobs));
 }
 
 queries::job_page_request read_job_page(query_reader& in) {
@@ -313,10 +403,26 @@ constexpr route jobs_routes[] = {
    scope_rule::handler,
    handler<&parse_retry_jobs>,
    {.id = "retryJobs",
-    .summary = "Ends the backoff of jobs",
+    .summary = "Ends the backoff of jobs, or runs dead jobs again",
     .body =
-      R"({names?: [text] "at most 1000", all?: bool, consumerGroup?: text})",
-    .responses = "200: {queue: text, retried: int}"}},
+      R"({names?: [text] "at most 1000", all?: bool, consumerGroup?: text,
+     dead?: bool "selects dead jobs instead of retrying ones"})",
+    .responses =
+      R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})"}},
+  {"POST",
+   "/api/v1/jobs/:queue/cancel",
+   access_level::read_write,
+   scope_rule::handler,
+   handler<&parse_cancel_jobs>,
+   {.id = "cancelJobs",
+    .summary = "Cancels jobs by name, or one page of those that match",
+    .body = R"({
+     names?: [text] "at most 1000"
+     all?: bool
+     status?: 'scheduled' | 'waiting' | 'running' | 'retrying'
+     partition?: text "as the producer named it"
+     after?: text "nextAfter of the previous page"})",
+    .responses = "200: {queue: text, cancelled: int, nextAfter: text | null}"}},
   {"GET",
    "/api/v1/jobs/:queue/*name",
    access_level::read_only,

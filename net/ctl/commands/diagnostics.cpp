@@ -34,6 +34,8 @@ std::string command_of_action(const json_value& action,
   std::vector<std::string> words;
   for (auto& word : client::list_at(action, "command").GetArray())
     words.push_back(client::text_of(word));
+  if (const auto own = client::text_at(action, "flag"); !own.empty())
+    return command_line(words, fmt::format(" {}{}", shell_quote(own), flags));
   if (!words.empty())
     return command_line(words, flags);
   auto body = client::find(action, "body");

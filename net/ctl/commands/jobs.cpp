@@ -1,6 +1,7 @@
 // The `job` commands.
 
 #include "net/ctl/command_context.hpp"
+#include "net/ctl/terminal_text.hpp"
 
 #include <fmt/format.h>
 
@@ -69,6 +70,10 @@ int show_job(command_context& ctx) {
                   {"Headers", "headers", column::data, true},
                   {"Payload", "data", column::data}},
                  response.text);
+  if (ctx.out.is_table() &&
+      client::text_at(response.body, "error") == "delivery limit")
+    ctx.out.note("its lease expired deliveryLimit times without an ack: the "
+                 "job crashes or hangs its worker, or needs a longer lease");
   auto& groups = client::list_at(response.body, "groups");
   if (ctx.out.is_table() && !groups.Empty()) {
     ctx.out.line("");
@@ -136,26 +141,90 @@ int cancel_job(command_context& ctx) {
   return 0;
 }
 
-int retry_jobs(command_context& ctx) {
-  ctx.reject_empty({"cg"});
+/// The member of a request that selects the named jobs, or all.
+std::string selected_jobs(command_context& ctx) {
   std::vector<std::string> names;
   for (size_t i = 1; i < ctx.args.positionals().size(); ++i)
     names.push_back(client::quoted(ctx.args.positional(i)));
   if (names.empty() != ctx.args.enabled("all"))
     throw command_error{exit_code::usage_error,
                         "give either job names or --all"};
-  auto members = names.empty()
-                   ? std::string{R"("all":true)"}
-                   : fmt::format(R"("names":[{}])", fmt::join(names, ","));
+  return names.empty() ? std::string{R"("all":true)"}
+                       : fmt::format(R"("names":[{}])", fmt::join(names, ","));
+}
+
+int cancel_jobs(command_context& ctx) {
+  ctx.reject_empty({"status", "partition"});
+  auto members = selected_jobs(ctx);
+  std::string filters;
+  for (const char* name : {"status", "partition"})
+    if (ctx.args.has(name)) {
+      const auto value = client::quoted(ctx.args.text(name));
+      members += fmt::format(R"(,"{}":{})", name, value);
+      filters +=
+        fmt::format(" {} {} {}", filters.empty() ? "with" : "and", name, value);
+    }
+  if (ctx.args.enabled("all"))
+    ctx.confirm(fmt::format("this cancels every unfinished job of {}{}.",
+                            client::quoted(ctx.args.positional(0)), filters));
+  else if (!filters.empty())
+    throw command_error{exit_code::usage_error,
+                        "--status and --partition need --all"};
+  else if (ctx.args.positionals().size() == 2)
+    return cancel_job(ctx);
+  ctx.print_server_once();
+  int64_t total = 0;
+  for (std::string position;;) {
+    auto page = ctx.post(jobs_path(ctx) + "/cancel",
+                         fmt::format("{{{}{}}}", members, position));
+    total += static_cast<int64_t>(client::number_at(page.body, "cancelled"));
+    if (const auto after = client::text_at(page.body, "nextAfter");
+        !after.empty()) {
+      position = R"(,"after":)" + client::quoted(after);
+      continue;
+    }
+    if (total == 0)
+      return ctx.nothing_to_do("no selected job is unfinished");
+    page.body["cancelled"] = total;
+    ctx.out.outcome("cancelled " + pluralize(std::to_string(total), "job"),
+                    page.body);
+    return 0;
+  }
+}
+
+int retry_dead_jobs(command_context& ctx, const std::string& members) {
+  if (ctx.args.enabled("all"))
+    ctx.confirm(fmt::format("this runs the dead jobs of {} again.",
+                            client::quoted(ctx.args.positional(0))));
+  const auto response = ctx.post(jobs_path(ctx) + "/retry",
+                                 fmt::format(R"({{{},"dead":true}})", members));
+  if (!client::find(response.body, "remaining"))
+    throw command_error{exit_code::failure,
+                        "the server is older than 0.10.0 and has only ended "
+                        "backoffs; use \"queenctl dlq redrive\""};
+  if (client::number_at(response.body, "remaining") > 0)
+    ctx.out.warn("some dead jobs remain; run the command again");
+  const auto count = client::text_at(response.body, "retried");
+  if (count == "0")
+    return ctx.nothing_to_do("no selected job has a dead letter");
+  ctx.out.outcome("retried " + pluralize(count, "dead job"), response.body);
+  return 0;
+}
+
+int retry_jobs(command_context& ctx) {
+  ctx.reject_empty({"cg"});
+  auto members = selected_jobs(ctx);
   if (ctx.args.has("cg"))
     members += R"(,"consumerGroup":)" + client::quoted(ctx.args.text("cg"));
+  if (ctx.args.enabled("dead"))
+    return retry_dead_jobs(ctx, members);
   const auto response =
     ctx.post(jobs_path(ctx) + "/retry", "{" + members + "}");
   const auto count = client::text_at(response.body, "retried");
   if (count == "0")
     return ctx.nothing_to_do(
       "no selected job is in a backoff; \"queenctl job list\" shows each "
-      "status. To run a dead job again, use \"queenctl dlq redrive\"");
+      "status. To run a dead job again, add --dead");
   ctx.out.outcome(
     fmt::format("ended {} backoff{}", count, count == "1" ? "" : "s"),
     response.body);
@@ -169,6 +238,7 @@ std::vector<command> job_commands() {
                    "Consumer group; without it, all groups"};
   const flag partition{"partition", flag_type::text,
                        "Filter by the partition that the producer named"};
+  const flag yes{"yes", flag_type::none, "Skip the confirmation prompt"};
   return {
     {.name = "job",
      .help = "Manage the jobs of an unordered queue",
@@ -198,14 +268,24 @@ std::vector<command> job_commands() {
      .flags = {group, partition},
      .run = &count_jobs},
     {.name = "job cancel",
-     .help = "Cancel a job for every consumer group that has not finished it",
-     .arguments = "<queue> <name>",
-     .run = &cancel_job},
+     .help = "Cancel jobs for every consumer group that has not finished them",
+     .arguments = "<queue> [name...]",
+     .flags = {{"all", flag_type::none,
+                "Cancel every unfinished job that matches the filters"},
+               {"status", flag_type::text, "Filter by status", "", 0, "",
+                "scheduled waiting running retrying"},
+               partition,
+               yes},
+     .run = &cancel_jobs},
     {.name = "job retry",
-     .help = "End the backoff of retrying jobs",
+     .help = "End the backoff of retrying jobs, or run dead jobs again",
      .arguments = "<queue> [name...]",
      .flags = {{"all", flag_type::none, "Retry every job that is in a backoff"},
-               group},
+               {"dead", flag_type::none,
+                "Select dead jobs instead; each runs only in the group in "
+                "which it failed"},
+               group,
+               yes},
      .run = &retry_jobs},
   };
 }

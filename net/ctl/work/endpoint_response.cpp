@@ -1,6 +1,7 @@
 #include "net/ctl/work/endpoint_response.hpp"
 
 #include "net/sdk/cpp/json_text.hpp"
+#include "net/sdk/cpp/src/output_ids.hpp"
 
 #include <fmt/format.h>
 
@@ -9,6 +10,39 @@
 #include <set>
 
 namespace queen::ctl {
+
+namespace {
+
+/// The member that should get an identity; empty if the operation needs none.
+std::string_view missing_id_member(std::string_view list,
+                                   client::json_view operation) {
+  if (list == "kv" || operation["queue"].is_null())
+    return {};
+  if (list == "push")
+    return operation["transactionId"].string().empty() ? "transactionId" : "";
+  const bool fires_once = operation["every"].is_null() &&
+                          operation["cron"].is_null() &&
+                          operation["op"].string() != "cancel";
+  return fires_once && operation["txn"].string().empty() ? "txn" : "";
+}
+
+std::string with_identity(std::string_view list, client::json_view operation,
+                          const std::string& stable_key, sdk::output_ids& ids) {
+  const auto member = missing_id_member(list, operation);
+  if (member.empty())
+    return std::string{operation.text()};
+  const auto partition = operation["partition"];
+  auto text =
+    fmt::format(R"({{"{}":"{}")", member,
+                ids.next(stable_key, operation["queue"].string(),
+                         partition.is_null() ? "Default" : partition.string()));
+  for (const auto& [name, value] : operation.members())
+    if (name != member)
+      text += fmt::format(",{}:{}", sdk::json_string(name), value.text());
+  return text + "}";
+}
+
+} // namespace
 
 attempt_result classify_attempt(const client::response& response) {
   if (response.was_interrupted)
@@ -68,7 +102,8 @@ void throw_unless_success(const client::response& response,
 }
 
 endpoint_step parse_endpoint_step(const client::response& response,
-                                  bool has_state) {
+                                  bool has_state,
+                                  const std::string& stable_key) {
   auto invalid = [&](const std::string& problem) {
     return std::runtime_error(
       fmt::format("HTTP {}: the body {}", response.status, problem));
@@ -84,7 +119,12 @@ endpoint_step parse_endpoint_step(const client::response& response,
   if (!body.is_object())
     throw invalid("is not a JSON object");
   std::set<std::string> seen;
-  for (auto& [name, value] : body.members()) {
+  sdk::output_ids ids;
+  // Identities must not depend on the order in which an encoder writes members.
+  auto members = body.members();
+  std::sort(members.begin(), members.end(),
+            [](auto& a, auto& b) { return a.first < b.first; });
+  for (auto& [name, value] : members) {
     if (!seen.insert(name).second)
       throw invalid(fmt::format("has the field \"{}\" twice", name));
     if (name == "state") {
@@ -106,7 +146,7 @@ endpoint_step parse_endpoint_step(const client::response& response,
     if (!value.is_array() && !value.is_null())
       throw invalid(fmt::format("has a \"{}\" that is not an array", name));
     for (auto element : value.elements())
-      (step.operations.*add)(element.text());
+      (step.operations.*add)(with_identity(name, element, stable_key, ids));
   }
   return step;
 }

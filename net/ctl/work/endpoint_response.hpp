@@ -30,8 +30,10 @@ struct endpoint_step {
   std::optional<std::string> state; // nullopt: delete the state
 };
 
-/// Throws std::runtime_error if the body is not a valid step.
+/// Throws std::runtime_error if the body is not a valid step. Messages without
+/// a transaction id get an identity that derives from `stable_key`.
 endpoint_step parse_endpoint_step(const client::response& response,
-                                  bool has_state);
+                                  bool has_state,
+                                  const std::string& stable_key);
 
 } // namespace queen::ctl

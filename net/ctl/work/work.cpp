@@ -4,6 +4,7 @@
 #include "net/ctl/work/circuit_breaker.hpp"
 #include "net/ctl/work/endpoint_response.hpp"
 #include "net/ctl/work/webhook.hpp"
+#include "net/sdk/cpp/src/output_ids.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
@@ -13,6 +14,10 @@
 namespace queen::ctl {
 
 namespace {
+
+std::string worker_group(const command_context& ctx) {
+  return ctx.args.text("cg").empty() ? "__QUEUE_MODE__" : ctx.args.text("cg");
+}
 
 using namespace std::chrono_literals;
 
@@ -56,7 +61,8 @@ public:
     throw_unless_success(response, verdict, pause);
     if (!commits_steps_)
       return;
-    auto result = parse_endpoint_step(response, has_state_);
+    auto result =
+      parse_endpoint_step(response, has_state_, sdk::stable_key(group_, input));
     if (result.changes_state)
       step.set_state(result.state);
     step.include(result.operations);
@@ -146,6 +152,7 @@ private:
   }
 
   command_context& ctx_;
+  const std::string group_ = worker_group(ctx_);
   const endpoint endpoint_;
   const milliseconds timeout_;
   const bool has_state_;
@@ -186,8 +193,7 @@ sdk::worker_options worker_options_from_flags(command_context& ctx) {
     throw command_error{exit_code::usage_error,
                         "--token and --token-file exclude each other"};
   sdk::worker_options options;
-  options.group =
-    ctx.args.text("cg").empty() ? "__QUEUE_MODE__" : ctx.args.text("cg");
+  options.group = worker_group(ctx);
   options.from = ctx.args.text("from-mode");
   options.where = ctx.args.text("where");
   if (ctx.args.has("state"))

@@ -397,6 +397,17 @@ int retry_run(command_context& ctx) {
   return report_request(ctx, "retry requested");
 }
 
+void warn_of_unknown_signals(command_context& ctx, const json& dead_letters) {
+  for (const auto& letter :
+       client::list_at(dead_letters, "messages").GetArray())
+    if (const auto reason = client::text_at(letter, "errorMessage");
+        reason.find("unknown signal \"") != std::string::npos)
+      ctx.out.warn(fmt::format(
+        "{}. It will be rejected again unless the code now declares it; "
+        "\"queenctl needs\" then shows how to delete it",
+        reason));
+}
+
 int resume_run(command_context& ctx) {
   auto workflow = selected_workflow(ctx);
   if (selects_all_runs(ctx))
@@ -406,6 +417,7 @@ int resume_run(command_context& ctx) {
   if (has_ended(record))
     return report_ended(ctx, record);
   workflow.require_queue();
+  warn_of_unknown_signals(ctx, workflow.dead_letters(id));
   const auto replay = workflow.replay_dead_letters(id);
   if (!workflow.wake(id, record) && client::number_at(replay, "moved") == 0)
     return ctx.nothing_to_do(fmt::format(

@@ -58,35 +58,44 @@ func (r *Rate) UnmarshalJSON(text []byte) error {
 
 // SetFlow replaces the group's flow policy.
 func (q Queue[T]) SetFlow(ctx context.Context, client *Client, group string, policy FlowPolicy) error {
+	return q.putFlow(ctx, client, group, policy, nil)
+}
+
+// EnsureFlow is like [Queue.SetFlow], but stored keys that the policy does not name stay.
+func (q Queue[T]) EnsureFlow(ctx context.Context, client *Client, group string, policy FlowPolicy) error {
+	return q.putFlow(ctx, client, group, policy, parameters{"keepKeys": true})
+}
+
+func (q Queue[T]) putFlow(ctx context.Context, client *Client, group string, policy FlowPolicy, query parameters) error {
 	if err := q.def.check(); err != nil {
 		return err
 	}
 	if err := client.createQueues(ctx, client, q.def); err != nil {
 		return err
 	}
-	_, err := client.flow(ctx, "PUT", q.def.name, group, policy)
+	_, err := client.flow(ctx, "PUT", q.def.name, group, query, policy)
 	return err
 }
 
 // Flow returns the group's flow policy, which is zero if there is none.
 func (q Queue[T]) Flow(ctx context.Context, client *Client, group string) (FlowPolicy, error) {
-	return client.flow(ctx, "GET", q.def.name, group, nil)
+	return client.flow(ctx, "GET", q.def.name, group, nil, nil)
 }
 
 // ClearFlow removes the group's flow policy.
 func (q Queue[T]) ClearFlow(ctx context.Context, client *Client, group string) error {
-	_, err := client.flow(ctx, "DELETE", q.def.name, group, nil)
+	_, err := client.flow(ctx, "DELETE", q.def.name, group, nil, nil)
 	return err
 }
 
-func (c *Client) flow(ctx context.Context, method, queue, group string, body any) (FlowPolicy, error) {
+func (c *Client) flow(ctx context.Context, method, queue, group string, query parameters, body any) (FlowPolicy, error) {
 	type view struct {
 		Success  bool
 		Flow     FlowPolicy
 		Warnings []string
 	}
 	response, err := fetch(ctx, c, &request{
-		method: method, path: route("consumer-groups", group, "queues", queue, "flow"), body: body, writes: method != "GET",
+		method: method, path: route("consumer-groups", group, "queues", queue, "flow"), query: query, body: body, writes: method != "GET",
 	}, func(v *view) bool { return v.Success })
 	for _, warning := range response.Warnings {
 		c.warnOnce(warning, "queue", queue, "group", group)

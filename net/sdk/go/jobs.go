@@ -91,6 +91,38 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 	return result.Status, result.Changed, err
 }
 
+// A JobFilter selects the jobs of [Queue.CancelJobs]. Zero fields select all.
+type JobFilter struct {
+	Partition string
+	Status    JobStatus
+}
+
+// CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
+func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
+	type progress struct {
+		Cancelled *int
+		NextAfter string
+	}
+	for total, after := 0, ""; ; {
+		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, body: parameters{
+			"all": true, "partition": filter.Partition, "status": string(filter.Status), "after": after,
+		}.withoutZeros()}, func(p *progress) bool { return p.Cancelled != nil })
+		if err != nil {
+			return total, err
+		}
+		if total, after = total+*page.Cancelled, page.NextAfter; after == "" {
+			return total, nil
+		}
+	}
+}
+
+// ReplayJob runs a dead job again, and reports whether it had a dead letter. An empty group means
+// each group in which it failed.
+func (q Queue[T]) ReplayJob(ctx context.Context, client *Client, group, name string) (bool, error) {
+	count, err := client.retryJobs(ctx, q.def.name, parameters{"consumerGroup": group, "names": []string{name}, "dead": true})
+	return count > 0, err
+}
+
 // RetryJob ends a job's backoff, and reports whether it had one. An empty group means all groups.
 func (q Queue[T]) RetryJob(ctx context.Context, client *Client, group, name string) (bool, error) {
 	count, err := client.retryJobs(ctx, q.def.name, parameters{"consumerGroup": group, "names": []string{name}})

@@ -396,6 +396,11 @@ COMMANDS = {
     "job.status": lambda c: c.selection().job(c.job).status(),
     "job.cancel": lambda c: c.selection().job(c.job).cancel(),
     "job.retry": lambda c: c.selection().job(c.job).retry(),
+    "job.replay": lambda c: c.selection().job(c.job).replay(),
+    "jobs.cancel": lambda c: c.selection().cancel_jobs(status=c.status),
+    "jobs.limit": lambda c: c.object("client").admin.ensure_flow(
+        c.group, c.queue["name"], {"concurrency": c.limit}
+    ),
     "jobs": lambda c: c.selection().jobs(status=c.status, limit=c.limit, after=c.after),
     "jobs.retry": lambda c: c.selection().retry_jobs(),
     "transaction": create_transaction,

@@ -245,6 +245,10 @@ const commands = {
   'job.status': (command) => selection(command).job(command.job).status(),
   'job.cancel': (command) => selection(command).job(command.job).cancel(),
   'job.retry': (command) => selection(command).job(command.job).retry(),
+  'job.replay': (command) => selection(command).job(command.job).replay(),
+  'jobs.cancel': (command) => selection(command).cancelJobs({ status: command.status }),
+  'jobs.limit': ({ client, queue, group, limit }) =>
+    objects.get(client).admin.ensureFlowPolicy(group, queue.name, { concurrency: limit }),
   jobs: ({ status, limit, after, ...command }) => selection(command).jobs({ status, limit, after }),
   'jobs.retry': (command) => selection(command).retryJobs(),
   transaction: creates(createTransaction),

@@ -115,6 +115,39 @@ def test_a_renewing_consumer_does_not_start_a_cancelled_job(sdk, broker, proxy, 
     assert seen == [0, 2]
 
 
+def test_a_dead_job_is_replayed_by_name(sdk, queue, job, counts):
+    def handler(message, step):
+        if is_broken:
+            raise Throw("broken")
+
+    is_broken = True
+    first, _ = names_of(sdk.push(defined(queue, unordered=True, retryLimit=0), range(2)))
+    sdk.worker(queue, handler)
+    eventually(lambda: counts() == {"dead": 2})
+    is_broken = False
+    assert [job("retry", first), job("replay", first, group="other")] == [False, False]
+    assert [job("replay", first), job("replay", first)] == [True, False]
+    eventually(lambda: counts() == {"dead": 1, "completed": 1})
+
+
+def test_a_bulk_cancellation_follows_its_filters_through_all_pages(sdk, queue, jobs, counts):
+    sdk.push(jobs, range(260), partition="acme")
+    sdk.push(jobs, [1], partition="acme", delayMs=DELAY_MS)
+    sdk.push(jobs, [1], partition="acme/eu")
+    assert sdk.send("jobs.cancel", queue=queue, partition="acme", status="waiting") == 260
+    assert counts() == {"cancelled": 260, "scheduled": 1, "waiting": 1}
+    assert sdk.send("jobs.cancel", queue=queue) == 2
+
+
+def test_ensuring_a_flow_policy_keeps_the_keys_of_an_operator(sdk, broker, queue):
+    broker.configure(queue)
+    path = f"consumer-groups/{GROUP}/queues/{queue}/flow"
+    broker.request("PUT", path, {"concurrency": 1, "keys": {"acme": {"concurrency": 2}}})
+    sdk.send("jobs.limit", queue=queue, group=GROUP, limit=5)
+    policy = broker.api(path)["flow"]
+    assert (policy["concurrency"], policy["keys"]["acme"]["concurrency"]) == (5, 2)
+
+
 def test_pages_list_each_selected_job_once(sdk, queue, jobs, job):
     names = names_of(sdk.push(jobs, range(6), partition="acme"))
     sdk.push(jobs, ["other"])
@@ -149,7 +182,7 @@ def test_a_repeated_delayed_push_neither_postpones_nor_repeats_the_job(
 
     assert push(2) + push(1) == [False, True, True]
     eventually(lambda: counts() == {"waiting": 1})
-    push(1)
+    assert push(1) == [True]
     broker.advance(DELAY_MS)
     eventually(lambda: counts() == {"waiting": 1})
     assert broker.payloads(queue, "p/once") == [7]

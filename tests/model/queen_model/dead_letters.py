@@ -69,6 +69,13 @@ def list_dead_letters(context, step):
     compare(queue, read(context, queue))
 
 
+def is_cancelled(letter):
+    """Whether a cancellation covers the message, or the one that it is a copy of."""
+    while (earlier := letter.message.replay_of) and earlier.partition is letter.partition:
+        letter = earlier
+    return letter.message.offset < letter.partition.cancelled_end
+
+
 def move(state, queue, letter, step):
     original = letter.message
     copy = Message(None, f"dlq:{letter.id}", original.payload, original.headers, original.trace_id)
@@ -77,6 +84,8 @@ def move(state, queue, letter, step):
     queue.dead_letters.remove(letter)
     if step.get("into", queue.name) != queue.name:
         return produce(state, step["into"], letter.partition.name, copy)
+    if is_cancelled(letter):
+        copy.only_for = letter.group
     return append(state, queue.name, letter.partition.name, copy)
 
 

@@ -19,7 +19,7 @@ export const policy: FlowPolicy = {
 
 export async function createCalls(queen: Queen): Promise<void> {
   await queen.queue(calls).create()
-  await queen.admin.setFlowPolicy('caller', calls.name, policy)
+  await queen.admin.ensureFlowPolicy('caller', calls.name, policy)
 }
 
 export const enqueueCall = (queen: Queen, call: Call) =>

@@ -29,6 +29,27 @@ export const retryJobs = (queue: string, group?: string, name?: string): Action 
   }),
 });
 
+const retryDeadJob = ({ queue, name }: Job, group?: string): Action => ({
+  label: "Run again",
+  role: "read-write",
+  icon: "replay",
+  preview: () => ({
+    title: `Retry ${display(name, 60)}`,
+    effects: [
+      `The job runs again in ${group ? displayGroup(group, 60) : "each consumer group in which it failed"}.`,
+    ],
+    queenctl: toQueenctl("job", "retry", queue, name, "--dead", ...(group ? ["--cg", group] : [])),
+    ...sendOne<ResponseOf<"retryJobs">>(
+      postRequest(["jobs", queue, "retry"], {
+        names: [name],
+        dead: true,
+        ...(group && { consumerGroup: group }),
+      }),
+      ({ retried }) => ({ text: retried ? "The job runs again." : "The job has no dead letter." }),
+    ),
+  }),
+});
+
 const cancelJob = ({ queue, name, status }: Job): Action => ({
   label: "Cancel job",
   role: "read-write",
@@ -53,5 +74,6 @@ const cancelJob = ({ queue, name, status }: Job): Action => ({
 
 export const jobActions = (job: Job, group?: string): Action[] => [
   ...(job.groups.some(({ status }) => status === "retrying") ? [retryJobs(job.queue, group, job.name)] : []),
+  ...(job.groups.some(({ status }) => status === "dead") ? [retryDeadJob(job, group)] : []),
   ...(["scheduled", "waiting", "running", "retrying"].includes(job.status) ? [cancelJob(job)] : []),
 ];

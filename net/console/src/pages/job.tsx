@@ -3,8 +3,8 @@ import { usePageActions } from "../actions/action";
 import { jobActions } from "../actions/jobs";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
-import { queueSearchPath } from "../api/queries";
-import type { Job, JobProgress, QueueList } from "../api/types";
+import { explainPath, queueSearchPath } from "../api/queries";
+import type { Job, JobProgress, QueueList, ResponseOf } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { JsonView } from "../components/json-view";
 import { Card, EmptyState, Loaded, PageHeader, PropertyList, type Property } from "../components/layout";
@@ -14,11 +14,22 @@ import { queueLink } from "../lib/navigation";
 import { link, useRoute } from "../lib/router";
 import { display } from "../lib/text";
 
-function Progress({ progress, retryLimit }: { progress: JobProgress; retryLimit: number | undefined }) {
+interface ProgressProps {
+  progress: JobProgress;
+  retryLimit: number | undefined;
+  /** The request that explains why the job waits. */
+  holdPath?: string;
+}
+
+function Progress({ progress, retryLimit, holdPath }: ProgressProps) {
+  const path = progress.status === "waiting" && holdPath ? holdPath : null;
+  const hold = usePoll<ResponseOf<"pop"> | null>(path, { intervalMs: 2000 }).data?.partitions?.[0]?.state;
   const { attempts, retryCount, error, nextAttemptAt, worker, leaseExpiresAt, finishedAt } = progress;
   const properties: Property[] = [
     ["Status", <JobBadge status={progress.status} />],
+    ["Held back by", path && hold !== "ready" && hold],
     ["Last error", error && <span class="text-critical">{display(error)}</span>],
+    ["Cause", error === "delivery limit" && "The job crashes or hangs its worker, or needs a longer lease."],
     ["Attempts", attempts ? describeAttempts(attempts, retryCount, retryLimit) : "None"],
     ["Next attempt", nextAttemptAt && <Time value={nextAttemptAt} />],
     ["Worker", worker && display(worker)],
@@ -42,7 +53,11 @@ function JobDetails({ job }: { job: Job }) {
               </>
             }
           >
-            <Progress progress={group} retryLimit={retryLimit} />
+            <Progress
+              progress={group}
+              retryLimit={retryLimit}
+              holdPath={explainPath(job.queue, group.consumerGroup, job.name)}
+            />
           </Card>
         ))}
         {!job.groups.length && (

@@ -79,6 +79,15 @@ flow_policy client::set_flow(const std::string& queue_name,
   return read_policy(body_of(response)["flow"]);
 }
 
+flow_policy client::ensure_flow(const std::string& queue_name,
+                                const std::string& group,
+                                const flow_policy& policy) const {
+  auto response =
+    core_->write({"PUT", flow_path(queue_name, group) + "?keepKeys=true",
+                  write_policy(policy)});
+  return read_policy(body_of(response)["flow"]);
+}
+
 flow_status client::get_flow(const std::string& queue_name,
                              const std::string& group) const {
   auto response = core_->send({"GET", flow_path(queue_name, group)});

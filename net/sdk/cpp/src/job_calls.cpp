@@ -45,8 +45,8 @@ bool is_missing_job(const http::response& response) {
          error_of(response).code() == "not_found";
 }
 
-int64_t end_backoffs(client_core& core, const std::string& queue_name,
-                     const std::string& group, object_builder selection) {
+int64_t send_job_retry(client_core& core, const std::string& queue_name,
+                       const std::string& group, object_builder selection) {
   auto response = core.write(
     {.method = "POST",
      .target = http::path({"/api/v1/jobs/", queue_name, "/retry"}),
@@ -74,8 +74,15 @@ std::optional<job_cancellation> job_handle::cancel() const {
 
 bool job_handle::retry(const std::string& group) const {
   auto names = "[" + json_string(name_) + "]";
-  return end_backoffs(*core_, queue_, group,
-                      object_builder{}.json("names", names)) > 0;
+  return send_job_retry(*core_, queue_, group,
+                        object_builder{}.json("names", names)) > 0;
+}
+
+bool job_handle::replay(const std::string& group) const {
+  auto names = "[" + json_string(name_) + "]";
+  return send_job_retry(
+           *core_, queue_, group,
+           object_builder{}.json("names", names).json("dead", "true")) > 0;
 }
 
 job_handle client::job(const std::string& queue_name,
@@ -110,10 +117,32 @@ job_page client::jobs(const std::string& queue_name,
   return page;
 }
 
+int64_t client::cancel_jobs(const std::string& queue_name,
+                            const job_filter& filter) const {
+  int64_t total = 0;
+  std::string after;
+  do {
+    object_builder selection;
+    selection.json("all", "true").optional_text("after", after);
+    if (filter.status)
+      selection.text("status", *filter.status);
+    if (filter.partition)
+      selection.text("partition", *filter.partition);
+    auto response = core_->write(
+      {.method = "POST",
+       .target = http::path({"/api/v1/jobs/", queue_name, "/cancel"}),
+       .body = selection.finish(),
+       .expected_member = "cancelled"});
+    total += body_of(response)["cancelled"].integer().value_or(0);
+    after = body_of(response)["nextAfter"].string();
+  } while (!after.empty());
+  return total;
+}
+
 int64_t client::retry_jobs(const std::string& queue_name,
                            const std::string& group) const {
-  return end_backoffs(*core_, queue_name, group,
-                      object_builder{}.json("all", "true"));
+  return send_job_retry(*core_, queue_name, group,
+                        object_builder{}.json("all", "true"));
 }
 
 } // namespace queen::sdk

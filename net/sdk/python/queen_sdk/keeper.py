@@ -56,6 +56,7 @@ class Keeper:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
+        self._is_failing = False
         self.after_fork()
         forks.watch(self)
 
@@ -121,8 +122,13 @@ class Keeper:
             if not result["success"]:
                 return False
         except Exception as error:
-            self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
+            if not self._is_failing:
+                self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
+            self._is_failing = True
             return True
+        if self._is_failing:
+            self._transport.logger.warning("leases are renewed again")
+            self._is_failing = False
         if "partitionIds" in result:
             lease.keep_only(result["partitionIds"])
         lease.expires_at = started + lease.seconds

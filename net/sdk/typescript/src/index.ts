@@ -38,6 +38,7 @@ export type { FlowSettings } from './client/flow-settings.js'
 export type {
   Job,
   JobCancellation,
+  JobCancelOptions,
   JobInfo,
   JobListOptions,
   JobPage,

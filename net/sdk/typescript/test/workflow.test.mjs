@@ -220,6 +220,7 @@ test('faulty code blocks its run with the reason, until it is terminated', async
     [/move I\/O and timers/, () => sleep(1)],
     [/did not request/, (ctx) => ctx.run(randomUUID(), () => 1).then(() => ctx.run('f', () => 1))],
     [/at most 128/, (ctx) => ctx.map('m', [], () => 1, { concurrency: 129 })],
+    [/pass through JSON/, async (ctx) => (await ctx.run('date', () => new Date())).getTime()],
     [/valid Date/, (ctx) => ctx.sleepUntil('s', new Date(NaN))],
     [/must be a duration/, (ctx) => ctx.sleep('s', 5)],
     [/ctx.race\(\) needs/, (ctx) => ctx.race([Promise.resolve()])],

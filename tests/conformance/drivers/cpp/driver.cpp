@@ -516,7 +516,23 @@ std::string execute_on_jobs(const std::string& op, const client& broker,
     return list_jobs(broker, command);
   if (op == "jobs.retry")
     return std::to_string(broker.retry_jobs(queue_name, group));
+  if (op == "jobs.cancel") {
+    const auto filter = [&](const char* name) {
+      return command[name].is_null() ? std::nullopt
+                                     : std::optional{command[name].string()};
+    };
+    return std::to_string(
+      broker.cancel_jobs(queue_name, {filter("status"), filter("partition")}));
+  }
+  if (op == "jobs.limit") {
+    broker.ensure_flow(queue_name, group,
+                       {.concurrency = static_cast<int>(
+                          command["limit"].integer().value_or(0))});
+    return "null";
+  }
   auto job = broker.job(queue_name, command["job"].string());
+  if (op == "job.replay")
+    return boolean(job.replay(group));
   if (op == "job.retry")
     return boolean(job.retry(group));
   if (op == "job.status") {

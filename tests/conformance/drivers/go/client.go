@@ -164,6 +164,12 @@ func (s scope) jobCommand(c *command) (result any, err error) {
 		return nullIfMissing(object{"status": status, "changed": changed}, err)
 	case "job.retry":
 		return queue.RetryJob(s.ctx, c.client(), c.Group, c.Job)
+	case "job.replay":
+		return queue.ReplayJob(s.ctx, c.client(), c.Group, c.Job)
+	case "jobs.cancel":
+		return queue.CancelJobs(s.ctx, c.client(), queen.JobFilter{Partition: query.Partition, Status: query.Status})
+	case "jobs.limit":
+		return nil, queue.EnsureFlow(s.ctx, c.client(), c.Group, queen.FlowPolicy{Concurrency: c.Limit})
 	case "jobs.retry":
 		return queue.RetryJobs(s.ctx, c.client(), c.Group)
 	case "jobs":

@@ -131,6 +131,17 @@ const std::vector<scenario>& scenarios() {
     {"workflow-stalled",
      [](facts& input) { invoice(input).stalled.count = 1; }},
     {"workflow-failed", [](facts& input) { invoice(input).failed.count = 1; }},
+    {"workflow-failed-old",
+     [](facts& input) { invoice(input).failed_earlier.count = 1; }},
+    {"workflow-timer",
+     [](facts& input) { invoice(input).lost_timer.count = 1; }},
+    {"workflow-signal",
+     [](facts& input) { invoice(input).unknown_signal.count = 1; }},
+    {"dead-letters-old",
+     [](facts& input) {
+       input.old_dead_letters.push_back(
+         {"a", "g", "", 1, now - 2 * day, now - 2 * day});
+     }},
     {"workflow-overdue",
      [](facts& input) { invoice(input).overdue.count = 1; }},
     {"workflow-version",
@@ -483,6 +494,7 @@ TEST_CASE("dead letters of the last day are counted by error signature") {
   CHECK(input.dead_letters[0].error == "no card <n>");
   CHECK(input.dead_letters[0].count == 2);
   CHECK(state.read(now + 2 * day).dead_letters.empty());
+  CHECK(state.read(now + 2 * day).old_dead_letters.size() == 2);
 }
 
 TEST_CASE("overdue timers are counted") {

@@ -329,7 +329,12 @@ TEST_CASE("golden bytes of format level 9") {
       static_cast<const enable_encryption*>(nullptr),
       static_cast<const add_trace*>(nullptr),
       static_cast<const cancel_job*>(nullptr),
-      static_cast<const retry_jobs*>(nullptr));
+      static_cast<const retry_jobs*>(nullptr),
+      static_cast<const cancel_jobs*>(nullptr),
+      static_cast<const replay_dead_letters*>(nullptr),
+      static_cast<const set_flow*>(nullptr));
+  add([](auto x) { return reply{std::move(x)}; },
+      static_cast<const cancel_jobs_reply*>(nullptr));
   add(
     [](auto x) {
       return log_entry{

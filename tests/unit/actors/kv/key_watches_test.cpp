@@ -68,6 +68,14 @@ struct watched_namespace {
       return completed.at(0).reply;
     return watches.expire(ticket)->reply;
   }
+  bool waits_beyond_timeout() {
+    watch_keys request;
+    request.tenant = tenant;
+    request.ns = "n";
+    const auto ticket =
+      watches.add(std::make_shared<const watch_keys>(std::move(request)), {});
+    return watches.poll(last, now, 10000).empty() && !watches.expire(ticket);
+  }
 };
 
 std::string keys(const watch_reply& response) {
@@ -165,7 +173,7 @@ TEST_CASE("watches: a namespace is indexed in steps") {
     fixture.put("k" + std::to_string(i), "1");
   fixture.build_index(4);
   CHECK(fixture.watches.empty());
-  CHECK(keys(fixture.watch(0)) == "");
+  CHECK(fixture.waits_beyond_timeout());
   for (int i = 0; i < 4; ++i)
     fixture.build_index(4);
   CHECK(fixture.watch(0).rows.size() == 10);
@@ -228,7 +236,7 @@ TEST_CASE("watches: the index expires a day after the last watch") {
     CHECK_FALSE(rows->valid());
   }
   fixture.put("b", "1");
-  CHECK(keys(fixture.watch(0)) == "");
+  CHECK(fixture.waits_beyond_timeout());
   fixture.build_index();
   CHECK(keys(fixture.watch(0)) == "a b");
 }

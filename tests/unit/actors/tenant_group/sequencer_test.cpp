@@ -22,6 +22,41 @@ transaction ensure_timer(slow_node& node, std::string payload) {
   return command;
 }
 
+TEST_CASE_METHOD(slow_node, "sequencer: a queue is created as defined unless "
+                            "the push that planned it commits") {
+  const bool aborts = GENERATE(false, true);
+  begin(ensure_timer(*this, "1")); // delays the vote on the next one
+  auto creator = pushes("q", {"p"});
+  creator.timers = ensure_timer(*this, "2").timers;
+  creator.timers[0].beyond_horizon = aborts;
+  begin(creator);
+  auto definition = options({{"unordered", 1}});
+  definition.create_only = true;
+  const auto creation = begin(definition);
+  const auto later_push = begin(pushes("q", {"p"}));
+  const auto reply = finish<configure_reply>(creation);
+  CHECK(reply.created == aborts);
+  CHECK(reply.queue.options.unordered == aborts);
+  CHECK(finish<transaction_reply>(later_push).reason == abort_reason::none);
+}
+
+TEST_CASE_METHOD(slow_node, "sequencer: a namespace's first watch lists its "
+                            "keys even without a timeout") {
+  auto write = empty_transaction();
+  auto& put = write.kv.emplace_back();
+  put.kind = kv_op_kind::put;
+  put.ns = put.key = "a";
+  put.value = slice::own("1");
+  execute(write);
+  watch_keys watch;
+  watch.tenant = default_tenant();
+  watch.ns = GENERATE("a", "empty");
+  watch.timeout_ms = 0;
+  const auto pending = begin(watch);
+  advance(1s);
+  CHECK(finish<watch_reply>(pending).rows.empty() == (watch.ns == "empty"));
+}
+
 TEST_CASE_METHOD(slow_node, "sequencer: no timer brings a deleted queue back") {
   push("q", {"p"});
   execute(ensure_timer(*this, "1"));

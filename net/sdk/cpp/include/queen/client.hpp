@@ -138,6 +138,10 @@ public:
   /// Replaces the group's policy, and returns it with its defaults filled in.
   flow_policy set_flow(const std::string& queue_name, const std::string& group,
                        const flow_policy& policy) const;
+  /// Like `set_flow`, but stored keys that the policy does not name stay.
+  flow_policy ensure_flow(const std::string& queue_name,
+                          const std::string& group,
+                          const flow_policy& policy) const;
   flow_status get_flow(const std::string& queue_name,
                        const std::string& group) const;
   void clear_flow(const std::string& queue_name,
@@ -147,6 +151,9 @@ public:
   job_handle job(const std::string& queue_name, const std::string& name) const;
   job_page jobs(const std::string& queue_name,
                 const job_list_options& options = {}) const;
+  /// Cancels the unfinished jobs that match, and returns their number.
+  int64_t cancel_jobs(const std::string& queue_name,
+                      const job_filter& filter) const;
   /// Ends every backoff in `group`, or in all groups, and returns their number.
   int64_t retry_jobs(const std::string& queue_name,
                      const std::string& group = {}) const;

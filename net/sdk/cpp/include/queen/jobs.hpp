@@ -53,6 +53,14 @@ struct job_list_options {
   std::string after = {};
 };
 
+/// An absent filter selects everything.
+struct job_filter {
+  /// "scheduled", "waiting", "running" or "retrying".
+  std::optional<std::string> status = std::nullopt;
+  /// As the producer named it.
+  std::optional<std::string> partition = std::nullopt;
+};
+
 struct job_page {
   std::vector<job_info> jobs;
   /// By status, for the selected group and partition.
@@ -72,6 +80,9 @@ public:
   std::optional<job_cancellation> cancel() const;
   /// Ends its backoff in `group`, or in all groups. Whether it had one.
   bool retry(const std::string& group = {}) const;
+  /// Runs a dead job again in `group`, or in each group in which it failed.
+  /// Whether it had a dead letter.
+  bool replay(const std::string& group = {}) const;
 
 private:
   friend class client;

@@ -23,6 +23,12 @@ def _fields(given: dict[str, Any], allowed: str) -> codec.JsonObject:
     return codec.present({camel_case(name): value for name, value in given.items()})
 
 
+def _flow_body(policy: FlowPolicy | codec.JsonObject) -> codec.JsonObject:
+    if not isinstance(policy, (FlowPolicy, dict)):
+        raise TypeError(f"policy must be a FlowPolicy or a dict, not {policy!r}")
+    return policy.to_json() if isinstance(policy, FlowPolicy) else policy
+
+
 def _flow_path(group: str, queue: str) -> str:
     return wire.path("consumer-groups", group, "queues", queue, "flow")
 
@@ -224,10 +230,15 @@ class Admin(SessionBound[M]):
     @operation
     async def set_flow(self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject) -> Any:
         """Replaces a group's flow policy. A dict is the broker's JSON, as under `flow`."""
-        if not isinstance(policy, (FlowPolicy, dict)):
-            raise TypeError(f"policy must be a FlowPolicy or a dict, not {policy!r}")
-        body = policy.to_json() if isinstance(policy, FlowPolicy) else policy
-        return await self._session.write(_flow_path(group, queue), body, "PUT")
+        return await self._session.write(_flow_path(group, queue), _flow_body(policy), "PUT")
+
+    @operation
+    async def ensure_flow(
+        self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject
+    ) -> Any:
+        """Like `set_flow`, but stored keys that the policy does not name stay. For startup code."""
+        path = _flow_path(group, queue) + "?keepKeys=true"
+        return await self._session.write(path, _flow_body(policy), "PUT")
 
     @operation
     async def get_flow(self, group: str, queue: str) -> Any:

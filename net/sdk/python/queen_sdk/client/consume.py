@@ -109,6 +109,7 @@ class Consumer:
         allowance = math.inf if self._options.limit is None else self._options.limit
         idle_since = time.monotonic()
         name = None
+        is_failing = False
         while allowance > 0 and not self._stop.aborted:
             max_wait_ms = None
             if self._options.idle_millis is not None:
@@ -122,10 +123,15 @@ class Consumer:
             except QueenError as error:
                 if not is_transient(error):
                     raise
-                self._session.logger.warning("pop failed, trying again: %s", error)
+                if not is_failing:
+                    self._session.logger.warning("pop failed, trying again: %s", error)
+                is_failing = True
                 await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
                 continue
             requested_at, name = name.requested_at, None
+            if is_failing:
+                self._session.logger.warning("pops succeed again")
+                is_failing = False
             if messages:
                 allowance -= await self._process_under_lease(messages, allowance, requested_at)
                 idle_since = time.monotonic()

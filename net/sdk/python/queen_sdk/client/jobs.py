@@ -13,12 +13,24 @@ JobStatus: TypeAlias = Literal[
 ]
 
 
-async def end_backoffs(session: Session, queue: str, group: str | None, **selection: Any) -> int:
-    """Retries the selected jobs now, and returns the number of backoffs that it ended."""
+async def send_retry(session: Session, queue: str, group: str | None, **selection: Any) -> int:
+    """Retries the selected jobs now, and returns their number."""
     reject_inside_handler()
     body = codec.encode(codec.present({**selection, "consumerGroup": group}))
     request = Request("POST", wire.path("jobs", queue, "retry"), body, expects=b'"retried"')
     return int((await session.request(request))["retried"])
+
+
+async def cancel_matching(session: Session, queue: str, **filters: str | None) -> int:
+    """Cancels the unfinished jobs page by page, and returns their number."""
+    reject_inside_handler()
+    total, after, path = 0, None, wire.path("jobs", queue, "cancel")
+    while True:
+        body = codec.encode(codec.present({**filters, "all": True, "after": after}))
+        page = await session.request(Request("POST", path, body, expects=b'"cancelled"'))
+        total += int(page["cancelled"])
+        if not (after := page["nextAfter"]):
+            return total
 
 
 class Job(SessionBound[M]):
@@ -58,4 +70,13 @@ class Job(SessionBound[M]):
     @operation
     async def retry(self) -> bool:
         """Ends its backoff in the builder's group, or in all groups. Returns whether it had one."""
-        return await end_backoffs(self._session, self._queue, self._group, names=[self._name]) > 0
+        return await send_retry(self._session, self._queue, self._group, names=[self._name]) > 0
+
+    @operation
+    async def replay(self) -> bool:
+        """Runs a dead job again in the builder's group, or in each group in which it failed.
+
+        Returns whether it had a dead letter.
+        """
+        names = [self._name]
+        return await send_retry(self._session, self._queue, self._group, names=names, dead=True) > 0

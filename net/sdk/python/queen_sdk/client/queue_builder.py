@@ -13,7 +13,7 @@ from ..session import Session, SessionBound, reject_inside_handler
 from .buffer import Buffer, BufferErrorHandler, BufferOptions
 from .consume import ConsumeOptions, Consumer
 from .delayed_push import send_with_delays
-from .jobs import Job, JobStatus, end_backoffs
+from .jobs import Job, JobStatus, cancel_matching, send_retry
 from .pop import PoppedMessage, PopResult, PopSource, pop_request
 from .push import Items, PushResult, encode_items, send_items
 
@@ -230,7 +230,15 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         if self._partition is not None:
             raise ValueError("retry_jobs() cannot select a partition; use job(name).retry()")
         group = self._parameters.get("consumerGroup")
-        return await end_backoffs(self._session, self._queue.name, group, all=True)
+        return await send_retry(self._session, self._queue.name, group, all=True)
+
+    @operation
+    async def cancel_jobs(self, *, status: JobStatus | None = None) -> int:
+        """Cancels the unfinished jobs, within the builder's partition if set, and counts them."""
+        if self._parameters.get("consumerGroup") is not None:
+            raise ValueError("cancel_jobs() cannot select a group; a cancellation applies to all")
+        name = self._queue.name
+        return await cancel_matching(self._session, name, status=status, partition=self._partition)
 
     def _source(self) -> PopSource[M, T]:
         sizes = {} if self._parameters["autopilot"] else {"batch": 1, "partitions": 1}

@@ -216,6 +216,20 @@ export class Admin {
     })
   }
 
+  /** Like `setFlowPolicy`, but stored `keys` that the policy does not name stay. Use this one at startup. */
+  async ensureFlowPolicy(
+    group: string,
+    queue: string,
+    policy: FlowPolicy | FlowSettings,
+  ): ResponseOf<'setFlow'> {
+    return this.transport.write({
+      method: 'PUT',
+      path: flowPath(group, queue),
+      query: { keepKeys: true },
+      body: toFlowBody(policy),
+    })
+  }
+
   /** A group's flow policy, or `flow: null`, with its leases and the keys that have most partitions waiting. */
   getFlowPolicy(group: string, queue: string): ResponseOf<'getFlow'> {
     return this.#get(flowPath(group, queue))

@@ -81,6 +81,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     let remaining = consume.limit
     let idleAt = performance.now() + consume.idleMillis
     let name = new PopName()
+    let isFailing = false
     while (remaining > 0 && !signal.aborted) {
       const timeout = Math.max(1, Math.ceil(Math.min(settings.timeout, idleAt - performance.now())))
       // Messages that are committed on delivery cannot be handed back, so none may be left over.
@@ -96,13 +97,17 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       } catch (error) {
         if (signal.aborted) return
         if (!isTransient(error) || performance.now() >= idleAt) throw error
-        this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
+        if (!isFailing)
+          this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
+        isFailing = true
         name.repeated = true
         await sleep(outageMillis, signal)
         continue
       }
       const { repeated } = name
       name = new PopName()
+      if (isFailing) this.context.transport.log.write('warn', 'pops succeed again')
+      isFailing = false
       if (messages.length > 0) {
         remaining -= await this.#process(messages, remaining, repeated)
         idleAt = performance.now() + consume.idleMillis

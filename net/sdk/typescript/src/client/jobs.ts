@@ -24,10 +24,10 @@ export interface JobListOptions {
   after?: string | null
 }
 
-export async function endBackoffs(
+export async function sendRetry(
   transport: Transport,
   queue: string,
-  body: { names?: string[]; all?: true; consumerGroup?: string },
+  body: { names?: string[]; all?: true; dead?: true; consumerGroup?: string },
 ): Promise<number> {
   const { retried } = await transport.write<Operations['retryJobs']['response']>({
     method: 'POST',
@@ -36,6 +36,32 @@ export async function endBackoffs(
     body,
   })
   return retried
+}
+
+/** Options of `cancelJobs`. */
+export interface JobCancelOptions {
+  /** Default: all of these. */
+  status?: 'scheduled' | 'waiting' | 'running' | 'retrying'
+}
+
+export async function cancelMatching(
+  transport: Transport,
+  queue: string,
+  filter: JobCancelOptions & { partition?: string },
+): Promise<number> {
+  let total = 0
+  let after: string | undefined
+  do {
+    const page = await transport.write<Operations['cancelJobs']['response']>({
+      method: 'POST',
+      path: route`/jobs/${queue}/cancel`,
+      expects: 'cancelled',
+      body: { ...filter, all: true, after },
+    })
+    total += page.cancelled
+    after = page.nextAfter ?? undefined
+  } while (after)
+  return total
 }
 
 function nullIfMissing(error: unknown): null {
@@ -71,7 +97,16 @@ export class Job {
   /** Ends its backoff in the builder's group, or in all groups. Resolves with whether it had one. */
   async retry(): Promise<boolean> {
     const selection = { names: [this.name], consumerGroup: this.group }
-    return (await endBackoffs(this.transport, this.queue, selection)) > 0
+    return (await sendRetry(this.transport, this.queue, selection)) > 0
+  }
+
+  /**
+   * Runs a dead job again in the builder's group, or in each group in which it failed. Resolves with
+   * whether it had a dead letter.
+   */
+  async replay(): Promise<boolean> {
+    const selection = { names: [this.name], consumerGroup: this.group }
+    return (await sendRetry(this.transport, this.queue, { ...selection, dead: true })) > 0
   }
 
   #request(method: 'GET' | 'DELETE'): Request {

@@ -19,7 +19,14 @@ import {
 import { ConsumeOperation, type ConsumeSettings } from './consume.js'
 import type { ClientContext } from './context.js'
 import { pushWithDelays } from './delayed-push.js'
-import { endBackoffs, Job, type JobListOptions, type JobPage } from './jobs.js'
+import {
+  cancelMatching,
+  Job,
+  type JobCancelOptions,
+  type JobListOptions,
+  type JobPage,
+  sendRetry,
+} from './jobs.js'
 import type { Name } from './message.js'
 import {
   explain,
@@ -283,7 +290,16 @@ export class QueueBuilder<
     const { consumerGroup, partition } = this.#pop
     if (partition !== undefined)
       throw new TypeError('retryJobs() cannot select a partition; use job(name).retry()')
-    return endBackoffs(this.context.transport, this.#queue().name, { all: true, consumerGroup })
+    return sendRetry(this.context.transport, this.#queue().name, { all: true, consumerGroup })
+  }
+
+  /** Cancels the unfinished jobs, within the builder's `partition` if set. Resolves with their number. */
+  cancelJobs(options: JobCancelOptions = {}): Promise<number> {
+    rejectUnknown(options, ['status'], 'cancelJobs()')
+    const { consumerGroup, partition } = this.#pop
+    if (consumerGroup !== undefined)
+      throw new TypeError('cancelJobs() cannot select a group; a cancellation applies to all')
+    return cancelMatching(this.context.transport, this.#queue().name, { ...options, partition })
   }
 
   /** Leases messages. A failure throws; it never looks like an empty queue. */

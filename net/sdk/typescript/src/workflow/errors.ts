@@ -93,10 +93,17 @@ export const toRunError = (code: string, thrown: unknown): RunError => ({
   message: toStoredText(describeError(thrown), limits.errorBytes),
 })
 
+const missingDateMethod =
+  /\.(get(UTC)?(Time|FullYear|Month|Date|Day|Hours|Minutes|Seconds)|to(ISO|UTC|Date|LocaleDate|LocaleTime)String) is not a function$/
+const dateHint =
+  '; inputs, signals and results pass through JSON, so convert a date with new Date(value)'
+
 /** Like `toRunError`, with the class, code and location of an application's exception. */
 export function toDetailedError(code: string, thrown: unknown): RunError {
   const error = toRunError(code, thrown)
   if (!(thrown instanceof Error || types.isNativeError(thrown))) return error
+  if (thrown.name === 'TypeError' && missingDateMethod.test(error.message))
+    error.message = toStoredText(error.message + dateHint, limits.errorBytes)
   const name = thrown.name === 'Error' ? thrown.constructor.name : thrown.name
   error.name = toStoredText(String(name), limits.nameBytes)
   const { code: own } = thrown as { code?: unknown }

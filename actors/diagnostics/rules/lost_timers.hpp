@@ -1,0 +1,16 @@
+// Recognizes a workflow run that waits for a timer that no longer exists.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+#include "persistence/store/store.hpp"
+
+namespace queen::actors::diagnostics {
+
+/// Whether the run waits for a timer that neither exists nor has left a message
+/// to handle. Dead letters are not considered. The caller reports a record that
+/// cannot be decrypted.
+bool has_lost_timer(const persistence::store& store,
+                    const domain::queue_record& queue, const std::string& run);
+
+} // namespace queen::actors::diagnostics

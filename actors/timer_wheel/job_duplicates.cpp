@@ -1,0 +1,76 @@
+#include "actors/timer_wheel/job_duplicates.hpp"
+
+#include "actors/domain/stored_rows.hpp"
+#include "actors/partition/message_range.hpp"
+
+namespace queen::actors {
+
+using namespace domain;
+
+namespace {
+
+bool deduplicates_jobs(const queue_options& options) {
+  return options.unordered && options.dedup_window_seconds != 0;
+}
+
+} // namespace
+
+std::optional<uuid> find_scheduled_job(const persistence::store& store,
+                                       const transaction& request,
+                                       const push_item& push,
+                                       const queue_options& options) {
+  if (!deduplicates_jobs(options) || push.has_generated_id() ||
+      request.is_replay())
+    return std::nullopt;
+  // A transaction may cancel the timer in order to run the job at once.
+  for (const auto& op : request.timers)
+    if (op.fire || (!op.ensure && op.timer_key == push.partition &&
+                    op.queue == push.queue))
+      return std::nullopt;
+  const auto timer = read_row<timer_record>(
+    store, key::timer(request.tenant, push.queue, push.partition));
+  if (!timer || timer->runs || timer->txn != push.transaction_id ||
+      job_partition(timer->partition, timer->txn) != push.partition)
+    return std::nullopt;
+  return timer->message_id;
+}
+
+std::optional<timer_result> find_pushed_job(const persistence::store& store,
+                                            const transaction& request,
+                                            const timer_op& op, time_us now) {
+  if (op.recurs || op.txn.empty() ||
+      op.timer_key != job_partition(op.partition, op.txn))
+    return std::nullopt;
+  const auto queue =
+    read_row<queue_record>(store, key::queue(request.tenant, op.queue));
+  if (!queue || !deduplicates_jobs(queue->options))
+    return std::nullopt;
+  for (const auto& push : request.pushes)
+    if (push.transaction_id == op.txn && push.partition == op.timer_key &&
+        push.queue == op.queue)
+      return timer_result{timer_status::kept, op.txn, push.message_id, now};
+  const auto partition =
+    read_row<uint64_t>(store, key::partition_by_name(queue->id, op.timer_key));
+  if (!partition)
+    return std::nullopt;
+  const stored_blocks blocks{store, queue->id, *partition};
+  const auto row = blocks.row().value_or(partition_row{});
+  const auto window_us = queue->options.dedup_window_seconds * second_us;
+  std::optional<timer_result> out;
+  for_each_message_backward(
+    blocks, row.rows_from, row.next, [&](const block_message& stored) {
+      const auto message = stored.view();
+      // A cancelled job can be scheduled again, unless the fire would drop it.
+      const auto needed_at =
+        stored.offset < row.cancelled_end ? now + op.delay_us : now;
+      if (message.created_at + window_us <= needed_at)
+        return false;
+      if (message.transaction_id == op.txn)
+        out = timer_result{timer_status::kept, op.txn, message.message_id,
+                           message.created_at};
+      return !out;
+    });
+  return out;
+}
+
+} // namespace queen::actors

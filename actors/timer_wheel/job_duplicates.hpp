@@ -1,0 +1,25 @@
+// Decides whether a job's name is taken across timers and messages. A scheduled
+// job is a one-time timer of an unordered queue whose key is the job's name.
+// The tenant group's job_locks keep the rows that are read here current.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+#include "persistence/store/store.hpp"
+
+namespace queen::actors {
+
+/// The message id of the scheduled job that a push of `request` repeats. The
+/// push must have the job's full name as its partition.
+std::optional<domain::uuid> find_scheduled_job(
+  const persistence::store& store, const domain::transaction& request,
+  const domain::push_item& push, const domain::queue_options& options);
+
+/// The result of an `ensure` without a stored timer, if it repeats a job that
+/// is already a message.
+std::optional<domain::timer_result>
+find_pushed_job(const persistence::store& store,
+                const domain::transaction& request, const domain::timer_op& op,
+                domain::time_us now);
+
+} // namespace queen::actors
