@@ -44,8 +44,8 @@ def rejections(monkeypatch):
     """The targets of the requests that were answered with a 429."""
     targets, exchange = [], Transport._exchange
 
-    async def recording_exchange(transport, url, request, signal):
-        response = await exchange(transport, url, request, signal)
+    async def recording_exchange(transport, url, request, *rest):
+        response = await exchange(transport, url, request, *rest)
         if response.status == 429:
             targets.append(request.target)
         return response
@@ -174,8 +174,8 @@ def test_advance_gives_a_throttled_worker_every_token(app, broker):
 def test_settle_waits_for_a_pop_that_has_its_tokens_but_no_stored_lease(broker, monkeypatch):
     queen, release, exchange = broker.client(), threading.Event(), Transport._exchange
 
-    async def hold_batch(transport, url, request, signal):
-        response = await exchange(transport, url, request, signal)
+    async def hold_batch(transport, url, request, *rest):
+        response = await exchange(transport, url, request, *rest)
         if "/pop/" in request.target and b'"deliveryAttempt"' in response.body:
             release.wait(120)
         return response

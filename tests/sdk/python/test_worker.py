@@ -268,10 +268,10 @@ def test_an_event_callback_may_fail_stop_the_worker_or_be_a_coroutine(app, broke
 def test_a_worker_starts_while_the_disk_is_too_full_to_configure(app, broker, monkeypatch, caplog):
     exchange = Transport._exchange
 
-    async def reject_configure(transport, url, request, signal):
+    async def reject_configure(transport, url, request, *rest):
         if request.target.endswith("/configure"):
             return HttpResponse(507, {}, codec.encode({"error": "full", "code": "storage_full"}))
-        return await exchange(transport, url, request, signal)
+        return await exchange(transport, url, request, *rest)
 
     app.push(1)
     monkeypatch.setattr(Transport, "_exchange", reject_configure)
@@ -283,8 +283,8 @@ def test_a_worker_starts_while_the_disk_is_too_full_to_configure(app, broker, mo
 def test_a_batch_whose_lease_expired_unread_is_not_started(app, broker, monkeypatch):
     exchange, attempts = Transport._exchange, []
 
-    async def read_first_batch_late(transport, url, request, signal):
-        response = await exchange(transport, url, request, signal)
+    async def read_first_batch_late(transport, url, request, *rest):
+        response = await exchange(transport, url, request, *rest)
         if "/pop/" in request.target and b'"deliveryAttempt":1' in response.body:
             broker._move_clock(3000)
             time.sleep(1.1)  # Blocks for over a third of the lease.
