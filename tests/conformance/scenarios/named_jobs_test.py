@@ -141,9 +141,9 @@ def test_a_bulk_cancellation_follows_its_filters_through_all_pages(sdk, queue, j
 
 def test_ensuring_a_flow_policy_keeps_the_keys_of_an_operator(sdk, broker, queue):
     broker.configure(queue)
-    path = f"consumer-groups/{GROUP}/queues/{queue}/flow"
+    path = f"consumer-groups/g/queues/{queue}/flow"
     broker.request("PUT", path, {"concurrency": 1, "keys": {"acme": {"concurrency": 2}}})
-    sdk.send("jobs.limit", queue=queue, group=GROUP, limit=5)
+    sdk.send("jobs.limit", queue=queue, group="g", limit=5)
     policy = broker.api(path)["flow"]
     assert (policy["concurrency"], policy["keys"]["acme"]["concurrency"]) == (5, 2)
 
