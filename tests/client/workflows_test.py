@@ -97,6 +97,18 @@ def test_wait_reports_the_result_the_failure_or_the_timeout(ctl, broker, name):
     assert "card declined" in ctl(*start, "2m", code=2).stderr
 
 
+def test_show_reads_the_timeline_before_a_restart(ctl, read, broker, name):
+    put(broker, f"wf.{name}", RUN, {**RECORDS["blocked"], "uid": f"{UID}.12", "pages": 0})
+    entries = [{"at": 1, "start": True, "value": "December"}]
+    kept = {"number": 12, "uid": f"{UID}.11", "omitted": 0, "entries": entries}
+    put(broker, f"wf.{name}.restarts", f"{UID}/2", kept)
+    command = "workflow", "show", name, RUN, "--before-restart"
+    shown = read(*command, "12")
+    assert (shown["restarts"], [each["value"] for each in shown["timeline"]]) == (12, ["December"])
+    for number in "2", "13":
+        assert "last ten restarts" in ctl(*command, number, code=2).stderr
+
+
 def test_signal_cancel_and_terminate_write_the_sdk_formats(ctl, broker, name):
     put(broker, f"wf.{name}", RUN, RECORDS["waiting"])
     signal = ["workflow", "signal", name, RUN, "approve", "--data", '{"by":"anna"}', "--key", "k"]
@@ -117,6 +129,12 @@ def test_a_termination_outlasts_a_cancellation_and_an_outage(ctl, broker, name):
     ctl("workflow", "cancel", name, RUN)
     row = broker.kv("get", f"wf.{name}.cancel", RUN)
     assert (row["value"], row["expiresAt"]) == ("terminate", None)
+
+
+def test_a_run_that_could_be_retried_can_be_cancelled(ctl, broker, name):
+    put(broker, f"wf.{name}", RUN, RECORDS["failed"])
+    ctl("workflow", "cancel", name, RUN)
+    assert broker.payloads(f"wf.{name}", RUN) == [MESSAGES["cancel"]]
 
 
 def put_indexed(broker, name, run, record):

@@ -1,7 +1,8 @@
 """Fixtures. Scenarios share one driver and two brokers, and keep apart by their queues' names."""
 
 import contextlib
-import os
+import functools
+import shutil
 import sys
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from harness.workflows import Workflow
 from queen_testing import Processes
 
 HERE = Path(__file__).resolve().parent
+DRIVERS = "tests/conformance/drivers"
 
 
 def pytest_addoption(parser):
@@ -56,19 +58,31 @@ def typescript_sdk(pytestconfig, checkout):
 
 
 @pytest.fixture(scope="session")
-def start_driver(pytestconfig, checkout, typescript_sdk):
-    def start(kind=None):
+def start_driver(pytestconfig, checkout, typescript_sdk, tmp_path_factory):
+    @functools.cache
+    def python_sdk(root):
+        """A copy can keep its bytecode, so only the first driver compiles it."""
+        folder = tmp_path_factory.mktemp("python") / "drivers"
+        shutil.copytree(root / "net/sdk/python", folder)
+        for program in (root / DRIVERS if root != checkout else HERE / "drivers").glob("*.py"):
+            shutil.copy(program, folder)
+        return folder
+
+    def start(kind=None, release=None):
+        """`release` is a checkout that supplies both the SDK and its driver."""
         kind, environment = kind or pytestconfig.getoption("driver"), {}
         if kind is None:
             pytest.exit("choose an SDK with --driver", returncode=4)
+        elif kind == "typescript" and release:
+            command = ["node", release / DRIVERS / "typescript.mjs", release / "net/sdk/typescript"]
         elif kind == "typescript":
             command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
         elif kind in ("cpp", "go"):
             command = [pytestconfig.getoption(f"{kind}_driver")]
         else:
-            command = [sys.executable, HERE / "drivers/python.py", kind]
+            command = [sys.executable, python_sdk(release or checkout) / "python.py", kind]
             command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []
-            environment = {"PYTHONPATH": os.fspath(checkout / "net/sdk/python")}
+            environment = {"PYTHONDONTWRITEBYTECODE": ""}
         return Driver(command, environment)
 
     return start
@@ -195,12 +209,29 @@ def sdk(request, connect, broker):
     return connect(request.getfixturevalue("proxy") if "proxy" in request.fixturenames else broker)
 
 
-@pytest.fixture
-def deploy(sdk, broker, queue):
-    """Defines the scenario's workflow or its child. Unless `work` is None, it starts a worker."""
+@pytest.fixture(scope="session")
+def lasting_client():
+    """One client per driver and broker, because each starts a lease keeper and TLS connections."""
 
-    def create(program, child=False, client=sdk, work=(), **options):
+    @functools.cache
+    def get(driver, broker):
+        options = {"retryDelayMs": 5, "handleSignals": False, **broker.client_options}
+        return Client(driver, urls=[broker.url], **options)
+
+    return get
+
+
+@pytest.fixture
+def deploy(request, sdk, broker, queue, lasting_client):
+    """Defines the scenario's workflow or its child. Unless `work` is None, it starts a worker."""
+    default = sdk if "proxy" in request.fixturenames else lasting_client(sdk.driver, broker)
+    flows = []
+
+    def create(program, child=False, client=default, work=(), **options):
         flow = Workflow(client, broker, f"{queue}-child" if child else queue, program, **options)
+        flows.append(flow)
         return flow if work is None else flow.work(**dict(work))
 
-    return create
+    yield create
+    for flow in flows:
+        flow.begin_stop()

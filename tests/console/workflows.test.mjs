@@ -262,6 +262,30 @@ test("the page of a run with 50,000 entries reads and shows a part at a time", a
   assert.equal(await page.getByText("could not be read").count(), 0);
 });
 
+test("the timeline links to those before the last ten restarts", async () => {
+  const monthly = queen.workflow(
+    sdk.defineWorkflow("monthly", {}, async (ctx, month) => {
+      await ctx.run(`invoice-${month}`, () => "x".repeat(month === 11 ? 40_000 : 1));
+      return month < 13 ? ctx.restart(month + 1) : month;
+    }),
+  );
+  workers = [monthly.worker()];
+  void workers[0].run();
+  await monthly.execute("anna", 1);
+  await navigate(page, "#/run?workflow=monthly&name=anna");
+  const follow = async (name, text) => {
+    await page.getByRole("link", { name, exact: true }).click();
+    await see(text);
+  };
+  await follow("Before restart 12", "invoice-12");
+  await follow("Before restart 11", "The restart deleted this value.");
+  await audit("restart");
+  await follow("Later", "invoice-12");
+  await follow("Latest", "invoice-13");
+  await navigate(page, "#/run?workflow=monthly&name=anna&restart=3");
+  await follow("Before restart 2", "no longer kept");
+});
+
 test("a record of another format is reported, and offers no action", async () => {
   await putKey("wf.order/newer", { format: 3 });
   await navigate(page, "#/run?workflow=order&name=newer");

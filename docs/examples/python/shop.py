@@ -34,9 +34,9 @@ async def order(ctx: WorkflowContext, cart: Cart) -> dict[str, str]:
         return await ctx.run("ship", ship)
     except (StepFailed, NonRetryable, Cancelled):
         # A call that timed out may have succeeded, so everything is undone.
-        await ctx.run("recall", lambda _: courier.recall(ctx.id), attempts=1000)
-        await ctx.run("refund", lambda _: cards.refund(ctx.id), attempts=1000)
-        await ctx.run("release", lambda _: stock.release(ctx.id), attempts=1000)
+        await ctx.run("recall", lambda _: courier.recall(ctx.id), attempts=1000, cancellable=False)
+        await ctx.run("refund", lambda _: cards.refund(ctx.id), attempts=1000, cancellable=False)
+        await ctx.run("release", lambda _: stock.release(ctx.id), attempts=1000, cancellable=False)
         await ctx.run("notify", lambda step: step.push(order_events, {"status": "cancelled"}))
         raise
 

@@ -123,6 +123,27 @@ json workflow_client::journal(const json_value& record) {
   return entries;
 }
 
+json workflow_client::entries_before_restart(const json_value& record,
+                                             int64_t number) {
+  constexpr int64_t kept_restarts = 10;
+  const auto uid = client::text_at(record, "uid");
+  const auto kept = read_key(
+    queue_ + ".restarts",
+    fmt::format("{}/{}", uid.substr(0, uid.find('.')), number % kept_restarts));
+  if (client::text_at(kept, "number") != std::to_string(number))
+    throw command_error{
+      exit_code::failure,
+      fmt::format("no timeline before restart {}: a run keeps those of its "
+                  "last ten restarts, for its retention",
+                  number)};
+  if (client::number_at(kept, "omitted") > 0)
+    ctx_.out.warn("only the latest entries before the restart were kept");
+  json entries;
+  static_cast<json_value&>(entries) =
+    client::copy(client::list_at(kept, "entries"), entries.GetAllocator());
+  return entries;
+}
+
 json workflow_client::dead_letters(const std::string& id) {
   return ctx_
     .get(client::query{"/api/v1/dlq"}

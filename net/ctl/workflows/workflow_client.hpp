@@ -30,6 +30,8 @@ public:
                   json::AllocatorType& allocator);
   /// The entries of all pages and the tail, with their values.
   json journal(const json_value& record);
+  /// What a restart has kept of the journal before it, without large values.
+  json entries_before_restart(const json_value& record, int64_t number);
   /// The response of the dead-letter list.
   json dead_letters(const std::string& id);
   /// When a blocked run is retried, or "".

@@ -18,6 +18,8 @@ namespace {
 
 constexpr size_t signal_name_bytes_max = 100;
 constexpr size_t value_bytes_max = 2 << 20;
+/// A worker may start functions for this long after a termination commits.
+constexpr milliseconds start_window{1000};
 
 workflow_client selected_workflow(command_context& ctx) {
   return {ctx, ctx.args.positional(0)};
@@ -181,6 +183,7 @@ void print_run(output& out, const json_value& run) {
                  {"Status", "status", column::state},
                  {"Stalled", "stalled"},
                  {"Version", "version"},
+                 {"Restarts", "restarts"},
                  {"Cancelling", "cancelling"},
                  {"Progress", "progress", column::data},
                  {"Starts", "startAt", column::time},
@@ -251,11 +254,18 @@ int show_run(command_context& ctx) {
   auto run = summarize_run(workflow.name(), id, record, allocator);
   client::set(run, "retryable", json_value{retry_obstacle(record).empty()},
               allocator);
+  const auto uid = client::text_at(record, "uid");
+  if (const auto dot = uid.find('.'); dot != std::string::npos)
+    if (const auto count = client::read_json(uid.substr(dot + 1)))
+      client::set(run, "restarts", client::copy(*count, allocator), allocator);
   client::set(run, "stalled",
               json_value{!letters.Empty() && !has_ended(record)}, allocator);
   if (const auto retry = workflow.next_retry(record); !retry.empty())
     client::set(run, "nextRetryAt", retry, allocator);
-  const auto journal = workflow.journal(record);
+  const auto journal = ctx.args.has("before-restart")
+                         ? workflow.entries_before_restart(
+                             record, ctx.args.number("before-restart"))
+                         : workflow.journal(record);
   json_value timeline{rapidjson::kArrayType}, attempts{rapidjson::kArrayType};
   for (const auto& entry : journal.GetArray()) {
     timeline.PushBack(describe_entry(entry, allocator), allocator);
@@ -360,7 +370,8 @@ int stop_run(command_context& ctx) {
   const auto record = workflow.record(id);
   if (record.IsNull() || client::text_at(record, "status") == "unstarted")
     throw run_not_found(ctx);
-  if (has_ended(record))
+  // Stopping a failed run prevents its retry.
+  if (has_ended(record) && !retry_obstacle(record).empty())
     return report_ended(ctx, record);
   if (type == "terminate")
     ctx.confirm(fmt::format("this ends run \"{}\" of {} without compensation.",
@@ -368,6 +379,8 @@ int stop_run(command_context& ctx) {
   else
     ctx.print_server_once();
   workflow.stop(id, type);
+  if (type == "terminate")
+    std::this_thread::sleep_for(start_window);
   return report_request(ctx, fmt::format("{} requested", type));
 }
 
@@ -469,6 +482,9 @@ std::vector<command> workflow_commands() {
     {.name = "workflow show",
      .help = "Show a run's timeline, what it waits for and its last error",
      .arguments = "<name> <id>",
+     .flags =
+       {{"before-restart", flag_type::number,
+         "Show the timeline that ended with this restart, counted from 1"}},
      .aliases = "describe",
      .run = &show_run},
     {.name = "workflow start",

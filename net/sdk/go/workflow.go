@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"queen/internal/strictjson"
 )
@@ -76,10 +77,15 @@ func (w Workflow[Input, Output]) Cancel(ctx context.Context, client *Client, id 
 	return w.stop(ctx, client, id, "cancel", "putIfAbsent") // It must not undo a Terminate.
 }
 
-// Terminate ends a run without calling its code, and cancels its children. Once it has returned, no
-// function of the run commits.
+// Terminate ends a run without calling its code, and cancels its children. It takes a second, after
+// which no function of the run starts or commits.
 func (w Workflow[Input, Output]) Terminate(ctx context.Context, client *Client, id string) error {
-	return w.stop(ctx, client, id, "terminate", "put")
+	const startWindow = time.Second // A worker relies on its last check of the run for this long.
+	err := w.stop(ctx, client, id, "terminate", "put")
+	if err == nil && !sleep(ctx, startWindow) {
+		return ctx.Err()
+	}
+	return err
 }
 
 func (w Workflow[Input, Output]) stop(ctx context.Context, client *Client, id, kind, op string) error {

@@ -307,6 +307,8 @@ def create_workflow(command):
 
 
 def create_workflow_worker(command):
+    if command.withoutCache:
+        sdk.workflows.replay_cache.ReplayCache.keep = lambda _, uid, run: run.replay.close()
     if command.withoutResultLease:
         sdk.workflows.turn.Turn._follows_results = False
     objects[command.name] = command.object("workflow").worker(**command.options)

@@ -211,7 +211,10 @@ function createWorkflow({ client, workflowName, program, options }) {
   return { definition, runs: objects.get(client).workflow(definition) }
 }
 
-function createWorkflowWorker({ workflow, options, withoutResultLease }) {
+function createWorkflowWorker({ workflow, options, withoutResultLease, withoutCache }) {
+  if (withoutCache)
+    load('/dist/workflow/replay-cache.js').ReplayCache.prototype.keep = (_, { replay }) =>
+      replay.close()
   if (withoutResultLease) {
     const { prototype } = load('/dist/workflow/run.js').Run
     const { save } = prototype

@@ -1,5 +1,8 @@
 """A workflow in a driver, and builders for the programs that README.md defines."""
 
+import os
+
+from .brokers import millis_between
 from .proxy import Proxy
 from .sdk import Step
 from .waiting import DEADLINE_S, eventually
@@ -77,6 +80,7 @@ class Workflow:
     def __init__(self, client, broker, name, program, **options):
         self.driver, self.broker = client.driver, broker
         self.name, self.queue = name, f"wf.{name}"
+        self._worker = None
         program = self._with_callbacks(program)
         self.handle = client.create("workflow", workflowName=name, program=program, options=options)
 
@@ -95,12 +99,17 @@ class Workflow:
             workflow=self.handle,
             options={"lease": "1h", **options},
             withoutResultLease=without_result_lease,
+            withoutCache=bool(os.environ.get("QUEEN_NO_REPLAY_CACHE")),
         )
         self._running = self.driver.start("worker.run", worker=self._worker)
         return self
 
+    def begin_stop(self):
+        if self._worker:
+            self.driver.start("worker.stop", worker=self._worker)
+
     def stop(self):
-        self.driver.start("worker.stop", worker=self._worker)
+        self.begin_stop()
         self._running.wait()
         eventually(Proxy.has_relayed_disconnects)
 
@@ -160,11 +169,19 @@ class Workflow:
             error.add_note(f"still pending: {self.broker.waiting(self.queue, 'workflow')}")
             raise
 
+    def _timer_delays(self):
+        """Of the scenario's workflow and its child. Other scenarios have left timers too."""
+        parent, now = self.queue.removesuffix("-child"), self.broker.advance(0)["now"]
+        for queue in parent, f"{parent}-child":
+            for row in self.broker.api(f"timers/{queue}", limit=1000)["rows"]:
+                yield millis_between(now, row["deliverAt"])
+
     def advance(self, millis):
-        """Settles at each deadline. One jump could fire a timer and also end its turn's lease."""
+        """Settles at each timer. One jump could fire a timer and also end its turn's lease."""
         self.settle()
         while millis > 0:
-            millis -= self.broker.advance_to_deadline(millis)
+            self.broker.advance(distance := max(1, min([millis, *self._timer_delays()])))
+            millis -= distance
             self.settle()
 
     def record(self, run_id="r"):

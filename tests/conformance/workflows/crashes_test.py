@@ -180,6 +180,29 @@ def test_tasks_commit_once_while_workers_freeze_and_die(connect, processes):
     despite_elections(lambda: count_timers(node, "wf.slow") == 0)
 
 
+def test_scheduled_runs_start_once_each_across_leader_changes(connect, processes):
+    def report(step):
+        step.push("out", step.run_id, partition="p")
+        starts.add((step.run_id, step.key))
+
+    def has_one_report_per_run():
+        return sorted(node.payloads("out", "p")) == stored_keys(node, "wf.report")
+
+    cluster, starts = Cluster(processes), set()
+    node, client = cluster.leader(), connect(*cluster.nodes, retryDelayMs=2000)
+    flow = Workflow(client, None, "report", run("f", report)).work(lease="3s")
+    flow.call("schedule", "often", None, every="1s", overlap=True)
+    for count in (8, 16, 24, 30) if FULL_SIZE else (1,):
+        eventually(lambda: len(starts) >= count)
+        cluster.kill_leader()
+    count = len(starts)
+    eventually(lambda: len(starts) > count)
+    flow.call("unschedule", "often")
+    despite_elections(has_one_report_per_run)
+    flow.stop()
+    assert len(starts) == len(dict(starts))
+
+
 def test_each_request_gets_its_own_reply_or_run_ended_across_a_leader_change(connect, processes):
     def outcome(reply):
         try:

@@ -19,7 +19,9 @@ def without_details(part):
         return list(map(without_details, part))
     if not isinstance(part, dict):
         return part
-    details = {"name", "errorCode", "stack"} if "code" in part else {"mark", "ms", "origin"}
+    details = (
+        {"name", "errorCode", "stack"} if "code" in part else {"mark", "ms", "origin", "blockedAt"}
+    )
     return {key: without_details(value) for key, value in part.items() if key not in details}
 
 

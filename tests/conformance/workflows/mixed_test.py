@@ -8,10 +8,12 @@ from harness.waiting import FULL_SIZE, eventually
 from harness.workflows import DAY_MS, HOUR_MS, raising, receive, received, run, seq, signal_message
 
 
-@pytest.fixture
-def other(pytestconfig, connect, broker):
+@pytest.fixture(scope="module")
+def other(pytestconfig, start_driver, lasting_client, secured_broker):
     kind = "asyncio" if pytestconfig.getoption("driver") == "typescript" else "typescript"
-    return connect(broker, own_process=True, kind=kind)
+    driver = start_driver(kind)
+    yield lasting_client(driver, secured_broker)
+    driver.kill()
 
 
 def test_every_kind_of_pending_operation_ends_in_the_other_language(deploy, other):

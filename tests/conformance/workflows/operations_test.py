@@ -160,9 +160,8 @@ def assert_gone_after_retention(flow):
     flow.advance(7 * DAY_MS - HOUR_MS)
     assert not flow.start()
     flow.advance(2 * HOUR_MS)
-    assert [flow.keys(suffix) for suffix in ("", ".journal", ".index", ".cancel", ".values")] == [
-        []
-    ] * 5
+    for suffix in "", ".journal", ".index", ".cancel", ".values", ".restarts":
+        assert flow.keys(suffix) == []
     assert flow.timers() == 0
     eventually(lambda: not partitions())
 
@@ -203,6 +202,17 @@ def test_carried_signals_do_not_make_a_loop_restart_forever(deploy, total, paddi
     assert flow.record()["uid"].endswith(".1")
     flow.signal("go")
     assert flow.result() == total
+
+
+def test_a_restart_keeps_the_latest_entries_before_it(deploy, broker):
+    large = run("large", lambda step: "x" * 25_000)
+    flow = deploy(["restart", ["last", large, large, large, run("last")]])
+    flow.execute()
+    uid = flow.record()["uid"].removesuffix(".1")
+    kept = broker.value(f"{flow.queue}.restarts", f"{uid}/1")
+    operations = [entry["op"] for entry in kept.pop("entries")]
+    assert operations == ["run:large#2", "run:large#3", "run:last#1"]
+    assert kept == {"number": 1, "uid": uid, "omitted": 2}
 
 
 def test_a_string_may_end_in_half_of_a_surrogate_pair(deploy):

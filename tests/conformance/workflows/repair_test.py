@@ -43,6 +43,47 @@ def test_a_retry_grants_new_attempts_under_the_same_key_and_repeats_nothing(depl
     assert (len(mails), len(set(provider.keys))) == (1, 1)
 
 
+@pytest.mark.parametrize("call", ["cancel", "terminate"])
+def test_a_run_that_was_stopped_after_its_failure_is_not_retried(deploy, call):
+    flow = deploy(run("pay", Provider(), attempts=1))
+    flow.start()
+    flow.settle()
+    flow.call(call, "r")
+    assert (flow.state(), flow.keys(".cancel")) == (FAILED, [])
+    [refused] = flow.call("retryAll")["refused"]
+    assert call in refused["reason"]
+
+
+def test_a_failed_run_keeps_signals_for_a_retry_until_its_retention_ends(deploy):
+    provider = Provider()
+    flow = deploy(seq(run("pay", provider, attempts=1), receive("go")))
+    for run_id in "r", "abandoned":
+        flow.start(run_id)
+    flow.advance(6 * DAY_MS)
+    for run_id in "r", "abandoned":
+        flow.signal("go", run_id=run_id)
+    flow.settle()
+    provider.is_down = False
+    flow.call("retry", "r")
+    assert flow.result() == ["paid", received("go")]
+    flow.advance(2 * DAY_MS)
+    assert (flow.record("abandoned"), flow.keys(".values")) == (None, [])
+
+
+def test_a_retry_renews_the_deadline_of_its_function(deploy, gate):
+    provider = Provider()
+    pay = run("pay", lambda step: provider(step) and gate.hold(), attempts=1)
+    flow = deploy(["race", pay, ["sleep", "deadline", "1m"]])
+    flow.start()
+    flow.advance(DAY_MS)
+    provider.is_down = False
+    flow.call("retry", "r")
+    gate.wait_for_arrivals()
+    flow.settle_turns()
+    gate.open()
+    assert flow.result()["index"] == 0
+
+
 def test_a_retry_covers_every_function_that_the_outage_failed(deploy):
     provider = Provider()
     flow = deploy(["all", *[run("pay", provider, attempts=1)] * 3, run("other")])
@@ -154,7 +195,8 @@ def test_starting_again_replaces_only_a_run_that_has_ended(deploy):
     flow.call("terminate", "r")
     flow.settle()
     flow.stop()
-    flow.call("terminate", "r")  # It must not reach the next run.
+    flow.call("terminate", "r")  # Neither must reach the next run.
+    flow.signal("go", "stale")
     assert flow.call("start", "r", 3, again=True)["started"]
     flow.work().signal("go")
     assert flow.result() == [3, received("go")]

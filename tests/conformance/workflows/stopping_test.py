@@ -2,7 +2,8 @@
 
 import pytest
 from harness.waiting import eventually
-from harness.workflows import DAY_MS, Hanging, receive, run, seq
+from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, run, seq
+from queen_testing import Broker
 
 TERMINATED = "cancelled", "terminated"
 
@@ -40,6 +41,53 @@ def test_a_worker_whose_watch_has_not_caught_up_still_sees_a_termination(deploy,
     flow.call("terminate", "r")
     proxy.rule = hold_long_polls
     assert (flow.work().state(), executed) == (TERMINATED, [])
+
+
+def delay_news_of(run_id, delivery, watch):
+    """A proxy rule that holds the run's messages, and the changes of its hint."""
+
+    def rule(request):
+        response = request.forward()
+        if run_id.encode() in response.raw:
+            (watch if "watch" in request.target else delivery).hold()
+        return response
+
+    return rule
+
+
+def test_no_function_starts_once_terminate_has_returned(connect, processes, new_proxy, new_gate):
+    node, delivery, executed = Broker(processes), new_gate(), []
+    proxy = new_proxy(node)
+    proxy.rule = delay_news_of("mistake", delivery, new_gate())
+    program = run("f", lambda step: executed.append(step.run_id))
+    Workflow(connect(proxy, own_process=True), node, "pay", program).work()
+    flow = Workflow(connect(node), node, "pay", program)
+    flow.execute("earlier")
+    flow.start("mistake")
+    delivery.wait_for_arrivals()
+    flow.call("terminate", "mistake")
+    delivery.open()
+    assert (flow.state("mistake"), executed) == (TERMINATED, ["earlier"])
+
+
+def test_a_worker_that_lost_its_lease_starts_no_function_of_a_terminated_run(
+    deploy, connect, broker, proxy, gate, new_gate
+):
+    executed = []
+    flow = deploy(run("f", executed.append), client=connect(broker), work=None)
+    flow.start("mistake")
+    proxy.rule = delay_news_of("mistake", gate, new_gate())
+    deploy(run("f", executed.append), work={"concurrency": 1})
+    gate.wait_for_arrivals()
+    flow.call("terminate", "mistake")
+    broker.advance(HOUR_MS + 1)
+    flow.work()
+    eventually(lambda: broker.advance(1000) and flow.is_idle())
+    assert (flow.state("mistake"), flow.keys(".cancel")) == (TERMINATED, [])
+    proxy.rule = None
+    gate.open()
+    eventually(proxy.commits)
+    assert executed == []
 
 
 def test_a_worker_terminates_a_run_of_a_newer_version(deploy):
@@ -120,6 +168,31 @@ def test_a_compensation_waits_for_a_function_that_ignores_its_abort(deploy, gate
     assert flow.keys(".cancel") == []
 
 
+@pytest.mark.parametrize("has_hint", [True, False], ids=["client", "push"])
+def test_a_cancellation_without_a_compensation_waits_for_no_function(deploy, gate, has_hint):
+    flow = deploy(run("f", lambda step: gate.hold(step.aborted())), work={"grace": "10m"})
+    flow.start()
+    flow.wait_for_tasks()
+    flow.call("cancel", "r") if has_hint else flow.push({"type": "cancel"})
+    assert (flow.state(), flow.timers(), flow.keys(".cancel")) == (("cancelled",) * 2, 0, [])
+    gate.wait_for_arrivals()
+    gate.open()
+
+
+def test_a_task_that_commits_behind_a_cancellation_is_compensated(deploy, broker, gate):
+    charge = run("charge", lambda step: gate.hold())
+    flow = deploy(seq(charge, ["compensate", receive("never"), run("refund")]))
+    flow.start()
+    flow.wait_for_tasks()
+    pause = f"consumer-groups/workflow/queues/{flow.queue}/pause"
+    broker.api(pause, {"paused": True})
+    flow.push({"type": "cancel"})
+    gate.open()
+    flow.wait_for_tasks(0)
+    broker.api(pause, {"paused": False})
+    assert flow.record()["tail"][-1]["value"] == "refund"
+
+
 def test_a_cancellation_waits_for_a_function_only_for_the_grace_period(deploy, gate):
     program = seq(["cancelled"], ["catch", ["map", 1, lambda step: gate.hold(), {}]], ["cancelled"])
     flow = deploy(program, work={"grace": "1ms"})
@@ -142,3 +215,13 @@ def test_a_parent_compensates_after_its_child_or_after_the_grace_period(deploy, 
     child.settle()
     assert (flow.state(), flow.timers()) == (("cancelled", "cancelled"), 0)
     assert flow.record()["tail"][-1]["value"] == "undo"
+
+
+def test_a_cancellation_spares_the_compensation_of_a_failure(deploy):
+    refusal = seq(receive("refuse"), ["throw", "non_retryable"])
+    flow = deploy(["compensate", refusal, run("release", cancellable=False)], work=None)
+    flow.start()
+    flow.signal("refuse")
+    flow.call("cancel", "r")
+    assert flow.work().state() == ("failed", "non_retryable")
+    assert flow.record()["tail"][-1]["value"] == "release"

@@ -162,3 +162,20 @@ def test_concurrency_still_bounds_the_runs_that_execute_functions(deploy, broker
     assert len(flow.keys(".tasks")) == 1
     gate.open()
     assert flow.result("a") == flow.result("b") == [None, received("go")]
+
+
+def test_a_deadline_beats_a_function_that_a_conflict_holds_in_its_turn(deploy, broker, queue, gate):
+    def function(step):
+        hanging(step) if step.get(queue, "changed") else gate.hold()
+
+    hanging = Hanging()
+    flow = deploy(["race", run("f", function), ["sleep", "deadline", "300ms"]])
+    flow.start()
+    gate.wait_for_arrivals()
+    flow.wait_for_tasks()
+    broker.put(queue, "changed", True)
+    gate.open()
+    hanging.wait_for_calls()
+    broker.advance(300)
+    assert flow.result()["index"] == 1
+    hanging.wait_for_reasons()

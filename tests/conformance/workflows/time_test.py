@@ -71,3 +71,25 @@ def test_a_schedule_is_checked_when_it_is_declared(deploy):
     ]:
         with pytest.raises(SdkError, match=text):
             flow.call("schedule", name, data, **options)
+
+
+@pytest.mark.parametrize("trouble", ["outage", "blocked with a backlog"])
+def test_a_signal_beats_its_timeout_only_if_it_came_in_time(deploy, broker, trouble):
+    program = receive("go", timeout="1m")
+    flow = deploy(program, work=None)
+    for run_id in "early", "late":
+        flow.start(run_id)
+        flow.signal("noise", "x" * 140_000, run_id)
+    advance = broker.advance
+    if trouble != "outage":
+        flow.work().settle()
+        flow.stop()
+        advance = (flow := deploy(["throw", "error"])).advance
+    flow.signal("go", run_id="early")
+    advance(61_000)
+    flow.signal("go", run_id="late")
+    if trouble != "outage":
+        flow.settle()
+        flow.stop()
+    deploy(program).advance(60_000)
+    assert (flow.result("early"), flow.result("late")) == (received("go"), None)

@@ -102,3 +102,22 @@ def test_a_new_or_restarted_run_has_every_patch(deploy):
     flow.signal("go")
     flow.signal("go")
     assert flow.execute() == ["f", "f"]
+
+
+def test_a_patch_that_only_blocked_its_run_can_be_rolled_back_or_corrected(deploy):
+    old = deploy(seq(receive("go")))
+    for run_id in "back", "forward":
+        old.start(run_id)
+    old.settle()
+    old.stop()
+    bad = deploy(seq(receive("go"), ["patched", "p", ["throw", "error"]]), version=2)
+    for run_id in "back", "forward":
+        bad.signal("go", run_id=run_id)
+        bad.call("resume", run_id)
+        assert bad.state(run_id) == ("blocked", "error")
+    bad.stop()
+    old.work().call("resume", "back")
+    assert old.result("back") == [received("go")]
+    old.stop()
+    deploy(seq(receive("go"), ["patched", "q", run("f")]), version=3).call("resume", "forward")
+    assert old.result("forward") == [received("go"), "f"]

@@ -32,7 +32,7 @@ export const order = defineWorkflow('order', { version: 1 }, async (ctx, cart: C
     })
   } catch (error) {
     // A call that timed out may have succeeded, so everything is undone.
-    const patient = { attempts: 1000 }
+    const patient = { attempts: 1000, cancellable: false }
     await ctx.run('recall', () => courier.recall(ctx.id), patient)
     await ctx.run('refund', () => cards.refund(ctx.id), patient)
     await ctx.run('release', () => stock.release(ctx.id), patient)

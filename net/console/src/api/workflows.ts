@@ -64,7 +64,23 @@ async function readJournal(workflow: string, record: RunRecord | null, before: n
   const pages = rows.map((row): unknown => row?.value).filter(isJournal);
   const isLatest = end === total;
   const entries = [...pages.flat(), ...(record && isLatest ? record.tail : [])];
-  return { entries, first, end, isLatest, missingPages: rows.length - pages.length };
+  return {
+    uid: record?.uid ?? null,
+    entries,
+    first,
+    end,
+    isLatest,
+    missingPages: rows.length - pages.length,
+  };
+}
+
+/** What a restart has kept of the journal before it. The last ten share their keys in rotation. */
+async function readBeforeRestart(workflow: string, uid: string, restart: number, signal: AbortSignal) {
+  const key = `${uid.split(".")[0]}/${restart % 10}`;
+  const row = await readKey(`${queueOf(workflow)}.restarts`, key, { exact: true, signal });
+  const kept = row?.value as { number: number; uid: string; entries: unknown } | undefined;
+  const entries = kept?.number === restart && isJournal(kept.entries) ? kept.entries : [];
+  return { uid: kept?.uid ?? null, entries, first: 0, end: 0, isLatest: false, missingPages: 0 };
 }
 
 /** Joins the chunks of a large value. */
@@ -90,15 +106,23 @@ async function readNextRetry(workflow: string, record: RunRecord | null, signal:
   return "deliverAt" in timer ? timer.deliverAt : null;
 }
 
-export async function loadRun(workflow: string, id: string, beforePage: number, signal: AbortSignal) {
+export async function loadRun(
+  workflow: string,
+  id: string,
+  beforePage: number,
+  restart: number,
+  signal: AbortSignal,
+) {
   const { record } = await readRecord(workflow, id, signal);
   const [journal, deadLetters, nextRetryAt] = await Promise.all([
-    readJournal(workflow, record, beforePage, signal),
+    restart && record?.uid
+      ? readBeforeRestart(workflow, record.uid, restart, signal)
+      : readJournal(workflow, record, beforePage, signal),
     listDeadLetters(workflow, { partition: id, limit: 20 }, signal),
     readNextRetry(workflow, record, signal),
   ]);
   const stalled = deadLetters.total > 0 && !hasEnded(record);
-  return { workflow, id, record, journal, deadLetters, nextRetryAt, stalled };
+  return { workflow, id, record, restart, journal, deadLetters, nextRetryAt, stalled };
 }
 
 async function listStalled(workflow: string, idPrefix: string, signal: AbortSignal): Promise<RunList> {

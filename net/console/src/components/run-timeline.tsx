@@ -111,11 +111,11 @@ function EntryTitle({ entry, uid }: { entry: JournalEntry; uid: string | null })
 }
 
 export function Timeline({ run, record }: { run: Run; record: RunRecord }) {
-  const { entries, first, isLatest } = run.journal;
+  const { uid, entries, first, isLatest } = run.journal;
   const attempts = entries.flatMap(attemptsOf);
   const axis = { from: Math.min(...attempts.map(startOf)), to: Math.max(...attempts.map(({ at }) => at)) };
   return (
-    <ol class="timeline run-events" aria-label="Timeline" key={`${record.uid}/${first}`}>
+    <ol class="timeline run-events" aria-label="Timeline" key={`${uid}/${first}`}>
       {axis.to > axis.from && (
         <li>
           <Time value={axis.from} />
@@ -130,7 +130,7 @@ export function Timeline({ run, record }: { run: Run; record: RunRecord }) {
           <Time value={entry.at} />
           <div>
             <p>
-              <EntryTitle entry={entry} uid={record.uid} />
+              <EntryTitle entry={entry} uid={uid} />
             </p>
             {axis.to > axis.from && <Bars attempts={attemptsOf(entry)} axis={axis} />}
             <ErrorText error={entry.error} />

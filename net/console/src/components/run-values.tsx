@@ -10,6 +10,7 @@ import { JsonView } from "./json-view";
 export function Value({ run, holder: { value, stored } }: { run: Run; holder: ValueHolder }) {
   const [shown, setShown] = useState<{ value?: unknown; error?: string }>();
   if (value === undefined && !stored) return null;
+  if (stored && run.restart) return <p class="muted">The restart deleted this value.</p>;
   const open = async () => {
     try {
       setShown({ value: stored ? await readStoredValue(run, stored) : value });

@@ -223,23 +223,29 @@ const RecordCards = ({ run, record }: { run: Run; record: RunRecord }) => (
   </>
 );
 
-function JournalPager({ run: { workflow, id, journal } }: { run: Run }) {
-  const { first, end, isLatest } = journal;
-  const button = (label: string, before?: number) => (
-    <a class="button" href={runLink(workflow, id) + (before ? `&before=${before}` : "")}>
+function JournalPager({ run: { workflow, id, record, restart, journal } }: { run: Run }) {
+  const { first, end, isLatest, entries } = journal;
+  const restarts = Number(display(record?.uid).split(".")[1] ?? 0);
+  const previous = restart ? entries.length && restart - 1 : restarts;
+  const later = restart
+    ? restart < restarts && `&restart=${restart + 1}`
+    : `&before=${end + journalPagesShown}`;
+  const button = (label: string, query = "") => (
+    <a class="button" href={runLink(workflow, id) + query}>
       {label}
     </a>
   );
-  return first > 0 || !isLatest ? (
+  return first > 0 || !isLatest || previous > 0 ? (
     <nav class="buttons run-pager" aria-label="Timeline pages">
-      {first > 0 && [button("First", journalPagesShown), button("Earlier", first)]}
-      {!isLatest && [button("Later", end + journalPagesShown), button("Latest")]}
+      {previous > 0 && button(`Before restart ${previous}`, `&restart=${previous}`)}
+      {first > 0 && [button("First", `&before=${journalPagesShown}`), button("Earlier", `&before=${first}`)]}
+      {!isLatest && [later && button("Later", later), button("Latest")]}
     </nav>
   ) : null;
 }
 
 function RunDetails({ run }: { run: Run }) {
-  const { record, journal, deadLetters } = run;
+  const { record, restart, journal, deadLetters } = run;
   if (!record && !run.stalled)
     return (
       <EmptyState icon="workflow" title="No such run">
@@ -253,14 +259,17 @@ function RunDetails({ run }: { run: Run }) {
         {record && <RecordCards run={run} record={record} />}
       </div>
       <div class="stack">
-        <Card title="Timeline" flush>
+        <Card title={restart ? `Timeline before restart ${restart}` : "Timeline"} flush>
           <JournalPager run={run} />
           {journal.missingPages > 0 && (
             <Callout tone="warning">
               The timeline is incomplete: {plural(journal.missingPages, "journal page")} could not be read.
             </Callout>
           )}
-          {record && (journal.entries.length || hasEnded(record)) ? (
+          {restart > 0 && !journal.entries[0]?.start && (
+            <p class="card-empty">Earlier entries are no longer kept.</p>
+          )}
+          {record && (restart || journal.entries.length || hasEnded(record)) ? (
             <Timeline run={run} record={record} />
           ) : (
             <p class="card-empty">No worker has completed a turn of this run yet.</p>
@@ -274,11 +283,12 @@ function RunDetails({ run }: { run: Run }) {
 export function RunPage() {
   const route = useRoute();
   const [workflow, id] = [route.get("workflow"), route.get("name")];
-  const before = /^[1-9]\d*$/.test(route.get("before")) ? Number(route.get("before")) : undefined;
-  const result = usePoll<Run>(recordPath(workflow, id) + (before ? `#${before}` : ""), {
+  const readNumber = (name: string) => (/^\d+$/.test(route.get(name)) ? Number(route.get(name)) : 0);
+  const [before, restart] = [readNumber("before"), readNumber("restart")];
+  const result = usePoll<Run>(recordPath(workflow, id) + (before || restart ? `#${before}/${restart}` : ""), {
     intervalMs: 2000,
     primary: true,
-    load: signal => loadRun(workflow, id, before ?? Infinity, signal),
+    load: signal => loadRun(workflow, id, before || Infinity, restart, signal),
   });
   const actions = result.data ? actionsOf(result.data) : [];
   const status = result.data?.stalled ? "stalled" : result.data?.record?.status;

@@ -1,4 +1,4 @@
-// Runs the TypeScript snippets of docs/guides/workflows.md.
+// Runs the TypeScript snippets of the workflow guides.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
@@ -7,7 +7,9 @@ import { defineWorkflow, NonRetryable } from 'queen-sdk'
 import ts from 'typescript'
 import { testBroker } from './support/helpers.mjs'
 
-const guide = readFileSync(new URL('../../../../docs/guides/workflows.md', import.meta.url), 'utf8')
+const guide = ['workflows', 'workflow-versions', 'workflow-testing']
+  .map((page) => readFileSync(new URL(`../../../../docs/guides/${page}.md`, import.meta.url)))
+  .join('')
 const snippets = [...guide.matchAll(/```ts\n(.*?)```/gs)].map(([, code]) => code)
 
 function evaluate(code, scope) {

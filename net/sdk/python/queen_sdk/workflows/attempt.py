@@ -24,7 +24,7 @@ from .reads import Send
 from .reporter import Reporter
 from .run import Run
 from .threads import FunctionThreads
-from .verdicts import find_violation, judge_error, spend_attempt
+from .verdicts import find_violation, is_empty, judge_error, spend_attempt
 
 # The event loop holds tasks weakly, and an aborted function may outlive its attempt.
 _tasks: set[asyncio.Task[None]] = set()
@@ -46,6 +46,7 @@ class Attempt:
         run: Run,
         op: str,
         request: Function,
+        start_by: float,
         reader: Reader,
         threads: FunctionThreads,
         reporter: Reporter,
@@ -68,11 +69,18 @@ class Attempt:
         step: FunctionStep[Any]
         step = FunctionStep(self._context, self._staging, run.step._message, f"{run.uid}:{op}")
         step._run_origin = run.record.get("origin", "")
-        loop = asyncio.get_running_loop()
-        self._timer = loop.call_later(request.policy.timeout_ms / 1000, self._time_out)
-        self._task = loop.create_task(self._execute(step))
+        self._timer: asyncio.TimerHandle | None = None
+        self._task = asyncio.get_running_loop().create_task(self._execute(step, start_by))
+
+    def supervise(self) -> None:
+        """Call it after one iteration of the loop. A function that has ended needs no timer."""
+        if self._task.done():
+            return self._end(None)
         _tasks.add(self._task)
         self._task.add_done_callback(self._on_return)
+        if not (self.result or self._timer):
+            seconds = self._started_at + self._request.policy.timeout_ms / 1000 - time.monotonic()
+            self._timer = self._task.get_loop().call_later(seconds, self._time_out)
 
     def is_stopped_by(self, hint: object) -> bool:
         """Whether the hint aborts this attempt."""
@@ -84,7 +92,8 @@ class Attempt:
             self.abort("cancelled")
         elif self.is_stopped_by(hint) and not (self.result or self._staging.signal.aborted):
             self._staging.signal.abort("cancelled")
-            self._timer.cancel()
+            if self._timer:
+                self._timer.cancel()
             grace = self._context.options.grace_seconds
             self._timer = self._task.get_loop().call_later(grace, self.abort, "cancelled")
             if not self._is_on_thread:
@@ -111,7 +120,10 @@ class Attempt:
         excused = self.reads.waits_out_outage
         self.abort("timeout", None if excused else spend_attempt(error, self._failures, policy))
 
-    async def _execute(self, step: FunctionStep[Any]) -> None:
+    async def _execute(self, step: FunctionStep[Any], start_by: float) -> None:
+        # Another function can block the event loop beyond the start window. This one stays ready.
+        if time.monotonic() >= start_by:
+            return self._end(None)
         handler_running.set(lambda: self._staging.running)
         try:
             with self._span.activate():
@@ -152,14 +164,15 @@ class Attempt:
         if self.result:
             return
         self._staging.running = False
-        self._timer.cancel()
+        if self._timer:
+            self._timer.cancel()
         effects = self._staging.effects
         if verdict is None or self._staging.signal.aborted:
             verdict, effects = Verdict(discarded="aborted"), Effects()
         elif "error" in verdict:
             # A failure that was decided on stale values must be rerun like a success.
             effects = Effects(reads=set(effects.reads))
-        if violation := find_violation(effects, self._record_key):
+        if not is_empty(effects) and (violation := find_violation(effects, self._record_key)):
             verdict, effects = Verdict(error=violation), Effects()
         if elapsed_ms := int((time.monotonic() - self._started_at) * 1000):
             verdict["ms"] = elapsed_ms
@@ -169,5 +182,7 @@ class Attempt:
             self._span.end("failed", error["message"], exception)
         else:
             self._span.end(verdict.get("discarded", "completed"))
-        if self.on_end:
-            self.on_end(self)
+        # The listener refers to this attempt, and a cycle would keep the whole turn in memory.
+        on_end, self.on_end = self.on_end, None
+        if on_end:
+            on_end(self)

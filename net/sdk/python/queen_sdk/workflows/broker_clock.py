@@ -31,6 +31,11 @@ class BrokerClock:
         self._is_manual: bool | None = None
         self._sample_ms = 0
         self._sampled_at = -math.inf
+        self._max_offset_seconds = math.inf
+
+    def to_local(self, time_ms: int) -> float:
+        """The earliest `time.monotonic()` at which the broker's clock can have shown this time."""
+        return time_ms / 1000 - self._max_offset_seconds
 
     async def read(self, send: Send, lease_id: str, seconds: int) -> Now | None:
         """Returns None if the lease is lost, so that the turn cannot commit."""
@@ -39,6 +44,7 @@ class BrokerClock:
         if self._is_manual is None:
             self._is_manual = await self._check_manual()
         path, body = wire.path("lease", lease_id, "extend"), codec.encode({"seconds": seconds})
+        sent_at = time.monotonic()
         response = await send(Request("POST", path, body, expects=b'"success"'))
         if not response["success"]:
             return None
@@ -46,6 +52,7 @@ class BrokerClock:
         if self._is_manual:
             return lambda: now_ms
         self._sample_ms, self._sampled_at = now_ms, time.monotonic()
+        self._max_offset_seconds = now_ms / 1000 - sent_at
         return self._extrapolate
 
     def _extrapolate(self) -> int:

@@ -28,6 +28,7 @@ from .repair import Repairer, RepairReport
 from .requests import await_reply
 from .result import ResultWaiter
 from .schedule import schedule_key
+from .start_window import START_WINDOW_SECONDS
 from .timeouts import to_timeout_ms
 from .turn import Turn
 from .values import load_value
@@ -215,9 +216,13 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
 
     @operation
     async def terminate(self, id: wire.Partition) -> None:
-        """Ends the run without calling its code, and cancels its children."""
+        """Ends the run without calling its code, and cancels its children.
+
+        It takes a second, after which no function of the run starts or commits.
+        """
         kv = self._push(run_id := to_run_id(id), {"type": "terminate"}).kv
         await self._commit(kv.put(self._resources.hints, run_id, "terminate", forever=True))
+        await self._session.runtime.sleep(START_WINDOW_SECONDS)
 
     @operation
     async def resume(self, id: wire.Partition) -> None:

@@ -35,14 +35,16 @@ _MAX_PROGRESS_BYTES = 4 << 10
 
 
 @functools.lru_cache(maxsize=256, typed=True)  # Every replay passes the same options again.
-def _to_policy(attempts: float, backoff: Backoff | Duration, timeout: Duration) -> AttemptPolicy:
+def _to_policy(
+    attempts: float, backoff: Backoff | Duration, timeout: Duration, cancellable: bool
+) -> AttemptPolicy:
     timeout_ms = to_timeout_ms(timeout)
     if (type(attempts) is not int and attempts != math.inf) or attempts < 1 or timeout_ms < 1:
         raise ValueError("attempts must be a positive integer or math.inf, and timeout above zero")
     if not isinstance(backoff, Backoff):
         longest = max(backoff, Backoff.max, key=lambda delay: to_millis(delay, "backoff"))
         backoff = Backoff(backoff, longest)
-    return AttemptPolicy(attempts, backoff, timeout_ms)
+    return AttemptPolicy(attempts, backoff, timeout_ms, cancellable)
 
 
 def _to_delay_ms(duration: Duration, option: str) -> int:
@@ -89,6 +91,7 @@ class WorkflowContext:
         attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
+        cancellable: bool = ...,
     ) -> Future[T]:
         ...
 
@@ -101,6 +104,7 @@ class WorkflowContext:
         attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
+        cancellable: bool = ...,
     ) -> Future[T]:
         ...
 
@@ -115,6 +119,7 @@ class WorkflowContext:
         attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
+        cancellable: bool = ...,
     ) -> Future[T]:
         ...
 
@@ -129,6 +134,7 @@ class WorkflowContext:
         attempts: float = ...,
         backoff: Backoff | Duration = ...,
         timeout: Duration = ...,
+        cancellable: bool = ...,
     ) -> Future[T]:
         ...
 
@@ -140,17 +146,19 @@ class WorkflowContext:
         attempts: float = 5,
         backoff: Backoff | Duration = "1s",
         timeout: Duration = "5m",
+        cancellable: bool = True,
     ) -> Future[Any]:
         """Executes `function(step, *arguments)`, a plain one on a thread, and records its result.
 
         It may execute more than once; its result and what it stages commit once. Raises
-        `StepFailed` after `NonRetryable` or the last attempt.
+        `StepFailed` after `NonRetryable` or the last attempt. With `cancellable=False`, as for a
+        compensation, it executes after a cancellation instead of raising `Cancelled`.
         """
         if not callable(function):
             if inspect.iscoroutine(function):
                 function.close()
             raise TypeError("ctx.run() needs a name and a function, such as `lambda step: ...`")
-        policy = _to_policy(attempts, backoff, timeout)
+        policy = _to_policy(attempts, backoff, timeout, cancellable)
         return self._replay.request(name, Function(function, policy, after=arguments))
 
     def map(
@@ -163,13 +171,14 @@ class WorkflowContext:
         attempts: float = 5,
         backoff: Backoff | Duration = "1s",
         timeout: Duration = "5m",
+        cancellable: bool = True,
     ) -> Future[list[Any]]:
         """Executes `function(item, step)` for each item. Returns their values or `StepFailed`."""
         if not callable(function) or isinstance(items, (set, frozenset)):
             raise TypeError("ctx.map() needs a name, items in a stable order and a function")
         if type(concurrency) is not int or not 1 <= concurrency <= MAX_PENDING:
             raise ValueError(f"concurrency must be a positive integer of at most {MAX_PENDING}")
-        policy, results = _to_policy(attempts, backoff, timeout), list[Any](items)
+        policy, results = _to_policy(attempts, backoff, timeout, cancellable), list[Any](items)
         # An operation is requested when this generator reaches its item.
         operations = (
             (index, self._replay.request(name, Function(function, policy, before=(item,))))
@@ -191,8 +200,8 @@ class WorkflowContext:
 
     def sleep(self, name: str, duration: Duration) -> Future[None]:
         """Waits until `duration` after `ctx.now()`, without occupying a worker."""
-        until = self._replay.now_ms + _to_delay_ms(duration, "the length of a sleep")
-        return self._replay.request(name, Sleep(until))
+        length_ms = _to_delay_ms(duration, "the length of a sleep")
+        return self._replay.request(name, Sleep(self._replay.now_ms + length_ms, length_ms))
 
     def sleep_until(self, name: str, date: datetime) -> Future[None]:
         """Waits until a date. One that has passed ends the sleep at once."""

@@ -177,6 +177,8 @@ class Record(TypedDict):
     backlog: NotRequired[Backlog]
     # Each patch's name, with the position of the entry from which it applies.
     patches: NotRequired[list[list[Any]]]
+    # While blocked: the position of the first entry that the run has not acted on.
+    blockedAt: NotRequired[int]
     # The lowest version of code that knows the patches.
     patchVersion: NotRequired[int]
     # The number of the code's replies that are stored.
@@ -201,6 +203,7 @@ class Resources:
         self.values = f"wf.{workflow}.values"
         self.replies = f"wf.{workflow}.replies"
         self.schedules = f"wf.{workflow}.schedules"
+        self.restarts = f"wf.{workflow}.restarts"
         self.queue: Queue[Any] = Queue(self.records, **QUEUE_OPTIONS)
 
 
@@ -246,6 +249,12 @@ def has_ended(record: Record) -> bool:
     return record["status"] in ("completed", "failed", "cancelled")
 
 
+def awaits_retry(record: Record) -> bool:
+    """Whether it is a failed run that `retry` would reopen."""
+    in_function = record["error"] is not None and record["error"]["code"] == "step_failed"
+    return in_function and not (record["parent"] or "noRetry" in record)
+
+
 def needs_newer_worker(record: Record, version: int) -> str | None:
     """Why code of this version must leave the run to another worker, if it must."""
     if record["format"] > RECORD_FORMAT:
@@ -278,6 +287,13 @@ def byte_size(value: object) -> int:
     return len(codec.encode(value))
 
 
+def is_small(value: object) -> bool:
+    """Whether the value is a scalar that JSON keeps as it is, and that is far below every limit."""
+    if type(value) is str:
+        return len(value) < 100 and value.isascii()
+    return value is None or type(value) is bool or (type(value) is int and abs(value) < 1 << 53)
+
+
 def is_too_deep(encoded: bytes, envelope: int = 0) -> bool:
     """The outermost `envelope` levels of the JSON text do not count."""
     if encoded.count(b"[") + encoded.count(b"{") <= MAX_DEPTH:
@@ -306,6 +322,8 @@ def check_value(encoded: bytes, subject: str, max_bytes: int = MAX_VALUE_BYTES) 
 
 def to_stored(value: object, subject: str, decimals: bool, max_bytes: int = MAX_VALUE_BYTES) -> Any:
     """A copy of the value as a replay will see it. Raises `PayloadError`."""
+    if is_small(value):
+        return value
     return codec.decode(check_value(encode_plain(value), subject, max_bytes), decimals)
 
 

@@ -6,7 +6,7 @@ from typing import TypeAlias
 from ..worker.effects import Effects
 from .attempt import Attempt
 from .engine import Engine
-from .formats import Entry, byte_size
+from .formats import Entry, byte_size, is_small
 from .function_pool import FUNCTIONS_PER_SLOT
 from .journal import MAX_TAIL_BYTES
 from .operations import Function
@@ -14,7 +14,7 @@ from .reads import Send
 from .reporter import Reporter
 from .run import Run
 from .task import Task
-from .verdicts import combine, exceeded_budget
+from .verdicts import combine, exceeded_budget, is_empty
 
 Ready: TypeAlias = list[tuple[str, Function]]
 
@@ -35,22 +35,25 @@ class FunctionBatch:
         self._send = send
         self._staging = run.step._staging
         self._effects = _NO_EFFECTS
-        # The turn waits for its functions, and none becomes a task.
+        # The turn waits for its functions, until one of them reaches its deadline.
         self._holds = False
+        self._wait_seconds: float | None = _PATIENCE_SECONDS
 
-    async def execute(self, ready: Ready) -> list[Entry]:
+    async def execute(self, ready: Ready, start_by: float) -> list[Entry]:
         """Returns the entries that it appended, in the order of completion."""
         run, engine = self._run, self._engine
         self._staging.check_running()
         run.record["resultLease"] = run.step._message.lease_id
         attempts = [
-            Attempt(run, op, request, engine.services.reader, engine.threads, self._reporter)
+            Attempt(
+                run, op, request, start_by, engine.services.reader, engine.threads, self._reporter
+            )
             for op, request in self._select(ready)
         ]
         engine.pool.add(run.id, attempts)
         try:
             ended = await self._await_results(attempts)
-            staging = [each for each in ended if each.result and each.result.effects != _NO_EFFECTS]
+            staging = [each for each in ended if each.result and not is_empty(each.result.effects)]
             if staging and not await self._may_commit(staging):
                 return []
             return self._stage(ended, [each for each in attempts if each not in ended])
@@ -68,11 +71,25 @@ class FunctionBatch:
         if not held:
             return ready[: min(_MAX_STARTS, capacity)]
         self._staging.host.extend_timeout(max(each.policy.timeout_ms for _, each in held) / 1000)
+        self._wait_seconds = None
+        deadlines = [each.deadline.until for _, each in held if each.deadline]
+        if deadlines and pool.allows_tasks:
+            self._wait_seconds = max(_PATIENCE_SECONDS, (min(deadlines) - self._run.now()) / 1000)
         return held[: min(FUNCTIONS_PER_SLOT, capacity)]
 
     async def _await_results(self, attempts: list[Attempt]) -> list[Attempt]:
         # An eager task factory runs a function before its attempt can have a listener.
-        ended, done = [each for each in attempts if each.result], asyncio.Event()
+        ended = [each for each in attempts if each.result]
+        for each in attempts:
+            each.on_end = ended.append
+        try:
+            await asyncio.sleep(0)
+        finally:
+            for each in attempts:
+                each.supervise()
+        if len(ended) == len(attempts):
+            return ended
+        done = asyncio.Event()
 
         def on_end(attempt: Attempt) -> None:
             ended.append(attempt)
@@ -81,12 +98,11 @@ class FunctionBatch:
 
         for each in attempts:
             each.on_end = on_end
-        if len(ended) < len(attempts):
-            timer = asyncio.get_running_loop().call_later(_PATIENCE_SECONDS, done.set)
-            if self._holds:
-                timer.cancel()
-            await done.wait()
+        timer = asyncio.get_running_loop().call_later(self._wait_seconds or 0, done.set)
+        if self._wait_seconds is None:
             timer.cancel()
+        await done.wait()
+        timer.cancel()
         return list(ended)
 
     async def _may_commit(self, attempts: list[Attempt]) -> bool:
@@ -107,9 +123,13 @@ class FunctionBatch:
             if "discarded" in verdict or not (combined := self._combine(attempt)):
                 continue
             has_history = "attempts" in run.pending.get(attempt.op, ())
-            pages = int(has_history or byte_size(verdict) > MAX_TAIL_BYTES)
+            outcome = verdict.get("error") or verdict.get("value")
+            pages = int(
+                has_history or not is_small(outcome) and byte_size(verdict) > MAX_TAIL_BYTES
+            )
             later_permits = 0 if self._holds else len(ended) - count
-            if not exceeded_budget(combined, run.budget.kv - later_permits - pages):
+            max_kv = run.budget.kv - later_permits - pages
+            if max_kv >= 0 and (combined is _NO_EFFECTS or not exceeded_budget(combined, max_kv)):
                 self._effects = combined
                 run.budget.spend(pages)
                 if entry := run.settle(attempt.op, verdict, run.now()):
@@ -125,7 +145,7 @@ class FunctionBatch:
         """None if the function has read an outdated value, and so stays ready."""
         assert attempt.result
         effects, rows = attempt.result.effects, attempt.reads.rows
-        if effects == _NO_EFFECTS:
+        if is_empty(effects):
             return self._effects
         if not all(self._staging.host.adopt(key, rows[key]) for key in effects.reads):
             return None

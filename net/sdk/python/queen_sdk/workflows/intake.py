@@ -8,9 +8,10 @@ from ..codec import JsonObject
 from ..errors import NonRetryable, PayloadError
 from ..message import Message
 from ..worker.identity import digest, origin_of
+from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
-from .formats import byte_size, check_value, has_ended, is_open
+from .formats import awaits_retry, byte_size, check_value, has_ended, is_open
 from .outcomes import Ending
 from .run import Run
 
@@ -31,10 +32,13 @@ def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object)
     """Applies a validated message. `hint` is the run's stored hint, if the turn has read it."""
     kind, record = message["type"], run.record
     if has_ended(record):
-        return Next.NOTHING
+        return _take_while_failed(run, message, hint) if awaits_retry(record) else Next.NOTHING
     if kind == "start":
         if record["uid"] or record.get("startAt") not in (None, message.get("at")):
             return Next.NOTHING
+        # Signals before this message were sent to the run that it replaces.
+        if "again" in record and not envelope.replay_of:
+            record["tail"] = []
         record.update({"status": "queued", "parent": message.get("parent")})
         if parent := record["parent"]:
             record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])
@@ -53,6 +57,19 @@ def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object)
             return Next.NOTHING
         return _cancel(run) if kind == "cancel" else _terminate(run)
     return _take_internal(run, message, hint) if message["uid"] == record["uid"] else Next.NOTHING
+
+
+def _take_while_failed(run: Run, message: JsonObject, hint: object) -> Intake:
+    """A retry must neither miss a signal nor undo a cancellation. A request has got `RunEnded`."""
+    if "terminate" in (message["type"], hint):
+        run.record["noRetry"] = "it was terminated after it failed"
+    elif "cancel" in (message["type"], hint) and not run.record["cancelled"]:
+        run.record["noRetry"] = "it was cancelled after it failed"
+    elif message["type"] == "signal" and not message.get("replyTo"):
+        add_to_backlog(run, Entry(at=run.at, signal=message["name"], value=message.get("value")))
+    else:
+        return Next.NOTHING
+    return Next.SAVE
 
 
 def _start(run: Run, message: JsonObject, uid: str) -> Intake:

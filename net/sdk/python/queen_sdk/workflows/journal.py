@@ -38,6 +38,13 @@ async def load_entries(
     return entries + record["tail"]
 
 
+async def load_latest(read: ReadValues, resources: Resources, record: Record) -> list[Entry]:
+    """The end of the journal, as much as fits one page."""
+    first_page = max(0, record["pages"] - _MAX_PAGE_BYTES // MAX_TAIL_BYTES)
+    entries = await load_entries(read, resources, record, first_page)
+    return paginate(entries[::-1])[0][::-1]
+
+
 def paginate(entries: Sequence[Entry]) -> list[list[Entry]]:
     """Cuts entries into as few pages as their order allows."""
     pages: list[list[Entry]] = []

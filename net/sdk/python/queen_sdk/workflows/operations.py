@@ -29,6 +29,7 @@ class AttemptPolicy:
     attempts: float
     backoff: Backoff
     timeout_ms: int
+    cancellable: bool
 
 
 @dataclass(slots=True)
@@ -41,6 +42,8 @@ class Function:
     # The arguments before and after the step.
     before: tuple[Any, ...] = ()
     after: tuple[Any, ...] = ()
+    # The first sleep to end among those that it races.
+    deadline: "Sleep | None" = None
 
 
 @dataclass(slots=True)
@@ -49,6 +52,8 @@ class Sleep:
 
     kind: ClassVar[str] = "sleep"
     until: int
+    # None if it waits for a date.
+    length_ms: int | None = None
 
 
 @dataclass(slots=True)
@@ -157,9 +162,16 @@ class OperationTable:
             decide()
 
     def cancel_all(self) -> None:
-        """Makes every open operation raise `Cancelled`."""
-        for op in list(self.open):
-            self.end(op, error=Cancelled())
+        """Makes every open operation raise `Cancelled`, except compensations."""
+        for op, request in list(self.open.items()):
+            if not isinstance(request, Function) or request.policy.cancellable:
+                self.end(op, error=Cancelled())
+
+    def renew_deadline(self, op: str, now_ms: int) -> None:
+        """A function that is retried gets its whole time again."""
+        request = self.open.get(op)
+        if isinstance(request, Function) and request.deadline and request.deadline.length_ms:
+            request.deadline.until = now_ms + request.deadline.length_ms
 
     def add_signal(self, entry: Entry, value: Any) -> None:
         """Keeps a signal until `match_signal` finds a receiver."""
@@ -183,6 +195,11 @@ class OperationTable:
         rivals = [each for each in operations if isinstance(each, _Operation)]
         if not rivals or len(rivals) < len(operations):
             raise TypeError("ctx.race() needs what ctx.run, sleep, receive or call returned")
+        requests = [self.open.get(each.id) for each in rivals]
+        sleeps = [each for each in requests if isinstance(each, Sleep)]
+        for request in requests:
+            if sleeps and isinstance(request, Function) and not request.deadline:
+                request.deadline = min(sleeps, key=lambda sleep: sleep.until)
         result: asyncio.Future[RaceResult] = self._loop.create_future()
 
         def decide() -> None:

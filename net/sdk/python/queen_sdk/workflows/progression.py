@@ -9,16 +9,19 @@ from .errors import run_error
 from .formats import BacklogRange, Entry
 from .function_batch import FunctionBatch, Ready
 from .hints import stops_functions
-from .journal import Journal, load_entries
-from .operations import Function
+from .journal import Journal, load_entries, load_latest
+from .operations import Function, Receive, Sleep
 from .outcomes import Blocked, Ending, Restart, RunOutcome
 from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
 from .run import Run
+from .start_window import renew_window, window_from
 from .values import with_values
 
+# Keeps a loop of short sleeps from filling one turn.
+_MAX_EXPIRIES = 40
 _JOURNAL_FULL = Blocked(
     run_error(
         "journal_full",
@@ -36,6 +39,7 @@ class TurnPlan:
     reopened: bool
     # The message retries a blocked run.
     is_retry: bool
+    is_cancel: bool
     may_execute: bool
     # Another message of the run is known to follow, so ready functions need no `continue`.
     has_successor: bool
@@ -52,6 +56,8 @@ class Progression:
         self._reporter = reporter
         self._send = send
         self._read = read
+        self._has_executed = False
+        self._expiries = 0
         self._decimals = engine.context.session.decimals
         self._suspended = engine.replays.take(run.uid)
         self._replay = self._suspended.replay if self._suspended else self._new_replay()
@@ -69,15 +75,19 @@ class Progression:
 
     async def advance(self, plan: TurnPlan, entry: Entry | None) -> None:
         """Stages the record, and then caches or unwinds the code."""
-        is_kept = False
+        run, is_kept = self._run, False
         try:
             await self._restore()
             if plan.reopened:
                 await self._drop_failures()
+            if plan.is_cancel and "cancelling" in run.record and run.has_task:
+                await self._cancel_unless_compensating()
             await self._deliver(plan, entry)
-            dropped_all = not self._run.has_task or await self._drop_tasks()
-            if not (self._conclude(plan) and dropped_all):
-                self._run.request_turn()
+            dropped_all = not run.has_task or await self._drop_tasks()
+            restarts = isinstance(self._replay.outcome, Restart)
+            latest = await load_latest(self._read, run.resources, run.record) if restarts else []
+            if not (self._conclude(plan, latest) and dropped_all):
+                run.request_turn()
             is_kept = self._save()
         finally:
             if not is_kept:
@@ -126,26 +136,61 @@ class Progression:
             self._discard_replay()
             await self._restore()
 
+    async def _cancel_unless_compensating(self) -> None:
+        """A cancellation waits for tasks only so that no compensation overtakes them."""
+        run = self._run
+        if run.record["parent"] or any("child" in each for each in run.pending.values()):
+            return
+        tasks = [op for op, each in run.pending.items() if "task" in each]
+        if not run.budget.try_spend(len(tasks), timers=len(tasks)):
+            return
+        # The code must first get the result of a task that has committed.
+        if None in await self._read_permits(tasks):
+            return
+        self._replay.deliver([entry := Entry(at=run.now(), cancel=True)])
+        if not (isinstance(self._outcome, Ending) and self._outcome.status == "cancelled"):
+            self._discard_replay()
+            return await self._restore()
+        run.append(entry)
+        for op in tasks:
+            run.drop_task(op, has_permit=True)
+        del run.record["cancelling"]
+        run.step.kv.delete(run.resources.hints, run.id)
+
+    async def _read_permits(self, ops: list[str]) -> list[object]:
+        run = self._run
+        reads = (run.step.kv.get(run.resources.tasks, f"{run.uid}:{op}") for op in ops)
+        return await asyncio.gather(*reads)
+
     async def _deliver(self, plan: TurnPlan, entry: Entry | None) -> None:
         run, replay, engine = self._run, self._replay, self._engine
-        await self._drain_backlog()
+        if run.backlog:
+            await self._drain_backlog()
         name = entry.get("signal") if entry else None
+        if entry and name and not self._awaited_backlog:
+            self._expire_before(entry["at"])
         defers = name and must_wait(run, name, replay.operations, not replay.outcome)
         if entry and defers:
             add_to_backlog(run, entry)
+        elif entry and self._may_overtake_backlog(entry.get("op", "")):
+            del run.pending[entry["op"]]
         elif entry:
             replay.deliver([run.append(entry)])
         if "cancelling" in run.record and not run.has_outside_work():
             del run.record["cancelling"]
             replay.deliver([run.append(Entry(at=run.now(), cancel=True))])
-        if not defers:
+        if run.backlog and not defers:
             await self._drain_backlog()
         ready = self._ready_functions() if plan.may_execute else []
         if ready and await engine.pool.await_capacity(run.id):
-            if not stops_functions(engine.hints.get(run.id), run.record["cancelled"]):
+            message_time, reader = engine.clock.to_local(run.at), engine.services.reader
+            start_by = window_from(message_time) or await renew_window(run, reader, message_time)
+            is_stopped = stops_functions(engine.hints.get(run.id), run.record["cancelled"])
+            if start_by and not is_stopped and engine.pool.capacity(run.id):
+                self._has_executed = True
                 batch = FunctionBatch(engine, run, self._reporter, self._send)
-                replay.deliver(await batch.execute(ready))
-        if not defers:
+                replay.deliver(await batch.execute(ready, start_by))
+        if run.backlog and not defers:
             await self._drain_backlog()
 
     async def _drain_backlog(self) -> None:
@@ -153,7 +198,30 @@ class Progression:
         # Each signal deletes its key, and may need a page.
         while (ranges := self._awaited_backlog) and run.budget.try_spend(2):
             entry = await take_from_backlog(run, ranges, self._read, self._decimals)
+            self._expire_before(entry["at"])
             self._replay.deliver([run.append(entry)])
+
+    def _expire_before(self, time_ms: int) -> None:
+        """A timer that is set late, as after an outage, must still precede later signals."""
+        run = self._run
+        while self._expiries < _MAX_EXPIRIES and not (self._outcome or "cancelling" in run.record):
+            first = Entry(at=time_ms)
+            for op, request in self._replay.operations.active:
+                if isinstance(request, (Sleep, Receive)) and (at := request.until) is not None:
+                    at = run.pending[op].get("until", at) if op in run.pending else at
+                    if at < first["at"]:
+                        first = Entry(at=at, op=op)
+            if "op" not in first:
+                return
+            self._expiries += 1
+            self._replay.deliver([run.append(first)])
+            if self._awaited_backlog:
+                return
+
+    def _may_overtake_backlog(self, op: str) -> bool:
+        """Blocked code cannot take a signal that came in time. Its timer is set again later."""
+        is_timer = op.startswith(("sleep:", "receive:"))
+        return is_timer and bool(self._run.backlog) and isinstance(self._outcome, Blocked)
 
     async def _drop_tasks(self) -> bool:
         """Gives up the tasks that the code no longer waits for. Returns False if some are left.
@@ -170,8 +238,7 @@ class Progression:
         )
         unwanted = [op for op in tasks if has_failed or op not in self._replay.operations.open]
         fitting = [op for op in unwanted if run.budget.try_spend(1, timers=1)]
-        reads = (run.step.kv.get(run.resources.tasks, f"{run.uid}:{op}") for op in fitting)
-        for op, permit in zip(fitting, await asyncio.gather(*reads)):
+        for op, permit in zip(fitting, await self._read_permits(fitting)):
             run.drop_task(op, permit is not None)
         return fitting == unwanted
 
@@ -188,11 +255,15 @@ class Progression:
             if isinstance(request, Function) and run.is_ready(op)
         ]
 
-    def _conclude(self, plan: TurnPlan) -> bool:
+    def _conclude(self, plan: TurnPlan, latest: list[Entry]) -> bool:
         """Returns False if the run needs another turn at once."""
         run, replay, outcome = self._run, self._replay, self._outcome
-        self._record_patches()
+        # A patch that has only blocked the run must not prevent a rollback.
+        if self._has_executed or not isinstance(outcome, Blocked):
+            self._record_patches()
         if isinstance(outcome, Blocked):
+            first_new = run.journal.length - 1 if self._has_executed else replay.first_new
+            run.record["blockedAt"] = max(0, first_new)
             self._reporter.report_run("blocked", outcome.error, replay.exception)
             run.block(outcome.error, plan.is_retry)
             return True
@@ -210,7 +281,7 @@ class Progression:
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:
-            run.restart(outcome.input, replay.carried_entries)
+            run.restart(outcome.input, replay.carried_entries, latest)
         return False
 
     def _end(self, ending: Ending) -> bool:

@@ -54,7 +54,7 @@ class Replay:
         # Of the entry that was delivered last.
         self._position = -1
         # Nothing has followed from the entries at this position and later.
-        self._first_new = 0
+        self.first_new = 0
         self.now_ms = 0
         self.should_restart = False
         # What the code raised, for its traceback.
@@ -89,15 +89,18 @@ class Replay:
 
     def restore(self, entries: Sequence[Entry], record: Record) -> None:
         """Brings the code to the state of a stored run. It has not seen `entries` yet."""
-        if self._version < (oldest := self.workflow.oldest_version):
-            text = f"the run has version {self._version}, but oldest_version is {oldest}"
-            return self._block("version_too_old", text)
         pending = record["pending"]
         last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
         is_retried = bool(entries) and "retry" in entries[-1]
         has_acted = pending or record["cancelled"] or "cancelling" in record or is_retried
-        self._first_new = self._position + 1 + (len(entries) if has_acted else last_result)
+        self.first_new = self._position + 1 + (len(entries) if has_acted else last_result)
+        if "blockedAt" in record and record["status"] == "blocked":
+            results = (i for i, each in enumerate(entries) if each.get("op", "").startswith("run:"))
+            self.first_new = max(record["blockedAt"], self._position + 1 + max(results, default=-1))
         self.patches = {name: position for name, position in record.get("patches", ())}
+        if self._version < (oldest := self.workflow.oldest_version):
+            text = f"the run has version {self._version}, but oldest_version is {oldest}"
+            return self._block("version_too_old", text)
         if entries:
             self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
         for op in pending:
@@ -144,7 +147,7 @@ class Replay:
         require_workflow_code("ctx.patched()")
         if name in self.patches:
             return self.patches[name] <= self._position
-        if self._position < self._first_new:
+        if self._position < self.first_new:
             return False
         if len(self.patches) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
@@ -188,6 +191,8 @@ class Replay:
             self.operations.cancel_all()
         elif "start" in entry:
             self._loop.create_task(self._call(value))
+        for retried in entry.get("retry", ()):
+            self.operations.renew_deadline(retried, self.now_ms)
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():

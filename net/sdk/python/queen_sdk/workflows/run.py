@@ -28,6 +28,8 @@ _KEPT_ATTEMPT_BYTES = 12 << 10
 _MAX_TASK_CRASHES = 3
 # What an SDK of any version carries over a restart fits this many pages.
 _MAX_CARRIED_PAGES = 36
+# For so many restarts, the latest entries before them stay readable.
+_KEPT_RESTARTS = 10
 
 
 def _index_keys(run_id: str, record: Record) -> dict[str, JsonObject | None]:
@@ -139,17 +141,25 @@ class Run:
     def postpone_start(self, message: JsonObject) -> None:
         """Has a timer deliver the start again, at its time or at the broker's horizon."""
         self.record.update({"status": "queued", "startAt": message["at"]})
+        _remove(self.record, "again")
         self._set_timer(f"start:{self.id}", message, message["at"] - self.now())
 
-    def restart(self, input: Any, carried: Sequence[Entry]) -> None:
+    def restart(self, input: Any, carried: Sequence[Entry], latest: list[Entry]) -> None:
         """Does no more than fits the turn. The next turn's replay then asks for it again."""
         pages = min(1 + len(carried), _MAX_CARRIED_PAGES)
-        if not (self._abandon_except() and self.budget.try_spend(pages)):
+        if not (self._abandon_except() and self.budget.try_spend(1 + pages)):
             return
         if purge := self._purge_message(f"{self.uid}/" if "extended" in self.record else None):
             self.send(purge)
         first, _, restarts = self.uid.partition(".")
-        self.start(f"{first}.{int(restarts or 0) + 1}", input, carried)
+        number, omitted = int(restarts or 0) + 1, self.journal.length - len(latest)
+        self.step.kv.put(
+            self.resources.restarts,
+            f"{first}/{number % _KEPT_RESTARTS}",
+            {"number": number, "uid": self.uid, "omitted": omitted, "entries": latest},
+            ttl=f"{self._workflow._retention_seconds}s",
+        )
+        self.start(f"{first}.{number}", input, carried)
 
     def reopen(self) -> None:
         """Takes up a failed run that a client has queued again."""
@@ -183,6 +193,9 @@ class Run:
     def mark_journal(self) -> bool:
         """Returns whether the last entry has a mark. Only an entry of this turn can get one."""
         if self._appended:
+            # A short journal is cheaper for another worker to replay than to store with every mark.
+            if not self.record["pages"] and len(self.record["tail"]) > 1:
+                self.record["tail"][-2].pop("mark", None)
             self.journal.last["mark"] = secrets.token_hex(6)
         return "mark" in self.journal.last
 
@@ -340,6 +353,8 @@ class Run:
     def save(self) -> None:
         """Stages the record and the keys that follow from it."""
         record, retention = self.record, self._workflow._retention_seconds
+        if record["endedAt"]:
+            retention = max(1, retention - max(0, self.now() - record["endedAt"]) // 1000)
         self._seal()
         may_have_values = "extended" in record or bool(self.backlog)
         if may_have_values or record.keys() & {"cancelling", "again", "startAt"} or self.has_task:
@@ -439,7 +454,7 @@ class Run:
     def _unblock(self) -> None:
         if self.record["status"] == "blocked":
             self.record.update({"status": "running", "error": None})
-            self.record.pop("retries", None)
+            _remove(self.record, "retries", "blockedAt")
             self._cancel_timer("retry")
 
     def _set_timer(self, key: str, payload: JsonObject, delay_ms: int) -> None:

@@ -14,7 +14,7 @@ from .dead_start import find_dead_start
 from .definition import Workflow
 from .engine import Engine
 from .formats import MAX_ID_BYTES, RECORD_FORMAT, Record, has_ended, is_text, needs_newer_worker
-from .formats import new_record, quoted, to_epoch_ms
+from .formats import awaits_retry, new_record, quoted, to_epoch_ms
 from .hints import stops_functions
 from .intake import Next, take_in
 from .messages import parse_message
@@ -77,7 +77,7 @@ class Turn:
         if "terminate" not in (kind, hint):
             if reason := needs_newer_worker(record, self._engine.workflow.version):
                 raise RetryAfter("1s", reason)
-            if kind == "signal" and not has_ended(record):
+            if kind == "signal" and (not has_ended(record) or awaits_retry(record)):
                 self._validate_signal()
             if kind == "retry" and not await self._prepare_retry():
                 return
@@ -121,6 +121,7 @@ class Turn:
         return TurnPlan(
             reopened=record["status"] == "queued" and record["uid"] is not None,
             is_retry=kind == "retry" and not self._payload.get("op"),
+            is_cancel=kind == "cancel",
             may_execute=not (waits or awaits_cancel),
             has_successor=awaits_cancel or (waits and not cancels and has_continued),
         )

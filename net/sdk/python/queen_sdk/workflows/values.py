@@ -11,7 +11,7 @@ from typing import Any
 
 from .. import codec
 from ..errors import QueenError
-from .formats import MAX_INLINE_BYTES, Entry, Resources, StoredValue
+from .formats import MAX_INLINE_BYTES, Entry, Resources, StoredValue, is_small
 from .reads import ReadValues, Send, kv_request
 
 # 60 KiB as base64.
@@ -28,7 +28,7 @@ class ValueWriter:
 
     def store(self, owner: str, value: object) -> StoredValue | None:
         """Returns None for a value that stays inline. `owner` is the prefix of the chunks' keys."""
-        if value is None or len(encoded := codec.encode(value)) <= MAX_INLINE_BYTES:
+        if is_small(value) or len(encoded := codec.encode(value)) <= MAX_INLINE_BYTES:
             return None
         ref = hashlib.sha256(encoded).hexdigest()[:32]
         starts = range(0, len(encoded), _CHUNK_BYTES)
@@ -39,6 +39,8 @@ class ValueWriter:
 
     async def flush(self, send: Send) -> None:
         """Writes the chunks of all values so far."""
+        if not self._chunks:
+            return
         puts = [
             {"op": "put", "ns": self._ns, "key": key, "value": chunk, "forever": True}
             for key, chunk in self._chunks.items()

@@ -27,6 +27,13 @@ def judge_error(error: BaseException, earlier_failures: int, policy: AttemptPoli
     return spend_attempt(detailed_error("error", error), earlier_failures, policy)
 
 
+def is_empty(effects: Effects) -> bool:
+    """Whether a function has neither read nor staged anything."""
+    return not (
+        effects.pushes or effects.reads or effects.writes or effects.timers or effects.guards
+    )
+
+
 def exceeded_budget(effects: Effects, max_kv: int = MAX_FUNCTION_KV) -> str | None:
     """The rest of a transaction is reserved for the run's record, pages, timers and children."""
     for unit, used, limit in (

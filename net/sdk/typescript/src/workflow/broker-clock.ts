@@ -14,7 +14,7 @@ const maxSampleAgeMillis = 10_000
  */
 export class BrokerClock {
   #isManual?: Promise<boolean>
-  #sample?: { takenAt: number; now: Now }
+  #sample?: { takenAt: number; now: Now; maxOffset: number }
 
   constructor(private readonly transport: Transport) {}
 
@@ -26,9 +26,15 @@ export class BrokerClock {
       : undefined
   }
 
+  /** The earliest `performance.now()` at which the broker's clock can have shown `time`. */
+  toLocal(time: number): number {
+    return time - (this.#sample?.maxOffset ?? Infinity)
+  }
+
   /** Resolves with undefined if the lease is lost, so that the turn cannot commit. */
   async read(send: Send, leaseId: string, seconds: number): Promise<Now | undefined> {
     const isManual = await (this.#isManual ??= this.#checkManual())
+    const sentAt = performance.now()
     const { success, newExpiresAt } = await send<{ success: boolean; newExpiresAt: string }>({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,
@@ -40,7 +46,7 @@ export class BrokerClock {
     if (isManual) return () => time
     const takenAt = performance.now()
     const now = () => time + Math.floor(performance.now() - takenAt)
-    this.#sample = { takenAt, now }
+    this.#sample = { takenAt, now, maxOffset: time - sentAt }
     return now
   }
 

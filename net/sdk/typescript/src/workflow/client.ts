@@ -6,6 +6,7 @@ import { TimerBuilder } from '../client/timer.js'
 import { Transaction } from '../client/transaction.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
+import { sleep } from '../support/async.js'
 import { type Duration, toTimerMillis } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
@@ -38,6 +39,7 @@ import { ReplayCache } from './replay-cache.js'
 import { awaitReply } from './requests.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
+import { startWindowMillis } from './start-window.js'
 import { Starter } from './starter.js'
 import { Turn } from './turn.js'
 
@@ -255,12 +257,16 @@ export class WorkflowClient<
       .commit()
   }
 
-  /** Ends the run without calling its code, and cancels its children. */
+  /**
+   * Ends the run without calling its code, and cancels its children. It takes a second, after which
+   * no function of the run starts or commits.
+   */
   async terminate(id: Name): Promise<void> {
     const key = toRunId(id)
     await this.#push(key, { type: 'terminate' })
       .kv.put(this.workflow.resources.hints, key, 'terminate', forever)
       .commit()
+    await sleep(startWindowMillis)
   }
 
   /** Replays the run's dead letters, restores its timers, and retries blocked code or failing functions now. */

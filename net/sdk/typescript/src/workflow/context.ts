@@ -20,6 +20,8 @@ export interface RunOptions {
   backoff?: Duration | { initial?: Duration; max?: Duration }
   /** Per attempt. Default `'5m'`. */
   timeout?: Duration
+  /** False for a compensation: after a cancellation it executes, instead of throwing `Cancelled`. */
+  cancellable?: boolean
 }
 
 /** Options of `ctx.map`. */
@@ -46,10 +48,11 @@ export interface AttemptPolicy {
   initialMillis: number
   maxMillis: number
   timeoutMillis: number
+  cancellable: boolean
 }
 
 function toPolicy(options: RunOptions): AttemptPolicy {
-  rejectUnknown(options, ['attempts', 'backoff', 'timeout'], 'ctx.run()')
+  rejectUnknown(options, ['attempts', 'backoff', 'timeout', 'cancellable'], 'ctx.run()')
   const { initialMillis, maxMillis } = toBackoff(options, {})
   return {
     attempts:
@@ -58,6 +61,7 @@ function toPolicy(options: RunOptions): AttemptPolicy {
         : integerAtLeast(1, options.attempts ?? 5, 'attempts'),
     initialMillis,
     maxMillis,
+    cancellable: options.cancellable ?? true,
     timeoutMillis: integerAtLeast(
       1,
       toTimerMillis(options.timeout ?? '5m', 'timeout'),
@@ -154,8 +158,8 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
 
   /** Waits until `duration` after `ctx.now()`, without occupying a worker. */
   sleep(name: string, duration: Duration): Promise<void> {
-    const until = this.#replay.now + toDelay(duration, 'the length of a sleep')
-    return this.#replay.request(name, { kind: 'sleep', until })
+    const length = toDelay(duration, 'the length of a sleep')
+    return this.#replay.request(name, { kind: 'sleep', until: this.#replay.now + length, length })
   }
 
   /** Waits until a date. One that has passed ends the sleep at once. */

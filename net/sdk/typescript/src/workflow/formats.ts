@@ -149,6 +149,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   backlog?: { arrivals: number; ranges: BacklogRange[] }
   /** Each patch, with the position of the entry from which it applies. */
   patches?: [name: string, position: number][]
+  /** While blocked: the position of the first entry that the run has not acted on. */
+  blockedAt?: number
   /** The lowest version of code that knows the patches. */
   patchVersion?: number
   /** The number of the code's replies that are stored. */
@@ -199,6 +201,7 @@ export interface Resources {
   values: string
   replies: string
   schedules: string
+  restarts: string
 }
 
 export const resourcesOf = (workflow: string): Resources => ({
@@ -219,6 +222,7 @@ export const resourcesOf = (workflow: string): Resources => ({
   values: `wf.${workflow}.values`,
   replies: `wf.${workflow}.replies`,
   schedules: `wf.${workflow}.schedules`,
+  restarts: `wf.${workflow}.restarts`,
 })
 
 export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
@@ -261,6 +265,10 @@ export const isOpen = ({ status }: Pick<RunStatus, 'status'>): boolean =>
 
 export const hasEnded = ({ status }: RunStatus): boolean =>
   status === 'completed' || status === 'failed' || status === 'cancelled'
+
+/** A failed run that `retry` would reopen. */
+export const awaitsRetry = ({ status, error, parent, noRetry }: RunRecord): boolean =>
+  status === 'failed' && error?.code === 'step_failed' && !parent && !noRetry
 
 /** Why code of this version must leave the run to another worker, if it must. */
 export function needsNewerWorker(record: RunRecord, version: number): string | undefined {

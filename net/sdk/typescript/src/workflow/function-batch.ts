@@ -25,8 +25,10 @@ const patienceMillis = 200
 export class FunctionBatch {
   /** Absent until a function has read or staged something. */
   #shared?: SharedEffects
-  /** The turn waits for its functions, and none becomes a task. */
+  /** The turn waits for its functions, until one of them reaches its deadline. */
   #holds = false
+  #waitMillis = patienceMillis
+  readonly #attempts: Attempt[] = []
 
   constructor(
     private readonly context: TurnContext,
@@ -36,28 +38,28 @@ export class FunctionBatch {
     private readonly send: Send,
   ) {}
 
-  /** Resolves with the entries that it appended, in the order of completion. */
-  async execute(ready: Ready): Promise<Entry[]> {
+  /** Resolves with the attempts that end in time, in that order. The caller must `release` the batch. */
+  start(ready: Ready, startBy: number): Promise<Attempt[]> {
     const { run } = this
     const { pool } = this.context
+    const attempts = this.#attempts
+    // A function can block the event loop beyond the start window. The later ones then stay ready.
+    for (const [op, request] of this.#select(ready))
+      if (performance.now() < startBy) attempts.push(new Attempt(op, request, run, this.reporter))
+    if (attempts.length === 0) return Promise.resolve([])
     run.record.resultLease = this.message.leaseId
-    const attempts = this.#select(ready).map(
-      ([op, request]) => new Attempt(op, request, run, this.reporter),
-    )
     pool.add(run.id, attempts)
     const abort = (reason: AbortReason) => attempts.forEach((attempt) => attempt.abort(reason))
     run.step.onAbort = abort
-    try {
-      const ended = await this.#awaitResults(attempts)
-      const hasEffects = ended.some(({ result }) => !isEmpty(result!.effects))
-      if (hasEffects && !(await this.#mayCommit(ended))) return []
-      return this.#stage(
-        ended,
-        attempts.filter((attempt) => !ended.includes(attempt)),
-      )
-    } finally {
-      for (const attempt of attempts) pool.release(run.id, attempt)
-    }
+    return this.#awaitResults(attempts)
+  }
+
+  hasEffects(ended: Attempt[]): boolean {
+    return ended.some(({ result }) => !isEmpty(result!.effects))
+  }
+
+  release(): void {
+    for (const attempt of this.#attempts) this.context.pool.release(this.run.id, attempt)
   }
 
   #select(ready: Ready): Ready {
@@ -68,6 +70,9 @@ export class FunctionBatch {
     if (!this.#holds) return ready.slice(0, Math.min(maxStarts, pool.capacity(id)))
     const longest = Math.max(...held.map(([, { policy }]) => policy.timeoutMillis))
     step.host.extendTimeout(Math.max(0, longest - defaultPolicy.timeoutMillis))
+    const deadline = Math.min(...held.map(([, request]) => request.deadline?.until ?? Infinity))
+    const leftMillis = Math.max(patienceMillis, deadline - this.run.now())
+    this.#waitMillis = pool.allowsTasks && leftMillis < longest ? leftMillis : Infinity
     return held.slice(0, Math.min(functionsPerSlot, pool.capacity(id)))
   }
 
@@ -77,9 +82,9 @@ export class FunctionBatch {
       let timer: NodeJS.Timeout | undefined
       const startTimer = () => {
         if (ended.length < attempts.length)
-          timer = setTimeout(() => resolve([...ended]), patienceMillis)
+          timer = setTimeout(() => resolve([...ended]), this.#waitMillis)
       }
-      if (!this.#holds) this.run.step.host.worker.timeouts.add({ startTimer })
+      if (this.#waitMillis < Infinity) this.run.step.host.worker.timeouts.add({ startTimer })
       const onEnd = (attempt: Attempt) => {
         if (ended.push(attempt) < attempts.length) return
         clearTimeout(timer)
@@ -90,7 +95,7 @@ export class FunctionBatch {
   }
 
   /** Reading the hint makes the commit depend on it, so no effect commits after a `terminate`. */
-  async #mayCommit(ended: Attempt[]): Promise<boolean> {
+  async mayCommit(ended: Attempt[]): Promise<boolean> {
     const { id, resources, step } = this.run
     const [hint] = await Promise.all([
       step.kv.get(resources.hints, id),
@@ -99,10 +104,11 @@ export class FunctionBatch {
     return hint !== 'terminate'
   }
 
-  #stage(ended: Attempt[], slow: Attempt[]): Entry[] {
+  /** Makes tasks of the other attempts, and returns the entries that it appended. */
+  stage(ended: Attempt[]): Entry[] {
     const { run } = this
     const entries: Entry[] = []
-    for (const attempt of slow) this.#detach(attempt)
+    for (const attempt of this.#attempts) if (!ended.includes(attempt)) this.#detach(attempt)
     for (const [index, attempt] of ended.entries()) {
       const { verdict } = attempt.result!
       if (verdict.discarded || this.#conflicts(attempt)) continue

@@ -2,8 +2,10 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
 import { digest, originOf } from '../worker/identity.js'
+import { addToBacklog } from './backlog.js'
 import { Cancelled, toRunError } from './errors.js'
 import {
+  awaitsRetry,
   byteSize,
   type Entry,
   hasEnded,
@@ -41,11 +43,13 @@ export function takeIn(
         next: 'nothing',
         warning: `a start was ignored, because the run is ${record.status}`,
       }
+    // Signals before this message were sent to the run that it replaces.
+    if (record.again && !envelope.replayOf) record.tail = []
     const { parent = null } = message
     Object.assign(record, { status: 'queued', parent })
     record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
   }
-  if (hasEnded(record)) return nothing
+  if (hasEnded(record)) return awaitsRetry(record) ? takeWhileFailed(run, message, hint) : nothing
   if (hint === 'terminate' && record.status !== 'unstarted') return terminate(run)
   // Replacing a run deletes its hint, so this message was meant for the previous run.
   const isStale = record.status === 'unstarted' || (record.again && !hint)
@@ -63,6 +67,19 @@ export function takeIn(
     default:
       return message.uid === record.uid ? takeInternal(run, message, hint) : nothing
   }
+}
+
+/** A retry must neither miss a signal nor undo a cancellation. A request has got `RunEnded`. */
+function takeWhileFailed(run: Run, message: RunMessage, hint: unknown): Intake {
+  const { record } = run
+  const requests = [message.type, hint]
+  if (requests.includes('terminate')) record.noRetry = 'it was terminated after it failed'
+  else if (requests.includes('cancel') && !record.cancelled)
+    record.noRetry = 'it was cancelled after it failed'
+  else if (message.type === 'signal' && !message.replyTo)
+    addToBacklog(run, { at: run.at, signal: message.name, value: message.value })
+  else return nothing
+  return save
 }
 
 function start(run: Run, message: MessageOf<'start'>, uid: string): Intake {

@@ -48,6 +48,17 @@ export async function loadEntries(
   return [...loaded.flat(), ...tail]
 }
 
+/** The end of the journal, as much as fits one page. */
+export async function loadLatest(
+  read: ReadValue,
+  resources: Resources,
+  record: RunRecord,
+): Promise<Entry[]> {
+  const firstPage = Math.max(0, record.pages - limits.pageBytes / limits.tailBytes)
+  const entries = await loadEntries(read, resources, record, firstPage)
+  return paginate(entries.reverse())[0]!.reverse()
+}
+
 /** The size of a run's journal, including the values that are stored in chunks. */
 export class Journal {
   length = 0

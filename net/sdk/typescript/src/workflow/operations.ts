@@ -6,11 +6,20 @@ export interface FunctionRequest {
   kind: 'run'
   fn: (step: WorkflowStep) => unknown
   policy: AttemptPolicy
+  /** The first sleep to end among those that it races. */
+  deadline?: SleepRequest
+}
+
+interface SleepRequest {
+  kind: 'sleep'
+  until: number
+  /** Absent if it waits for a date. */
+  length?: number
 }
 
 export type OperationRequest =
   | FunctionRequest
-  | { kind: 'sleep'; until: number }
+  | SleepRequest
   | { kind: 'receive'; signals: string[]; until?: number }
   | { kind: 'call'; workflow: string; input: unknown }
 
@@ -104,7 +113,16 @@ export class OperationTable {
   }
 
   cancelAll(): void {
-    for (const id of this.open.keys()) this.end(id, undefined, new Cancelled())
+    for (const { id, request } of this.open.values())
+      if (request.kind !== 'run' || request.policy.cancellable)
+        this.end(id, undefined, new Cancelled())
+  }
+
+  /** A function that is retried gets its whole time again. */
+  renewDeadline(id: string, now: number): void {
+    const request = this.open.get(id)?.request
+    if (request?.kind === 'run' && request.deadline?.length)
+      request.deadline.until = now + request.deadline.length
   }
 
   addSignal(entry: Entry, value: unknown): void {
@@ -135,6 +153,10 @@ export class OperationTable {
       throw new TypeError(
         'ctx.race() needs the promises that ctx.run, sleep, receive or call returned',
       )
+    const [deadline] = rivals
+      .flatMap(({ request }) => (request.kind === 'sleep' ? request : []))
+      .sort((a, b) => a.until - b.until)
+    for (const { request } of rivals) if (request.kind === 'run') request.deadline ??= deadline
     const result = new Promise<{ index: number; value: T }>((resolve, reject) => {
       let decided = false
       const decide = () => {

@@ -4,11 +4,13 @@ import { toRunError } from './errors.js'
 import type { Entry } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { stopsFunctions } from './hints.js'
-import { Journal, loadEntries } from './journal.js'
+import { Journal, loadEntries, loadLatest } from './journal.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
+import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
 import type { Run } from './run.js'
+import { renewWindow, windowFrom } from './start-window.js'
 import type { TurnContext } from './turn.js'
 import { withValues } from './values.js'
 
@@ -19,6 +21,7 @@ export interface TurnPlan {
   reopened: boolean
   /** The message retries a blocked run. */
   isRetry: boolean
+  isCancel: boolean
   mayExecute: boolean
   /** Another message of the run is known to follow, so ready functions need no `continue`. */
   hasSuccessor: boolean
@@ -32,9 +35,14 @@ const journalFull: Outcome = {
   ),
 }
 
+/** Keeps a loop of short sleeps from filling one turn. */
+const maxExpiries = 40
+
 /** The part of a turn that calls the code: restores it, delivers what is new and stages the outcome. */
 export class Progression {
   #replay!: Replay
+  #hasExecuted = false
+  #expiries = 0
 
   constructor(
     private readonly context: TurnContext,
@@ -61,18 +69,26 @@ export class Progression {
   async advance(plan: TurnPlan): Promise<void> {
     const { run } = this
     const { record } = run
-    await this.#restore()
+    const suspended = this.context.replays.take(run.uid)
+    if (suspended && suspended.journal.last!.mark === record.tail.at(-1)?.mark) {
+      run.journal = suspended.journal
+      this.#replay = suspended.replay
+      this.#replay.resume(record)
+    } else await this.#restore(suspended)
     if (plan.reopened) await this.#dropFailures()
+    if (plan.isCancel && record.cancelling && run.hasTask) await this.#cancelUnlessCompensating()
     const replay = this.#replay
     // Changed code may give fewer replies for the same journal.
     if (record.replied && replay.outcome.status === 'running')
       record.replied = Math.min(record.replied, replay.requests.replies.length)
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const { entry } = plan
+    if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry.at)
     const defers =
       entry?.signal &&
       mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
     if (defers) addToBacklog(run, entry)
+    else if (entry?.op && this.#mayOvertakeBacklog(entry.op)) delete record.pending[entry.op]
     else if (entry) await replay.deliver([run.append(entry)])
     if (record.cancelling && !run.hasOutsideWork()) {
       record.cancelling = undefined
@@ -81,23 +97,36 @@ export class Progression {
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     const ready = plan.mayExecute ? this.#readyFunctions() : []
     if (ready.length > 0) {
-      const { pool, hints } = this.context
+      const { pool, hints, clock } = this.context
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
+      const messageTime = clock.toLocal(run.at)
+      const startBy = windowFrom(messageTime) ?? (await renewWindow(run, messageTime))
       if (pool.capacity(run.id) > 0 && !stopsFunctions(hints.get(run.id), record.cancelled)) {
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
-        await replay.deliver(await batch.execute(ready))
+        this.#hasExecuted = true
+        let results: Entry[] = []
+        try {
+          const ended = await batch.start(ready, startBy)
+          if (!batch.hasEffects(ended) || (await batch.mayCommit(ended)))
+            results = batch.stage(ended)
+        } finally {
+          batch.release()
+        }
+        await replay.deliver(results)
       }
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     const droppedAll = !run.hasTask || (await this.#dropTasks())
-    if (!this.#conclude(plan) || !droppedAll) run.continue()
+    const restarts = replay.outcome.status === 'restarting'
+    const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
+    if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
     this.#save()
+    if (!run.values.isEmpty) await run.values.flush(this.send)
   }
 
-  async #restore(): Promise<void> {
+  async #restore(suspended?: SuspendedRun): Promise<void> {
     const { run, read } = this
     const { record, resources } = run
-    let suspended = this.context.replays.take(run.uid)
     let entries: Entry[] = record.tail
     if (suspended) {
       const { page, journal } = suspended
@@ -132,11 +161,63 @@ export class Progression {
     await this.#restore()
   }
 
+  /** A cancellation waits for tasks so that no compensation overtakes them. Without one it need not. */
+  async #cancelUnlessCompensating(): Promise<void> {
+    const { run } = this
+    const { record, resources, step } = run
+    const pending = Object.entries(record.pending)
+    if (record.parent || pending.some(([, { child }]) => child)) return
+    const tasks = pending.filter(([, { task }]) => task).map(([op]) => op)
+    if (!run.budget.trySpend(tasks.length, 0, tasks.length)) return
+    // The code must first get the result of a task that has committed.
+    if ((await this.#readPermits(tasks)).includes(undefined)) return
+    const entry: Entry = { at: run.now(), cancel: true }
+    await this.#replay.deliver([entry])
+    if (this.#outcome.status !== 'cancelled') {
+      this.#replay.close()
+      return this.#restore()
+    }
+    run.append(entry)
+    for (const op of tasks) run.dropTask(op, true)
+    record.cancelling = undefined
+    step.kv.delete(resources.hints, run.id)
+  }
+
+  #readPermits(ops: string[]): Promise<unknown[]> {
+    const { step, resources, uid } = this.run
+    return Promise.all(ops.map((op) => step.kv.get(resources.tasks, `${uid}:${op}`)))
+  }
+
   async #drainBacklog(): Promise<void> {
     const { run } = this
     // Each signal deletes its key, and may need a page.
-    for (let ranges; (ranges = this.#awaitedBacklog) && run.budget.trySpend(2);)
-      await this.#replay.deliver([run.append(await takeFromBacklog(run, ranges, this.read))])
+    for (let ranges; (ranges = this.#awaitedBacklog) && run.budget.trySpend(2);) {
+      const entry = await takeFromBacklog(run, ranges, this.read)
+      await this.#expireBefore(entry.at)
+      await this.#replay.deliver([run.append(entry)])
+    }
+  }
+
+  /** A timer that is set late, as after an outage, must still precede the signals after its deadline. */
+  async #expireBefore(time: number): Promise<void> {
+    const { run } = this
+    for (; this.#expiries < maxExpiries; this.#expiries++) {
+      if (this.#outcome.status !== 'running' || run.record.cancelling) return
+      let first: Entry = { at: time }
+      for (const { id, request } of this.#replay.operations.active) {
+        const at = 'until' in request ? (run.pending(id)?.until ?? request.until) : undefined
+        if (at !== undefined && at < first.at) first = { at, op: id }
+      }
+      if (!first.op) return
+      await this.#replay.deliver([run.append(first)])
+      if (this.#awaitedBacklog) return
+    }
+  }
+
+  /** Blocked code cannot take a signal that came in time. Its timer is set again once it runs. */
+  #mayOvertakeBacklog(op: string): boolean {
+    const hasBacklog = Boolean(this.run.record.backlog?.ranges.length)
+    return hasBacklog && this.#outcome.status === 'blocked' && /^(sleep|receive):/.test(op)
   }
 
   /**
@@ -152,9 +233,7 @@ export class Progression {
         task && !reported && (status === 'failed' || !this.#replay.operations.open.has(op)),
     )
     const fitting = unwanted.filter(() => run.budget.trySpend(1, 0, 1))
-    const permits = await Promise.all(
-      fitting.map(([op]) => run.step.kv.get(run.resources.tasks, `${run.uid}:${op}`)),
-    )
+    const permits = await this.#readPermits(fitting.map(([op]) => op))
     fitting.forEach(([op], index) => run.dropTask(op, permits[index] !== undefined))
     return fitting.length === unwanted.length
   }
@@ -173,13 +252,15 @@ export class Progression {
   }
 
   /** Returns false if the run needs another turn at once. */
-  #conclude({ isRetry, hasSuccessor }: TurnPlan): boolean {
+  #conclude({ isRetry, hasSuccessor }: TurnPlan, latest: Entry[]): boolean {
     const { run, reporter } = this
     const { record } = run
     const replay = this.#replay
     const outcome = this.#outcome
-    this.#recordPatches()
+    // A patch that has only blocked the run must not prevent a rollback.
+    if (outcome.status !== 'blocked' || this.#hasExecuted) this.#recordPatches()
     if (outcome.status === 'blocked') {
+      record.blockedAt = this.#hasExecuted ? run.journal!.length - 1 : Math.max(0, replay.firstNew)
       reporter.reportRun('blocked', outcome.error, replay.exception)
       run.block(outcome.error, isRetry)
       return true
@@ -198,7 +279,7 @@ export class Progression {
     }
     if (!hasReplied) return false
     if (outcome.status === 'restarting') {
-      run.restart(outcome.input, replay.carriedEntries)
+      run.restart(outcome.input, replay.carriedEntries, latest)
       return false
     }
     if (outcome.status === 'failed' && run.hasTask) return true

@@ -94,7 +94,7 @@ export class Replay {
   /** Of the entry that was delivered last. */
   #position = -1
   /** Nothing has followed from the entries at this position and later. */
-  #firstNew = 0
+  firstNew = 0
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
   readonly #handler = { call: { running: true, owners: [] }, allowsWrites: false }
   now = 0
@@ -135,14 +135,28 @@ export class Replay {
   }
 
   /** Brings the code to the state of a stored run. `entries` are those that it has not seen yet. */
-  restore(
+  restore(entries: readonly Entry[], stored: StoredRun): Promise<void> {
+    return this.deliver(withoutRetried(entries), this.#adopt(entries, stored))
+  }
+
+  /** `restore` for code that has seen every entry. */
+  resume(stored: StoredRun): void {
+    for (const id of this.#adopt([], stored)) this.#expectRequested(id)
+  }
+
+  /** Returns the operations that the code must have requested after `entries`. */
+  #adopt(
     entries: readonly Entry[],
-    { pending, patches, cancelled, cancelling }: StoredRun,
-  ): Promise<void> {
+    { pending, patches, cancelled, cancelling, status, blockedAt }: StoredRun,
+  ): string[] {
     const expected = Object.keys(pending)
     const hasActed = expected.length > 0 || cancelled || cancelling || entries.at(-1)?.retry
-    this.#firstNew =
+    this.firstNew =
       this.#position + 1 + (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
+    if (status === 'blocked' && blockedAt !== undefined) {
+      const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
+      this.firstNew = Math.max(blockedAt, this.#position + 1 + lastResult)
+    }
     this.patches = patches && new Map(patches)
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
@@ -150,7 +164,7 @@ export class Replay {
         'version_too_old',
         `the run has version ${this.version}, but oldestVersion is ${oldestVersion}`,
       )
-    return this.deliver(withoutRetried(entries), expected)
+    return expected
   }
 
   /** Lets the code run until it is idle after each entry. By then it must have requested `expected`. */
@@ -183,7 +197,7 @@ export class Replay {
     this.#assertInCode('ctx.patched()')
     const position = this.patches?.get(name)
     if (position !== undefined) return position <= this.#position
-    if (this.#position < this.#firstNew) return false
+    if (this.#position < this.firstNew) return false
     if ((this.patches ??= new Map()).size >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
     this.patches.set(name, this.#position)
@@ -242,8 +256,10 @@ export class Replay {
             for (const id of expected) this.#expectRequested(id)
             return done()
           }
-          releaseGuard ??= guardRejections((error) => this.#noteRejection(error))
+          // Only the start runs code at once. An operation's own promise needs no guard.
+          if (entries[next]!.start) releaseGuard ??= this.#guard()
           this.#apply(entries[next]!, values[next++])
+          releaseGuard ??= this.#guard()
         }
         whenIdle(resume)
       }
@@ -258,6 +274,10 @@ export class Replay {
       this.#phase = 'delivering'
       resume()
     })
+  }
+
+  #guard(): () => void {
+    return guardRejections((error) => this.#noteRejection(error))
   }
 
   #noteRejection(error: unknown): void {
@@ -279,6 +299,7 @@ export class Replay {
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.operations.cancelAll()
     else if (entry.start) this.#call(value)
+    else entry.retry?.forEach((id) => this.operations.renewDeadline(id, entry.at))
   }
 
   #noteFailure(op: string): void {

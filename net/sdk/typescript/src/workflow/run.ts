@@ -39,6 +39,8 @@ const keptAttempts = { count: 10, bytes: 12 << 10 }
 const maxTaskCrashes = 3
 /** What an SDK of any version carries over a restart fits this many pages. */
 const maxCarriedPages = 36
+/** For so many restarts, the latest entries before them stay readable. */
+const keptRestarts = 10
 
 /** The transitions of a run's record, each with the messages, timers and keys that it stages. No I/O. */
 export class Run {
@@ -79,7 +81,8 @@ export class Run {
   }
 
   get hasTask(): boolean {
-    return Object.values(this.record.pending).some(({ task }) => task)
+    const { pending } = this.record
+    return Object.keys(pending).some((op) => pending[op]!.task)
   }
 
   /** The broker's time. */
@@ -99,9 +102,10 @@ export class Run {
 
   /** Whether a task or a child is at work, apart from the `open` operations. */
   hasOutsideWork(open?: ReadonlyMap<string, unknown>): boolean {
-    return Object.entries(this.record.pending).some(
-      ([op, { child, task, reported }]) => (child ?? task) && !reported && !open?.has(op),
-    )
+    return Object.keys(this.record.pending).some((op) => {
+      const { child, task, reported } = this.record.pending[op]!
+      return (child ?? task) && !reported && !open?.has(op)
+    })
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
@@ -127,22 +131,29 @@ export class Run {
 
   /** Has a timer deliver the start again, at its time or at the broker's horizon. */
   postponeStart(message: MessageOf<'start'>, startAt: number): void {
-    Object.assign(this.record, { status: 'queued', startAt })
+    Object.assign(this.record, { status: 'queued', startAt, again: undefined })
     this.#setTimer(`start:${this.id}`, message, startAt - this.now())
   }
 
   /** Does nothing more than fits the turn. The next turn's replay then asks for it again. */
-  restart(input: unknown, carried: Entry[]): void {
+  restart(input: unknown, carried: Entry[], latest: Entry[]): void {
     if (
       !this.#abandonExcept() ||
-      !this.budget.trySpend(Math.min(1 + carried.length, maxCarriedPages))
+      !this.budget.trySpend(1 + Math.min(1 + carried.length, maxCarriedPages))
     )
       return
     const { uid } = this
     const { pages, extended } = this.record
     if (pages > 0 || extended)
       this.send({ type: 'purge', uid, pages, values: extended && `${uid}/` })
-    this.start(`${this.firstUid}.${Number(uid.split('.')[1] ?? 0) + 1}`, input, carried)
+    const number = Number(uid.split('.')[1] ?? 0) + 1
+    this.step.kv.put(
+      this.resources.restarts,
+      `${this.firstUid}/${number % keptRestarts}`,
+      { number, uid, omitted: this.journal!.length - latest.length, entries: latest },
+      { ttlSeconds: this.workflow.retentionSeconds },
+    )
+    this.start(`${this.firstUid}.${number}`, input, carried)
   }
 
   /** Takes up a failed run that a client has queued again. */
@@ -175,7 +186,13 @@ export class Run {
 
   /** Returns whether the last entry has a mark. Only an entry of this turn can still get one. */
   markJournal(): boolean {
-    if (this.#appended) this.journal!.last!.mark = randomUUID().slice(-12)
+    if (this.#appended) {
+      const { pages, tail } = this.record
+      const previous = tail.at(-2)
+      // A short journal is cheaper for another worker to replay than to store with every mark.
+      if (pages === 0 && previous?.mark) tail[tail.length - 2] = { ...previous, mark: undefined }
+      this.journal!.last!.mark = randomUUID().slice(-12)
+    }
     return this.journal!.last!.mark !== undefined
   }
 
@@ -338,7 +355,11 @@ export class Run {
   /** Stages the record and the keys that follow from it. */
   save(): void {
     const { record } = this
-    const { retentionSeconds } = this.workflow
+    const elapsedSeconds = record.endedAt ? Math.floor((this.now() - record.endedAt) / 1000) : 0
+    const retentionSeconds = Math.max(
+      1,
+      this.workflow.retentionSeconds - Math.max(0, elapsedSeconds),
+    )
     this.#seal()
     const mayHaveValues = record.extended || record.backlog?.ranges.length
     const isWaiting = record.cancelling || record.again || record.startAt !== undefined
@@ -435,7 +456,12 @@ export class Run {
 
   #unblock(): void {
     if (this.record.status !== 'blocked') return
-    Object.assign(this.record, { status: 'running', error: null, retries: undefined })
+    Object.assign(this.record, {
+      status: 'running',
+      error: null,
+      retries: undefined,
+      blockedAt: undefined,
+    })
     this.#cancelTimer('retry')
   }
 

@@ -8,6 +8,7 @@ import type { BrokerClock } from './broker-clock.js'
 import { findDeadStart } from './dead-start.js'
 import type { Workflow } from './definition.js'
 import {
+  awaitsRetry,
   copyRecord,
   hasEnded,
   isId,
@@ -72,12 +73,25 @@ export class Turn {
     this.#reporter = new Reporter(transport.log, workflow.name, id)
   }
 
-  async take(): Promise<void> {
+  take(): Promise<void> | void {
+    const { clock, hints, workflow } = this.context
+    const run = this.#run
+    const payload = parseMessage(this.message.data)
+    this.step.identifiesOutputs = payload.type === 'schedule'
+    run.clock = clock.recent
+    // Most turns need no read, and promises are a large part of their cost.
+    const needsRead = !run.clock || run.record.cancelling || hints.mayHave(run.id)
+    return payload.type !== 'continue' ||
+      needsRead ||
+      needsNewerWorker(run.record, workflow.version)
+      ? this.#readAndApply(payload)
+      : this.#apply(payload, undefined)
+  }
+
+  async #readAndApply(payload: RunMessage): Promise<void> {
     const { context, message, step } = this
     const run = this.#run
     const { id, record, resources } = run
-    const payload = parseMessage(message.data)
-    step.identifiesOutputs = payload.type === 'schedule'
     if (payload.type === 'purge') return purge(run, payload, this.#send)
     if (payload.type === 'schedule') return this.#startScheduled(payload)
     const stops = payload.type === 'cancel' || payload.type === 'terminate'
@@ -89,31 +103,36 @@ export class Turn {
     if (payload.type !== 'terminate' && hint !== 'terminate') {
       const reason = needsNewerWorker(record, context.workflow.version)
       if (reason) throw new RetryAfter('1s', reason)
-      if (payload.type === 'signal' && !hasEnded(record)) await this.#validateSignal(payload)
+      if (payload.type === 'signal' && (!hasEnded(record) || awaitsRetry(record)))
+        await this.#validateSignal(payload)
       if (payload.type === 'retry' && !(await this.#prepareRetry(payload))) return
     }
     if (stops && record.status === 'unstarted') await this.#queueIfStalled()
     const { leaseSeconds } = step.host.worker.settings
-    run.clock =
-      context.clock.recent ?? (await context.clock.read(this.#send, message.leaseId!, leaseSeconds))
-
-    const plan = this.#plan(payload, hint)
-    if (plan.reopened) run.reopen()
-    const intake = takeIn(run, payload, message, hint)
-    step.runOrigin = record.origin
-    if (intake.next === 'replay') {
-      plan.entry = intake.entry
-      await new Progression(context, run, message, this.#reporter, this.#send, this.#read).advance(
-        plan,
-      )
-    } else if (intake.next === 'save') run.save()
-    else if (intake.warning) this.#reporter.warn(intake.warning)
+    run.clock ??= await context.clock.read(this.#send, message.leaseId!, leaseSeconds)
+    await this.#apply(payload, hint)
     // A hint stays until it has had its effect, and a cancellation never deletes a termination.
     const isApplied =
       hint === 'terminate' ? payload.type === 'terminate' : ownsHint && !record.cancelling
     if (hint && (isApplied || hasEnded(record)) && !step.redeliver)
       step.kv.delete(resources.hints, id)
     if (!run.values.isEmpty) await run.values.flush(this.#send)
+  }
+
+  #apply(payload: Parameters<typeof takeIn>[1], hint: unknown): Promise<void> | void {
+    const { context, message } = this
+    const run = this.#run
+    const plan = this.#plan(payload, hint)
+    if (plan.reopened) run.reopen()
+    const intake = takeIn(run, payload, message, hint)
+    this.step.runOrigin = run.record.origin
+    if (intake.next === 'replay') {
+      plan.entry = intake.entry
+      const code = new Progression(context, run, message, this.#reporter, this.#send, this.#read)
+      return code.advance(plan)
+    }
+    if (intake.next === 'save') run.save()
+    else if (intake.warning) this.#reporter.warn(intake.warning)
   }
 
   #plan(payload: RunMessage, hint: unknown): TurnPlan {
@@ -130,6 +149,7 @@ export class Turn {
     return {
       reopened: record.status === 'queued' && record.uid !== null,
       isRetry: payload.type === 'retry' && !payload.op,
+      isCancel: payload.type === 'cancel',
       mayExecute: !waits && !awaitsCancel,
       hasSuccessor:
         awaitsCancel ||
