@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include "actors/domain/lock_namespace.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/domain/rows.hpp"
 
@@ -15,7 +16,6 @@
 
 namespace queen::actors {
 
-inline constexpr const char* lock_space = "queen-locks";
 /// The most permits that one request may read.
 inline constexpr uint32_t permits_max = 4096;
 

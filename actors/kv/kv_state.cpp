@@ -1,8 +1,8 @@
 #include "actors/kv/kv_state.hpp"
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/replication/applier/meta_rows.hpp"
 #include "actors/runtime/slew.hpp"
 #include "config/ensure.hpp"
 #include "config/json/json_number.hpp"

@@ -1,8 +1,8 @@
 #include "actors/kv/watch_service.hpp"
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/own_entries.hpp"
-#include "actors/replication/applier/meta_rows.hpp"
 
 #include <caf/send.hpp>
 

@@ -1,11 +1,11 @@
 #include "actors/protocol/state_encryption.hpp"
 
+#include "actors/domain/lock_namespace.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/kv/kv_locks.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/protocol/payload_encryption.hpp"
-#include "actors/replication/applier/meta_rows.hpp"
 #include "config/ensure.hpp"
 
 namespace queen::actors {

@@ -1,8 +1,8 @@
 #include "actors/node/backup/restore_identity.hpp"
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/replication/applier/applier_state.hpp"
-#include "actors/replication/applier/meta_rows.hpp"
 
 #include <algorithm>
 

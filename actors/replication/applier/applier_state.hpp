@@ -7,8 +7,8 @@
 
 #pragma once
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/replication/applier/apply_batch.hpp"
-#include "actors/replication/applier/meta_rows.hpp"
 
 namespace queen::actors {
 

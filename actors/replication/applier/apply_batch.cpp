@@ -1,6 +1,6 @@
 #include "actors/replication/applier/apply_batch.hpp"
 
-#include "actors/replication/applier/meta_rows.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "config/ensure.hpp"
 
 namespace queen::actors {

@@ -2,7 +2,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
-#include "actors/replication/applier/meta_rows.hpp"
+#include "actors/domain/meta_rows.hpp"
 
 namespace queen::actors {
 

@@ -1,6 +1,6 @@
 #include "actors/replication/applier/version_gap.hpp"
 
-#include "actors/replication/applier/meta_rows.hpp"
+#include "actors/domain/meta_rows.hpp"
 
 namespace queen::actors {
 

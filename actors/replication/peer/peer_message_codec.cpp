@@ -1,12 +1,12 @@
 // Wire format of a peer message: format level (1 byte), Raft group, message
 // number (1 byte, from operations.def), then the fields as field_codec.hpp
-// encodes them.
 // The level is the lowest one that can express the message. Before sending a
 // newer message, the sender must know that the peer supports it.
 
 #include "actors/replication/peer/peer_message_codec.hpp"
 
 #include "actors/domain/call_codec.hpp"
+#include "actors/domain/feature_levels.hpp"
 
 namespace queen::domain {
 
