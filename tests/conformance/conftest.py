@@ -110,7 +110,9 @@ def plain_broker(session_processes):
 
 @pytest.fixture(scope="session")
 def secured_broker(session_processes):
-    return ManualBroker(session_processes, secure=True, QUEEN_ENCRYPTION_KEY="ab" * 32)
+    broker = ManualBroker(session_processes, secure=True, QUEEN_ENCRYPTION_KEY="ab" * 32)
+    broker.api("admin/encryption", {"all": True})
+    return broker
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/operations.hpp"
+#include "actors/domain/payloads.hpp"
 
 #include <caf/send.hpp>
 
@@ -104,7 +105,12 @@ void edge::deliver(uint64_t id, domain::reply reply) {
     return;
   auto request = static_cast<client_request&>(*done).request;
   open_.erase(request);
-  if (actors::may_hold_lease(*done->command, reply))
+  auto decrypted = domain::with_decrypted_payloads(
+    reply, node_.store(done->group).payload_key);
+  if (decrypted)
+    reply = std::move(decrypted->response);
+  if ((decrypted && decrypted->failed) ||
+      actors::may_hold_lease(*done->command, reply))
     admission_.on_undelivered(done->command, done->group);
   host_->answered(request, std::move(reply));
 }

@@ -6,6 +6,7 @@
 #include "actors/domain/operations.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
+#include "tests/sim/encryption_check.hpp"
 
 #include <algorithm>
 
@@ -91,7 +92,8 @@ private:
         domain::read_row<domain::timer_record>(store_, row_key->second);
       require(timer && timer->message_id == message.message_id,
               "fires a timer that no longer exists");
-      require(!timer || (timer->payload.view == message.payload.view &&
+      require(!timer || (decrypted(timer->payload.view) ==
+                           decrypted(message.payload.view) &&
                          timer->headers == message.headers),
               "fires a timer with contents that it no longer has");
     }
@@ -296,8 +298,12 @@ effect_check::effect_check(const persistence::store& source)
 complaints effect_check::add(uint64_t index, const domain::log_entry& entry) {
   auto violations = entry_rules{*this, entry}.violations();
   remember(entry);
-  if (!applier_.apply(index, 1, entry) || !applier_.commit())
+  const encryption_check encryption{store_, entry};
+  const auto applied = applier_.apply(index, 1, entry);
+  if (!applied || !applier_.commit())
     violations.emplace_back("cannot be applied");
+  else
+    encryption.add_violations(*applied, violations);
   for (auto& violation : violations)
     violation.insert(0, "entry " + std::to_string(index) + " ");
   return violations;

@@ -137,7 +137,10 @@ void machine::boot() {
     parts.lanes = actors::lane_plan{lanes};
   queue_.attach(*scheduler_, parts.lanes.tables());
   parts.open_store = [this](const std::string& directory) {
-    return open_store(directory);
+    auto store = open_store(directory);
+    if (store)
+      (*store)->payload_key = options_.keys;
+    return store;
   };
   parts.fatal = [this](const error& why) {
     reported_failure_ = true;

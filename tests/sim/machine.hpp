@@ -40,6 +40,10 @@ public:
   raft::node_id id() const { return options_.id; }
   /// As its settings name them at the next boot.
   void set_members(raft::members all) { options_.members = std::move(all); }
+  /// Its encryption keys from the next boot on.
+  void set_keys(persistence::payload_key_ptr keys) {
+    options_.keys = std::move(keys);
+  }
   /// It has a process, which may still fail to boot.
   bool running() const { return system_ != nullptr; }
   bool up() const { return node_ != nullptr; }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/node/node.hpp"
+#include "persistence/payload_key.hpp"
 #include "tests/sim/sabotage.hpp"
 
 #include <random>
@@ -30,6 +31,7 @@ struct machine_options {
   /// Its data may decay for good. It repairs itself, or stops and says why.
   bool repairs = false;
   bool archives = false;
+  persistence::payload_key_ptr keys = nullptr;
 };
 
 /// Small, so that short runs recycle segments and make checkpoints.

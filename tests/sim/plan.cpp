@@ -90,6 +90,7 @@ plan draw_plan(uint64_t seed, const choice& options) {
     out.workloads = options.workloads;
   // These need a format level that an older or a rejected node would prevent.
   const bool needs_level =
+    out.has("encryption") ||
     std::any_of(extras.begin(), extras.end(),
                 [&](auto& name) { return out.has(name.c_str()); });
   if (needs_level)
@@ -97,8 +98,10 @@ plan draw_plan(uint64_t seed, const choice& options) {
   // Replacing a disk is one failure too many in clusters of up to two nodes, or
   // while members are being removed.
   bool spare = out.nodes > 2 && !out.has("members");
-  // Simulated minutes are cheap on a single node.
-  out.cleans_up = cleans_up < (out.nodes == 1 ? 8 : 1);
+  // Simulated minutes are cheap on a single node. The week for which
+  // `encryption` leaves its traces is not.
+  out.cleans_up =
+    cleans_up < (out.nodes == 1 ? 8 : 1) && !out.has("encryption");
   if (out.nodes > 2 && begins < 2)
     out.begins = begins && !out.has("members") && !needs_level
                    ? beginning::foreign

@@ -151,6 +151,16 @@ TEST_CASE("job queues and flow policies keep their guarantees under faults") {
   }
 }
 
+TEST_CASE("encryption and key rotation leak nothing and change nothing") {
+  const std::vector<std::string> others{"pipeline", "steps", "watches",
+                                        "timers",   "keyed", "locks"};
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    auto from = everything();
+    from.workloads = {"encryption", others[seed % others.size()]};
+    try_it(draw_plan(seed, from));
+  }
+}
+
 TEST_CASE("conflicting requests keep every effect true under any schedule") {
   for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases",
                     "named-pops"}) {

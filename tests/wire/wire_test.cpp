@@ -2,6 +2,7 @@
 // also what docs/openapi.json says.
 
 #include "tests/support/api_document.hpp"
+#include "tests/support/production.hpp"
 #include "tests/support/script.hpp"
 #include "tests/support/source_dir.hpp"
 
@@ -49,6 +50,17 @@ const api_document& described() {
   return all;
 }
 
+/// Whether the script pins something that the encryption switch changes.
+bool depends_on_plaintext(const std::string& path) {
+  std::ifstream in{path};
+  const std::string text{std::istreambuf_iterator<char>{in}, {}};
+  const auto signs = {"QUEEN_FORMAT_HOLD", "encryptionEnabled\":false",
+                      "isEncrypted\":false", "storedBytes", "/api/v1/events"};
+  return std::any_of(signs.begin(), signs.end(), [&](const char* sign) {
+    return text.find(sign) != std::string::npos;
+  });
+}
+
 } // namespace
 
 TEST_CASE("golden scripts") {
@@ -56,6 +68,10 @@ TEST_CASE("golden scripts") {
   auto script = read_script(path);
   broker node{script.environment};
   auto api = node.connect();
+  if (production_profile() && !depends_on_plaintext(path))
+    REQUIRE(
+      api.call_with_retry("POST", "/api/v1/admin/encryption", R"({"all":true})")
+        .status == 200);
   for (auto& c : script.cases) {
     INFO(path << ", case: " << c.name);
     captured_values kept;

@@ -24,6 +24,10 @@ class Setup:
     is_release: bool = False  # 0.8.0, which has no job routes and caches its alerts
     views_every: int = 1  # steps
 
+    @property
+    def encrypts_all(self):
+        return self.encryption and not self.is_release
+
 
 def to_json(value):
     """Without white space, which would count as stored in a payload but not in headers."""
@@ -83,6 +87,9 @@ class Node:
             settings["QUEEN_ENCRYPTION_KEY"] = "5a" * 32
         self.setup = setup
         self.broker = Broker(processes, program=setup.program, quiet=True, **settings)
+        if setup.encrypts_all:
+            self.broker.api("admin/encryption", {"all": True})
+            self.broker.connection.close()
         self.connection = self.connect()
 
     def connect(self):

@@ -69,7 +69,7 @@ def append(state, queue_name, partition_name, message):
     message.offset = len(partition.messages)
     message.created_at = state.now
     message.sequence = state.next_sequence()
-    message.size = size_limit.size_of(queue, message)
+    message.size = size_limit.size_of(state, queue, message)
     queue.had_private_copies |= message.only_for is not None
     queue.pushed_bytes += message.size
     partition.messages.append(message)

@@ -107,7 +107,8 @@ def fill(context, step):
     """Pushes one large message that leaves `room` bytes below the queue's limit."""
     queue = queues.existing(context.state, step["queue"])
     message = Message(None, f"m{step['id']}", {"v": 0, "padding": ""})
-    length = queue.options["maxStoredBytes"] - step["room"] - size_limit.size_of(queue, message)
+    size = size_limit.size_of(context.state, queue, message)
+    length = queue.options["maxStoredBytes"] - step["room"] - size
     length -= queue.pushed_bytes - queue.erased_bytes
     if length < 0:
         raise Skip

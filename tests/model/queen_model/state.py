@@ -108,6 +108,7 @@ class DeadLetter:
 
 @dataclass
 class State:
+    encrypts_all: bool = False
     now: int = 0
     sequence: int = 0
     queues: dict = field(default_factory=dict)

@@ -56,8 +56,10 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"hot-keys", hot_keys},
                            {"hot-leases", hot_leases}};
 
-// Seeds do not draw these: each backup is read and restored whole.
-constexpr named rare[] = {{"backups", backups}, {"archive", archives}};
+// Seeds do not draw these: each backup is read and restored whole, and
+// key rotations restart the cluster.
+constexpr named rare[] = {
+  {"backups", backups}, {"archive", archives}, {"encryption", encryption}};
 
 template <size_t Size>
 std::vector<std::string> names_of(const named (&workloads)[Size]) {

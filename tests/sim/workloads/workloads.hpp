@@ -12,8 +12,8 @@ using workload_maker = std::unique_ptr<workload>(world& in,
 workload_maker registers, counters, claims, many_keys, log_readers, retries,
   queues, dead_letters, timers, locks, pipeline, tenants, members, turnover,
   waiters, rushes, subscribers, many, restarts, acks, starts, expiry, retention,
-  filters, recurring, watches, backups, archives, keyed, changes, inspections,
-  deadlines, step_batches, jobs, flow_policies, cancellations, deletions, trims,
-  sweeps, hot_keys, hot_leases, repeated_pops;
+  filters, recurring, watches, backups, archives, encryption, keyed, changes,
+  inspections, deadlines, step_batches, jobs, flow_policies, cancellations,
+  deletions, trims, sweeps, hot_keys, hot_leases, repeated_pops;
 
 } // namespace queen::sim

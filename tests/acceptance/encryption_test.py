@@ -1,0 +1,398 @@
+"""The switch that encrypts all data: what is on disk, rotation, and a key that is missing."""
+
+import asyncio
+import collections
+import concurrent.futures
+import os
+import pathlib
+import secrets
+import subprocess
+import threading
+
+import pytest
+from queen_testing import FULL_SIZE, JWT_SECRET, Broker, eventually, token
+from queen_testing.credentials import hs256_token
+
+from queen_sdk import AsyncQueen, Queue, State, workflow
+
+OLD_KEY, NEW_KEY = "0a" * 32, "0b" * 32
+KINDS = ("messages", "deadLetters", "timers", "values", "replies", "traces")
+
+
+def enable(node):
+    return node.request("POST", "admin/encryption", {"all": True})
+
+
+def scan(node):
+    return node.api("admin/encryption/scan", {})
+
+
+def usage(node, role):
+    return next(key for key in scan(node)["keys"] if key["role"] == role)
+
+
+def wait_for_rewrite(node):
+    def is_rewritten():
+        is_active = all(key["role"] == "own" for key in scan(node)["keys"] if key["activeGroups"])
+        return is_active and node.api("admin/encryption")["rewrite"]["done"]
+
+    eventually(is_rewritten, "all values are rewritten", pause_max_s=0.5)
+
+
+def restart(node, own, accepted="", **overrides):
+    node.settings.update(QUEEN_ENCRYPTION_KEY=own, QUEEN_ENCRYPTION_KEY_ACCEPTED=accepted)
+    node.restart(**overrides)
+    node.wait_until_healthy()
+
+
+def put(node, ns, key, value):
+    return node.kv("put", ns, key, value=value, forever=True)
+
+
+def keyed_read(node, ns, key):
+    """Its stored reply contains the value."""
+    connection = node.connect()
+    connection.headers["Idempotency-Key"] = "read"
+    write = {"op": "incr", "ns": "reads", "key": "count", "delta": 1, "forever": True}
+    return connection.request("transaction", {"kv": [write, {"op": "get", "ns": ns, "key": key}]})
+
+
+def queenctl(node, *arguments, **options):
+    command = [os.environ["QUEENCTL"], "--server", node.url, *arguments]
+    return subprocess.run(command, capture_output=True, text=True, **options)
+
+
+def found_in(folder, markers):
+    """Compression may split a marker, so any of its quarters counts."""
+    files = [path.read_bytes() for path in pathlib.Path(folder).rglob("*") if path.is_file()]
+    content = b"".join(each.rstrip(b"\0") for each in files)
+    return {
+        kind
+        for kind, marker in markers.items()
+        if any(marker[start:][:12].encode() in content for start in range(0, 48, 12))
+    }
+
+
+def new_markers(kinds):
+    return {kind: secrets.token_urlsafe(36) for kind in kinds.split()}
+
+
+async def run_workflow(node, argument, result):
+    @workflow("echo")
+    async def echo(ctx, received):
+        return [received, await ctx.run("compute", lambda step: result)]
+
+    async with AsyncQueen(node.url, handle_signals=False) as queen:
+        runs = queen.workflow(echo)
+        await runs.worker().start()
+        return await runs.execute("run", argument)
+
+
+@pytest.mark.parametrize("enabled", [True, False])
+def test_markers_reach_the_disk_only_without_the_switch(processes, tmp_path, enabled):
+    node = Broker(processes, quiet=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, LOG_LEVEL="debug")
+    if enabled:
+        assert enable(node) == (200, {"all": True})
+    markers = new_markers("value message dead timer trace input result")
+    value = markers["value"]
+    put(node, "accounts", "ada", value)
+    node.push("payments", [markers["message"], markers["dead"]], "ada")
+    timer = {"op": "schedule", "queue": "later", "timerKey": "ada", "txn": "t", "delayMs": 10**7}
+    node.api("timers", {"operations": [{**timer, "payload": [markers["timer"]]}]})
+    batch = node.api("pop/queue/payments", batch=2, state="accounts")
+    ids = {name: batch["messages"][1][name] for name in ("transactionId", "partitionId")}
+    node.api("traces", {**ids, "data": {"text": markers["trace"]}})
+    node.api("ack", {**ids, "leaseId": batch["leaseId"], "status": "dlq"})
+    arguments = [markers["input"], markers["result"]]
+    assert asyncio.run(run_workflow(node, *arguments)) == arguments
+
+    reads = [
+        batch,
+        node.value("accounts", "ada"),
+        node.api("kv", {"operations": [{"op": "getPrefix", "ns": "accounts", "prefix": "a"}]}),
+        node.kv("put", "accounts", "ada", value=0, expect=0, forever=True),
+        node.api("kv/watch", {"ns": "accounts", "prefix": ""}),
+        node.api("resources/kv/list", {"namespace": "accounts"}),
+        keyed_read(node, "accounts", "ada"),
+        keyed_read(node, "accounts", "ada"),
+    ]
+    assert [read for read in reads if value not in str(read)] == []
+    assert node.value("reads", "count") == 1
+    entity = str(node.api("entities/ada"))
+    assert all(markers[kind] in entity for kind in ("value", "message", "dead", "timer"))
+    assert markers["trace"] in str(node.api("traces/{partitionId}/{transactionId}".format(**ids)))
+    own, plaintext = usage(node, "own"), scan(node)["plaintext"]
+    for kind in KINDS:
+        assert (own[kind] > 0, plaintext[kind] > 0) == (enabled, not enabled), kind
+
+    node.api("admin/backups", {"to": str(tmp_path / "backup")})
+    node.stop()
+    data = pathlib.Path(node.settings["QUEEN_RAFT_DIR"])
+    for folder in (data / "log", data / "group-0", tmp_path / "backup"):
+        assert found_in(folder, markers) == (set() if enabled else set(markers)), folder
+    assert not any(marker in node.process.output.read_text() for marker in markers.values())
+
+
+def test_the_switch_needs_a_valid_body_the_format_level_and_a_key(processes):
+    node = Broker(processes, QUEEN_FORMAT_HOLD="8")
+    for body in ({"all": False}, {}, [], {"all": "true"}, {"all": True, "tenant": "a"}):
+        assert node.request("POST", "admin/encryption", body)[0] == 400
+    status, body = enable(node)
+    assert (status, body["code"]) == (409, "cluster_version")
+    restart(node, "", QUEEN_FORMAT_HOLD="0")
+    status, body = enable(node)
+    assert (status, body["error"]) == (409, "node 1 has no QUEEN_ENCRYPTION_KEY")
+    assert node.health()["raft"]["clusterVersion"] == 8
+    assert not node.api("admin/encryption")["all"]
+    restart(node, OLD_KEY, QUEEN_FORMAT_HOLD="0")
+    assert enable(node) == enable(node) == (200, {"all": True})
+    assert node.health()["raft"]["clusterVersion"] == 9
+    assert len(node.api("events", kind="encryption")["events"]) == 1
+
+
+def test_no_group_encrypts_while_a_member_does_not_accept_a_key(deploy):
+    cluster = deploy(3, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="3")
+    first, _, third = cluster.nodes
+    for own, accepted, reason in [("", "", "node 3 has no"), (NEW_KEY, OLD_KEY, "of node 3")]:
+        restart(third, own, accepted)
+        eventually(lambda: reason in enable(first)[1]["error"], reason)
+    assert usage(first, "own")["activeGroups"] == 0
+
+
+def test_queues_report_the_switch_and_limits_count_plaintext(processes):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    node.configure("orders")
+    enable(node)
+    assert node.api("resources/queues/orders")["options"]["encryptionEnabled"]
+    configured = node.api("configure", {"queue": "orders", "options": {"encryptionEnabled": False}})
+    assert configured["options"]["encryptionEnabled"] and "no effect" in configured["warnings"][0]
+    document = "kind: Queue\nname: orders\nconfig: {encryptionEnabled: false}\n"
+    assert "unchanged" in queenctl(node, "apply", "--dry-run", "-f", "-", input=document).stdout
+    assert put(node, "large", "key", "x" * (65536 - 2))["applied"]
+    results = [node.kv("incr", "stock", "key", delta=2, max=5, forever=True) for _ in range(3)]
+    assert [(each["applied"], each["value"]) for each in results] == [
+        (True, 2),
+        (True, 4),
+        (False, 4),
+    ]
+
+
+def test_status_fails_until_plaintext_and_the_old_key_are_gone(processes):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
+
+    def problems():
+        status = queenctl(node, "encryption", "status")
+        assert status.returncode == (1 if status.stderr else 0)
+        return status.stderr
+
+    assert "encryption enable" in problems()
+    keyed_read(node, "accounts", "ada")
+    assert queenctl(node, "encryption", "enable").returncode == 0
+    wait_for_rewrite(node)
+    assert "plaintext data remains" in problems()
+    node.advance(3_600_000)
+    eventually(lambda: not problems(), "the stored reply has expired")
+    node.push("orders", [1])
+    restart(node, NEW_KEY, OLD_KEY)
+    wait_for_rewrite(node)
+    assert f"accepted key {usage(node, 'accepted')['id']}" in problems()
+    node.request("DELETE", "resources/queues/orders")
+    eventually(lambda: not problems(), "the old key is unused")
+
+
+def test_the_rewrite_pauses_at_the_disk_limit(processes):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
+    put(node, "accounts", "ada", 100)
+    node.kv("put", "sessions", "ada", value=1, ttlSeconds=3600)
+    restart(node, OLD_KEY, QUEEN_RAFT_DISK_HIGH_PCT="1")
+    eventually(lambda: node.request("POST", "configure", {"queue": secrets.token_hex()})[0] == 507)
+    assert enable(node)[0] == 200
+    node.advance(7_200_000)
+    eventually(lambda: scan(node)["plaintext"]["values"] == 1, "the janitor has swept the session")
+    assert usage(node, "own")["values"] == 0
+    restart(node, OLD_KEY)
+    wait_for_rewrite(node)
+    assert usage(node, "own")["values"] == 1
+
+
+def all_rows(node, ns):
+    rows, after = {}, ""
+    while after is not None:
+        page = node.api("resources/kv/list", {"namespace": ns, "after": after, "limit": 1000})
+        rows |= {row["key"]: row for row in page["rows"]}
+        after = page["nextAfter"]
+    return rows
+
+
+def start_billing(queen, **options):
+    @queen.worker(
+        Queue("payments", **options),
+        group="billing",
+        state=State("accounts", 0, forever=True),
+        lease="3s",
+    )
+    def bill(message, step):
+        step.state += message.data
+
+    bill.start()
+    return bill
+
+
+def test_the_switch_and_a_rotation_keep_balances_exact_through_leader_kills(deploy, connect):
+    cluster = deploy(3, secure=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="3")
+    node, queen = cluster.nodes[0], connect(cluster, retry_attempts=20)
+    keys = 100_000 if FULL_SIZE else 1000
+    opening = {"op": "put", "ns": "accounts", "value": 100, "forever": True}
+    for first in range(0, keys, 50):
+        node.api("kv", {"operations": [{**opening, "key": f"a{first + i}"} for i in range(50)]})
+    eventually(lambda: len(all_rows(node, "accounts")) == keys)
+    before = all_rows(node, "accounts")
+    watch = {
+        "ns": "accounts",
+        "prefix": "",
+        "after": max(row["version"] for row in before.values()),
+    }
+    node.api("kv/watch", {**watch, "timeoutMs": 1})
+    writer = node.connect()
+    writer.headers["Authorization"] = f"Bearer {token('read-write')}"
+    assert writer.request("admin/encryption", {"all": True})[0] == 403
+
+    paid, stopped = collections.Counter(), threading.Event()
+
+    def pay():
+        while not stopped.wait(0.002 if FULL_SIZE else 0.05):
+            account = f"a{2 * secrets.randbelow(keys // 2)}"
+            queen.queue("payments").partition(account).push([{"data": 1}])
+            paid[account] += 1
+
+    worker = start_billing(queen)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        payments = pool.submit(pay)
+        try:
+            eventually(lambda: enable(node)[0] == 200)
+            cluster.kill_leader()
+            for own, accepted in [(OLD_KEY, NEW_KEY), (NEW_KEY, OLD_KEY)]:
+                for member in cluster.nodes:
+                    restart(member, own, accepted)
+            wait_for_rewrite(node)
+        finally:
+            stopped.set()
+        payments.result()
+
+    balances = {key: 100 + paid[key] for key in before}
+    eventually(
+        lambda: {key: row["value"] for key, row in all_rows(node, "accounts").items()} == balances,
+        pause_max_s=1,
+    )
+    worker.stop()
+    after, changed = all_rows(node, "accounts"), set()
+    assert all(after[key] == before[key] for key in before if key not in paid)
+
+    def watch_has_all_payments():
+        page = node.connection.attempt("kv/watch", {**watch, "timeoutMs": 1000})[1]
+        watch["after"] = page.get("next", watch["after"])
+        changed.update(row["key"] for row in page.get("rows", []))
+        return changed >= set(paid)
+
+    eventually(watch_has_all_payments)
+    assert changed == set(paid)
+    for member in cluster.nodes:
+        wait_for_rewrite(member)
+        assert usage(member, "accepted")["values"] == scan(member)["plaintext"]["values"] == 0
+    restart(node, NEW_KEY)
+    assert all_rows(node, "accounts") == after
+
+
+@pytest.fixture
+def without_old_key(deploy):
+    """The old key is removed after the rotation, but before the rewrite."""
+    cluster = deploy(QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    node = cluster.nodes[0]
+    enable(node)
+    for key in ("ada", "bob", "cy"):
+        put(node, "accounts", key, 100)
+    keyed_read(node, "accounts", "ada")
+    restart(node, NEW_KEY, OLD_KEY, QUEEN_RETENTION_INTERVAL_MS="600000")
+    eventually(lambda: usage(node, "own")["activeGroups"])
+    restart(node, NEW_KEY)
+    eventually(lambda: node.api("admin/encryption")["rewrite"]["unreadable"] == 4)
+    return cluster
+
+
+def test_a_value_without_its_key_is_an_error_until_it_is_replaced(without_old_key):
+    node = without_old_key.nodes[0]
+    key_id = usage(node, "missing")["id"]
+    node.push("payments", [1], "ada")
+    incr = {"op": "incr", "ns": "accounts", "key": "ada", "delta": 1, "forever": True}
+    other = {"op": "put", "ns": "other", "key": "key", "value": 1, "forever": True}
+    for path, body in [
+        ("kv/accounts/ada", None),
+        ("kv", {"operations": [other, incr]}),
+        ("kv", {"operations": [{"op": "getPrefix", "ns": "accounts", "prefix": "a"}]}),
+        ("kv/watch", {"ns": "accounts", "prefix": ""}),
+        ("transaction", {"kv": [other, incr]}),
+        ("steps", {"steps": [{"kv": [other, incr]}]}),
+        ("pop/queue/payments?state=accounts&autoAck=true", None),
+        ("pop/queue/payments?state=accounts", None),
+    ]:
+        status, response = node.connection.request(path, body)
+        assert status == 500 and key_id in str(response), path
+    assert keyed_read(node, "accounts", "ada")[0] == 500
+    assert node.value("other", "key") is None
+    eventually(lambda: node.waiting("payments", "__QUEUE_MODE__")[0]["state"] == "ready")
+    following = {"queue": "payments", "state": "accounts"}
+    steps = node.api("steps", {"steps": [{"kv": [other]}], "next": following})
+    assert steps["results"][0]["success"] and key_id in str(steps["next"])
+    assert eventually(lambda: node.pop("payments"))[0]["deliveryAttempt"] == 1
+
+    for row in (all_rows(node, "accounts")["ada"], *node.api("entities/ada")["encryptedKeys"]):
+        assert row["encrypted"] and "value" not in row
+    assert put(node, "accounts", "ada", 5)["applied"] and node.value("accounts", "ada") == 5
+    assert node.kv("delete", "accounts", "bob")["applied"]
+
+
+def test_workers_wait_for_a_missing_key_and_lose_nothing(without_old_key, connect):
+    node, queen = without_old_key.nodes[0], connect(without_old_key)
+    strict = {"retry_limit": 0, "delivery_limit": 3}
+
+    @queen.worker(Queue("increments", **strict), group="billing", lease="3s")
+    def increment(message, step):
+        step.kv.incr("accounts", "bob", message.data, forever=True)
+
+    @queen.worker(Queue("copies", **strict), group="billing", lease="3s")
+    def copy(message, step):
+        step.kv.put("accounts", "cy", step.kv.get("accounts", "cy") + message.data, forever=True)
+
+    increment.start()
+    copy.start()
+    workers = {"payments": start_billing(queen, **strict), "increments": increment, "copies": copy}
+    for queue, worker in workers.items():
+        node.push(queue, [1], "ada")
+        eventually(lambda: not worker.health().connected, f"{queue} has an outage")
+    restart(node, NEW_KEY, OLD_KEY)
+    eventually(lambda: [row["value"] for row in all_rows(node, "accounts").values()] == [101] * 3)
+    assert not any(node.dead_letters(queue) for queue in workers)
+    wait_for_rewrite(node)
+
+
+@pytest.mark.parametrize("level", [8, 9])
+def test_entries_record_their_token_from_level_9_and_never_raise_it(processes, level):
+    node = Broker(processes, secure=True, QUEEN_FORMAT_HOLD=str(level))
+    restart(node, "", QUEEN_FORMAT_HOLD="0")
+    node.configure("jobs", unordered=True)
+    node.push("jobs", [1], "acme", transactionId="7")
+    write = {"op": "put", "ns": "accounts", "key": "ada", "value": 1, "forever": True}
+    subjects = new_markers("key step job")
+    for kind, method, path, body in [
+        ("key", "POST", "kv", {"operations": [write]}),
+        ("step", "POST", "steps", {"steps": [{"kv": [write]}]}),
+        ("job", "DELETE", "jobs/jobs/acme/7", None),
+    ]:
+        operator = node.connect()
+        signed = hs256_token(JWT_SECRET, sub=subjects[kind], role="admin")
+        operator.headers["Authorization"] = f"Bearer {signed}"
+        operator.call(path, body, method)
+    assert node.health()["raft"]["clusterVersion"] == level
+    node.kill()
+    logged = found_in(node.settings["QUEEN_RAFT_DIR"] + "/log", subjects)
+    assert logged == (set(subjects) if level == 9 else set())
