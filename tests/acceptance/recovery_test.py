@@ -63,7 +63,6 @@ def survivors(deploy):
 def test_survivors_that_start_together_continue_from_the_newest_log(survivors):
     for node in reversed(survivors):
         node.start(QUEEN_RAFT_RECOVER="true")
-        eventually(node.health)
     for node in survivors:
         assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
     survivors[0].restart(QUEEN_RAFT_RECOVER="true")

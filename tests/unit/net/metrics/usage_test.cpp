@@ -132,11 +132,10 @@ TEST_CASE("an ack counts every message that it completes") {
 }
 
 TEST_CASE("queues beyond the row limit share one row") {
-  auto store = new_store();
-  request_counters counter;
+  usage_counter counter;
   for (size_t i = 0; i < usage_counter::rows_max + 10; ++i)
-    counter.record_reply(pushes("q" + std::to_string(i), 1),
-                         successful_reply(1), {*store});
+    counter.count(
+      *facts_of(pushes("q" + std::to_string(i), 1), successful_reply(1)));
   CHECK(counter.rows().size() == usage_counter::rows_max + 1);
   CHECK(counter.rows().at({tenant, {}, {}})[metric::push_messages] == 10);
 }
