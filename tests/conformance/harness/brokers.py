@@ -83,6 +83,14 @@ class ManualBroker(Broker):
         now = self.advance(0)["now"]
         return min(millis_between(now, row["until"]) for row in rows)
 
+    def advance_to_deadline(self, millis):
+        """Advances to the next deadline, but by at most `millis`. Returns the distance."""
+        clock = self.advance(0)
+        if clock["next"]:
+            millis = min(millis, max(1, millis_between(clock["now"], clock["next"]["at"])))
+        self.advance(millis)
+        return millis
+
     def skip_retry_delay(self, queue):
         """Advances the clock to the end of the next retry delay, and returns its length."""
         delay_ms = self.remaining_ms(queue, "retry delay")

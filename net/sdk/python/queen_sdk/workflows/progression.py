@@ -160,7 +160,7 @@ class Progression:
     async def _read_permits(self, ops: list[str]) -> list[object]:
         run = self._run
         reads = (run.step.kv.get(run.resources.tasks, f"{run.uid}:{op}") for op in ops)
-        return await asyncio.gather(*reads)
+        return list(await asyncio.gather(*reads))
 
     async def _deliver(self, plan: TurnPlan, entry: Entry | None) -> None:
         run, replay, engine = self._run, self._replay, self._engine
