@@ -62,11 +62,13 @@ void print_finding(command_context& ctx, const json_value& finding) {
   const bool counts_messages = client::find(finding, "group") ||
                                client::text_at(finding, "rule") == "unread";
   auto count = counts_messages ? client::number_at(finding, "count") : 0;
-  ctx.out.heading(
-    client::text_at(finding, "level"),
-    fmt::format("{}{}{}", client::text_at(finding, "title"),
-                age_suffix(finding),
-                count > 0 ? fmt::format(", {:.0f} messages", count) : ""));
+  ctx.out.heading(client::text_at(finding, "level"),
+                  fmt::format("{}{}{}", client::text_at(finding, "title"),
+                              age_suffix(finding),
+                              count > 0
+                                ? fmt::format(", {:.0f} message{}", count,
+                                              count == 1 ? "" : "s")
+                                : ""));
   ctx.out.line("       " + client::text_at(finding, "why"));
   for (auto& action : client::list_at(finding, "actions").GetArray())
     print_action(ctx, action);

@@ -17,7 +17,7 @@ import { messageLink, partitionLink } from "../lib/navigation";
 import { setParams, useRoute } from "../lib/router";
 import { display, joinNames, summarizeJson } from "../lib/text";
 
-type Columns<List extends Exclude<keyof Entity, "name">> = Column<Entity[List][number]>[];
+type Columns<List extends Exclude<keyof Entity, "name">> = Column<NonNullable<Entity[List]>[number]>[];
 
 const matchingRule =
   "Keys, partitions and timer keys match if they equal the name, or continue it with “/” or “:”. Payloads and transaction ids are not searched.";
