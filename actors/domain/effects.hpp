@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/commands.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "persistence/format_level.hpp"
 
 #include <algorithm>
@@ -363,7 +364,6 @@ struct erase_partitions {
 #define EFFECT(name, ...) , name
 using effect = one_of<void
 #include "actors/domain/operations.def"
-#include "actors/domain/feature_levels.hpp"
 >;
 // clang-format on
 

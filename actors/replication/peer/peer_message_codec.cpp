@@ -1,5 +1,6 @@
 // Wire format of a peer message: format level (1 byte), Raft group, message
 // number (1 byte, from operations.def), then the fields as field_codec.hpp
+// encodes them.
 // The level is the lowest one that can express the message. Before sending a
 // newer message, the sender must know that the peer supports it.
 
@@ -22,13 +23,12 @@ namespace queen::domain {
     static constexpr uint8_t number = on_the_wire;                             \
     static constexpr format_level since = first;                               \
   };
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.def"
 
 } // namespace queen::domain
 
 static_assert(queen::domain::operation<queen::actors::peer_query>::since ==
-              feature::peer_queries);
+              queen::feature::peer_queries);
 
 namespace queen::raft {
 
