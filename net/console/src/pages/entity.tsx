@@ -155,7 +155,9 @@ function EntityDetails({ entity, widened }: { entity: Entity; widened: boolean }
           {joinNames([...new Set(entity.encryptedKeys.map(row => display(row.namespace, 40)))])}.
         </Callout>
       )}
-      {!describeEntity(entity) && !entity.encryptedKeys && <EmptyState title="Nothing found under this name" />}
+      {!describeEntity(entity) && !entity.encryptedKeys && (
+        <EmptyState title="Nothing found under this name" />
+      )}
       {runs.length > 0 && (
         <Card title="Workflow runs" flush>
           <RunTable runs={runs} />
