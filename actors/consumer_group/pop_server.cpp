@@ -5,6 +5,7 @@
 #include "actors/domain/where.hpp"
 #include "actors/protocol/lease_record.hpp"
 #include "actors/protocol/own_entries.hpp"
+#include "actors/protocol/state_encryption.hpp"
 #include "config/ensure.hpp"
 
 namespace queen::actors {
@@ -229,6 +230,7 @@ void pop_server::commit(ticket_id ticket) {
   if (const auto& command = pop.command(); !command.name.nil())
     proposal.entry->effects.push_back(
       lease_record(command.name, command.request_id));
+  encrypt_entry(*proposal.entry, parts_.context);
   parts_.self->send(parts_.context.raft, std::move(proposal));
   pop.release_hold();
 }

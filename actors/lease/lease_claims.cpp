@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/payloads.hpp"
 #include "actors/protocol/reply_details.hpp"
 
 namespace queen::actors {
@@ -50,8 +51,27 @@ lease_state::claim_grant grant_of(const group_context& context,
   return grant;
 }
 
+result<void> check_payload_keys(const selected_batch& batch,
+                                const persistence::payload_key_ptr& keys) {
+  for (const auto& message : batch.messages) {
+    if (!persistence::payload_key::is_encrypted(message.payload))
+      continue;
+    const auto id = keys ? keys->key_of(message.payload) : std::nullopt;
+    if (!id || !keys->has(*id))
+      return domain::decryption_error(message.payload);
+  }
+  return {};
+}
+
 claim_reply grant_batch(lease_data& lease, const claim& request,
                         selected_batch batch, bool suspect) {
+  // Messages that are committed on delivery cannot be handed back.
+  if (request.auto_ack)
+    if (const auto readable =
+          check_payload_keys(batch, lease.context.store->payload_key);
+        !readable)
+      return request.reply(lease.identity.partition,
+                           claims::read_failed{readable.reason()});
   auto& messages = batch.messages;
   claims::granted outcome{static_cast<uint32_t>(messages.size()), 0, suspect};
   for (const auto& message : messages)

@@ -51,6 +51,18 @@ void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
 }
 
 std::optional<domain::reply>
+named_pops::reply_to_resent(const domain::pop& pop) const {
+  if (auto batch = router_.find_stored(pop))
+    return batch;
+  // Request ids begin with their time.
+  const auto other = running_.find(pop.name);
+  if (other != running_.end() && pop.request_id < other->second &&
+      locks_.is_in_use(pop.name))
+    return no_batch(pop);
+  return std::nullopt;
+}
+
+std::optional<domain::reply>
 named_pops::find_record(const domain::uuid& key) const {
   return queries::find_stored_result(*context_->store, context_->now(), key, 0);
 }

@@ -23,6 +23,9 @@ public:
   void serve(const pop_ptr& pop, domain::reply_to client,
              std::vector<released_partition> released = {},
              sync_hold_ptr hold = nullptr);
+  /// For an attempt that its node has resent: the batch that it has leased, or
+  /// an empty one if its client has moved on. None: it must be served.
+  std::optional<domain::reply> reply_to_resent(const domain::pop& pop) const;
   /// Ends a pop that waits for another attempt. Returns false if there is none
   /// with this id.
   bool cancel(const domain::uuid& request_id);

@@ -11,6 +11,26 @@
 
 namespace queen::actors {
 
+namespace {
+
+// What the consumer group adds to the first reply.
+void add_group_settings(const persistence::store& store, const domain::pop& pop,
+                        domain::pop_reply& batch) {
+  const auto& name = batch.partitions.front().queue;
+  if (const auto group =
+        stored_subscription(store, pop.tenant, name, pop.group)) {
+    if (group->conflation || pop.conflation)
+      batch.conflates = group->conflation;
+    batch.filters = !group->where.empty();
+  }
+  const auto queue = domain::read_row<domain::queue_record>(
+    store, domain::key::queue(pop.tenant, name));
+  if (pop.autopilot && queue && queue->options.unordered)
+    batch.partitions_max = std::min(pop.batch, domain::pop_partitions_max);
+}
+
+} // namespace
+
 void read_partition_state(const persistence::store& store, domain::time_us now,
                           const domain::pop& pop, domain::pop_reply& batch) {
   if (pop.state_namespace.empty())
@@ -80,6 +100,8 @@ pop_router::find_stored(const domain::pop& pop) const {
   if (!batch)
     return stored;
   read_partition_state(*context_->store, context_->now(), pop, *batch);
+  if (!pop.name.nil())
+    add_group_settings(*context_->store, pop, *batch);
   if (!can_reply_with_details(*context_))
     for (auto& popped : batch->partitions)
       popped.retries.reset();

@@ -113,8 +113,7 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
       {self, context_, queues_, registry_, log_, launcher_, work_, keys_}),
     flows_(self, context_, queues_, registry_, log_),
     pops_(self, context_, queues_, registry_, log_, keys_, leases_),
-    steps_({self, context_, planner_, launcher_, pops_, named_pops_, keys_,
-            work_}) {}
+    steps_({self, context_, planner_, launcher_, named_pops_, keys_, work_}) {}
 
 // -- ordering -----------------------------------------------------------------
 
@@ -125,7 +124,7 @@ sequencer::find_stored_reply(const domain::command& command) const {
                                        transaction->log_id(),
                                        transaction->fingerprint);
   if (auto pop = std::get_if<domain::pop>(&command))
-    return pops_.find_stored(*pop);
+    return named_pops_.reply_to_resent(*pop);
   return std::nullopt;
 }
 
@@ -151,8 +150,14 @@ std::optional<domain::uuid> sequencer::reserve(request& received) {
       lock_until_reply(transaction->key_id, received);
     return std::nullopt;
   }
-  if (const auto* cancellation = std::get_if<domain::cancel_job>(&command))
-    return job_locks{*cancellation}.blocking_key(keys_);
+  if (const auto* cancellation = std::get_if<domain::cancel_job>(&command)) {
+    // Its transaction must not wait for a deletion while it pins the name.
+    const auto queue =
+      lock_key::queue(cancellation->tenant, cancellation->queue);
+    return keys_.is_locked(queue)
+             ? std::optional{queue}
+             : job_locks{*cancellation}.blocking_key(keys_);
+  }
   const auto group_key = group_change_key(command);
   if (group_key)
     for (const auto& needed : {*group_key, lock_key::cleanup()})

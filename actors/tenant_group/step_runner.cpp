@@ -154,7 +154,8 @@ void step_runner::start(std::shared_ptr<const domain::commit_steps> command,
   auto results = std::make_shared<step_results>(
     count, command->next.has_value(), std::move(client));
   if (auto pop = command->pop_part()) {
-    if (auto stored = is_retry ? parts_.pops.find_stored(*pop) : std::nullopt)
+    if (auto stored =
+          is_retry ? parts_.pops.reply_to_resent(*pop) : std::nullopt)
       results->deliver(count, std::move(*stored));
     else
       waiting_pops_.insert_or_assign(
@@ -169,8 +170,8 @@ void step_runner::on_decided(series_decided& series) {
   if (!waiting)
     return;
   auto& pop = waiting.mapped();
-  parts_.named.serve(pop.command, std::move(pop.client),
-                     std::move(series.released), std::move(series.hold));
+  parts_.pops.serve(pop.command, std::move(pop.client),
+                    std::move(series.released), std::move(series.hold));
 }
 
 bool step_runner::cancel_pop(const domain::uuid& request_id) {

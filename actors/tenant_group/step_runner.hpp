@@ -19,8 +19,7 @@ public:
     context_ptr context;
     transaction_planner& planner;
     transaction_launcher& launcher;
-    pop_router& pops;
-    named_pops& named;
+    named_pops& pops;
     key_locks& keys;
     work_queue& work;
   };

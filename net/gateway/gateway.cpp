@@ -69,7 +69,8 @@ void add_ignored(http_response& response, std::string names) {
 // From these, a client learns which of its URLs is the leader's.
 void add_node_ids(http_response& response, raft::node_id self,
                   const actors::group_status& group) {
-  if (!group.has_peers)
+  // A client moves its waiting pops to the leader, which needs their names.
+  if (!group.has_peers || group.level < feature::pop_hints)
     return;
   response.headers.emplace_back("Queen-Node", std::to_string(self));
   if (const auto leader = group.leader.load(); leader != 0)

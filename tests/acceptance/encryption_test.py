@@ -351,6 +351,23 @@ def test_a_value_without_its_key_is_an_error_until_it_is_replaced(without_old_ke
     assert node.kv("delete", "accounts", "bob")["applied"]
 
 
+def test_pops_consume_nothing_that_they_cannot_decrypt(without_old_key):
+    node = without_old_key.nodes[0]
+    node.push("named", [1], "ada")
+    named = node.connect()
+    named.headers["Queen-Pop-Id"] = "one"
+    assert named.request("pop/queue/named?state=accounts&leaseSeconds=600")[0] == 500
+    eventually(lambda: node.connection.call("pop/queue/named"), "the lease is released")
+
+    node.push("unleased", [2], "ada")
+    restart(node, OLD_KEY, NEW_KEY)
+    wait_for_rewrite(node)
+    restart(node, OLD_KEY)
+    assert node.connection.request("pop/queue/unleased?autoAck=true")[0] == 500
+    restart(node, OLD_KEY, NEW_KEY)
+    assert node.connection.call("pop/queue/unleased")["messages"][0]["data"] == 2
+
+
 def test_workers_wait_for_a_missing_key_and_lose_nothing(without_old_key, connect):
     node, queen = without_old_key.nodes[0], connect(without_old_key)
     strict = {"retry_limit": 0, "delivery_limit": 3}

@@ -327,20 +327,22 @@ TEST_CASE("golden bytes of format level 9") {
   };
   add([](auto x) { return command{std::move(x)}; },
       static_cast<const enable_encryption*>(nullptr),
-      static_cast<const add_trace*>(nullptr),
+      static_cast<const pop*>(nullptr), static_cast<const add_trace*>(nullptr),
       static_cast<const cancel_job*>(nullptr),
       static_cast<const retry_jobs*>(nullptr),
       static_cast<const cancel_jobs*>(nullptr),
       static_cast<const replay_dead_letters*>(nullptr),
       static_cast<const set_flow*>(nullptr));
   add([](auto x) { return reply{std::move(x)}; },
-      static_cast<const cancel_jobs_reply*>(nullptr));
+      static_cast<const cancel_jobs_reply*>(nullptr),
+      static_cast<const pop_reply*>(nullptr));
   add(
     [](auto x) {
       return log_entry{
         samples::noon, samples::id(20), {std::move(x)}, 9, "ada"};
     },
     static_cast<const encrypt_all*>(nullptr),
+    static_cast<const put_outcome*>(nullptr),
     static_cast<const rewrite_values*>(nullptr),
     static_cast<const expire_outcomes*>(nullptr));
   const auto progress = test::filler(0, 9).make<rewrite_progress>();

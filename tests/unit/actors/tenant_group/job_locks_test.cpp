@@ -102,4 +102,15 @@ TEST_CASE_METHOD(job_node, "jobs: a cancellation covers a replay in flight") {
   CHECK(consume("audit").empty());
 }
 
+TEST_CASE_METHOD(job_node, "jobs: a cancellation behind a deletion ends") {
+  execute(delayed());
+  begin(delayed());
+  begin(command_for_queue<delete_queue>());
+  const auto cancelled = begin(cancellation());
+  const auto pushed = begin(plain());
+  resume_disk();
+  CHECK(cancelled->reply);
+  CHECK(pushed->reply);
+}
+
 } // namespace job_locks_test

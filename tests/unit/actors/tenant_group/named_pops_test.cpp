@@ -64,6 +64,29 @@ TEST_CASE_METHOD(named_client, "named pop: a repeat replaces a long poll") {
   CHECK(finish<pop_reply>(waiting).lease_id == second.request_id);
 }
 
+TEST_CASE_METHOD(named_client,
+                 "named pop: a resent attempt yields to a later one") {
+  take();
+  const auto stale = std::make_shared<const command>(attempt());
+  advance(1s);
+  auto live = attempt();
+  live.wait = true;
+  const auto waiting = begin(live), resent = std::make_shared<port>();
+  submit message;
+  message.requests.push_back({stale, {resent, 1}, true});
+  caf::anon_send(node().tenant_group_of(0), std::move(message));
+  CHECK(finish<pop_reply>(resent).partitions.empty());
+  CHECK(!waiting->reply);
+}
+
+TEST_CASE_METHOD(named_client, "named pop: a repeat has the group's flags") {
+  push("q", {"a"});
+  auto first = attempt();
+  first.conflation = true;
+  execute(first);
+  CHECK(take().conflates == true);
+}
+
 TEST_CASE_METHOD(named_client, "named pop: an expired lease never returns") {
   push("q", {"a"});
   const auto first = attempt();
