@@ -482,10 +482,10 @@ std::vector<command> workflow_commands() {
     {.name = "workflow show",
      .help = "Show a run's timeline, what it waits for and its last error",
      .arguments = "<name> <id>",
+     .aliases = "describe",
      .flags =
        {{"before-restart", flag_type::number,
          "Show the timeline that ended with this restart, counted from 1"}},
-     .aliases = "describe",
      .run = &show_run},
     {.name = "workflow start",
      .help = "Start a run; exits with 4 if it exists",
