@@ -291,7 +291,7 @@ constexpr route node_series_routes[] = {
        maxLagMs: number | null}]
      workers: [{
        hostname: text
-       workerId: int
+       workerId: int "always 0"
        lastSeen: time
        messagesProcessed: int
        avgEventLoopLagMs: number | null
@@ -314,7 +314,7 @@ constexpr route node_series_routes[] = {
      replicas: [{
        hostname: text
        port: int
-       workerId: text
+       workerId: text "always worker-0"
        timeSeries: [{
          timestamp: time
          sampleCount: int

@@ -417,9 +417,10 @@ constexpr std::string_view queue_series_schemas = R"(
 QueueOps = {
   timeRange: TimeRange
   bucketMinutes: int
-  queues: [text]
+  queues: [text] "the names of the queues"
   nodesMissing: [int]
-  backlog: [{bucket: time, pending: int | null, processing: int | null}]
+  backlog: [{bucket: time, pending: int | null,
+    processing: int | null}] "unconsumed messages by time bucket"
   series: [{
     bucket: time
     queueName: text
@@ -460,7 +461,9 @@ constexpr route queue_series_routes[] = {
    handler<&show_queue_ops>,
    {.id = "getQueueOps",
     .summary = "Returns queue activity over time",
-    .query = R"({queue?: text, series?: bool "false leaves series empty"})",
+    .query = R"({
+         queue?: text "selects only this queue",
+         series?: bool "false leaves series empty"})",
     .shared_query = queue_series_window_query,
     .responses = "200: QueueOps"}},
   {"GET",
@@ -470,7 +473,7 @@ constexpr route queue_series_routes[] = {
    handler<&show_group_ops>,
    {.id = "getGroupOps",
     .summary = "Returns a consumer group's activity over time",
-    .query = "{queue: text, group: text}",
+    .query = R"({queue: text "selects only this queue", group: text})",
     .shared_query = queue_series_window_query,
     .responses = R"(200: {
      timeRange: TimeRange
@@ -480,7 +483,7 @@ constexpr route queue_series_routes[] = {
      nodesMissing: [int]
      series: [{
        bucket: time
-       lag: int | null
+       lag: int | null "unconsumed messages"
        lagSeconds: int | null
        popMessages: int | null
        popEmpty: int | null
@@ -514,7 +517,7 @@ constexpr route queue_series_routes[] = {
    handler<&show_queue_lag>,
    {.id = "getQueueLag",
     .summary = "Returns the time from push to pop, newest first",
-    .query = "{queue?: text}",
+    .query = R"({queue?: text "selects only this queue"})",
     .shared_query = queue_series_window_query,
     .responses = R"(200: [{
      queueName: text
@@ -530,7 +533,7 @@ constexpr route queue_series_routes[] = {
    handler<&show_parked>,
    {.id = "getParkedPops",
     .summary = "Returns long polls over time, by node",
-    .query = "{queue?: text}",
+    .query = R"({queue?: text "selects only this queue"})",
     .shared_query = queue_series_window_query,
     .responses = R"(200: {
      timeRange: TimeRange
@@ -539,9 +542,9 @@ constexpr route queue_series_routes[] = {
        bucket: time
        queueName: text
        hostname: text
-       workerId: int
+       workerId: int "always 0"
        parkedCount: int | null}]
-     replicas: [{hostname: text, workerId: int}]
+     replicas: [{hostname: text, workerId: int "always 0"}]
      nodesMissing: [int]})"}},
   {"GET",
    "/api/v1/analytics/partition-liveness",
@@ -551,9 +554,9 @@ constexpr route queue_series_routes[] = {
    {.id = "getPartitionLiveness",
     .summary = "Counts recently written partitions",
     .query = R"({
-     queue?: text
-     namespace?: text
-     task?: text
+     queue?: text "selects only this queue"
+     namespace?: text "selects queues with this namespace label"
+     task?: text "selects queues with this task label"
      limit?: int "default 20, at most 200"})",
     .responses = R"(200: {
      capturedAt: time
@@ -568,7 +571,7 @@ constexpr route queue_series_routes[] = {
        created24h: int
        oldestWriteAt: time | null
        newestWriteAt: time | null
-       pending: int | null}]})"}},
+       pending: int | null}] "one element per queue"})"}},
 };
 
 } // namespace

@@ -337,18 +337,18 @@ parsed<node_task> show_message_series(const request_context& request) {
 constexpr std::string_view status_pages_schemas = R"(
 TimeRange = {from: time, to: time}
 StatusMessages = {
-  total: int
+  total: int "the number of retained messages"
   pending: int
   processing: int
   completed: int
   deadLetter: int
   unread: int | null
   approximate?: bool
-  failed?: int | null
+  failed?: int | null "not counted; null"
 }
 StatusQueue = {
-  id: digits
-  name: text
+  id: digits "the queue's id"
+  name: text "the queue's name"
   namespace: text
   task: text
   createdAt: time
@@ -374,7 +374,10 @@ constexpr route status_pages_routes[] = {
    handler<&show_status_overview>,
    {.id = "getStatus",
     .summary = "Returns a summary of queues, throughput and nodes",
-    .query = "{queue?: text, namespace?: text, task?: text}",
+    .query = R"({
+         queue?: text "selects only this queue",
+         namespace?: text "selects queues with this namespace label",
+         task?: text "selects queues with this task label"})",
     .shared_query = status_pages_window_query,
     .responses = R"(200: {
      timeRange: TimeRange
@@ -387,11 +390,12 @@ constexpr route status_pages_routes[] = {
        processed: int | null
        ingestedPerSecond: number | null
        processedPerSecond: number | null}]
-     queues: int
+     queues: int "the number of queues"
      messages: StatusMessages
      leases: {active: int}
-     deadLetterQueue: {total: int}
-     workers: [{hostname: text, workerId: int, lastSeen: time}]
+     deadLetterQueue: {total: int "the number of dead letters"} "dead letter
+       counts"
+     workers: [{hostname: text, workerId: int "always 0", lastSeen: time}]
      errors: {ackFailed: int}
      nodesMissing: [int]})"}},
   {"GET",
@@ -402,11 +406,11 @@ constexpr route status_pages_routes[] = {
    {.id = "listQueueStatus",
     .summary = "Lists the message counts of each queue",
     .query = R"({
-     queue?: text
-     namespace?: text
-     task?: text
+     queue?: text "selects only this queue"
+     namespace?: text "selects queues with this namespace label"
+     task?: text "selects queues with this task label"
      limit?: int "default 100"
-     offset?: int})",
+     offset?: int "the number of results to skip"})",
     .responses = "200: {queues: [StatusQueue], pagination: Page}"}},
   {"GET",
    "/api/v1/status/queues/:queue",
@@ -418,17 +422,19 @@ constexpr route status_pages_routes[] = {
     .query = "{includePartitions?: bool}",
     .responses = R"(200: {
      queue: {
-       id: digits
-       name: text
+       id: digits "the queue's id"
+       name: text "the queue's name"
        namespace: text
        task: text
        priority: int
        createdAt: time
-       config: QueueOptions}
-     totals: {partitions: int, consumed: int, messages: StatusMessages}
+       config: QueueOptions} "the queue and its options"
+     totals: {partitions: int,
+       consumed: int "retained messages that were consumed",
+       messages: StatusMessages}
      partitions: [{
-       id: digits
-       name: text
+       id: digits "the partition's id"
+       name: text "the partition's name"
        createdAt: time | null
        messages: StatusMessages
        stats: StatusMessages
@@ -436,7 +442,7 @@ constexpr route status_pages_routes[] = {
        cursor: {totalConsumed: int, batchesConsumed: int}
        lastActivity: time | null
        oldestMessage: time | null
-       newestMessage: time | null}]
+       newestMessage: time | null}] "one element per listed partition"
      partitionsTruncated: bool
      statsAge: int})"}},
   {"GET",
@@ -448,7 +454,7 @@ constexpr route status_pages_routes[] = {
     .summary = "Returns pushed messages over the last 24 hours",
     .query = "{interval?: 'minute' | 'hour' | 'day'}",
     .responses = R"(200: {
-     dataPoints: [{timestamp: time, messages: int | null}]
+     dataPoints: [{timestamp: time, messages: int | null "messages pushed"}]
      interval: text
      from: time
      to: time

@@ -282,7 +282,7 @@ parsed<node_task> list_workers(const request_context& context) {
 
 constexpr std::string_view topology_schemas = R"(
 TopologyQueue = {
-  name: text
+  name: text "the queue's name"
   namespace: text
   task: text
   pushedPerSecond: number "all inflow, including fired timers and replays"
@@ -309,15 +309,16 @@ TopologyEdge = {
   from: text "the queue whose messages were acked"
   group: text
   to: text "the queue that was pushed to"
-  kind: 'push' | 'timer'
+  kind: 'push' | 'timer' "whether messages were pushed or scheduled"
   perSecond: number
   messages: int "since the nodes started"
-  lastSeenAt: time
+  lastSeenAt: time "the time of the latest transaction"
 }
 Bottleneck = {
   queue: text
   group: text
-  reason: 'paused' | 'stalled' | 'failing' | 'slow' | 'draining'
+  reason: 'paused' | 'stalled' | 'failing' | 'slow' | 'draining' "why the
+    group has a backlog"
   message: text
 }
 Topology = {
@@ -326,7 +327,7 @@ Topology = {
   nodesMissing: [int]
   truncated: bool
   queues: [TopologyQueue]
-  groups: [TopologyGroup]
+  groups: [TopologyGroup] "one element per queue and consumer group"
   edges: [TopologyEdge]
   bottleneck: Bottleneck | null
 }
@@ -343,7 +344,7 @@ Worker = {
   failedPerSecond: number
   popped: int
   acked: int
-  failed: int
+  failed: int "failed, retry and dlq acks"
   lastError: text | null
   lastSeenAt: time | null "the last completed pop or ack"
 }
@@ -357,7 +358,8 @@ constexpr route topology_routes[] = {
    handler<&show_topology>,
    {.id = "getTopology",
     .summary = "Returns the pipeline graph with its rates and bottleneck",
-    .query = "{namespace?: text}",
+    .query = R"({
+         namespace?: text "selects queues with this namespace label"})",
     .responses = "200: Topology"}},
   {"GET",
    "/api/v1/workers",
@@ -366,14 +368,16 @@ constexpr route topology_routes[] = {
    handler<&list_workers>,
    {.id = "listWorkers",
     .summary = "Lists the workers of each consumer group",
-    .query = R"({queue?: text, group?: text, limit?: 1..1000 "default 200"})",
+    .query = R"({
+         queue?: text "selects only this queue", group?: text,
+         limit?: 1..1000 "default 200"})",
     .responses = R"(200: {
      capturedAt: time
      windowSeconds: int
      nodesMissing: [int]
      truncated: bool
      total: int "matching workers, including those beyond the limit"
-     workers: [Worker]})"}},
+     workers: [Worker] "one element per queue, consumer group and worker"})"}},
 };
 
 } // namespace

@@ -339,17 +339,17 @@ parsed<node_task> show_retention(const request_context& request) {
 
 constexpr std::string_view workload_schemas = R"(
 Workload = {
-  key?: text
+  key?: text "the queue, namespace or task of this row"
   namespace?: text
   task?: text
-  queues: int
+  queues: int "the number of queues"
   window: {*: number | null}
   series?: {*: [number | null]} "one value per bucket"
-  now: {*: int | null}
+  now: {*: int | null} "current values, by metric"
 }
 Removed = {
   bucket?: time
-  key?: text
+  key?: text "the queue, namespace or task of this row"
   retentionMsgs: int | null
   completedRetentionMsgs: int | null
   evictionMsgs: int | null
@@ -371,15 +371,17 @@ constexpr route workload_routes[] = {
    handler<&show_workload>,
    {.id = "getWorkload",
     .summary = "Returns activity by queue, namespace or task",
-    .query = "{groupBy?: 'queue' | 'namespace' | 'task', series?: bool}",
+    .query = R"({
+         groupBy?: 'queue' | 'namespace' | 'task',
+         series?: bool "false omits the values per bucket"})",
     .shared_query = workload_window_query,
     .responses = R"(200: {
      groupBy: text
      timeRange: TimeRange
      bucketMinutes: int
      buckets: [time]
-     rows: [Workload]
-     tenant: Workload
+     rows: [Workload] "one element per value of groupBy"
+     tenant: Workload "totals over all rows"
      nodesMissing: [int]})"}},
   {"GET",
    "/api/v1/analytics/retention",
@@ -388,14 +390,16 @@ constexpr route workload_routes[] = {
    handler<&show_retention>,
    {.id = "getRetention",
     .summary = "Counts the messages that retention has removed",
-    .query = "{queue?: text, groupBy?: 'queue' | 'namespace' | 'task'}",
+    .query = R"({
+         queue?: text "selects only this queue",
+         groupBy?: 'queue' | 'namespace' | 'task'})",
     .shared_query = workload_window_query,
     .responses = R"(200: {
      timeRange: TimeRange
      bucketMinutes: int
      series: [Removed]
-     totals: Removed
-     rows?: [Removed]
+     totals: Removed "sums over the time range"
+     rows?: [Removed] "one element per value of groupBy"
      nodesMissing: [int]})"}},
 };
 

@@ -189,11 +189,12 @@ constexpr route backups_routes[] = {
     .body = R"({to: text "/backup/monday"})",
     .responses = R"(200: {
      success: bool
-     to: text
+     to: text "the backup's directory"
      node: int
      bytes: int
      tookMs: int
-     groups: [{group: int, index: int, files: int}]
+     groups: [{group: int "the Raft group's id",
+       index: int "the last Raft log index in the backup", files: int}]
      warning?: text "why the backup may vanish from this directory"})"}},
   {"GET",
    "/api/v1/admin/backups/schedule",
@@ -211,11 +212,11 @@ constexpr route backups_routes[] = {
      dueAt: time | null "the next run; in the past until it has succeeded"
      lastError: text | null
      backups: [{
-       name: text
+       name: text "the backup's name"
        complete: bool
-       at?: text
+       at?: text "when the backup was made"
        node?: int
-       version?: text
+       version?: text "the broker's version"
        bytes?: int
        error?: text
        cluster?: text

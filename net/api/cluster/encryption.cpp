@@ -118,7 +118,7 @@ constexpr route encryption_routes[] = {
     .summary =
       "Encrypts all payloads, values, replies and traces, irreversibly",
     .body = R"({all: bool "must be true"})",
-    .responses = "200: {all: bool}"}},
+    .responses = R"(200: {all: bool "whether all data is encrypted"})"}},
   {"GET",
    "/api/v1/admin/encryption",
    access_level::cluster,
@@ -148,14 +148,18 @@ constexpr route encryption_routes[] = {
        role: text "own, accepted or missing"
        inUse: bool "false: this node's data does not need the key"
        activeGroups: int "Raft groups that encrypt new payloads with it"
-       messages: int
+       messages: int "the number of stored messages"
        deadLetters: int
-       timers: int
+       timers: int "the number of timers"
        values: int
        replies: int
-       traces: int}]
-     unidentified: {messages: int, deadLetters: int, timers: int, values: int, replies: int, traces: int}
-     plaintext: {messages: int, deadLetters: int, timers: int, values: int, replies: int, traces: int}})"}},
+       traces: int}] "usage by encryption key"
+     unidentified: {messages: int "the number of stored messages",
+       deadLetters: int, timers: int "the number of timers", values: int,
+       replies: int, traces: int}
+     plaintext: {messages: int "the number of stored messages",
+       deadLetters: int, timers: int "the number of timers", values: int,
+       replies: int, traces: int}})"}},
 };
 
 } // namespace

@@ -52,7 +52,9 @@ constexpr route format_routes[] = {
    {.id = "raiseFormat",
     .summary = "Raises the format level irreversibly",
     .body = "{level: 1..255}",
-    .responses = "200: {level: int, groups: [{group: int, level: int}]}"}},
+    .responses = R"(200: {
+         level: int, groups: [{group: int "the Raft group's id",
+         level: int}]})"}},
 };
 
 } // namespace

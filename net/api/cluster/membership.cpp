@@ -302,11 +302,11 @@ constexpr std::string_view membership_schemas = R"(
 Members = {
   ok?: bool
   groups: [{
-    group: int
+    group: int "the Raft group's id"
     leader: int
     term: int
     members: [{
-      id: int
+      id: int "the node's id"
       voter: bool
       raft: text
       http: text
@@ -334,7 +334,7 @@ Members = {
       raft: text
       http: text
       matched: int
-      lag: int
+      lag: int "log entries behind the leader"
       lastAckMs: int | null
       live: bool
     }]
@@ -364,7 +364,9 @@ constexpr route membership_routes[] = {
    {.id = "addLearner",
     .summary = "Adds a learner, which replicates the log but does not vote",
     .query = membership_query,
-    .body = R"({id: 1..65535, raft: text "host:port", http: text "host:port"})",
+    .body = R"({
+         id: 1..65535 "the node's id", raft: text "host:port",
+         http: text "host:port"})",
     .responses = "200: Members",
     .error_body = "MembersError"}},
   {"POST",

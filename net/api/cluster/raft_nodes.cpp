@@ -161,16 +161,16 @@ Traffic = {receivedBytesPerSec: int, sentBytesPerSec: int}
 RaftNode = {
   clusterId?: uuid | null
   engine?: text
-  version?: text
+  version?: text "the broker's version"
   hostname?: text
   nodeId: int
   self?: int
   leaderId?: int
   term?: int
-  state?: 'leader' | 'follower' | 'candidate'
+  state?: 'leader' | 'follower' | 'candidate' "the node's Raft role"
   role: 'voter' | 'learner'
   singleNode?: bool
-  voters?: int
+  voters?: int "the number of voters"
   local: bool
   reachable: bool
   error: text | null
@@ -215,7 +215,7 @@ RaftNode = {
       snapshot: Traffic
       link: Traffic
       control: Traffic
-    }
+    } "traffic between nodes"
   }
   work?: {
     windowSeconds: int
@@ -225,8 +225,10 @@ RaftNode = {
     connections: {broker: int}
   }
   backup?: {lastSuccessAt: time | null, dueAt: time, lastError: text | null}
-  archive?: {delaySeconds: int, gaps: int, lastGapAt: time | null, lastError: text | null}
-  certificates?: [{setting: text, expiresAt: time | null}]
+  archive?: {delaySeconds: int "how far the archive is behind", gaps: int,
+    lastGapAt: time | null, lastError: text | null}
+  certificates?: [{setting: text,
+    expiresAt: time | null "when the certificate expires"}]
   matchIndex?: int | null
   lagEntries?: int | null
   heartbeatAgeMs?: int | null
@@ -255,7 +257,7 @@ constexpr route raft_nodes_routes[] = {
      self: int
      leaderId: int
      term: int
-     voters: int
+     voters: int "the number of voters"
      members: [RaftNode]})"}},
   {"GET",
    "/api/v1/raft/liveness",

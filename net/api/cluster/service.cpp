@@ -74,11 +74,13 @@ http_response show_openapi() {
 
 constexpr std::string_view service_schemas = R"(
 Health = {
-  status: 'healthy' | 'unhealthy'
+  status: 'healthy' | 'unhealthy' "whether the node is ready to serve"
   engine: text
-  version: text
+  version: text "the broker's version"
   clock: 'system' | 'manual'
-  fork?: {cluster: text, group: int, entry: int "the first entry that the fork lacks"}
+  fork?: {cluster: text "the source cluster's id",
+    group: int "the Raft group's id",
+    entry: int "the first entry that the fork lacks"}
   reason?: text "why the node is unhealthy"
   raft: {
     node: int
@@ -86,28 +88,29 @@ Health = {
     leader: bool "every Raft group has a known leader with a quorum"
     leaderId: int
     term: int
-    applied: int
+    applied: int "the last applied log index"
     commit: int
-    lag: int
+    lag: int "committed log entries not yet applied"
     lagMs: int
     quorumAckMs?: int | null
     storageReady: bool
     clusterVersion: int "the format level"
     kinds: int
-    apply: {failure: text | null, skipped: [any]}
+    apply: {failure: text | null, skipped: [any] "always empty"}
     groups: [{
-      group: int
+      group: int "the Raft group's id"
       role: RaftRole
       leader: int
       term: int
-      applied: int
+      applied: int "the last applied log index"
       commit: int
       restarts: int
     }]
-  }
+  } "this node's Raft state"
 }
 RaftRole = 'leader' | 'follower' | 'learner' | 'candidate' | 'stopped'
-Rate = {total: int, rate: number "per second"}
+Rate = {total: int "the count since the node started",
+  rate: number "per second"}
 )";
 
 constexpr route service_routes[] = {
@@ -126,7 +129,7 @@ constexpr route service_routes[] = {
    handler<&show_status>,
    {.id = "liveness",
     .summary = "Whether the process works, whatever the state of the cluster",
-    .responses = "200: {status: 'ok'}"}},
+    .responses = R"(200: {status: 'ok' "always ok"})"}},
   {"GET",
    "/openapi.json",
    access_level::anonymous,
@@ -145,17 +148,17 @@ constexpr route service_routes[] = {
     .responses = R"(200: {
      uptime: int "seconds"
      requests: Rate
-     messages: Rate
+     messages: Rate "messages pushed"
      memory: {rss: int "bytes"}
      cpu: {user: number "percent", system: number}
      raft: {
        role: RaftRole
-       leader: bool
+       leader: bool "whether a leader is known"
        term: int
-       applied: int
+       applied: int "the last applied log index"
        commit: int
-       lag: int
-       quorumAckMs?: int | null}} or 'text/plain')"}},
+       lag: int "committed log entries not yet applied"
+       quorumAckMs?: int | null} "this node's Raft state"} or 'text/plain')"}},
   {"GET",
    "/status",
    access_level::read_only,
@@ -163,7 +166,7 @@ constexpr route service_routes[] = {
    handler<&show_status>,
    {.id = "ping",
     .summary = "Reports that the process is running",
-    .responses = "200: {status: 'ok'}"}},
+    .responses = R"(200: {status: 'ok' "always ok"})"}},
   {"GET",
    "/auth/me",
    access_level::anonymous,
@@ -174,8 +177,9 @@ constexpr route service_routes[] = {
     .responses = R"(200: {
      standalone: bool
      user: text
-     role: text
-     clusters: [{name: text, role: text}]})"}},
+     role: text "the caller's access role"
+     clusters: [{name: text "the cluster's name",
+       role: text "the caller's access role"}]})"}},
   {"POST",
    "/api/v1/stats/refresh",
    access_level::admin,

@@ -223,7 +223,7 @@ Replayed = {
     message_id: uuid
     transaction_id: text
     queueName: text
-    status: 'queued' | 'duplicate'
+    status: 'queued' | 'duplicate' "whether the message was stored"
     offset: int
   }
   dlqRowRemoved: bool
@@ -248,8 +248,9 @@ constexpr route dead_letter_changes_routes[] = {
     .summary = "Deletes the dead letters of a queue",
     .query = "{queue: text, consumerGroup?: text, signature?: text}",
     .responses =
-      "200: {success: bool, deleted: int, queue: text, consumerGroup: "
-      "text | null}"}},
+      R"(200: {
+         success: bool, deleted: int "dead letters removed", queue: text,
+         consumerGroup: text | null})"}},
   {"POST",
    "/api/v1/dlq/:id/replay",
    access_level::read_write,
@@ -257,8 +258,10 @@ constexpr route dead_letter_changes_routes[] = {
    handler<&parse_replay, &render_replay>,
    {.id = "replayDeadLetter",
     .summary = "Pushes a dead letter again and deletes it",
-    .body = "? {queue?: text | null, partition?: text | null, "
-            "deliverTo?: 'all' | 'group' | null}",
+    .body = R"(? {
+         queue?: text | null "the destination; by default the original
+         queue", partition?: text | null "the destination partition",
+         deliverTo?: 'all' | 'group' | null})",
     .responses = "200: Replayed",
     .error_body = "ReplayError"}},
   {"POST",
@@ -281,18 +284,18 @@ constexpr route dead_letter_changes_routes[] = {
     .body = R"({
      queue: text
      consumerGroup?: text | null
-     partition?: text | null
+     partition?: text | null "selects only this partition"
      signature?: text | null
      where?: any
-     from?: text | int | null
-     to?: text | int | null
-     limit?: 1..10000 | null
+     from?: text | int | null "earliest failure time"
+     to?: text | int | null "latest failure time"
+     limit?: 1..10000 | null "the most to replay; default 1000"
      deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
      dryRun?: bool | null "counts without replaying"})",
     .responses = R"(200: {
      success: bool
      dryRun: bool
-     matched: int
+     matched: int "dead letters that match"
      moved: int
      duplicate: int
      otherGroups?: [text] "in a dry run, the groups that would receive a message again"

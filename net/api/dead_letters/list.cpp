@@ -98,7 +98,7 @@ parsed<local_query> list_dead_letters(const request_context& request) {
 
 constexpr std::string_view dead_letter_list_schemas = R"(
 DeadLetter = {
-  id: uuid
+  id: uuid "the dead letter's id"
   messageId: uuid
   transactionId: text
   queue: text
@@ -127,17 +127,17 @@ constexpr route dead_letter_list_routes[] = {
    {.id = "listDeadLetters",
     .summary = "Lists dead letters, newest failure first",
     .query = R"({
-     queue?: text
+     queue?: text "selects only this queue"
      consumerGroup?: text
-     partition?: text
+     partition?: text "selects only this partition"
      signature?: text "an error signature"
      from?: text "earliest failure time"
-     to?: text
-     payload?: bool
+     to?: text "latest failure time"
+     payload?: bool "whether to include payloads"
      limit?: int "default 100, at most 1000"
-     offset?: int})",
+     offset?: int "the number of results to skip"})",
     .responses = R"(200: {
-     messages: [DeadLetter]
+     messages: [DeadLetter] "dead letters, newest failure first"
      pagination: Page
      total: int "number of matches on all pages"
      nextOffset?: int | null})"}},

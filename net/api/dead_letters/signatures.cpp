@@ -143,14 +143,14 @@ constexpr route signatures_routes[] = {
      queue: text
      rowsNow: int
      sample: int
-     groups: [text]
+     groups: [text] "the consumer groups in the sample"
      retryCounts: [int]
      oldest: time | null
      newest: time | null
      avgBytes: int
      byDay: [DayCount]
      signatures: [{
-       text: text
+       text: text "the error with ids, dates and integers replaced"
        n: int
        share: number
        queue: text

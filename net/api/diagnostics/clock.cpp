@@ -51,9 +51,10 @@ constexpr route clock_routes[] = {
      advanceMs?: 0.. | null "required unless toNext is true"
      toNext?: bool | null "advances to the next scheduled event"})",
     .responses = R"(200: {
-     now: time
+     now: time "the broker's new time"
      advancedMs: int
-     next: {kind: text, at: time} | null})"}},
+     next: {kind: text "the kind of deadline", at: time "when it is due"} |
+       null "the following deadline"})"}},
 };
 
 } // namespace

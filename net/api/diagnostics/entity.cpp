@@ -149,9 +149,13 @@ parsed<local_query> show_entity(const request_context& request,
 
 constexpr std::string_view entity_schemas = R"(
 Entity = {
-  name: text
-  keys: [{namespace: text, key: text, value: any, version: int, updatedAt: time | null, expiresAt: time | null}]
-  encryptedKeys?: [{namespace: text, key: text, encrypted: bool, version: int, updatedAt: time | null, expiresAt: time | null}] "keys whose values this node cannot decrypt"
+  name: text "the name that was looked up"
+  keys: [{namespace: text "the KV namespace", key: text, value: any,
+    version: int, updatedAt: time | null,
+    expiresAt: time | null}] "matching keys with their values"
+  encryptedKeys?: [{namespace: text "the KV namespace", key: text,
+    encrypted: bool "always true", version: int, updatedAt: time | null,
+    expiresAt: time | null}] "keys whose values this node cannot decrypt"
   backlog: [{
     queue: text
     partition: text
@@ -163,7 +167,7 @@ Entity = {
     retryCount: int
     worker: text | null
     lastError: text | null
-  }]
+  }] "pending messages by partition and consumer group"
   messages: [{
     queue: text
     partition: text
@@ -174,10 +178,11 @@ Entity = {
     traceId: uuid | null
     status: 'pending' | 'processing' | 'completed' | 'dead_letter' | 'consumed' "consumed: completed, or a dead letter beyond scanLimit"
     data?: any "absent above 64 KiB, or if it cannot be decrypted"
-  }]
-  timers: [{queue: text, timerKey: text, partition: text, deliverAt: time, lastError: text | null, data?: any}]
+  }] "matching messages, newest first"
+  timers: [{queue: text, timerKey: text, partition: text, deliverAt: time,
+    lastError: text | null, data?: any}] "matching timers, earliest first"
   deadLetters: [{
-    id: uuid
+    id: uuid "the dead letter's id"
     queue: text
     partition: text
     transactionId: text
@@ -186,11 +191,11 @@ Entity = {
     retryCount: int
     failedAt: time
     data?: any
-  }]
+  }] "dead letters of the matching partitions"
   incomplete: [{
     list: 'keys' | 'partitions' | 'backlog' | 'messages' | 'timers' | 'deadLetters'
     source: text "a queue or KV namespace"
-    reason: 'limit' | 'scanLimit'
+    reason: 'limit' | 'scanLimit' "the parameter that cut the list"
   }]
 }
 )";

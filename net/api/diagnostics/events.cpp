@@ -178,14 +178,14 @@ namespace {
 constexpr std::string_view events_schemas = R"(
 Event = {
   at: time
-  kind: text
+  kind: text "the kind of event, such as configured"
   who: text | null "the subject of the caller's token"
   queue: text | null
   group: text | null
   node: int | null
   text: text
   before: any
-  after: any
+  after: any "the value after the change"
 }
 )";
 
@@ -197,7 +197,10 @@ constexpr route events_routes[] = {
    handler<&list_events>,
    {.id = "listEvents",
     .summary = "Lists audit events, newest first",
-    .query = R"({from?: text "a time", to?: text, queue?: text, kind?: text,
+    .query = R"({
+         from?: text "a time", to?: text,
+         queue?: text "selects only this queue",
+         kind?: text "the kind of event, such as configured",
      limit?: 1..1000, after?: text "nextAfter of the previous page"})",
     .responses = "200: {events: [Event], nextAfter: text | null}"}},
 };

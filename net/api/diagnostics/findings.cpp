@@ -437,15 +437,16 @@ constexpr std::string_view findings_schemas = R"(
 Need = {
   id: text "stable while the cause persists"
   rule: text
-  level: 'now' | 'today' | 'know'
-  since: time | null
+  level: 'now' | 'today' | 'know' "the severity: critical, warning or
+    informational, respectively"
+  since: time | null "when the problem began"
   queue: text | null
   group: text | null
   partition: text | null
   node: int | null
   workflow?: text
   outbox?: text
-  count: int
+  count: int "the number of messages, or of whatever the rule counts"
   title: text
   why: text
   actions: [{
@@ -468,7 +469,7 @@ constexpr route findings_routes[] = {
      checks: int
      complete: bool "false if a scan limit was reached"
      nodesMissing: [int]
-     total: int
+     total: int "the number of alerts"
      needs: [Need]})"}},
 };
 

@@ -454,19 +454,21 @@ constexpr std::string_view inspection_schemas = R"(
 ActorState = 'idle' | 'active' | 'busy' "busy: the actor did not reply within a second"
 Vote = {actor: text, kind: text, vote: 'yes' | 'no', reason?: text}
 LiveActor = {
-  id: text
+  id: text "the actor's id"
   kind: text
-  name: text
+  name: text "the actor's display name"
   group: int | null "null for an actor that serves the whole node"
   mailbox: int | null "messages in its mailbox"
-  state: ActorState
+  state: ActorState "active with work in flight; busy without a reply within
+    a second"
   lastActiveAt: time | null
   tenant?: uuid | null
   details?: any "by kind: see docs/api/inspection.md"
 }
 InspectedGroup = {
-  group: int
-  state: ActorState
+  group: int "the Raft group's id"
+  state: ActorState "active with work in flight; busy without a reply within
+    a second"
   role?: 'leader' | 'follower' | 'candidate' | 'learner'
   leader?: int
   term?: int
@@ -477,7 +479,7 @@ InspectedGroup = {
   logEntries?: int "in memory"
   logBytes?: int
   members?: [{
-    id: int
+    id: int "the node's id"
     voter: bool
     raft: text
     http: text
@@ -498,7 +500,10 @@ constexpr route inspection_routes[] = {
    handler<&list_actors>,
    {.id = "listActors",
     .summary = "Lists the live actors of this node",
-    .query = R"({kind?: text, tenant?: uuid, queue?: text, state?: ActorState,
+    .query = R"({
+         kind?: text, tenant?: uuid, queue?: text "selects only this queue",
+         state?: ActorState "active with work in flight; busy without a reply
+         within a second",
      after?: text, limit?: 1..1000})",
     .responses = "200: {actors: [LiveActor], nextAfter: text | null}"}},
   {"GET",
@@ -526,7 +531,9 @@ constexpr route inspection_routes[] = {
     .summary = "Returns this node's view of the Raft groups",
     .responses = R"(200: {
      groups: [InspectedGroup]
-     log: {segments: int, bytes: int, syncs: int, records: int, failed: bool} | null})"}},
+     log: {segments: int "the number of log segments", bytes: int,
+       syncs: int, records: int "the number of records written",
+       failed: bool "whether the log has failed"} | null})"}},
   {"POST",
    "/api/v1/admin/groups/:group/transfer",
    access_level::cluster,
@@ -543,19 +550,21 @@ constexpr route inspection_routes[] = {
    handler<&show_recent>,
    {.id = "listRecentTransactions",
     .summary = "Lists recent aborted and slow transactions with their votes",
-    .query = "{verdict?: 'refused' | 'slow'}",
+    .query = R"({
+         verdict?: 'refused' | 'slow' "selects aborted transactions, or those
+         of 100 ms or more"})",
     .responses = R"(200: {transactions: [{
      requestId: uuid
      tenant: uuid
-     group: int
-     kind: text
+     group: int "the Raft group's id"
+     kind: text "the kind of request"
      verdict: 'refused' | 'committed'
      reason: text | null
      error: text | null
      at: time
      tookUs: int
      participants: int
-     votes: [Vote]}]})"}},
+     votes: [Vote]}] "recent aborted or slow transactions"})"}},
   {"GET",
    "/api/v1/admin/tree",
    access_level::cluster,
@@ -564,16 +573,16 @@ constexpr route inspection_routes[] = {
    {.id = "showSupervision",
     .summary = "Returns the supervision tree with actor counts and failures",
     .responses = R"(200: {
-     id: text
+     id: text "the actor's id"
      kind: text
      children: [{
-       id: text
+       id: text "the actor's id"
        kind: text
-       group: int | null
+       group: int | null "the Raft group's id"
        leads?: bool | null
        restarts?: int | null
-       failures?: [{at: time, actor: text, reason: text}]
-       children?: [{kind: text, count: int}]}]})"}},
+       failures?: [{at: time, actor: text, reason: text "why the actor failed"}]
+       children?: [{kind: text, count: int "the number loaded"}]}]})"}},
 };
 
 } // namespace

@@ -249,7 +249,7 @@ http_response render_flow(const Command& command,
 
 constexpr std::string_view flow_schemas = R"(
 FlowRate = {
-  messages: 1..1000000
+  messages: 1..1000000 "deliveries allowed per period"
   perMs?: 1..3600000 | null "default 1000"
   burst?: 1..1000000 | null "by default what accrues in 100 ms, at least 1"
 }
@@ -282,7 +282,7 @@ FlowView = {
   heldBy: 'rate limit' | 'concurrency limit' | null "the group's own limits"
   until: time | null
   keys: [{
-    key: text
+    key: text "the partition name up to keySeparator"
     leased: int
     waiting: int "partitions"
     heldBy: 'rate limit' | 'concurrency limit' | null

@@ -419,17 +419,18 @@ parsed<node_task> list_lagging(const request_context& request) {
 
 constexpr std::string_view groups_schemas = R"(
 GroupRow = {
-  name: text
+  name: text "the consumer group's name"
   queueName: text
   topics: [text]
-  kind: text
-  state: 'Stable' | 'Lagging' | 'Dead'
+  kind: text "always queen"
+  state: 'Stable' | 'Lagging' | 'Dead' "Lagging if over 300 seconds behind;
+    Dead if it has never acked"
   totalLag: int "unconsumed messages, including those in partitions that the group has never read"
   approximate?: bool "a filter was not applied to every message: counts may be too high"
   maxTimeLag: int "age of the oldest unconsumed message, in seconds"
   partitionsWithLag: int
   partitionCursors: int
-  members: int
+  members: int "alias of partitionCursors"
   conflation: bool
   filtered?: bool
   where?: text
@@ -438,18 +439,18 @@ GroupRow = {
   subscriptionTimestamp: time
   subscriptionCreatedAt: time | null
   liveMembers: null
-  lastSeenAt: null
+  lastSeenAt: null "always null"
   inactiveSeconds: null
   storage: text
 }
 GroupInQueue = {
-  kind: text
+  kind: text "always queen"
   conflation: bool
   filtered?: bool
   where?: text
   paused?: bool
   liveMembers: null
-  lastSeenAt: null
+  lastSeenAt: null "always null"
   inactiveSeconds: null
   truncated?: bool "the limit has left partitions out"
   partitions: [{
@@ -467,14 +468,14 @@ GroupInQueue = {
     lastError?: text | null
     worker?: text | null
     approximate?: bool
-  }]
+  }] "one element per listed partition"
 }
 LaggingPartition = {
   consumer_group: text
   queue_name: text
   partition_name: text
   partition_id: digits
-  worker_id: uuid | null
+  worker_id: uuid | null "the live lease's id"
   offset_lag: int
   time_lag_seconds: int
   lag_hours: number

@@ -344,7 +344,7 @@ constexpr std::string_view jobs_schemas = R"(
 JobStatus = 'scheduled' | 'waiting' | 'running' | 'retrying' | 'completed' | 'dead' | 'cancelled' | 'skipped'
 JobInGroup = {
   consumerGroup: text
-  status: JobStatus
+  status: JobStatus "the job's stage in its life cycle"
   attempts: int "deliveries so far"
   retryCount: int "spent retries"
   error: text | null "of the last failed attempt, up to 512 bytes"
@@ -355,30 +355,32 @@ JobInGroup = {
   leaseExpiresAt: time | null
 }
 Job = {
-  name: text
+  name: text "the job's name: partition/transactionId"
   queue: text
   partition: text "as the producer named it"
   transactionId: text
   partitionId: digits | null "null while it is scheduled"
-  id: uuid
+  id: uuid "the message's id"
   traceId: uuid | null
   createdAt: time
   payloadAvailable: bool "false if this node lacks the encryption key"
   data: any
   headers: Headers | null
   replayOf?: ReplayOf
-  status: JobStatus
-  attempts: int
+  status: JobStatus "the job's stage in its life cycle"
+  attempts: int "deliveries so far"
   retryCount: int
-  error: text | null
+  error: text | null "of the last failed attempt"
   nextAttemptAt: time | null
   finishedAt: time | null
   worker: text | null
   leaseId: uuid | null
   leaseExpiresAt: time | null
-  groups: [JobInGroup]
+  groups: [JobInGroup] "the job's state in each consumer group"
 }
-JobCounts = {scheduled: int, running: int, retrying: int, waiting: int, dead: int, cancelled: int, completed: int, skipped: int}
+JobCounts = {scheduled: int, running: int, retrying: int, waiting: int,
+  dead: int, cancelled: int, completed: int "jobs that were acked",
+  skipped: int "jobs left out by a filter, start position or seek"}
 )";
 
 constexpr route jobs_routes[] = {
@@ -390,7 +392,7 @@ constexpr route jobs_routes[] = {
    {.id = "listJobs",
     .summary = "Lists a queue's jobs, with counts by status",
     .query = R"({
-     status?: JobStatus
+     status?: JobStatus "selects jobs with this status"
      consumerGroup?: text "default: the status across all groups"
      partition?: text "as the producer named it"
      limit?: 1.. "default 100, at most 1000"
@@ -405,7 +407,10 @@ constexpr route jobs_routes[] = {
    {.id = "retryJobs",
     .summary = "Ends the backoff of jobs, or runs dead jobs again",
     .body =
-      R"({names?: [text] "at most 1000", all?: bool, consumerGroup?: text,
+      R"({
+         names?: [text] "at most 1000",
+         all?: bool "selects all matching jobs instead of names",
+         consumerGroup?: text,
      dead?: bool "selects dead jobs instead of retrying ones"})",
     .responses =
       R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})"}},
@@ -418,8 +423,9 @@ constexpr route jobs_routes[] = {
     .summary = "Cancels jobs by name, or one page of those that match",
     .body = R"({
      names?: [text] "at most 1000"
-     all?: bool
-     status?: 'scheduled' | 'waiting' | 'running' | 'retrying'
+     all?: bool "selects all matching jobs instead of names"
+     status?: 'scheduled' | 'waiting' | 'running' | 'retrying' "selects jobs
+       with this status"
      partition?: text "as the producer named it"
      after?: text "nextAfter of the previous page"})",
     .responses = "200: {queue: text, cancelled: int, nextAfter: text | null}"}},
@@ -438,8 +444,11 @@ constexpr route jobs_routes[] = {
    handler<&parse_cancel_job>,
    {.id = "cancelJob",
     .summary = "Cancels a job for every group that has not finished it",
-    .responses = "200: {name: text, queue: text, changed: bool, status: "
-                 "JobStatus, groups: [JobInGroup]}"}},
+    .responses = R"(200: {
+         name: text "the job's name: partition/transactionId", queue: text,
+         changed: bool,
+         status: JobStatus "the job's stage in its life cycle",
+         groups: [JobInGroup] "the job's state in each consumer group"})"}},
 };
 
 } // namespace

@@ -81,7 +81,9 @@ constexpr route kv_browse_routes[] = {
    handler<&list_kv_namespaces>,
    {.id = "listKeyNamespaces",
     .summary = "Lists KV namespaces with their key counts",
-    .responses = "200: {namespaces: [{namespace: text, keys: int}]}"}},
+    .responses = R"(200: {
+         namespaces: [{namespace: text "the KV namespace",
+         keys: int "the number of keys"}]})"}},
   {"POST",
    "/api/v1/resources/kv/list",
    access_level::read_only,
@@ -90,15 +92,16 @@ constexpr route kv_browse_routes[] = {
    {.id = "listKeys",
     .summary = "Lists the keys of a namespace",
     .body = R"({
-     namespace: text
+     namespace: text "the KV namespace"
      prefix?: text | null
      after?: text | null
      limit?: int | null "default 100, at most 1000"
      keysOnly?: bool | null
      includeExpired?: bool | null})",
     .responses =
-      "200: {rows: [KvRow], truncated: bool, nextAfter: text | null, "
-      "bytes: int}"}},
+      R"(200: {
+         rows: [KvRow] "the keys that were found", truncated: bool,
+         nextAfter: text | null, bytes: int})"}},
 };
 
 } // namespace

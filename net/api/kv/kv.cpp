@@ -167,7 +167,7 @@ KvOperation = {
   op: 'get' | 'getMany' | 'getPrefix' | 'put' | 'putIfAbsent' | 'delete' | 'incr' | 'check'
   ns: text
   key?: text
-  keys?: [text]
+  keys?: [text] "the keys that getMany reads"
   prefix?: text
   limit?: int | null
   after?: text | null
@@ -192,7 +192,7 @@ KvResult = {
   version?: int
   expiresAt?: time | null
   updatedAt?: time | null
-  rows?: [KvRow]
+  rows?: [KvRow] "the keys that were found"
   missing?: [text]
   nextAfter?: text | null
   truncated?: bool

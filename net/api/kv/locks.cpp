@@ -279,7 +279,7 @@ http_response render_locks(const domain::transaction& command,
 constexpr std::string_view locks_schemas = R"(
 LockOperation = {
   op: 'acquire' | 'renew' | 'release' | 'get'
-  name: text
+  name: text "the lock's name"
   ttlSeconds?: 1..
   owner?: text | null
   limit?: 1..1024 | null "maximum number of holders"
@@ -289,9 +289,9 @@ LockOperation = {
 LockResult = {
   index: int
   op: text
-  name: text
+  name: text "the lock's name"
   acquired?: bool
-  renewed?: bool
+  renewed?: bool "whether the lock was renewed"
   released?: bool
   held?: bool
   already?: bool "the owner already held the lock"
@@ -305,9 +305,9 @@ LockResult = {
     slot: int
     owner: text | null
     token: int
-    since: time
+    since: time "when the permit was acquired"
     renewedAt: time
-    expiresAt: time | null
+    expiresAt: time | null "when the permit expires"
   }]
 }
 )";

@@ -77,7 +77,7 @@ KvRow = {
   expiresAt?: time | null
   updatedAt?: time
   expired?: bool
-  deleted?: bool
+  deleted?: bool "true if the key was deleted or expired"
 }
 )";
 
@@ -96,8 +96,8 @@ constexpr route watch_routes[] = {
      after?: 0.. | null "next from the previous response"
      timeoutMs?: int | null "default 30000, at most 60000"})",
     .responses = R"(200: {
-     rows: [KvRow]
-     next: int
+     rows: [KvRow] "the changed keys, ordered by version"
+     next: int "pass as after to continue watching"
      reset?: bool "discard cached state and continue from these rows"})",
     .error_body = "OperationError"}},
 };

@@ -200,7 +200,9 @@ Acked = {
   alsoCompleted: int "earlier messages that this ack completed without naming them"
   code?: text "why the ack was rejected: invalid_lease, wrong_group, not_in_batch, already_committed, unresolvable, unknown_partition"
 }
-AckCounts = {count: int, success: int, failed: int, alsoCompleted: int, error: text | null, code?: text}
+AckCounts = {count: int "acks in the request", success: int "accepted acks",
+  failed: int "rejected acks", alsoCompleted: int, error: text | null,
+  code?: text}
 )";
 
 constexpr route ack_routes[] = {

@@ -307,9 +307,11 @@ parsed<local_query> show_message(const request_context& request) {
 }
 
 constexpr std::string_view message_browse_schemas = R"(
-Readers = {type: 'queue' | 'bus' | 'hybrid' | 'none', hasQueueMode: bool, busGroupsCount: int}
+Readers = {type: 'queue' | 'bus' | 'hybrid' | 'none' "queue for the default
+  group, bus for named groups, hybrid for both", hasQueueMode: bool,
+  busGroupsCount: int}
 SeenMessage = {
-  id: uuid
+  id: uuid "the message's id"
   transactionId: text
   txnHash: text
   partitionId: digits
@@ -320,7 +322,8 @@ SeenMessage = {
   task: text
   offset: int
   createdAt: time
-  status: 'pending' | 'processing' | 'completed' | 'dead_letter'
+  status: 'pending' | 'processing' | 'completed' | 'dead_letter' "the
+    message's delivery state"
   queueStatus: text | null
   queuePriority: int
   busStatus: {consumedBy: int, totalGroups: int}
@@ -336,7 +339,7 @@ SeenMessage = {
   payload?: any
 }
 MessageDetail = {
-  id: uuid
+  id: uuid "the message's id"
   transactionId: text
   partitionId: digits
   partition: text
@@ -352,11 +355,14 @@ MessageDetail = {
   traceId: uuid | null
   producerSub: text | null
   isEncrypted: bool
-  status: text
+  status: text "the message's delivery state"
   retryCount: int
   errorMessage: text | null
   leaseExpiresAt: time | null
-  consumerGroups: [{name: text, committed: bool, consumed: bool, leaseExpiresAt: time | null}]
+  consumerGroups: [{name: text "the consumer group's name",
+    committed: bool "whether the group has finished the message",
+    consumed: bool "whether the group has finished the message",
+    leaseExpiresAt: time | null}]
   mode: Readers
   queueConfig: QueueOptions
   replayOf?: ReplayOf
@@ -372,22 +378,22 @@ constexpr route message_browse_routes[] = {
    {.id = "listMessages",
     .summary = "Lists the newest messages",
     .query = R"({
-     queue?: text
-     partition?: text
-     namespace?: text
-     task?: text
+     queue?: text "selects only this queue"
+     partition?: text "selects only this partition"
+     namespace?: text "selects queues with this namespace label"
+     task?: text "selects queues with this task label"
      consumerGroup?: text "reports the status for this consumer group"
      status?: text "pending, processing, completed or dead_letter"
      from?: text "a time; default one hour ago"
      to?: text "a time; default now"
      where?: text "a filter expression, see filters.md"
-     payload?: bool
+     payload?: bool "whether to include payloads"
      limit?: int "default 200, at most 1000"
-     offset?: int
+     offset?: int "the number of results to skip"
      scanLimit?: 1.. "searches at most this many partitions"
      scanFrom?: text "nextScanFrom of the previous response"})",
     .responses = R"(200: {
-     messages: [SeenMessage]
+     messages: [SeenMessage] "matching messages, newest first"
      mode: Readers
      pagination: Page
      total: int "number of messages on this page"

@@ -144,7 +144,7 @@ FetchedPartition = {
   highWatermark: int "one past the newest message"
   logStartOffset: int
   records: [{offset: int, transactionId: text, payload: any, headers: Headers | null, ts: time,
-    traceId?: uuid, producerSub?: text}]
+    traceId?: uuid, producerSub?: text}] "the messages, in offset order"
 }
 )";
 
@@ -157,7 +157,8 @@ constexpr route fetch_routes[] = {
    {.id = "fetch",
     .summary = "Reads partitions by offset",
     .body = R"({
-     entries: [{queue: text, partition?: text | null, offset: 0.., maxBytes?: 1.. | null}]
+     entries: [{queue: text, partition?: text | null,
+       offset: 0.. "the first offset to read", maxBytes?: 1.. | null}]
      maxWaitMs?: 0.. | null "how long to wait for minBytes; at most 60000"
      minBytes?: 0.. | null
      maxBytes?: 1.. | null "limit for the whole response"})",
@@ -176,7 +177,7 @@ constexpr route fetch_routes[] = {
     .responses = R"(200: {entries: [{
      queue: text
      partition: text
-     offset?: int
+     offset?: int "of the first message at or after the time"
      error?: 'UNKNOWN_TOPIC_OR_PARTITION'}]})"}},
 };
 

@@ -54,11 +54,11 @@ constexpr std::string_view lease_schemas = R"(
 Extended = {
   success: bool
   leaseId: text
-  renewed: int
+  renewed: int "the number of partitions renewed"
   partitionIds?: [digits] "the partitions that were renewed"
   newExpiresAt: time | null
   leaseExpiresAt: time | null
-  expiresAt: time | null
+  expiresAt: time | null "alias of leaseExpiresAt"
   lease_expires_at: time | null
   error?: text
 }

@@ -366,21 +366,22 @@ parsed<domain::pop> parse_pop(const request_context& request,
 constexpr std::string_view pop_schemas = R"(
 Popped = {
   success: bool
-  messages: [Message]
+  messages: [Message] "the delivered batch"
   queue?: text
   partition?: text
   partitionId?: digits
   leaseId?: uuid | null
   consumerGroup?: text
   partitionsClaimed?: int
-  autopilot?: {partitions: int, batch: int, waitMs: int}
+  autopilot?: {partitions: int "the maximum number of partitions to lease",
+    batch: int, waitMs: int} "the limits that this pop used"
   state?: [PartitionState] "one element per leased partition, if the pop names a namespace"
   markers?: [OnceMarker] "for some or all messages, if the pop has onceField"
   conflation?: bool
   conflationConflict?: bool
   filtered?: bool
   explain?: bool
-  partitions?: [HeldBack]
+  partitions?: [HeldBack] "with explain, the partitions that have messages"
 }
 OnceMarker = {
   key: text "the value of the payload's member"
@@ -394,7 +395,7 @@ PartitionState = {
   version: int "0 if the key does not exist"
 }
 Message = {
-  id: uuid
+  id: uuid "the message's id"
   transactionId: text
   traceId: uuid | null
   data: any
@@ -422,7 +423,8 @@ HeldBack = {
   until: time | null
   leaseId: uuid | null
 }
-PopError = {success?: bool, error: text, code?: text, messages?: [any]}
+PopError = {success?: bool, error: text, code?: text,
+  messages?: [any] "always empty"}
 )";
 
 constexpr std::string_view pop_query = R"({
@@ -457,7 +459,9 @@ constexpr route pop_routes[] = {
    {.id = "popByLabel",
     .summary =
       "Leases messages from any queue with the given namespace or task",
-    .query = "{namespace?: text, task?: text}",
+    .query = R"({
+         namespace?: text "selects queues with this namespace label",
+         task?: text "selects queues with this task label"})",
     .shared_query = pop_query,
     .responses = pop_responses,
     .error_body = "PopError",

@@ -127,7 +127,7 @@ constexpr std::string_view push_schemas = R"(
 PushItem = {
   queue: text
   payload: any
-  partition?: text | null
+  partition?: text | null "the message's partition; Default if omitted"
   transactionId?: text | null "the deduplication key; defaults to the message id"
   traceId?: text | null
   headers?: Headers | null
@@ -138,12 +138,13 @@ Pushed = {
   transaction_id: text
   transactionId: text
   queueName: text
-  status: 'queued' | 'duplicate' | 'error'
+  status: 'queued' | 'duplicate' | 'error' "whether the message was stored"
   offset?: int
   error?: text
 }
 PushError = {error: text, code?: text, queue?: text "the queue that is full"}
-PushCounts = {count: int, queued: int, duplicate: int, error: text | null}
+PushCounts = {count: int "items in the request", queued: int, duplicate: int,
+  error: text | null}
 )";
 
 constexpr route push_routes[] = {

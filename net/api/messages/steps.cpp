@@ -178,14 +178,14 @@ constexpr std::string_view steps_schemas = R"(
 Steps = {
   steps: [StepTransaction] "1 to 256; each is atomic, and they are decided in order"
   strict?: bool | null "the default for all steps; unlike a step's own, it may differ when a step is resent"
-  next?: NextPop | null
+  next?: NextPop | null "a pop to run after the steps"
 }
 StepTransaction = {
   idempotencyKey?: text | null "a resent step that has committed gets its first result"
-  operations?: [Step] | null
+  operations?: [Step] | null "pushes and acks"
   requiredLeases?: [text] | null
   kv?: [KvOperation] | null
-  timers?: [TimerOperation] | null
+  timers?: [TimerOperation] | null "timer operations; at most 256"
   strict?: bool | null "rolls the step back with rejected_ack if an ack has no effect"
 }
 NextPop = {
@@ -193,9 +193,9 @@ NextPop = {
   partition?: text | null
   consumerGroup?: text | null
   batch?: int | null
-  partitions?: 1..64 | null
+  partitions?: 1..64 | null "the maximum number of partitions to lease"
   perPartition?: int | null
-  autopilot?: bool | null
+  autopilot?: bool | null "lets the broker choose the number of partitions"
   leaseSeconds?: int | null
   subscriptionMode?: text | null
   subscriptionFrom?: text | null
@@ -203,7 +203,8 @@ NextPop = {
   commitOnDelivery?: bool | null
   conflation?: bool | null
   where?: text | null
-  state?: text | null
+  state?: text | null "a KV namespace from which to return each partition's
+    state"
   onceField?: text | null
   wait?: bool | null "must not be true"
 }

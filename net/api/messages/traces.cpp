@@ -208,29 +208,33 @@ parsed<local_query> list_trace_names(const request_context& request) {
 
 constexpr std::string_view traces_schemas = R"(
 Trace = {
-  traceId: uuid
-  trace_id: uuid
+  traceId: uuid "the trace's id"
+  trace_id: uuid "the trace's id"
   transactionId: text
   partitionId: digits
   consumerGroup: text
   eventType: text
   createdAt: time
-  data: any
+  data: any "the application's trace data"
   names: [text]
   trace_names: [text]
   queue_name: text
   partition_name: text
-  worker: null
-  worker_id: null
-  messageId: null
-  message_id: null
+  worker: null "always null"
+  worker_id: null "always null"
+  messageId: null "always null"
+  message_id: null "always null"
   message_payload: null
 }
-Traces = {traces: [Trace], events: [Trace] "alias of traces", total: int, pagination: Page}
+Traces = {traces: [Trace] "the traces, oldest first",
+  events: [Trace] "alias of traces",
+  total: int "the number of matches on all pages", pagination: Page}
 )";
 
 constexpr std::string_view trace_page_query =
-  R"({limit?: int "at most 1000", offset?: int})";
+  R"({
+         limit?: int "at most 1000",
+         offset?: int "the number of results to skip"})";
 
 constexpr route traces_routes[] = {
   {"POST",
@@ -243,11 +247,11 @@ constexpr route traces_routes[] = {
     .body = R"({
      transactionId: text
      partitionId: text
-     data: any
+     data: any "the application's trace data"
      consumerGroup?: text | null
      eventType?: text | null
      traceNames?: text | [text] | null "names that link traces across messages"})",
-    .responses = "201: {success: bool, traceId: uuid}"}},
+    .responses = R"(201: {success: bool, traceId: uuid "the trace's id"})"}},
   {"GET",
    "/api/v1/traces/names",
    access_level::read_only,
@@ -258,7 +262,7 @@ constexpr route traces_routes[] = {
     .query = trace_page_query,
     .responses = R"(200: {
      trace_names: [{trace_name: text, trace_count: int, message_count: int, last_seen: time}]
-     total: int
+     total: int "the number of matches on all pages"
      pagination: Page})"}},
   {"GET",
    "/api/v1/traces/by-name/*name",

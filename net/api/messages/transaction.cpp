@@ -328,7 +328,7 @@ http_response reject_transaction(const error& failure, id_source& ids) {
 
 constexpr std::string_view transaction_schemas = R"(
 Transaction = {
-  operations?: [Step] | null
+  operations?: [Step] | null "pushes and acks"
   requiredLeases?: [text] | null "the transaction rolls back unless all of these leases are live"
   kv?: [KvOperation] | null "at most 64 operations and 256 keys"
   timers?: [TimerOperation] | null "at most 256"
@@ -339,7 +339,7 @@ Step = {
   type: 'push' | 'ack'
   items?: [PushItem] "the messages of a push; a single message's fields may appear here instead"
   queue?: text
-  partition?: text | null
+  partition?: text | null "the message's partition; Default if omitted"
   payload?: any
   data?: any "alias of payload"
   transactionId?: text | null "identifies the pushed or acked message"
@@ -348,8 +348,8 @@ Step = {
   partitionId?: text
   consumerGroup?: text | null
   leaseId?: text | null
-  status?: text | null
-  error?: any
+  status?: text | null "of an ack: completed (default), failed, retry or dlq"
+  error?: any "an ack's error text, stored with the dead letter"
   delayMs?: 0..604800000 | null
 }
 StepResult = {
@@ -362,7 +362,7 @@ StepResult = {
   noop?: bool
   alsoCompleted?: int
   leaseReleased?: bool
-  duplicate?: bool
+  duplicate?: bool "whether the pushed item was a duplicate"
   messageId?: uuid
   queueName?: text
   offset?: int
@@ -376,17 +376,17 @@ StepResult = {
   version?: int
   expiresAt?: time | null
   updatedAt?: time | null
-  rows?: [KvRow]
+  rows?: [KvRow] "the keys that were found"
   missing?: [text]
   ok?: bool
-  status?: text
+  status?: text "the outcome of the timer operation"
   queue?: text
   timerKey?: text
   txn?: text | null
   deliverAt?: time
 }
 Verdict = {
-  transactionId: uuid
+  transactionId: uuid "the transaction's id"
   success: bool
   reason?: text "why the transaction rolled back; one of a closed set"
   error?: text
@@ -408,7 +408,7 @@ Verdict = {
   votes?: [{actor: text, kind: text, vote: 'yes' | 'no', reason: text | null, tookUs: int}]
 }
 TransactionError = {
-  transactionId?: uuid
+  transactionId?: uuid "the transaction's id"
   success?: bool
   reason?: text
   code?: text

@@ -32,8 +32,19 @@ OperationError = {
 Headers = {*: text}
 ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text "empty if it is outside the token's scope"}
 Projection = {*: any} "only with the fields parameter: the fields that it names"
-Page = {limit: int, offset: int}
+Page = {limit: int, offset: int "the number of results to skip"}
 )";
+
+struct common_field {
+  const char* name;
+  const char* description;
+};
+
+constexpr common_field common_fields[] = {
+#define FIELD(name, description) {name, description},
+#include "net/api/openapi/common_fields.def"
+#undef FIELD
+};
 
 /// The roles that may use a route. Empty if it needs no token.
 std::vector<std::string_view> roles_for(access_level level) {
@@ -69,6 +80,8 @@ private:
       to.AddMember(text(name), value, memory_);
   }
 
+  void describe_field(std::string_view name, json& schema);
+  void describe_properties(json& schema);
   json info();
   json tags();
   json components();
@@ -85,6 +98,33 @@ private:
   rapidjson::Document out_{rapidjson::kObjectType};
   allocator& memory_ = out_.GetAllocator();
 };
+
+/// Adds the common description of `name`, unless the schema has its own.
+void document_writer::describe_field(std::string_view name, json& schema) {
+  for (auto& common : common_fields)
+    if (name == common.name && !schema.HasMember("description"))
+      add(schema, "description", std::string_view{common.description});
+}
+
+/// Applies the common descriptions to the properties at every depth.
+void document_writer::describe_properties(json& schema) {
+  if (schema.IsArray()) {
+    for (auto& element : schema.GetArray())
+      describe_properties(element);
+  }
+  if (!schema.IsObject())
+    return;
+  for (auto& member : schema.GetObject()) {
+    if (std::string_view{member.name.GetString()} != "properties") {
+      describe_properties(member.value);
+      continue;
+    }
+    for (auto& property : member.value.GetObject()) {
+      describe_field(property.name.GetString(), property.value);
+      describe_properties(property.value);
+    }
+  }
+}
 
 json document_writer::info() {
   auto out = object();
@@ -159,6 +199,7 @@ json document_writer::parameter(std::string_view name, std::string_view in,
   auto out = object();
   add(out, "name", name);
   add(out, "in", in);
+  describe_field(name, schema);
   if (auto description = schema.FindMember("description");
       description != schema.MemberEnd()) {
     add(out, "description", json{description->value, memory_});
@@ -179,6 +220,9 @@ json document_writer::parameters(const route& target) {
       target.pattern.substr(at + 1, target.pattern.find('/', at) - at - 1);
     auto schema = object();
     add(schema, "type", "string");
+    auto previous = target.pattern.rfind('/', at - 2) + 1;
+    auto end = at + 1 + name.size();
+    describe_field(target.pattern.substr(previous, end - previous), schema);
     auto entry = parameter(name, "path", std::move(schema), true);
     // OpenAPI cannot express a parameter that contains unescaped slashes.
     if (rest)
@@ -319,6 +363,7 @@ std::string document_writer::write() {
   add(out_, "tags", tags());
   add(out_, "paths", paths);
   add(out_, "components", components());
+  describe_properties(out_);
   rapidjson::StringBuffer text;
   rapidjson::PrettyWriter<rapidjson::StringBuffer> to{text};
   to.SetIndent(' ', 1);

@@ -302,7 +302,8 @@ QueueOptions = {
   retryLimit: int
   retryDelay: int "milliseconds"
   deliveryLimit: int
-  deadLetterQueue: bool
+  deadLetterQueue: bool "stores dead letters; they are skipped only if
+    dlqAfterMaxRetries is also false"
   dlqAfterMaxRetries: bool
   dedupWindowSeconds: int
   delayedProcessing: int "seconds"
@@ -349,7 +350,7 @@ constexpr route configure_routes[] = {
     .responses = R"(200: {
      configured: bool
      queueId: digits
-     partitionId: null
+     partitionId: null "always null"
      queue: text
      namespace: text
      task: text

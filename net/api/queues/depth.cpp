@@ -316,9 +316,12 @@ Depth = {
   filtered?: bool
   where?: text
   approximate?: bool "a filter was not applied to every message: counts may be too high"
-  partitions: [{partition: text, pending: int, processing: int, ready: int, approximate?: bool}]
+  partitions: [{partition: text, pending: int, processing: int, ready: int,
+    approximate?: bool}] "one element per listed partition"
 }
-LabelSums = {queues: int, partitions: int, messages: {total: int, pending: int}, namespace?: text, task?: text, approximate?: bool}
+LabelSums = {queues: int "the number of queues", partitions: int,
+  messages: {total: int "the number of retained messages", pending: int},
+  namespace?: text, task?: text, approximate?: bool}
 )";
 
 constexpr route depth_routes[] = {
@@ -339,10 +342,13 @@ constexpr route depth_routes[] = {
    handler<&list_partitions>,
    {.id = "listPartitions",
     .summary = "Lists the partitions with the most pending messages",
-    .query = "{queue?: text}",
+    .query = R"({queue?: text "selects only this queue"})",
     .shared_query = list_parameters_doc,
     .responses = R"(200: {
-     partitions: [{partition: text, id: digits, pending: int, processing: int, lagSeconds: int | null, approximate?: bool, queue?: text "without the queue parameter"} | Projection]
+     partitions: [{partition: text, id: digits "the partition's id",
+       pending: int, processing: int, lagSeconds: int | null,
+       approximate?: bool, queue?: text "without the queue parameter"} |
+       Projection] "one element per listed partition"
      walked: int "number of partitions scanned"
      nextAfter?: text | null})"}},
   {"GET",
@@ -369,14 +375,18 @@ constexpr route depth_routes[] = {
    {.id = "getOverview",
     .summary = "Returns totals over all queues",
     .responses = R"(200: {
-     queues: int
+     queues: int "the number of queues"
      partitions: int
-     namespaces: int
-     tasks: int
-     messages: {total: int, pending: int, processing: int, completed: int, failed: int, deadLetter: int}
-     lag: {messages: int, seconds: int}
+     namespaces: int "the number of namespace labels"
+     tasks: int "the number of task labels"
+     messages: {total: int "the number of retained messages", pending: int,
+       processing: int, completed: int, failed: int "always 0",
+       deadLetter: int}
+     lag: {messages: int "unconsumed messages",
+       seconds: int "age of the oldest unconsumed message"} "the consumers'
+       backlog"
      throughput: {ingestedPerSecond: number | null, processedPerSecond: number | null}
-     timestamp: time
+     timestamp: time "when the totals were read"
      approximate?: bool
      statsAge: int})"}},
 };

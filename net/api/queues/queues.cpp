@@ -337,7 +337,7 @@ http_response render_delete_queue(const domain::delete_queue& command,
 
 constexpr std::string_view queues_schemas = R"(
 MessageCounts = {
-  total: int
+  total: int "the number of retained messages"
   pending: int
   processing: int
   completed: int
@@ -346,8 +346,8 @@ MessageCounts = {
   approximate?: bool "a filter was not applied to every message: pending may be too high"
 }
 QueueRow = {
-  id: digits
-  name: text
+  id: digits "the queue's id"
+  name: text "the queue's name"
   queue: text
   namespace: text
   task: text
@@ -360,37 +360,38 @@ QueueRow = {
   deadLetter: int
   retainedBytes?: int
   storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
-  segments: {segments: int, messages: int}
+  segments: {segments: int "the number of partitions",
+    messages: int "the number of stored messages"}
   storage: text
   kafkaTopic: bool
   options: QueueOptions
 }
 QueueDetail = {
-  id: digits
-  name: text
+  id: digits "the queue's id"
+  name: text "the queue's name"
   queue: text
   namespace: text
   task: text
   createdAt: time
   partitions: [{
-    id: digits
-    name: text
+    id: digits "the partition's id"
+    name: text "the partition's name"
     partition: text
     partitionId: digits
     createdAt?: time | null "null once retention has removed its first message"
-    offsets: {start: int, next: int}
+    offsets: {start: int, next: int "the offset of the next pushed message"}
     pending: int
     processing: int
     completed: int
     oldestMessage?: time | null
     newestMessage?: time | null
     stats: {
-      total: int
+      total: int "the number of retained messages"
       pending: int
       processing: int
       completed: int
-      failed: int | null
-      deadLetter: int
+      failed: int | null "not counted; null"
+      deadLetter: int "always 0"
     }
   }] "at most 1000"
   partitionCount: int
@@ -406,7 +407,8 @@ QueueDetail = {
   deadLetter: int
   retainedBytes?: int
   storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
-  segments: {segments: int, messages: int}
+  segments: {segments: int "the number of partitions",
+    messages: int "the number of stored messages"}
   storage: text
   kafkaTopic: bool
   options: QueueOptions
@@ -421,7 +423,10 @@ constexpr route queues_routes[] = {
    handler<&parse_queue_list>,
    {.id = "listQueues",
     .summary = "Lists queues",
-    .query = "{stats?: text, namespace?: text, task?: text}",
+    .query = R"({
+         stats?: text "cached accepts counts up to ten seconds old",
+         namespace?: text "selects queues with this namespace label",
+         task?: text "selects queues with this task label"})",
     .shared_query = list_parameters_doc,
     .responses = R"(200: {
      queues: [QueueRow | Projection]
@@ -445,7 +450,9 @@ constexpr route queues_routes[] = {
    handler<&parse_delete_queue, &render_delete_queue>,
    {.id = "deleteQueue",
     .summary = "Deletes a queue and all its data",
-    .responses = "200: {deleted: bool, existed: bool, queue: text}"}},
+    .responses = R"(200: {
+         deleted: bool "whether the queue was deleted", existed: bool,
+         queue: text})"}},
 };
 
 } // namespace

@@ -297,9 +297,9 @@ TimerOperation = {
   queue: text
   timerKey?: text
   key?: text "alias of timerKey"
-  partition?: text | null
+  partition?: text | null "the message's partition; Default if omitted"
   delayMs?: int | null "required unless delaySeconds is given or the timer recurs"
-  delaySeconds?: int | null
+  delaySeconds?: int | null "the delay before firing; alternative to delayMs"
   txn?: text | null "the future message's transactionId"
   payload?: any "a string is base64; any other value is the payload itself"
   data?: any "alternative to payload that is never decoded"
@@ -308,13 +308,14 @@ TimerOperation = {
   every?: 1000.. | null "interval in milliseconds"
   cron?: text | null
   timeZone?: text | null
-  until?: text | int | null
-  count?: 1.. | null
+  until?: text | int | null "the latest time of a run"
+  count?: 1.. | null "the maximum number of runs"
   catchUp?: 'one' | 'all' | 'none' | null
 }
 TimerResult = {
   ok: bool
-  status: 'scheduled' | 'rescheduled' | 'kept' | 'cancelled' | 'fired' | 'duplicate' | 'absent'
+  status: 'scheduled' | 'rescheduled' | 'kept' | 'cancelled' | 'fired' |
+    'duplicate' | 'absent' "the outcome of the timer operation"
   queue: text
   timerKey: text
   txn: text | null
@@ -322,7 +323,7 @@ TimerResult = {
   deliverAt?: time
 }
 Timer = {
-  found?: bool
+  found?: bool "whether the timer exists"
   queue: text
   timerKey: text
   partition: text
@@ -331,10 +332,10 @@ Timer = {
   messageId: uuid
   payload: text "base64"
   payloadZstd: bool
-  encrypted: bool
+  encrypted: bool "always false"
   headers: Headers | null
   producerSub: text | null
-  attempts: int
+  attempts: int "failed attempts to fire"
   claimed: bool
   lastError: text | null
   createdAt: time
@@ -342,12 +343,13 @@ Timer = {
   every: int | null
   cron: text | null
   timeZone: text | null
-  until: time | null
-  count: int | null
+  until: time | null "the latest time of a run"
+  count: int | null "the maximum number of runs"
   catchUp: text | null
   run: int
 }
-TimerList = {rows: [Timer], truncated: bool, nextAfter: text | null}
+TimerList = {rows: [Timer] "the timers on this page", truncated: bool,
+  nextAfter: text | null}
 )";
 
 constexpr route timers_routes[] = {
@@ -384,9 +386,9 @@ constexpr route timers_routes[] = {
     .query = R"({
      after?: text
      limit?: int "default 100, at most 1000"
-     mode?: 'count'
+     mode?: 'count' "count returns only the number of timers"
      prefix?: text "with mode=count"})",
-    .responses = "200: TimerList | {count: int}",
+    .responses = R"(200: TimerList | {count: int "matching timers"})",
     .error_body = "OperationError"}},
   {"GET",
    "/api/v1/timers/:queue/*timerKey",
@@ -395,7 +397,7 @@ constexpr route timers_routes[] = {
    handler<&parse_timer_peek, &render_timer_peek, &render_operation_error>,
    {.id = "getTimer",
     .summary = "Returns one timer, or found: false",
-    .responses = "200: Timer | {found: bool}",
+    .responses = R"(200: Timer | {found: bool "whether the timer exists"})",
     .error_body = "OperationError"}},
   {"POST",
    "/api/v1/timers/:queue/*timerKey",
@@ -415,7 +417,8 @@ constexpr route timers_routes[] = {
    handler<&parse_timer_cancel, &render_timer_one, &render_operation_error>,
    {.id = "cancelTimer",
     .summary = "Cancels a timer",
-    .query = "{txn?: text}",
+    .query = R"({
+         txn?: text "echoed in the response if the timer is absent"})",
     .responses = "200: TimerResult",
     .error_body = "OperationError",
     .idempotency_key = true}},
