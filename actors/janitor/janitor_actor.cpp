@@ -18,6 +18,8 @@ namespace queen::actors {
 
 namespace {
 
+constexpr domain::time_us rewrite_retry_us = 300 * domain::second_us;
+
 class janitor_impl {
 public:
   janitor_impl(janitor_actor::pointer self, context_ptr context,
@@ -63,6 +65,7 @@ private:
   tally_planner tallies_;
   rewrite_planner rewrites_{*context_->store,
                             context_->limits.slices.expired_rows};
+  domain::time_us next_rewrite_retry_ = 0;
   bool is_first_step_ = true;
   bool armed_ = false;
   bool in_flight_ = false;   // its entry
@@ -112,7 +115,17 @@ void janitor_impl::add_rewrites(std::vector<domain::effect>& effects,
   // Right after a boot, the disk has not been measured yet.
   if (is_first_step_ || context_->status->storage_full.load())
     return;
-  if (auto slice = rewrites_.next_slice()) {
+  auto slice = rewrites_.next_slice();
+  // A new planner repeats a pass that found unreadable values, which may have
+  // been deleted or replaced since.
+  if (!slice && now >= next_rewrite_retry_) {
+    next_rewrite_retry_ = now + rewrite_retry_us;
+    slice =
+      rewrite_planner{*context_->store, context_->limits.slices.expired_rows}
+        .next_slice();
+  }
+  if (slice) {
+    next_rewrite_retry_ = now + rewrite_retry_us;
     effects.emplace_back(std::move(*slice));
     state_.step_soon(now);
   }

@@ -10,6 +10,7 @@
 #include "net/daemon/replay_arguments.hpp"
 #include "net/daemon/system_environment.hpp"
 #include "net/daemon/wiring.hpp"
+#include "persistence/archive/missing_tail.hpp"
 #include "persistence/backup/location.hpp"
 #include "persistence/disk/posix_reader.hpp"
 #include "persistence/store/rocks_store.hpp"
@@ -101,6 +102,8 @@ restore_to_target(const config::settings& settings,
     bounds = TRY(actors::bounds_before(catalog, *command.before));
   else if (command.query.until)
     bounds = TRY(actors::bounds_until(catalog, *command.query.until));
+  else
+    TRY(persistence::check_group_tails(catalog));
   offline_storage storage{settings, 1};
   auto ends = TRY(actors::restore_archive(storage.wiring, catalog, bounds,
                                           command.mode == replay_mode::fork

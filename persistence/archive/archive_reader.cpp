@@ -1,5 +1,7 @@
 #include "persistence/archive/archive_reader.hpp"
 
+#include "persistence/archive/missing_tail.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -109,6 +111,10 @@ result<size_t> verify_archive(archive_catalog catalog) {
   }
   for (uint32_t group = 0; group < catalog.groups(); ++group)
     problems += TRY(verify_archived_group(catalog, group));
+  if (const auto tails = check_group_tails(catalog); !tails) {
+    catalog.warn(tails.reason().detail);
+    ++problems;
+  }
   return problems;
 }
 

@@ -111,6 +111,31 @@ def test_a_short_failure_leaves_no_gap_and_bases_follow_the_schedule(archive):
     assert archive.queenctl("verify").returncode == 0
 
 
+def test_a_base_that_is_not_shipped_is_reported_while_archiving_continues(archive):
+    node = archive.start_node(QUEEN_CLOCK="manual")
+    node.advance(7 * 3600_000)
+    eventually(lambda: node.metric("queen_archive_failing") == 1, "the base is reported")
+    put(node, "after", 1)
+    archive.wait_for(node)
+
+
+def test_a_missing_tail_of_one_group_fails_verify_and_restore(archive):
+    node = archive.start_node(QUEEN_CLOCK="manual", QUEEN_RAFT_GROUPS="2")
+    node.restart(clean=True)  # The election adds an entry to each group.
+    node.wait_until_healthy()
+    for value in range(3):
+        node.advance(120_000)
+        put(node, "balance", value)
+        archive.wait_for(node)
+    node.stop()
+    for base in archive.bases()[1:]:
+        shutil.rmtree(base)
+    [busy] = {line["group"] for line in archive.history("--entity", "balance")}
+    shutil.rmtree(archive.files(1 - busy)[0].parent)
+    assert archive.queenctl("verify").returncode == 2
+    assert "were committed, but are missing" in archive.refusal()
+
+
 def test_a_standby_archives_and_takes_over_as_its_guide_says(archive, processes):
     site = Cluster(processes, 3)
     port = str(free_port(processes))

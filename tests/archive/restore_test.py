@@ -111,6 +111,7 @@ def test_a_group_whose_last_files_are_missing_is_not_taken_for_idle(frozen, roun
     file_of(frozen, rounds[1, 6]).unlink()
     assert "of group 1 are missing" in frozen.refusal("--until", rounds[0, 6]["at"])
     assert ends(frozen.run("--restore").stderr) == [rounds[0, 6]["entry"], rounds[1, 5]["entry"]]
+    assert "of group 1 were committed, but are missing" in frozen.run("--restore").stderr
 
 
 def test_files_that_differ_are_both_named(frozen, rounds):
@@ -156,9 +157,9 @@ def test_nothing_is_written_inside_the_archive(frozen):
         assert setting in log and not (frozen.path / "new").exists()
 
 
-def stall(frozen, mode):
-    """Starts a command that blocks for good at the last file."""
-    file = frozen.files(1)[-1]
+def stall(frozen, mode, position=-1):
+    """Starts a command that blocks for good at a file of group 1."""
+    file = frozen.files(1)[position]
     file.unlink()
     os.mkfifo(file)
     process = subprocess.Popen(**frozen.command(mode), stderr=subprocess.PIPE, text=True)
@@ -169,7 +170,7 @@ def stall(frozen, mode):
 
 
 def test_an_interrupted_restore_does_not_boot(frozen, processes):
-    restore = stall(frozen, "--restore")
+    restore = stall(frozen, "--restore", -2)  # The last file is read before the replay.
     restore.kill()
     restore.wait()
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_DIR=str(frozen.restored))

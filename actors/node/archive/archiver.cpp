@@ -1,12 +1,14 @@
 #include "actors/node/archive/archiver.hpp"
 
 #include "actors/domain/field_codec.hpp"
+#include "actors/node/archive/unshipped_base.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "config/ensure.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 
 namespace queen::actors {
 
@@ -89,7 +91,12 @@ bool archiver::run_round(bool writes) {
                                                  : UINT64_MAX);
   if (moved)
     wiring_.on_hold_moved();
-  publish(has_more ? base_error_ : has_more.reason().detail);
+  auto failure = has_more ? base_error_ : has_more.reason().detail;
+  if (failure.empty() && spool_)
+    if (const auto shipped = check_bases_shipped(*wiring_.disk, *spool_, now());
+        !shipped)
+      failure = shipped.reason().detail;
+  publish(failure);
   return has_more && *has_more;
 }
 
@@ -99,6 +106,10 @@ result<bool> archiver::try_round(bool writes) {
   if (!spool_)
     return false;
   collect_base();
+  // An unfinished base may be what fills the disk. If it cannot be removed, the
+  // second check reports the full disk.
+  if (!base_running_ && !spool_->check_capacity())
+    std::ignore = spool_->remove_base_remains();
   TRY(save_progress());
   TRY(spool_->scan());
   TRY(spool_->check_capacity());
@@ -248,7 +259,11 @@ result<void> archiver::request_base() {
   if (!progress_.needs_base && !clock_went_back &&
       now() < wiring_.settings.next_base(progress_.base_started_at))
     return {};
-  TRY(spool_->remove_base_remains());
+  // A failed round would release the log, although its files can be written.
+  if (const auto removed = spool_->remove_base_remains(); !removed) {
+    base_error_ = "the base failed: " + removed.reason().detail;
+    return {};
+  }
   // The last base may be shipped already, and its name must not be reused.
   progress_.base_started_at =
     clock_went_back

@@ -257,6 +257,15 @@ result<void> backup_impl::copy() {
     return copier_->begin(checkpoint.files());
   }
   auto finished = TRY(copier_->step());
+  // The request's limit can be lower than the copier's.
+  if (request_.free_space) {
+    const auto free_bytes = TRY(request_.free_space(request_.destination));
+    if (free_bytes == 0)
+      return error{errc::storage_full,
+                   request_.destination +
+                     ": the disk came too close to QUEEN_RAFT_DISK_HIGH_PCT "
+                     "during the backup"};
+  }
   if (!finished)
     return {};
   manifest_.groups.push_back({checkpoint.index(), copier_->copied()});
