@@ -13,10 +13,10 @@ namespace {
 
 // The product of the variants' sizes, so that the picks cover every combination
 // of alternatives.
-constexpr size_t picks = 9 * 24 * 29 * 5;
+constexpr size_t picks = 9 * 25 * 30 * 5;
 static_assert(std::variant_size_v<decltype(peer_message::body)> == 9);
-static_assert(std::variant_size_v<domain::reply> == 24);
-static_assert(std::variant_size_v<domain::command> == 29);
+static_assert(std::variant_size_v<domain::reply> == 25);
+static_assert(std::variant_size_v<domain::command> == 30);
 
 auto shared(std::string bytes) {
   return std::make_shared<const std::string>(std::move(bytes));
