@@ -179,6 +179,12 @@ result<void> account_dead_letter(apply_context& context, queue_id queue,
   auto& count = head->row.dead_letters;
   count = change > 0 ? count + 1 : count - std::min<uint64_t>(count, 1);
   tally.finish();
+  // Retention has kept a dead job for its dead letters, and may have put off
+  // its next visit for up to an hour.
+  constexpr format_level relists_dead_jobs = 9;
+  if (count == 0 && head->row.listed > head->row.last_at &&
+      context.batch.level >= relists_dead_jobs)
+    context.batch.move_retention(*head, head->row.last_at);
   context.batch.heads.mark_changed(*head);
   update_idle_index(context, *head);
   return {};

@@ -552,9 +552,6 @@ complaints jobs_workload::check_last() {
     purge.tenant = options_.tenant;
     purge.queue = queue.name();
     in_.insist(purge);
-    // A dead job is erased at the janitor's next visit, which this hastens.
-    if (queue.unordered())
-      configure(queue, {option("completedRetentionSeconds", 2)});
     await_removals(queue);
     add(out, check_accounts(in_));
     add(out, check_stored(queue));
