@@ -1,5 +1,6 @@
 """Named pops, markers and the leader's header, over HTTP with TLS and tokens."""
 
+from queen_testing import eventually
 from queen_testing.credentials import JWT_SECRET, hs256_token
 from queen_testing.jobs import JobClient
 
@@ -13,6 +14,12 @@ def named(node, name, **claims):
     return connection
 
 
+def wait_for_level(cluster):
+    """A new cluster reaches its format level just after its first election."""
+    for node in cluster.nodes:
+        eventually(lambda: node.health()["raft"]["clusterVersion"] >= 9)
+
+
 def push(cluster, *partitions):
     for partition in partitions:
         JobClient(cluster).push("q", range(1), partition, lambda number: {"id": number})
@@ -20,6 +27,7 @@ def push(cluster, *partitions):
 
 def test_only_its_caller_gets_the_batch_again_also_after_a_failover(deploy):
     cluster = deploy(3, secure=True, QUEEN_ENCRYPTION_KEY="ab" * 32)
+    wait_for_level(cluster)
     JobClient(cluster).configure("q", encryptionEnabled=True)
     push(cluster, "a", "b")
     first = named(cluster.leader(), "one").call(POP)
@@ -35,6 +43,7 @@ def test_only_its_caller_gets_the_batch_again_also_after_a_failover(deploy):
 
 def test_responses_name_their_node_and_the_leader(deploy):
     cluster = deploy(3, QUEEN_RAFT_ELECTION_MS="2000")
+    wait_for_level(cluster)
     for node in cluster.nodes:
         connection = node.connect()
         before = cluster.leader().number
