@@ -73,6 +73,7 @@ def test_a_job_stays_readable_for_the_retention_after_its_end(node, jobs, queue)
     jobs.push(queue, range(1))
     jobs.advance(5 * HOUR_MS)
     jobs.commit([ack(jobs.pop(queue)[0], "dlq", error="no such user")])
+    jobs.call("dlq", method="DELETE", queue=queue)  # a dead letter would keep its job
     jobs.advance(HOUR_MS - 60_000)
     job = jobs.call(f"jobs/{queue}/Default/0")
     assert (job["status"], job["error"], job["attempts"]) == ("dead", "no such user", 1)
