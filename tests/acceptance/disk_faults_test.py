@@ -154,8 +154,10 @@ def test_a_full_memtable_waits_for_disk_space(deploy):
 
 @pytest.mark.parametrize("source", ["log", "snapshot"])
 def test_a_leader_with_warm_caches_serves_the_new_state_after_catching_up(deploy, source):
-    cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
+    cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64", QUEEN_RAFT_DISK_HIGH_PCT="85")
     paused, *others = cluster.nodes
+    for node in cluster.nodes:
+        node.set("disk_used_percent", 10)
 
     def leads(node):
         return (node.health() or {}).get("raft", {}).get("role") == "leader"
