@@ -12,6 +12,9 @@ from .runtime.blocking import run_to_end
 from .transport.retry import SINGLE_ATTEMPT
 from .transport.transport import Request, Transport
 
+# A batch does not start before its lease is confirmed, however long that lease is.
+_CONFIRM_RETRY_SECONDS = 0.25
+
 
 @dataclasses.dataclass(eq=False)
 class Lease:
@@ -107,6 +110,8 @@ class Keeper:
         if started >= lease.expires_at:
             return False
         lease.renew_at = min(started + lease.interval_seconds / 4, lease.expires_at)
+        if not lease.confirmed.aborted:
+            lease.renew_at = min(lease.renew_at, started + _CONFIRM_RETRY_SECONDS)
         if not lease.should_renew():
             return True
         request = Request(
