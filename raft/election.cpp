@@ -4,7 +4,7 @@
 
 namespace queen::raft {
 
-// Section 3.4: timeouts are drawn anew each time, so that votes rarely split.
+// Section 3.4: each timeout is randomized, so that votes rarely split.
 uint32_t election::random_timeout() {
   random_ = random_ * 6364136223846793005u + 1442695040888963407u;
   auto below = std::max(node_.settings.election_ticks / 2, 1u);

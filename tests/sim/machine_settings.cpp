@@ -58,7 +58,7 @@ actors::node_settings random_settings(const machine_options& options,
     settings.loaded_actors_max = 1 + random() % 6;
   if (random() % 2 == 0)
     settings.slow_read_us = 0;
-  // Some keep so little that whoever lags needs a copy of their store.
+  // Some retain so few entries that a lagging member needs a snapshot.
   bool forgets = random() % 4 == 0 && !options.keeps_log;
   if (!options.keeps_log)
     settings.retain_bytes = forgets ? 500 : retain_bytes;

@@ -50,7 +50,7 @@ class Request:
 
 
 class _MovedToLeader(Exception):
-    """A long poll was given up, in order to repeat it at the leader."""
+    """A long poll was aborted, in order to repeat it at the leader."""
 
 
 @dataclass(frozen=True)
