@@ -1,5 +1,6 @@
 """The manual's procedures for lost members and a corrupt log."""
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -47,6 +48,7 @@ def survivors(deploy):
     cluster = deploy(3, secure=True, quiet=True)
     nodes = cluster.nodes
     nodes[2].push("q", PAYLOADS[:4])
+    eventually(lambda: all("\ncluster " in (data(node) / "FORMAT").read_text() for node in nodes))
     wait_until_applied(nodes)
     for node in nodes[:2]:
         node.stop()
@@ -67,6 +69,16 @@ def test_survivors_that_start_together_continue_from_the_newest_log(survivors):
         assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
     survivors[0].restart(QUEEN_RAFT_RECOVER="true")
     assert survivors[0].wait_until_healthy().payloads("q", "q") == PAYLOADS
+
+
+def test_survivors_agree_although_one_had_not_recorded_the_cluster_id(survivors):
+    for node in (survivors[0], survivors[2]):
+        path = data(node) / "FORMAT"
+        path.write_text(re.sub(r"(?m)^cluster .*\n", "", path.read_text()))
+    for node in reversed(survivors):
+        node.start(QUEEN_RAFT_RECOVER="true")
+    for node in survivors:
+        assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
 
 
 def test_a_late_survivor_stops_and_keeps_its_writes(survivors):

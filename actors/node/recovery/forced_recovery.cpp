@@ -1,5 +1,6 @@
 #include "actors/node/recovery/forced_recovery.hpp"
 
+#include "actors/replication/raft/entry_levels.hpp"
 #include "config/ensure.hpp"
 
 #include <algorithm>
@@ -30,7 +31,31 @@ domain::uuid derived_identity(const std::string& previous,
                               part(2));
 }
 
+result<domain::uuid> logged_identity(const raft::restored& core) {
+  for (const auto& entry : core.entries) {
+    if (level_of(entry) == first_level)
+      continue;
+    const auto decoded = TRY(domain::decode_entry(entry.payload));
+    for (const auto& effect : decoded.effects)
+      if (const auto* naming = std::get_if<domain::name_cluster>(&effect))
+        return naming->id;
+  }
+  return domain::uuid{};
+}
+
 } // namespace
+
+result<void> record_known_identity(persistence::directory_format& format,
+                                   const persistence::store& store,
+                                   const raft::restored& core) {
+  if (format.named())
+    return {};
+  auto identity = TRY(cluster_of(store));
+  if (identity.nil())
+    identity = TRY(logged_identity(core));
+  return identity.nil() ? result<void>{}
+                        : format.name_cluster(to_string(identity));
+}
 
 result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,

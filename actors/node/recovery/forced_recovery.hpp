@@ -11,6 +11,13 @@
 
 namespace queen::actors {
 
+/// The FORMAT file gets the cluster's id some time after group 0 does. This
+/// closes that gap, so that all survivors derive their new identity from the
+/// same one.
+result<void> record_known_identity(persistence::directory_format& format,
+                                   const persistence::store& store,
+                                   const raft::restored& core);
+
 /// Makes the groups' logs authoritative for `members`, and records the new
 /// identity. Repeating the start with the same members keeps that identity.
 result<void> force_recovery(const raft::members& members,

@@ -57,6 +57,7 @@ result<recovered_log> log_recovery::run() {
   }
   if (settings_.recover_members) {
     ENSURE(settings_.members.contains(settings_.self));
+    TRY(record_known_identity(format_, stores_[0].store, out_.groups[0]));
     TRY(force_recovery(settings_.members, parts_, format_, out_.groups));
   } else {
     TRY(end_forced_recovery(format_));
