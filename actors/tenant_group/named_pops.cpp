@@ -42,7 +42,7 @@ void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
     if (!locks_.drain(granted->lease_id))
       return wait_for(granted->lease_id, {pop, std::move(client)});
     if (const auto earlier = attempt_of(*pop, granted->lease_id);
-        router_.find_stored(earlier))
+        find_leased_batch(*parts_.context, earlier))
       return take_over(earlier, std::move(client));
   }
   set_running(*pop);
@@ -52,7 +52,7 @@ void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
 
 std::optional<domain::reply>
 named_pops::reply_to_resent(const domain::pop& pop) const {
-  if (auto batch = router_.find_stored(pop))
+  if (auto batch = find_leased_batch(*parts_.context, pop))
     return batch;
   // Request ids begin with their time.
   const auto other = running_.find(pop.name);
@@ -64,7 +64,8 @@ named_pops::reply_to_resent(const domain::pop& pop) const {
 
 std::optional<domain::reply>
 named_pops::find_record(const domain::uuid& key) const {
-  return queries::find_stored_result(*context_->store, context_->now(), key, 0);
+  return queries::find_stored_result(*parts_.context->store,
+                                     parts_.context->now(), key, 0);
 }
 
 // The entry's reply comes inside this activation. Any other reply means that
@@ -74,10 +75,9 @@ void named_pops::take_over(const domain::pop& earlier,
   const auto& lease = earlier.request_id;
   auto on_applied =
     on_reply([this, earlier, client = std::move(client)](domain::reply reply) {
-      if (std::holds_alternative<domain::pop_reply>(reply))
-        if (auto batch = router_.find_stored(earlier))
-          reply = std::move(*batch);
-      client(std::move(reply));
+      if (std::holds_alternative<error>(reply))
+        return client(std::move(reply));
+      work_.submit(std::make_shared<lease_renewal>(parts_, earlier, client));
     });
   log_.append({lease_record(lease, lease)},
               holding({locks_.pin(lease)}, std::move(on_applied)),

@@ -9,15 +9,17 @@
 
 #pragma once
 
+#include "actors/tenant_group/lease_renewal.hpp"
 #include "actors/tenant_group/pop_router.hpp"
 
 namespace queen::actors {
 
 class named_pops {
 public:
-  named_pops(context_ptr context, pop_router& router, leader_log& log,
-             row_locks& locks)
-    : context_(std::move(context)), router_(router), log_(log), locks_(locks) {}
+  named_pops(const lease_renewal::dependencies& parts, pop_router& router,
+             leader_log& log, work_queue& work)
+    : parts_(parts), router_(router), log_(log), work_(work),
+      locks_(parts.locks) {}
 
   /// Passes the pop to the router, unless it is a repeat.
   void serve(const pop_ptr& pop, domain::reply_to client,
@@ -46,9 +48,10 @@ private:
   void take_over(const domain::pop& earlier, domain::reply_to client);
   void set_running(const domain::pop& pop);
 
-  context_ptr context_;
+  lease_renewal::dependencies parts_;
   pop_router& router_;
   leader_log& log_;
+  work_queue& work_;
   row_locks& locks_;
   std::map<domain::uuid, waiting_pop> waiting_;  // by request id
   std::map<domain::uuid, domain::uuid> running_; // request ids by name

@@ -47,6 +47,24 @@ void read_partition_state(const persistence::store& store, domain::time_us now,
   }
 }
 
+std::optional<domain::reply> find_leased_batch(const group_context& context,
+                                               const domain::pop& pop) {
+  auto stored = queries::find_stored_pop(*context.store, context.now(), pop);
+  auto batch = stored ? std::get_if<domain::pop_reply>(&*stored) : nullptr;
+  if (!batch)
+    return stored;
+  read_partition_state(*context.store, context.now(), pop, *batch);
+  if (!pop.name.nil())
+    add_group_settings(*context.store, pop, *batch);
+  if (!can_reply_with_details(context))
+    for (auto& popped : batch->partitions)
+      popped.retries.reset();
+  if (!can_mark_expiry(context))
+    for (auto& popped : batch->partitions)
+      popped.after_expiry = false;
+  return stored;
+}
+
 // -- pops ---------------------------------------------------------------------
 
 // The reply comes when the lease's entry has applied. All steps under earlier
@@ -90,25 +108,6 @@ void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
   else
     registry_.label_group(pop->tenant, {pop->name_space, pop->task}, pop->group)
       .send(self_, std::move(message));
-}
-
-std::optional<domain::reply>
-pop_router::find_stored(const domain::pop& pop) const {
-  auto stored =
-    queries::find_stored_pop(*context_->store, context_->now(), pop);
-  auto batch = stored ? std::get_if<domain::pop_reply>(&*stored) : nullptr;
-  if (!batch)
-    return stored;
-  read_partition_state(*context_->store, context_->now(), pop, *batch);
-  if (!pop.name.nil())
-    add_group_settings(*context_->store, pop, *batch);
-  if (!can_reply_with_details(*context_))
-    for (auto& popped : batch->partitions)
-      popped.retries.reset();
-  if (!can_mark_expiry(*context_))
-    for (auto& popped : batch->partitions)
-      popped.after_expiry = false;
-  return stored;
 }
 
 bool pop_router::cancel(const domain::pop& pop, const domain::reply_to& done) {

@@ -16,6 +16,10 @@ using pop_ptr = std::shared_ptr<const domain::pop>;
 void read_partition_state(const persistence::store& store, domain::time_us now,
                           const domain::pop& pop, domain::pop_reply& batch);
 
+/// The batch that an earlier attempt of the pop leased, if the lease is live.
+std::optional<domain::reply> find_leased_batch(const group_context& context,
+                                               const domain::pop& pop);
+
 class pop_router {
 public:
   pop_router(tenant_group_actor::pointer self, context_ptr context,
@@ -29,8 +33,6 @@ public:
   void serve(const pop_ptr& pop, domain::reply_to client,
              std::vector<released_partition> released = {},
              sync_hold_ptr hold = nullptr);
-  /// The batch that an earlier attempt of the pop leased, if the lease is live.
-  std::optional<domain::reply> find_stored(const domain::pop& pop) const;
   /// See cancel_pop. Returns false if the pop's consumer group is not loaded.
   bool cancel(const domain::pop& pop, const domain::reply_to& done);
 

@@ -287,15 +287,15 @@ void sequencer::execute(const domain::pop& command, request received) {
 
 template <>
 void sequencer::execute(const domain::extend_lease& command, request received) {
-  if (const auto lease = is_lease_release(*received.command)
-                           ? domain::parse_uuid(command.lease_id)
-                           : std::nullopt) {
+  const auto lease = domain::parse_uuid(command.lease_id);
+  if (lease && is_lease_release(*received.command)) {
     if (!keys_.drain(*lease))
       return wait_for(*lease, std::move(received));
     if (named_pops_.is_taken_over(*lease))
       return received.client(domain::extend_reply{});
-    received.client = holding({keys_.pin(*lease)}, std::move(received.client));
   }
+  if (lease)
+    received.client = holding({keys_.pin(*lease)}, std::move(received.client));
   launcher_.launch(planner_.plan_extension(share_command(received, command),
                                            std::move(received.client)));
 }

@@ -53,6 +53,29 @@ TEST_CASE_METHOD(named_client, "named pop: a repeat waits for what is in "
   CHECK(lease == finish<pop_reply>(granting).lease_id);
 }
 
+TEST_CASE_METHOD(named_client, "named pop: a repeat renews the lease") {
+  push("q", {"a"});
+  const auto first = take();
+  for (int repeat = 0; repeat < 3; ++repeat) {
+    advance(9s);
+    CHECK(take().lease_id == first.lease_id);
+  }
+}
+
+TEST_CASE_METHOD(named_client, "named pop: a late repeat keeps an extension") {
+  push("q", {"a"});
+  const auto lease = take().lease_id;
+  advance(1s);
+  const extend_lease extension{default_tenant(), to_string(lease), 60};
+  if (GENERATE(true, false))
+    execute(extension);
+  const auto repeat = begin(attempt());
+  begin(extension);
+  CHECK(finish<pop_reply>(repeat).lease_id == lease);
+  advance(30s);
+  CHECK(take().lease_id == lease);
+}
+
 TEST_CASE_METHOD(named_client, "named pop: a repeat replaces a long poll") {
   take();
   auto first = attempt(), second = attempt();
