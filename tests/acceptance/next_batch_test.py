@@ -34,3 +34,17 @@ def test_keys_with_one_partition_keep_their_weights(api, refills):
         delivered.append(message["partition"])
         message = commit(api, [ack(message), *([push(delivered[-1])] if refills else [])])
     assert delivered.count("heavy") == pytest.approx(80, abs=5)
+
+
+def test_the_first_request_after_a_restart_leases_the_partition_that_it_releases(deploy):
+    cluster = deploy()
+    api = JobClient(cluster)
+    api.configure("q")
+    api.push("q", range(2), "p")
+    [message] = api.pop("q", 1)
+    cluster.restart_all()
+    body = {"steps": [{"operations": [ack(message)]}]}
+    response = cluster.nodes[0].api(
+        "steps", body | {"next": {"queue": "q", "consumerGroup": GROUP}}
+    )
+    assert [message["data"] for message in response["next"]["messages"]] == [1]
