@@ -10,6 +10,9 @@ namespace {
 
 class hot_leases_workload : public burst_workload {
   static constexpr const char *queue = "hot", *group = "workers";
+  // A group's seeks run in turn, with up to two commits per partition. A slow
+  // schedule could not finish an unbounded number in time.
+  static constexpr size_t open_seeks_max = 3;
 
 public:
   using burst_workload::burst_workload;
@@ -24,6 +27,8 @@ private:
     case 0:
       return new_retry_delay();
     case 1: {
+      if (open_seeks() >= open_seeks_max)
+        return new_push();
       auto seek = rewind(queue, group);
       seek.at = last_push_at_;
       if (below(2))
@@ -40,6 +45,13 @@ private:
     default:
       return new_push();
     }
+  }
+
+  size_t open_seeks() const {
+    size_t count = 0;
+    for (const auto& [name, command] : in_.open_requests())
+      count += std::holds_alternative<domain::move_group>(*command) ? 1 : 0;
+    return count;
   }
 
   domain::transaction new_push() {
