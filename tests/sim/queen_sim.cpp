@@ -235,7 +235,7 @@ int main(int count, char** words) {
     trace.open(given.trace);
   trace << std::unitbuf; // the last line counts when it stops by itself
   auto begun = std::chrono::steady_clock::now();
-  uint64_t failed = 0, steps = 0;
+  uint64_t failed = 0, steps = 0, traces = 0;
   int64_t virtual_us = 0;
   for (auto seed = given.first; seed <= given.last; ++seed) {
     running = seed;
@@ -243,6 +243,7 @@ int main(int count, char** words) {
     auto got = given.disasters ? run_beyond_fault_model(seed, lines)
                                : run_within_fault_model(seed, given, lines);
     steps += got.steps;
+    traces = traces * 31 + got.trace;
     virtual_us += got.virtual_us;
     if (got.wrong.empty())
       continue;
@@ -254,6 +255,6 @@ int main(int count, char** words) {
   std::cout << given.last - given.first + 1 << " runs, " << failed
             << " failed; " << steps << " steps, "
             << static_cast<double>(virtual_us) / 1e6 << " virtual seconds in "
-            << took.count() << " s\n";
+            << took.count() << " s; traces " << std::hex << traces << "\n";
   return failed ? 1 : 0;
 }
