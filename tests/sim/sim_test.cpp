@@ -163,7 +163,7 @@ TEST_CASE("encryption and key rotation leak nothing and change nothing") {
 
 TEST_CASE("conflicting requests keep every effect true under any schedule") {
   for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases",
-                    "named-pops"}) {
+                    "busy-leases", "named-pops"}) {
     auto from = everything();
     from.workloads = {name};
     from.nodes = 1;

@@ -54,7 +54,8 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"named-pops", repeated_pops},
                            {"sweeps", sweeps},
                            {"hot-keys", hot_keys},
-                           {"hot-leases", hot_leases}};
+                           {"hot-leases", hot_leases},
+                           {"busy-leases", busy_leases}};
 
 // Seeds do not draw these: each backup is read and restored whole, and
 // key rotations restart the cluster.
