@@ -75,7 +75,6 @@ SPELLINGS = {
         "worker_option.on_dead_letter_with_state": "worker_option.on_dead_letter",
         "worker_option.queue_backoff": "worker_option.backoff",
         "worker_option.retry_forever": "worker_option.retry",
-        "workflow.failures": "workflow. resume_all retry_all",
         "workflow.stage_cancel": "workflow.cancel",
         "workflow.stage_signal": "workflow.signal",
         "workflow.stage_start": "workflow.start",
@@ -215,6 +214,8 @@ LACKING_IN = {
             queue. on_duplicate on_error on_success""",
         "Goroutines are not deterministic, so Go only starts, steers and awaits runs.": """
             workflow. check worker workflow_*.*""",
+        "Go starts, signals, cancels and awaits runs. `queenctl` and HTTP do the rest.": """
+            workflow. request resume resume_all retry retry_all schedule terminate unschedule""",
         "A `Lock` is one tenure, which renews itself and is passed to `Guard`.": """
             client.locks locks.* lock. expires_at guard name owner valid_until""",
         "The application turns signals into the context of `Run`.": """

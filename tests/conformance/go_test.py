@@ -4,10 +4,10 @@ import itertools
 import subprocess
 
 import pytest
-from harness.driver import SdkError, Throw
+from harness.driver import SdkError
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, FULL_SIZE, eventually
-from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq
+from harness.workflows import receive, received, seq
 
 LARGE_INTEGER = 9007199254740993
 TRACED_ECHO = """
@@ -96,74 +96,23 @@ def test_go_starts_signals_and_awaits_a_typescript_workflow(sdk, connect, broker
     assert runs.record("early")["status"] == "unstarted"
     assert runs.call("execute", "early", "é" * 50_000) == ["é" * 50_000, received("go", 1)]
 
-    for method in "cancel", "terminate":
-        assert runs.start(method) and runs.record(method)["status"] == "running"
-        runs.call(method, method)
-        with pytest.raises(SdkError, match="ended as cancelled"):
-            runs.result(method)
+    for run_id in "cancelled", "cancelled by a step":
+        assert runs.start(run_id) and runs.record(run_id)["status"] == "running"
+    runs.call("cancel", "cancelled")
 
     def handler(message, step):
         step.send("step.workflow", workflow=runs.handle, method="start", args=["staged", 1])
         step.send("step.workflow", workflow=runs.handle, method="signal", args=["staged", "go", 2])
+        step.send(
+            "step.workflow", workflow=runs.handle, method="cancel", args=["cancelled by a step"]
+        )
 
     broker.push(queue, [1])
     sdk.worker(queue, handler)
     assert runs.result("staged") == [1, received("go", 2)]
-
-
-@pytest.fixture
-def steer(connect, broker, deploy):
-    """Runs a program in TypeScript, and returns Go's view of the workflow."""
-
-    def start(program):
-        deploy(program, client=connect(broker, own_process=True, kind="typescript"))
-        return deploy(None, work=None)
-
-    return start
-
-
-def test_go_gets_replies_and_starts_a_run_again_or_later(sdk, broker, queue, steer):
-    runs = steer(seq(["refuse", "no"], ["serve", 2]))
-    assert runs.start("é", 0) and not runs.call("start", "é", 0, again=True)["started"]
-    with pytest.raises(SdkError, match="^rejected"):
-        runs.call("request", "é", "no", 0)
-    for value in LARGE_INTEGER, 0:
-        assert runs.call("request", "é", "ask", value, key="k") == [LARGE_INTEGER, 1]
-    assert runs.call("request", "é", "ask", "b") == ["b", 2]
-    with pytest.raises(SdkError, match="ended without a reply"):
-        runs.call("request", "é", "ask", 0)
-
-    assert runs.call("start", "é", 0, again=True, at=int(broker.now_ms()) + HOUR_MS)["started"]
-    assert runs.state("é") == ("queued", None)
-    runs.advance(HOUR_MS + 1)
-    assert runs.state("é") == ("running", None)
-    cancel = {"op": "step.workflow", "workflow": runs.handle, "method": "cancel", "args": ["é"]}
-    broker.push(queue, [{"ops": [cancel]}])
-    sdk.worker(queue).wait_for("committed")
-    assert runs.state("é") == ("cancelled", "cancelled")
-
-
-def test_go_schedules_resumes_and_retries_a_run(steer):
-    attempts = []
-
-    def pay(step):
-        attempts.append(step.run_id)
-        if len(attempts) < 3:
-            raise Throw("outage")
-
-    runs = steer(seq(run("pay", pay, attempts=2), ["input"]))
-    runs.call("schedule", "daily", LARGE_INTEGER, cron="0 9 * * *", timeZone="Europe/Rome")
-    eventually(lambda: runs.broker.advance_to_deadline(DAY_MS) and runs.settle() or attempts)
-    [run_id] = attempts
-    runs.call("unschedule", "daily")
-    assert not runs.broker.api(f"timers/{runs.queue}/daily@schedule")["found"]
-    with pytest.raises(SdkError, match="retry_refused: the run is running"):
-        runs.call("retry", run_id)
-    runs.call("resume", run_id)  # It ends the backoff.
-    runs.settle()
-    assert runs.call("failures", "failed") == {run_id: "step_failed"}
-    runs.call("retry", run_id)
-    assert (runs.result(run_id), runs.call("failures", "failed")) == ([None, LARGE_INTEGER], {})
+    for run_id in "cancelled", "cancelled by a step":
+        with pytest.raises(SdkError, match="ended as cancelled"):
+            runs.result(run_id)
 
 
 def test_a_trace_and_a_large_integer_pass_through_a_typescript_worker(

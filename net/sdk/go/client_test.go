@@ -57,7 +57,6 @@ func TestBadInputFailsBeforeAnyRequest(t *testing.T) {
 		"Delay is 30ns":          errorOf(output.Push(ctx, client, 1, queen.Delay(30))),
 		"no exported field":      queen.NewWorker(client, queen.DefineQueue[hidden]("q"), "g", func(context.Context, queen.Message[hidden], *queen.Step) error { return nil }).Run(ctx),
 		"State.Initial":          queen.NewStatefulWorker(client, input, "g", queen.State[hidden]{Namespace: "ns", Forever: true}, func(context.Context, queen.Message[int], *queen.Step, *hidden) error { return nil }).Run(ctx),
-		"Every and Cron":         queen.DefineWorkflow[int, int]("a").Schedule(ctx, client, "daily", 1, queen.RunSchedule{}),
 		"Concurrency is 0":       newWorker(client, succeed, queen.Concurrency(0)).Run(ctx),
 		"State.TTL is 30ns":      stateful(queen.State[int]{Namespace: "ns", TTL: 30}, "g"),
 		"one of TTL and Forever": stateful(queen.State[int]{Namespace: "ns"}, "g"),

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"queen/internal/strictjson"
 )
@@ -16,7 +15,6 @@ import (
 // The limits and formats of docs/api/workflows.md.
 const (
 	maxRunIDBytes       = 200
-	maxTimedInputBytes  = 1_000_000
 	maxRunNameBytes     = 100
 	maxRunValueBytes    = 2 << 20
 	maxInlineValueBytes = 32 << 10
@@ -33,14 +31,10 @@ type Workflow[Input, Output any] struct {
 }
 
 type runMessage struct {
-	Type    string          `json:"type"`
-	Name    string          `json:"name,omitempty"`
-	Input   json.RawMessage `json:"input,omitempty"`
-	Value   json.RawMessage `json:"value,omitempty"`
-	At      int64           `json:"at,omitempty"`
-	Overlap bool            `json:"overlap,omitempty"`
-	ReplyTo string          `json:"replyTo,omitempty"`
-	UID     string          `json:"uid,omitempty"`
+	Type  string          `json:"type"`
+	Name  string          `json:"name,omitempty"`
+	Input json.RawMessage `json:"input,omitempty"`
+	Value json.RawMessage `json:"value,omitempty"`
 }
 
 // DefineWorkflow declares a workflow by its name.
@@ -74,56 +68,16 @@ func (w Workflow[Input, Output]) StageSignal(to Stager, id, name string, value a
 
 // Cancel asks a run to end. Its code can then compensate.
 func (w Workflow[Input, Output]) Cancel(ctx context.Context, client *Client, id string) error {
-	return w.stop(ctx, client, id, "cancel", "putIfAbsent") // It must not undo a Terminate.
-}
-
-// Terminate ends a run without calling its code, and cancels its children. It takes a second, after
-// which no function of the run starts or commits.
-func (w Workflow[Input, Output]) Terminate(ctx context.Context, client *Client, id string) error {
-	const startWindow = time.Second // A worker relies on its last check of the run for this long.
-	err := w.stop(ctx, client, id, "terminate", "put")
-	if err == nil && !sleep(ctx, startWindow) {
-		return ctx.Err()
-	}
-	return err
-}
-
-func (w Workflow[Input, Output]) stop(ctx context.Context, client *Client, id, kind, op string) error {
 	tx := client.NewTx(ctx)
-	w.stageStop(tx, id, kind, op)
+	w.StageCancel(tx, id)
 	return tx.Commit(ctx)
 }
 
 // StageCancel adds [Workflow.Cancel] to a step or transaction.
 func (w Workflow[Input, Output]) StageCancel(to Stager, id string) error {
-	return w.stageStop(to, id, "cancel", "putIfAbsent")
-}
-
-func (w Workflow[Input, Output]) stageStop(to Stager, id, kind, op string) error {
-	hint, err := putOp(keyID{w.mailbox.Name() + ".cancel", id}, kind, Forever, nil)
-	hint.Op, hint.Required = op, false
-	return cmp.Or(to.write(hint, cmp.Or(w.checkID(id), err)), w.mailbox.Stage(to, runMessage{Type: kind}, Partition(id)))
-}
-
-// Request sends a signal, waits for the code's reply, and decodes it into target unless that is nil.
-// A rejection is a [*RunError] with the code "rejected", or "run_ended" if the run ended without a
-// reply. With [TransactionID], a repeat within an hour has no effect and gets the same reply.
-func (w Workflow[Input, Output]) Request(ctx context.Context, client *Client, id, name string, value, target any, options ...MessageOption) error {
-	message, err := w.signalMessage(id, name, value)
-	envelope := outgoing{TransactionID: newID()}
-	err = cmp.Or(err, applyOptions(&envelope, options))
-	message.ReplyTo = envelope.TransactionID
-	if err = cmp.Or(err, checkKey("a request's TransactionID", message.ReplyTo, maxRunIDBytes)); err != nil {
-		return err
-	}
-	if _, err := w.mailbox.Push(ctx, client, message, append(slices.Clip(options), Partition(id), TransactionID(message.ReplyTo))...); err != nil {
-		return err
-	}
-	reply, err := client.awaitReply(ctx, keyID{w.mailbox.Name(), id}, message.ReplyTo)
-	if err != nil || target == nil || reply == nil || string(reply) == "null" {
-		return err
-	}
-	return strictjson.Unmarshal(reply, target)
+	hint, err := putOp(keyID{w.mailbox.Name() + ".cancel", id}, "cancel", Forever, nil)
+	hint.Op, hint.Required = "putIfAbsent", false // It must not undo a termination.
+	return cmp.Or(to.write(hint, cmp.Or(w.checkID(id), err)), w.mailbox.Stage(to, runMessage{Type: "cancel"}, Partition(id)))
 }
 
 func (w Workflow[Input, Output]) checkID(id string) error {
@@ -137,17 +91,17 @@ func (w Workflow[Input, Output]) signalMessage(id, name string, value any) (runM
 	if name == "" || len(name) > maxRunNameBytes || strings.ContainsAny(name, "|\x00") {
 		return runMessage{}, fmt.Errorf(`queen: a signal's name must have 1 to %d bytes, and no "|" or NUL`, maxRunNameBytes)
 	}
-	text, err := encodeRunValue(value, maxRunValueBytes)
+	text, err := encodeRunValue(value)
 	return runMessage{Type: "signal", Name: name, Value: text}, cmp.Or(w.checkID(id), w.mailbox.invalidPayload(err))
 }
 
-func encodeRunValue[T any](value T, maxBytes int) (json.RawMessage, error) {
+func encodeRunValue[T any](value T) (json.RawMessage, error) {
 	if err := validate(&value); err != nil {
 		return nil, err
 	}
 	text, err := strictjson.Marshal(&value)
-	if len(text) > maxBytes {
-		return nil, fmt.Errorf("it has %d bytes, but the limit is %d; store it elsewhere and pass a reference", len(text), maxBytes)
+	if len(text) > maxRunValueBytes {
+		return nil, fmt.Errorf("it has %d bytes, but the limit is %d; store it elsewhere and pass a reference", len(text), maxRunValueBytes)
 	}
 	if strictjson.Depth(text) > maxRunValueDepth {
 		return nil, fmt.Errorf("it is nested more than %d levels deep", maxRunValueDepth)

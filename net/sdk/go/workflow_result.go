@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -38,7 +37,7 @@ type Run struct {
 	Progress json.RawMessage
 }
 
-// A RunError says why a run is blocked, or has failed or been cancelled, or has refused a call.
+// A RunError says why a run is blocked, or has failed or been cancelled.
 type RunError struct {
 	Code, Message string
 	// Op is the operation that failed, and Stack the location in the workflow's code, where known.
@@ -51,10 +50,9 @@ func (e *RunError) Error() string { return e.Code + ": " + e.Message }
 // A storedRun is the record of a run, or zero if there is none.
 type storedRun struct {
 	Run
-	Format       int
-	UID, NoRetry string
-	Parent       *struct{}
-	Value        json.RawMessage
+	Format int
+	UID    string
+	Value  json.RawMessage
 	// Stored replaces a large Value.
 	Stored struct {
 		Ref    string
@@ -135,33 +133,6 @@ func (w Workflow[Input, Output]) Result(ctx context.Context, client *Client, id 
 
 // absentKeyBackoff paces polls, because a watch on an absent key would scan the changes of its namespace.
 var absentKeyBackoff = backoff{4 * time.Millisecond, 250 * time.Millisecond, 2}
-
-func (c *Client) awaitReply(ctx context.Context, id keyID, replyTo string) (json.RawMessage, error) {
-	replyID := keyID{id.Namespace + ".replies", fmt.Sprintf("%d/%s/%s", len(id.Key), id.Key, replyTo)}
-	for polls := 1; ; polls++ {
-		var reply struct {
-			Value    json.RawMessage
-			Rejected *string
-			Ended    bool
-		}
-		// A run stores its replies before it ends, so the record must be read first.
-		run, err := readRun(ctx, persistentSender{c}, id)
-		if err == nil {
-			_, err = get(ctx, persistentSender{c}, replyID, &reply)
-		}
-		switch absent := errors.Is(err, ErrNotFound); {
-		case reply.Ended || absent && run.Status.ended():
-			return nil, &RunError{Code: "run_ended", Message: "the run ended without a reply"}
-		case reply.Rejected != nil:
-			return nil, &RunError{Code: "rejected", Message: *reply.Rejected}
-		case err == nil:
-			return reply.Value, nil
-		case !absent:
-			return nil, fmt.Errorf("%w: request %q has no reply yet: %w", ErrOutcomeUnknown, replyTo, err)
-		}
-		sleep(ctx, absentKeyBackoff.after(polls))
-	}
-}
 
 // awaitRun returns the last record that it has read, also with an error.
 func (c *Client) awaitRun(ctx context.Context, id keyID) (last storedRun, err error) {

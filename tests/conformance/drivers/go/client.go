@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"os/signal"
 	"sync/atomic"
@@ -225,20 +224,9 @@ func (s scope) workflowCommand(c *command) (any, error) {
 	}
 	created := lookup[*command](c.Workflow)
 	workflow, client := queen.DefineWorkflow[raw, raw](created.WorkflowName), created.client()
-	var options struct {
-		queen.RunSchedule
-		At    int64
-		Again bool
-		Key   string
-	}
-	json.Unmarshal(c.Options, &options) // A step's calls have none.
 	switch c.Op + " " + c.Method {
 	case "workflow.call start":
-		settings := []queen.StartOption{queen.StartAt(time.UnixMilli(options.At))}
-		if options.Again {
-			settings = append(settings, queen.StartAgain())
-		}
-		started, err := workflow.Start(s.ctx, client, c.text(0), c.Args[1], settings...)
+		started, err := workflow.Start(s.ctx, client, c.text(0), c.Args[1])
 		return object{"started": started}, err
 	case "workflow.call execute":
 		return workflow.Execute(s.ctx, client, c.text(0), c.Args[1])
@@ -251,25 +239,6 @@ func (s scope) workflowCommand(c *command) (any, error) {
 		return nullIfMissing(object{"status": run.Status}, err)
 	case "workflow.call cancel":
 		return nil, workflow.Cancel(s.ctx, client, c.text(0))
-	case "workflow.call terminate":
-		return nil, workflow.Terminate(s.ctx, client, c.text(0))
-	case "workflow.call request":
-		reply := new(raw)
-		return reply, workflow.Request(s.ctx, client, c.text(0), c.text(1), c.Args[2], reply, item{TransactionID: options.Key}.options()...)
-	case "workflow.call schedule":
-		return nil, workflow.Schedule(s.ctx, client, c.text(0), c.Args[1], options.RunSchedule)
-	case "workflow.call unschedule":
-		return nil, workflow.Unschedule(s.ctx, client, c.text(0))
-	case "workflow.call retry":
-		return nil, workflow.Retry(s.ctx, client, c.text(0))
-	case "workflow.call resume":
-		return nil, workflow.Resume(s.ctx, client, c.text(0))
-	case "workflow.call failures":
-		codes := object{}
-		for failure, err := range workflow.Failures(s.ctx, client, queen.RunStatus(c.text(0))) {
-			codes[failure.ID] = protocol.Must(failure, err).Error.Code
-		}
-		return codes, nil
 	case "step.workflow cancel":
 		return nil, workflow.StageCancel(s.step, c.text(0))
 	case "step.workflow start":
