@@ -54,7 +54,7 @@ func Permits(count int) LockOption {
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
 	for attempts := 1; ; attempts++ {
 		lock, err := c.TryLock(ctx, name, ttl, options...)
-		if !errors.Is(err, ErrLocked) {
+		if !errors.Is(err, ErrLocked) && !errors.Is(err, ErrLockNotHeld) {
 			return lock, err
 		}
 		if !sleep(ctx, jitter(backoff{100 * time.Millisecond, time.Second, 1.5}.after(attempts))) {
@@ -63,8 +63,9 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 	}
 }
 
-// TryLock acquires the lock, or returns [ErrLocked]. After [ErrOutcomeUnknown], the client tries for
-// a minute to release what it may have acquired. In a handler, pass [Outside].
+// TryLock acquires the lock, or returns [ErrLocked]. If the response took longer than the TTL, it
+// returns [ErrLockNotHeld]. After [ErrOutcomeUnknown], the client tries for a minute to release what
+// it may have acquired. In a handler, pass [Outside].
 func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
 	if checkOutsideHandler(ctx) != nil {
 		return nil, errors.New("queen: a lock is not part of the handler's step; acquire it with queen.Outside(ctx)")
@@ -94,6 +95,9 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 	}()
 	if err != nil {
 		return nil, err
+	}
+	if !lock.Held() {
+		return nil, lock.notHeld()
 	}
 	return lock, nil
 }
@@ -264,12 +268,16 @@ func (l *Lock) guard() kvOp {
 	return checkOp(grant.Guard, grant.Token)
 }
 
-// renewedSince reports whether a renewal has replaced the guard's token. It waits for one in flight.
+// renewedSince reports whether a renewal has replaced the guard's token. It waits for one in
+// flight, and repeats one whose response was lost.
 func (l *Lock) renewedSince(ctx context.Context, guard kvOp) bool {
 	if l.requests.acquire(ctx) != nil {
 		return false
 	}
 	defer l.requests.release()
+	if l.renewalKey != "" && l.Held() && l.renew(ctx) != nil {
+		return false
+	}
 	return l.Held() && l.Token() != *guard.Expect
 }
 

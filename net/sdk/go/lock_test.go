@@ -2,10 +2,12 @@ package queen_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,4 +64,36 @@ func TestAHandlerReleasesTheLockOfItsGuardAfterTheCommit(t *testing.T) {
 	equal(t, queentest.Value[int](b, "ns", "sum"), 4)
 	equal(t, queentest.DeadLetters(b, input)[0].Error, "panic: declined")
 	must(b.Client.TryLock(t.Context(), "lock", time.Hour))
+}
+
+func TestALockThatExpiredInTransitIsNotReturned(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	client := scripted(t, func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			time.Sleep(time.Second)
+		}
+		io.WriteString(w, `{"results":[{"op":"acquire","acquired":true,"token":1}]}`)
+	})
+	is(t, errorOf(client.TryLock(t.Context(), "lock", time.Second)), queen.ErrLockNotHeld)
+}
+
+func TestAGuardHoldsAfterARenewalWhoseResponseWasLost(t *testing.T) {
+	b, ctx := start(t), t.Context()
+	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(b.URL)))
+	var losesResponses atomic.Bool
+	client := scripted(t, func(w http.ResponseWriter, r *http.Request) {
+		if losesResponses.Load() {
+			w = httptest.NewRecorder()
+		}
+		proxy.ServeHTTP(w, r)
+	})
+	lock := must(client.Lock(ctx, "lock", time.Hour))
+	losesResponses.Store(true)
+	is(t, lock.Renew(ctx), queen.ErrOutcomeUnknown)
+	losesResponses.Store(false)
+	tx := client.NewTx(ctx)
+	tx.Guard(lock)
+	tx.Once("ns", "key", time.Hour)
+	is(t, tx.Commit(ctx), nil)
 }
