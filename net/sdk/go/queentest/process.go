@@ -14,10 +14,10 @@ var portLine = regexp.MustCompile(`(?m)^PORT=(\d+)\n`)
 
 // supervisor runs a program until its own input ends. That also happens when a test binary panics
 // or times out, and so runs no cleanup.
-const supervisor = `exec 3<&0; { read -r _ <&3; kill -KILL $$; } & exec "$0"`
+const supervisor = `exec 3<&0; { read -r _ <&3; kill -KILL $$; } & exec "$0" "$@"`
 
 // startProcess runs queend on loopback until the test ends, and returns the port that it has chosen.
-func startProcess(t testing.TB, environment []string) string {
+func startProcess(t testing.TB, environment, forkArguments []string) string {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(os.Getenv("QUEEND"), "queend"))
 	if err != nil {
@@ -32,7 +32,7 @@ func startProcess(t testing.TB, environment []string) string {
 		must(t, err)
 		return text
 	}
-	command := exec.Command("/bin/sh", "-c", supervisor, program)
+	command := exec.Command("/bin/sh", append([]string{"-c", supervisor, program}, forkArguments...)...)
 	command.Stdout, command.Stderr = log, log
 	command.Env = append(environment, "PORT=0", "QUEEN_BIND_ADDR=127.0.0.1", "QUEEN_RAFT_DIR="+filepath.Join(directory, "data"))
 	input, err := command.StdinPipe()
@@ -48,7 +48,11 @@ func startProcess(t testing.TB, environment []string) string {
 		input.Close()
 		<-exited
 	})
-	for deadline := time.Now().Add(time.Minute); len(exited) == 0 && time.Now().Before(deadline); time.Sleep(pollInterval) {
+	timeout := time.Minute
+	if forkArguments != nil {
+		timeout = time.Hour // A fork first restores its archive.
+	}
+	for deadline := time.Now().Add(timeout); len(exited) == 0 && time.Now().Before(deadline); time.Sleep(pollInterval) {
 		if match := portLine.FindSubmatch(output()); match != nil {
 			return string(match[1])
 		}

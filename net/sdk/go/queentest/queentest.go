@@ -38,6 +38,7 @@ type Option func(*config)
 type config struct {
 	scheme        string
 	environment   []string
+	forkArguments []string
 	clientOptions []queen.ClientOption
 	settleTimeout time.Duration
 }
@@ -51,6 +52,12 @@ func Setting(name, value string) Option {
 	}
 }
 
+// Fork starts the broker with the state in a copy of an archive. The flags are those of
+// "queend --fork", such as "--before-entry=4127". Without any, the fork has all entries.
+func Fork(archive string, flags ...string) Option {
+	return func(c *config) { c.forkArguments = append([]string{"--fork", archive}, flags...) }
+}
+
 // ClientOptions sets the options of all clients, such as the token that the settings require.
 func ClientOptions(options ...queen.ClientOption) Option {
 	return func(c *config) { c.clientOptions = append(c.clientOptions, options...) }
@@ -61,14 +68,14 @@ func SettleTimeout(timeout time.Duration) Option {
 	return func(c *config) { c.settleTimeout = timeout }
 }
 
-// Start starts a broker with an empty temporary directory.
+// Start starts a broker in a temporary directory. It is empty, unless it is a [Fork].
 func Start(t testing.TB, options ...Option) *Broker {
 	t.Helper()
 	b := &Broker{t: t, config: config{scheme: "http", environment: []string{"QUEEN_CLOCK=manual"}, settleTimeout: 10 * time.Second}}
 	for _, option := range options {
 		option(&b.config)
 	}
-	b.URL = b.config.scheme + "://127.0.0.1:" + startProcess(t, b.config.environment)
+	b.URL = b.config.scheme + "://127.0.0.1:" + startProcess(t, b.config.environment, b.config.forkArguments)
 	testhook.Brokers.Store(b.URL, &b.hooks)
 	t.Cleanup(func() { testhook.Brokers.Delete(b.URL) })
 	b.admin, b.Client = b.NewClient(), b.NewClient()
