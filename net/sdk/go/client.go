@@ -58,7 +58,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 		}
 		c.nodes = append(c.nodes, node)
 	}
-	c.router = router{nodes: make([]nodeState, len(urls)), fallback: rand.N(len(urls)), waiting: map[*request]waitingPop{}}
+	c.router = router{nodes: make([]nodeState, len(urls)), fallback: rand.N(len(urls)), waiting: map[*request]openAttempt{}}
 	return c, nil
 }
 

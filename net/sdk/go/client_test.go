@@ -238,6 +238,7 @@ func TestACancelledPopReturnsItsMessageOrLeavesNoLease(t *testing.T) {
 }
 
 func TestALockRenewsItselfAndItsLossEndsItsTask(t *testing.T) {
+	t.Parallel()
 	b, ctx := start(t), t.Context()
 	must(b.Client.TryLock(ctx, "lock", time.Hour, queen.Permits(2)))
 	lock := must(b.Client.TryLock(ctx, "lock", 9*time.Second, queen.Permits(2)))

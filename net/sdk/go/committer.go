@@ -140,6 +140,9 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 			return v.complete() && (!v.Success || len(v.Results) >= call.plan.keyOps)
 		})
 	})
+	if slices.ContainsFunc(response.Results, func(v verdict) bool { return v.Reason == "storage_full" }) {
+		c.session.client.router.recordFullDisk(steps.node)
+	}
 	for _, call := range commits {
 		call.repeated = call.repeated || steps.uncertain
 	}

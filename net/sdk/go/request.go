@@ -39,9 +39,8 @@ type request struct {
 
 	// uncertain is set once an attempt has ended with an unknown outcome.
 	uncertain bool
+	node      int // of the latest attempt
 }
-
-var errMoved = errors.New("queen: the pop moves to the leader")
 
 var outageBackoff = backoff{100 * time.Millisecond, 2 * time.Second, 2}
 
@@ -76,6 +75,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 	plan := c.retryPlan(r.persistent)
 	var refresh, redialed bool
 	for sleep(ctx, time.Until(plan.notBefore[plan.node])) {
+		r.node = plan.node
 		if err = c.attempt(ctx, plan.node, r, body, refresh); err == nil {
 			return nil
 		}
@@ -190,20 +190,26 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 	if len(r.query) > 0 {
 		target += "?" + strings.ReplaceAll(r.query.values().Encode(), "+", "%20")
 	}
-	if r.popName != "" && r.wait > 0 {
+	if len(c.nodes) > 1 && !r.unrepeatable {
 		var unwatch func()
 		ctx, unwatch = c.router.watch(ctx, r, node)
 		defer unwatch()
+		defer time.AfterFunc(silenceTime, func() { c.watchSilence(ctx, node) }).Stop()
 	}
 	response, err := c.nodes[node].Do(ctx, transport.Request{
 		Method: r.method, Target: target, Header: header, Body: body,
 		Timeout: cmp.Or(r.timeout, c.config.timeout) + r.wait, Drain: r.popName != "", Unrepeatable: r.unrepeatable,
 	})
 	if err != nil {
-		if ctx.Err() == nil {
-			c.router.recordHealth(node, false, time.Now())
-		} else if r.popName != "" && r.wait > 0 {
+		switch context.Cause(ctx) {
+		case errMoved:
 			return errMoved
+		case errSilent:
+			failure, _ := as[*transport.Failure](err)
+			err = &transport.Failure{Sent: mayHaveApplied(failure, nil), Err: errSilent}
+			fallthrough
+		case nil:
+			c.router.recordHealth(node, false, time.Now())
 		}
 		return fmt.Errorf("queen: %w", err)
 	}
@@ -226,15 +232,6 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 		go c.probe(other)
 	}
 	return err
-}
-
-// probe checks a node's health, so that no request has to wait for a node that is down.
-func (c *Client) probe(node int) {
-	if ctx, end, err := c.requests.begin(context.Background()); err == nil {
-		defer end()
-		response, _ := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: c.config.header, Timeout: probeInterval})
-		c.router.recordHealth(node, response.Status == 200, time.Now())
-	}
 }
 
 func (c *Client) token(caller context.Context, refresh bool) (string, error) {

@@ -3,6 +3,8 @@ package queen
 import (
 	"cmp"
 	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +15,8 @@ const (
 	recheckTime = time.Minute
 	// probeInterval separates the health checks of a failed node, and limits each.
 	probeInterval = 2 * time.Second
+	// silenceTime is how long requests wait at a silent node before its health is checked.
+	silenceTime = 2 * time.Second
 )
 
 // A router learns from responses which URL reaches the leader. Nodes are positions in the client's
@@ -22,21 +26,30 @@ type router struct {
 	nodes    []nodeState
 	fallback int // serves while no URL is known to reach the leader
 	leaderID string
-	waiting  map[*request]waitingPop
+	waiting  map[*request]openAttempt
 }
 
 type nodeState struct {
 	id string
 	// A URL that has shown several ids counts as a load balancer until balancedUntil.
 	balancedUntil, probeAt time.Time
+	// checkedAt is the time of the last response, or of the last check for silence.
+	checkedAt time.Time
 	// A candidate has passed a health check, so the next command goes there to learn its id.
 	down, candidate bool
 }
 
-type waitingPop struct {
-	node int
-	move context.CancelFunc
+type openAttempt struct {
+	node     int
+	longPoll bool
+	cancel   context.CancelCauseFunc
 }
+
+// The causes with which the router cancels an attempt.
+var (
+	errMoved  = errors.New("the pop moves to the leader")
+	errSilent = errors.New("the node has stopped responding")
+)
 
 func (n nodeState) identified(now time.Time) bool { return n.id != "" && now.After(n.balancedUntil) }
 
@@ -73,7 +86,8 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := &r.nodes[node]
-	if state.down = false; r.nodes[r.fallback].down {
+	state.down, state.checkedAt = false, now
+	if r.nodes[r.fallback].down {
 		r.fallback = node
 	}
 	if id != "" && state.id != "" && id != state.id {
@@ -94,25 +108,56 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 		}
 		return probes
 	}
-	for _, pop := range r.waiting {
+	for _, attempt := range r.waiting {
 		// An older node, also behind a load balancer, ignores the name of a pop.
-		if host := r.nodes[pop.node]; host.identified(now) && host.id != leaderID {
-			pop.move()
+		if host := r.nodes[attempt.node]; attempt.longPoll && host.identified(now) && host.id != leaderID {
+			attempt.cancel(errMoved)
 		}
 	}
 	return nil
 }
 
-// watch returns a context that ends when a long poll should be repeated at the leader.
-func (r *router) watch(ctx context.Context, pop *request, node int) (context.Context, func()) {
-	ctx, move := context.WithCancel(ctx)
+// recordFullDisk leaves a node whose disk is full. A known leader stays, because it hands over itself.
+func (r *router) recordFullDisk(node int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.waiting[pop] = waitingPop{node, move}
+	if r.fallback == node && len(r.nodes) > 1 {
+		// The choice is random, because the next node in order may be down and lead back here.
+		r.fallback = (node + 1 + rand.N(len(r.nodes)-1)) % len(r.nodes)
+	}
+}
+
+// watch returns a context that ends when an attempt should be repeated at another node.
+func (r *router) watch(ctx context.Context, call *request, node int) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waiting[call] = openAttempt{node, call.popName != "" && call.wait > 0, cancel}
 	return ctx, func() {
-		move()
+		cancel(nil)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.waiting, pop)
+		delete(r.waiting, call)
+	}
+}
+
+// beginSilenceCheck reports whether the caller must check a node. One check serves all its attempts.
+func (r *router) beginSilenceCheck(node int, now time.Time) (due bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if due = now.Sub(r.nodes[node].checkedAt) >= silenceTime; due {
+		r.nodes[node].checkedAt = now
+	}
+	return due
+}
+
+// abandon cancels the attempts at a silent node.
+func (r *router) abandon(node int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, attempt := range r.waiting {
+		if attempt.node == node {
+			attempt.cancel(errSilent)
+		}
 	}
 }

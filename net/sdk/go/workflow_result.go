@@ -118,7 +118,8 @@ func (w Workflow[Input, Output]) Result(ctx context.Context, client *Client, id 
 	}
 	for i := range record.Stored.Chunks {
 		var chunk []byte
-		if _, err := client.Get(ctx, w.mailbox.Name()+".values", fmt.Sprintf("%s/%s/%d", record.UID, record.Stored.Ref, i), &chunk); err != nil {
+		key := keyID{w.mailbox.Name() + ".values", fmt.Sprintf("%s/%s/%d", record.UID, record.Stored.Ref, i)}
+		if _, err := get(ctx, persistentSender{client}, key, &chunk); err != nil {
 			return output, err
 		}
 		record.Value = append(record.Value, chunk...)

@@ -30,6 +30,7 @@ type InboxOptions struct {
 	// IdleTimeout is how long the server waits for a transaction's next statement, by default 30 seconds.
 	IdleTimeout time.Duration
 	// ConnectTimeout is how long a transaction waits for a working connection, by default 10 seconds.
+	// It waits at most half of the time that its context has left.
 	ConnectTimeout time.Duration
 	Logger         *slog.Logger
 }

@@ -24,8 +24,12 @@ func (p pool) run(caller context.Context, isolation sql.IsolationLevel, work fun
 			err = fmt.Errorf("%w: %v", context.Cause(caller), err)
 		}
 	}()
+	timeout := p.connectTimeout
+	if end, limited := caller.Deadline(); limited {
+		timeout = min(timeout, time.Until(end)/2) // The handler's own timeout would spend a retry.
+	}
 	// The deadline includes BEGIN, because that is where a pooler waits for its server.
-	deadline := time.AfterFunc(p.connectTimeout, func() { cancel(fmt.Errorf("no connection within %v", p.connectTimeout)) })
+	deadline := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("no connection within %v", timeout.Round(time.Millisecond))) })
 	conn, tx, err := p.begin(ctx, isolation)
 	if err == nil {
 		defer conn.Close()

@@ -1,0 +1,48 @@
+package queen
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"queen/internal/transport"
+)
+
+// probe checks a node's health, so that no request has to wait for a node that is down.
+func (c *Client) probe(node int) {
+	healthy, _ := c.checkHealth(context.Background(), node)
+	c.router.recordHealth(node, healthy, time.Now())
+}
+
+// watchSilence runs while an attempt waits. A frozen or unplugged node closes no connection, so its
+// requests would otherwise wait for their timeout, long after the cluster has elected another leader.
+func (c *Client) watchSilence(ctx context.Context, node int) {
+	for waiting := true; waiting; waiting = sleep(ctx, silenceTime) {
+		if !c.router.beginSilenceCheck(node, time.Now()) {
+			continue
+		}
+		if _, silent := c.checkHealth(ctx, node); !silent {
+			continue
+		}
+		for offset := 1; offset < len(c.nodes); offset++ {
+			if healthy, _ := c.checkHealth(ctx, (node+offset)%len(c.nodes)); healthy {
+				c.router.abandon(node)
+				return
+			}
+		}
+	}
+}
+
+// checkHealth does not count a refused connection as silence, because a node that is shutting down
+// still responds to its open requests.
+func (c *Client) checkHealth(ctx context.Context, node int) (healthy, silent bool) {
+	ctx, end, err := c.requests.begin(ctx)
+	if err != nil {
+		return false, false
+	}
+	defer end()
+	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: c.config.header, Timeout: probeInterval})
+	var network net.Error
+	return response.Status == 200, errors.As(err, &network) && network.Timeout() && ctx.Err() == nil
+}
