@@ -63,8 +63,8 @@ class Client:
     def buffer(self, queue, **options):
         return Buffer(self, queue, options)
 
-    def lock(self, key):
-        return Lock(self, key)
+    def lock(self, key, ttl_ms=LEASE_MS):
+        return Lock(self, key, ttl_ms)
 
 
 class Step:
@@ -208,9 +208,9 @@ class Buffer:
 
 
 class Lock:
-    def __init__(self, client, key):
+    def __init__(self, client, key, ttl_ms):
         self._driver = client.driver
-        self.name = client.create("lock", key=key, ttlMs=LEASE_MS)
+        self.name = client.create("lock", key=key, ttlMs=ttl_ms)
 
     def acquire(self, **options):
         return self._driver.send("lock.acquire", lock=self.name, **options)

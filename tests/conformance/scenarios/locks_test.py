@@ -1,9 +1,11 @@
 """Locks, and the commits that they guard."""
 
 import contextlib
+import time
 
 import pytest
 from harness.driver import SdkError
+from harness.proxy import on_first
 from harness.sdk import LEASE_MS, defined
 from harness.waiting import eventually
 
@@ -43,6 +45,23 @@ def test_a_run_releases_only_the_permit_that_it_began_with(sdk, broker, queue):
     lock = sdk.lock(queue)
     assert lock.start_run(lambda: lose_and_regain(broker, lock, queue), wait=False).wait()
     assert not sdk.lock(queue).acquire()
+
+
+@pytest.mark.feature("lock.run")
+def test_a_run_does_not_start_under_a_permit_that_expired_in_transit(
+    sdk, connect, broker, proxy, queue
+):
+    def outlast_permit(request):
+        expires_at = time.monotonic() + 1
+        response = request.forward()
+        broker.advance(1001)
+        assert rival.acquire()
+        eventually(lambda: time.monotonic() > expires_at)
+        return response
+
+    rival = connect(broker).lock(queue)
+    proxy.rule = on_first(lambda request: request.route == "locks", outlast_permit)
+    assert not sdk.lock(queue, ttl_ms=1000).start_run(lambda: None, wait=False).wait()
 
 
 @pytest.mark.feature("client.close")

@@ -251,10 +251,13 @@ class Lock(SessionBound[M]):
                 self._runtime.spawn(self._watch(permit))
 
     async def _renew_while_held(self, permit: Permit) -> None:
+        # The permit's time runs from its request, however late the response was.
+        requested_at = permit.valid_until - self._ttl_seconds
         while permit.held:
-            remaining = permit.valid_until - time.monotonic()
-            pause = min(self._interval, remaining) if self._auto_renew else remaining
-            await self._runtime.sleep(pause, permit.ended)
+            renew_at = requested_at + self._interval if self._auto_renew else math.inf
+            pause = min(renew_at, permit.valid_until) - time.monotonic()
+            await self._runtime.sleep(max(0, pause), permit.ended)
+            requested_at = time.monotonic()
             try:
                 if self._auto_renew and permit.held:
                     await permit.renew()

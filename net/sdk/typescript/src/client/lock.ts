@@ -204,16 +204,19 @@ export class Lock {
       if (this.held) return this.#permit
       this.#lose()
       const lifetime = { ttlSeconds: this.#ttlSeconds, owner: this.owner }
-      const sentAt = performance.now()
+      let sentAt = performance.now()
+      const mayHaveExpired = () => performance.now() - sentAt >= this.#ttlSeconds * 1000
       let result = await this.#locks.acquire(this.name, { ...lifetime, limit: this.limit })
       // Older brokers do not extend a permit that its owner acquires again.
-      if (result.already)
+      if (result.already || (result.acquired && mayHaveExpired())) {
+        sentAt = performance.now()
         result = await this.#locks.renew(this.name, {
           ...lifetime,
           token: result.token!,
           slot: result.slot,
         })
-      if (!result.acquired && !result.renewed) return undefined
+      }
+      if ((!result.acquired && !result.renewed) || mayHaveExpired()) return undefined
       const permit = (this.#permit = new Permit(this.name, result, 0, this.#requests))
       this.#endActivity = this.context.activities.begin({
         kind: 'lock',
@@ -229,7 +232,8 @@ export class Lock {
     permit.deadline = sentAt + this.#ttlSeconds * 1000
     for (const timer of this.#timers.splice(0)) clearTimeout(timer)
     this.#watchExpiry()
-    if (this.#renewMillis !== undefined) this.#renewAfter(this.#renewMillis)
+    if (this.#renewMillis !== undefined)
+      this.#renewAfter(Math.max(0, sentAt + this.#renewMillis - performance.now()))
   }
 
   #watchExpiry(): void {
@@ -242,7 +246,7 @@ export class Lock {
     this.#after(millis, () => {
       this.renew().catch((error: unknown) => {
         this.#warn('renew', error)
-        if (this.held) this.#renewAfter(Math.min(1000, millis))
+        if (this.held) this.#renewAfter(Math.min(1000, this.#renewMillis!))
       })
     })
   }
