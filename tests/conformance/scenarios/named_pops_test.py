@@ -5,6 +5,9 @@ from harness.brokers import GROUP
 from harness.proxy import DROP, foreign, is_commit, is_pop, lose_response, on_first
 from harness.waiting import eventually
 
+# Shorter than the time for which the broker keeps names and idempotency keys.
+LEASE_MS = 300_000
+
 
 def names(proxy, route):
     return [request.header("queen-pop-id") for request in proxy.requests if request.route == route]
@@ -21,36 +24,24 @@ def test_a_name_lasts_through_an_outage_and_ends_with_a_response(sdk, broker, pr
     assert len({pops[0], pops[4], *names(proxy, "steps")} - {None}) == 3
 
 
-@pytest.mark.parametrize("lost, affected", [(is_pop, 0), (is_commit, 1)], ids=["pop", "next"])
-def test_a_worker_recovers_its_batch_and_renews_it_first(sdk, broker, proxy, queue, lost, affected):
-    """The clock does not advance, so no lease expires."""
-    calls = []
+@pytest.mark.parametrize("lost", [is_pop, is_commit], ids=["pop", "next"])
+def test_a_worker_recovers_its_batch_with_a_full_lease(sdk, broker, proxy, queue, lost):
+    attempts, losses = [], []
+
+    def lose_late(request):
+        losses.append(request.forward())
+        broker.advance(LEASE_MS - 1000)
+        return DROP
 
     def handler(message, step):
-        calls.append((message.deliveryAttempt, proxy.count("lease", 200)))
+        attempts.append(message.deliveryAttempt)
+        if losses:
+            broker.advance(2000)
 
-    proxy.rule = on_first(lost, lose_response)
+    proxy.rule = on_first(lost, lose_late)
     broker.push_spread(queue, range(2), partitions=2)
-    sdk.worker(queue, handler, concurrency=1).wait_for("committed", 2)
-    assert calls == [(1, int(index >= affected)) for index in range(2)]
-
-
-def test_no_handler_runs_for_a_recovered_batch_whose_lease_has_ended(sdk, broker, proxy, queue):
-    attempts = []
-
-    def expire_in_transit(request):
-        response = request.forward()
-        broker.expire_leases(queue)
-        return response
-
-    faults = iter([lambda request: DROP, expire_in_transit])
-    proxy.rule = on_first(is_pop, lambda request: next(faults)(request), count=2)
-    broker.push(queue, [1])
-    worker = sdk.worker(
-        queue, lambda message, step: attempts.append(message.deliveryAttempt), concurrency=1
-    )
-    worker.wait_for("committed")
-    assert attempts == [2]
+    sdk.worker(queue, handler, concurrency=1, leaseMs=LEASE_MS).wait_for("committed", 2)
+    assert attempts == [1, 1]
 
 
 def test_a_plain_pop_recovers_its_batch(sdk, broker, proxy, queue):

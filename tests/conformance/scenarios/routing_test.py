@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from harness.proxy import DROP, foreign, is_pop
+from harness.proxy import DROP, Response, foreign, is_pop
 from harness.waiting import eventually
 
 
@@ -126,3 +126,33 @@ def test_a_waiting_pop_moves_to_the_new_leader_under_its_name(
     broker.push(queue, [{"ops": []}])
     worker.wait_for("committed")
     assert worker.kinds() == {"committed"}
+
+
+def test_a_worker_leaves_a_stopping_node_without_waiting(connect, broker, nodes, queue, out):
+    body = b'{"error":"the node is shutting down","code":"shutting_down"}'
+    head = b"HTTP/1.1 503 Unavailable\r\nRetry-After: 3600\r\nContent-Length: %d" % len(body)
+    client = connect(*nodes)
+    settle_on(nodes[0], client, out)
+    nodes[0].rule = lambda request: Response(head + b"\r\n\r\n" + body) if is_pop(request) else None
+    broker.push(queue, [{"ops": []}])
+    client.worker(queue).wait_for("committed")
+    assert nodes[0].count("pop") > 0
+
+
+@pytest.mark.feature("silent node")
+def test_requests_leave_a_silent_node_before_their_timeout(
+    connect, broker, nodes, queue, out, gate
+):
+    def freeze(request):
+        gate.hold()
+        return DROP
+
+    client, serve = connect(*nodes, timeoutMs=3600_000), nodes[0].rule
+    settle_on(nodes[0], client, out)
+    nodes[0].rule = lambda request: freeze(request) if is_pop(request) else serve(request)
+    worker = client.worker(queue, concurrency=1)
+    gate.wait_for_arrivals()
+    nodes[0].rule, nodes.leader = freeze, nodes[1]
+    client.push(queue, [{"ops": []}])
+    worker.wait_for("committed")
+    assert len(broker.payloads(queue)) == 1

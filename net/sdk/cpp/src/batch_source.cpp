@@ -80,9 +80,7 @@ http::response send_named_pop(worker_context& worker, channel& connection,
   const milliseconds pause{connection.server_count() == 1 ? 100 : 0};
   if (!sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
     return first;
-  auto repeat = send(false);
-  repeat.may_have_applied = repeat.may_have_applied || first.may_have_applied;
-  return repeat;
+  return send(false);
 }
 
 /// Only one batch gets each marker, because its step probably sets it.
@@ -120,8 +118,6 @@ size_t send_pop(worker_context& worker, channel& connection,
   if (is_transient(response) || response.status == 204)
     return 1;
   auto batches = read_batches(worker, body_of(response));
-  if (response.may_have_applied)
-    confirm_lease(worker, connection, batches);
   for (size_t i = 0; i < batches.size(); ++i) {
     calls.at(i)->batch = std::move(batches[i]);
     worker.pacer.enter(calls[i]->slot, slot_pacer::phase::running);
@@ -224,36 +220,6 @@ std::vector<leased_batch> read_batches(const worker_context& worker,
                 row["version"].integer().value()};
   }
   return batches;
-}
-
-void confirm_lease(worker_context& worker, channel& connection,
-                   std::vector<leased_batch>& batches) {
-  if (batches.empty())
-    return;
-  const auto length = worker.options.lease;
-  auto request =
-    renew_request(batches.front().messages.front().lease_id, length);
-  request.stop = &worker.aborting;
-  auto response =
-    worker.send(connection, std::move(request),
-                [&, until = steady::now() + length](const http::response&) {
-                  return !worker.stopping && steady::now() < until;
-                });
-  json_view body;
-  if (response.good() && !is_transient(response))
-    body = json_view{response.body};
-  const auto kept = body["partitionIds"].elements();
-  std::erase_if(batches, [&](const leased_batch& batch) {
-    const auto& first = batch.messages.front();
-    if (body["success"].is_true() &&
-        (!body["partitionIds"].is_array() ||
-         std::ranges::find(kept, first.partition_id, &json_view::string) !=
-           kept.end()))
-      return false;
-    worker.emit({worker_event::kind::lease_lost, &first, ack_status::retry,
-                 "the lease ended before its batch arrived"});
-    return true;
-  });
 }
 
 http::request hand_back_request(const message& first,

@@ -30,10 +30,6 @@ http::request steps_request(const worker_context& worker,
 /// Reads the response of a pop, or the `next` of steps.
 std::vector<leased_batch> read_batches(const worker_context& worker,
                                        json_view pop);
-/// For batches of a repeated request, whose lease may be about to expire.
-/// Renews it, and removes the batches that it no longer covers.
-void confirm_lease(worker_context& worker, channel& connection,
-                   std::vector<leased_batch>& batches);
 /// Ends the lease of `first`'s partition, and spends no retry.
 http::request hand_back_request(const message& first,
                                 std::optional<milliseconds> delay = {});

@@ -58,9 +58,15 @@ http::response channel::send_once(http::request request) {
   auto stopped = [&] { return request.stop && *request.stop; };
   size_t node = 0;
   std::string caller;
-  if (request.follows_leader)
+  steady::time_point sent_at;
+  bool was_silent = false;
+  if (connections_.size() > 1)
     request.is_superseded = [&] {
-      return !stopped() && nodes_.should_move(node, caller);
+      if (stopped())
+        return false;
+      was_silent = was_silent || nodes_.is_silent(node, sent_at);
+      return was_silent ||
+             (request.follows_leader && nodes_.should_move(node, caller));
     };
   http::response response;
   std::string token;
@@ -90,9 +96,15 @@ http::response channel::send_once(http::request request) {
       request.headers["Authorization"] = "Bearer " + token;
     request.patience =
       std::chrono::ceil<milliseconds>(deadline - steady::now());
+    sent_at = steady::now();
     response = connections_[node].send(request);
     if (response.status != 401)
       break;
+  }
+  if (was_silent && response.was_interrupted && !stopped()) {
+    response.was_interrupted = false;
+    response.timed_out = true;
+    response.why += ", because the node has stopped responding";
   }
   response.is_foreign = is_foreign(request, response);
   if (!response.was_interrupted)

@@ -76,8 +76,6 @@ void send_steps(const batch_link& link, const std::vector<step_call*>& calls) {
       return json_view{call->response.body}["success"].is_true();
     });
   auto batches = read_batches(worker, body["next"]);
-  if (response.may_have_applied)
-    confirm_lease(worker, link.connection, batches);
   for (size_t i = 0; i < batches.size(); ++i)
     receivers.at(i)->next = std::move(batches[i]);
 }

@@ -5,6 +5,8 @@
 
 namespace queen::sdk {
 
+constexpr std::chrono::seconds probe_patience{2};
+
 /// Whether a node that sends its id at all does so on this route.
 static bool is_command_route(std::string_view target) {
   constexpr std::array routes{"/api/v1/push", "/api/v1/pop", "/api/v1/ack",
@@ -13,6 +15,10 @@ static bool is_command_route(std::string_view target) {
          std::ranges::any_of(routes, [&](const char* route) {
            return target.starts_with(route);
          });
+}
+
+static bool reports_health(const http::response& response) {
+  return response.status == 200 && http::is_json(response.body);
 }
 
 node_selector::node_selector(const client_options& options)
@@ -26,6 +32,7 @@ node_selector::node_selector(const client_options& options)
   if (servers_.empty())
     throw std::invalid_argument("a client needs the URL of a broker");
   is_down_.resize(servers_.size());
+  liveness_.resize(servers_.size());
   leaders_ = leader_table{servers_.size()};
 }
 
@@ -76,6 +83,8 @@ void node_selector::observe(size_t node, const std::string& caller,
   const auto leader = response.header("queen-leader");
   const auto now = steady::now();
   std::lock_guard lock{mutex_};
+  if (response.status != 0)
+    liveness_[node].checked_at = now;
   if (!id.empty() || (response.good() && is_command_route(request.target)))
     leaders_.record_node(node, id, now);
   if (leader.empty())
@@ -95,6 +104,21 @@ bool node_selector::should_move(size_t node, const std::string& caller) {
   return leader && !is_down_[*leader];
 }
 
+bool node_selector::is_silent(size_t node, steady::time_point sent_at) {
+  constexpr std::chrono::seconds quiet_max{2};
+  std::lock_guard lock{mutex_};
+  auto& state = liveness_[node];
+  if (state.found_silent_at > sent_at)
+    return true;
+  if (!state.is_suspected &&
+      steady::now() - std::max(sent_at, state.checked_at) >= quiet_max) {
+    state.is_suspected = true;
+    start_prober();
+    changed_.notify_one();
+  }
+  return false;
+}
+
 void node_selector::start_prober() {
   if (!prober_.joinable())
     prober_ = std::thread{[this] { run_probes(); }};
@@ -106,24 +130,49 @@ void node_selector::request_probe(size_t node) {
   changed_.notify_one();
 }
 
+http::response node_selector::probe(size_t node,
+                                    std::unique_lock<std::mutex>& lock) {
+  http::request request{"GET", "/health", {}, options_.headers};
+  request.patience = probe_patience;
+  request.stop = &closing_;
+  lock.unlock();
+  auto response = connect(node).send(request);
+  lock.lock();
+  return response;
+}
+
+void node_selector::check_suspect(size_t node,
+                                  std::unique_lock<std::mutex>& lock) {
+  const auto started = steady::now();
+  // A node that refuses connections may still be finishing its requests.
+  const bool timed_out =
+    probe(node, lock).status == 0 && steady::now() - started >= probe_patience;
+  bool has_alternative = false;
+  for (size_t i = 1; timed_out && !has_alternative && i < size(); ++i)
+    has_alternative = reports_health(probe((node + i) % size(), lock));
+  auto& state = liveness_[node];
+  if (has_alternative && state.checked_at < started) {
+    state.found_silent_at = steady::now();
+    is_down_[node] = true;
+  }
+  state.checked_at = steady::now();
+  state.is_suspected = false;
+}
+
 void node_selector::run_probes() {
   constexpr std::chrono::seconds interval{5};
-  http::request probe{"GET", "/health", {}, options_.headers};
-  probe.patience = std::chrono::seconds{2};
-  probe.stop = &closing_;
   std::unique_lock lock{mutex_};
   while (!closing_) {
     changed_.wait_for(lock, interval, [this] {
-      return closing_ || !requested_probes_.empty();
+      return closing_ || !requested_probes_.empty() ||
+             std::ranges::any_of(liveness_, &liveness::is_suspected);
     });
     for (size_t node = 0; node < size() && !closing_; ++node) {
+      if (liveness_[node].is_suspected)
+        check_suspect(node, lock);
       if (requested_probes_.erase(node) == 0 && !is_down_[node])
         continue;
-      lock.unlock();
-      auto response = connect(node).send(probe);
-      lock.lock();
-      const bool is_healthy =
-        response.status == 200 && http::is_json(response.body);
+      const bool is_healthy = reports_health(probe(node, lock));
       is_down_[node] = !is_healthy;
       leaders_.record_probe(node, is_healthy);
     }

@@ -32,13 +32,27 @@ public:
                const http::request& request, const http::response& response);
   /// Whether a named pop that waits at `node` should move to the leader.
   bool should_move(size_t node, const std::string& caller);
+  /// Polled while a request waits at `node`. True once the node has ignored a
+  /// probe while another one is healthy: a frozen or dead machine closes no
+  /// connection.
+  bool is_silent(size_t node, steady::time_point sent_at);
   void report(size_t node, bool is_up);
 
 private:
+  struct liveness {
+    /// The latest response, or the end of the latest probe.
+    steady::time_point checked_at;
+    steady::time_point found_silent_at;
+    bool is_suspected = false;
+  };
+
   /// Both need `mutex_`.
   void start_prober();
   void request_probe(size_t node);
   void run_probes();
+  /// Both release `lock` while they wait.
+  http::response probe(size_t node, std::unique_lock<std::mutex>& lock);
+  void check_suspect(size_t node, std::unique_lock<std::mutex>& lock);
 
   const client_options& options_;
   std::vector<http::server> servers_;
@@ -47,6 +61,7 @@ private:
   leader_table leaders_;
   std::set<size_t> requested_probes_;
   std::vector<bool> is_down_;
+  std::vector<liveness> liveness_;
   size_t current_ = 0;
   std::atomic<bool> closing_{false};
   std::thread prober_; // started on demand

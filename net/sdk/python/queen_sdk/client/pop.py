@@ -1,6 +1,5 @@
 """Builds pop requests and decodes their responses."""
 
-import math
 import os
 import socket
 import time
@@ -15,7 +14,7 @@ from ..message import Message
 from ..queues import Queue
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler, with_query
-from ..transport.transport import Attempts, Request
+from ..transport.transport import Request
 
 T = TypeVar("T")
 
@@ -67,13 +66,7 @@ class PopName:
 
     def __init__(self) -> None:
         self.header = {"Queen-Pop-Id": os.urandom(16).hex()}
-        self.attempts = Attempts()
-        self._created_at = time.monotonic()
-
-    @property
-    def requested_at(self) -> float:
-        """See `Lease`. A repeat extends no lease, so its batch must be confirmed by a renewal."""
-        return -math.inf if self.attempts.in_doubt else self._created_at
+        self.requested_at = time.monotonic()
 
 
 def pop_request(
@@ -95,7 +88,6 @@ def pop_request(
         affinity=queue or "",
         long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
         expects=b'"partitions"' if parameters.get("explain") else b'"messages"',
-        attempts=name.attempts if name else Attempts(),
         follows_leader=of_worker,
     )
 

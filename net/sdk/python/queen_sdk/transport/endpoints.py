@@ -43,13 +43,13 @@ class Endpoints:
             raise ValueError(f"unknown load_balancing_strategy {strategy!r}")
         self.urls = [url.rstrip("/") for url in urls]
         self._strategy = strategy
-        self._failover = failover
+        self.fails_over = failover and len(self.urls) > 1
         self._probe_seconds = probe_seconds
         self._turns = itertools.count()
         self._session = 0
         # When each node that is down is probed next.
         self._down: dict[str, float] = {}
-        self.follows_leader = isinstance(strategy, _Default) and failover and len(self.urls) > 1
+        self.follows_leader = isinstance(strategy, _Default) and self.fails_over
         self._leaders = Leaders(self.urls)
         # The URL and the caller of each named long poll in flight.
         self._waiting_pops: dict[AbortSignal, tuple[str, str]] = {}
@@ -63,7 +63,7 @@ class Endpoints:
             first = zlib.crc32(affinity.encode(errors="replace")) % len(self.urls)
         else:
             first = self._session
-        if not self._failover:
+        if not self.fails_over:
             return [self.urls[first]]
         rotated = self.urls[first:] + self.urls[:first]
         preferred = self._leaders.preferred(caller, now)
@@ -120,7 +120,7 @@ class Endpoints:
 
     def record_failure(self, url: str, now: float) -> None:
         """Marks a node as down, and moves the session away from it."""
-        if self._failover and len(self.urls) > 1:
+        if self.fails_over:
             self._down.setdefault(url, now + self._probe_seconds)
             if url == self.urls[self._session]:
                 self._session = (self._session + 1) % len(self.urls)

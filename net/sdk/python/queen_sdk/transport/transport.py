@@ -6,6 +6,8 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
+from typing import Literal
 
 from .. import codec
 from ..abort import AbortSignal, any_of
@@ -13,6 +15,7 @@ from ..errors import HttpError, NetworkError, QueenError
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .endpoints import Endpoints
 from .retry import RetryPolicy, has_status, is_transient, may_have_executed
+from .silence import SilenceWatch
 from .tokens import TokenSource
 
 _MAX_REMEMBERED_WARNINGS = 1000
@@ -67,6 +70,12 @@ class Transport:
     # Runs health probes on threads that keep neither a request nor the process waiting.
     background: Runtime
     _warned: set[str] = field(default_factory=set)
+    _silence: dict[str, SilenceWatch] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        for url in self.endpoints.urls if self.endpoints.fails_over else ():
+            watch = SilenceWatch(self.background, partial(self._is_silent, url))
+            self._silence.setdefault(url, watch)
 
     async def send(
         self,
@@ -82,7 +91,6 @@ class Transport:
             try:
                 return await self._try_nodes(request, signal)
             except _MovedToLeader:
-                request.attempts.in_doubt = True
                 continue
             except (HttpError, NetworkError) as error:
                 if not is_transient(error):
@@ -132,15 +140,26 @@ class Transport:
         # A response says more than a network error, and may carry Retry-After.
         raise max(errors, key=lambda error: isinstance(error, HttpError))
 
-    async def _probe(self, url: str) -> None:
+    async def _health(self, url: str) -> Literal["healthy", "unhealthy", "silent"]:
         timeout = min(self.timeout_seconds, _MAX_PROBE_SECONDS)
         probe = HttpRequest(url, "GET", "/health", {**self.headers}, None, timeout)
         try:
             response = await self.background.send(probe, None)
-            healthy = response.status == 200 and response.body.startswith(b"{")
-        except NetworkError:
-            healthy = False
-        if healthy:
+        except NetworkError as error:
+            return "silent" if isinstance(error.__cause__, TimeoutError) else "unhealthy"
+        healthy = response.status == 200 and response.body.startswith(b"{")
+        return "healthy" if healthy else "unhealthy"
+
+    async def _is_silent(self, url: str) -> bool:
+        """A node that refuses connections is not silent: it may still be finishing its requests."""
+        if await self._health(url) == "silent":
+            for other in self.endpoints.urls:
+                if other != url and await self._health(other) == "healthy":
+                    return True
+        return False
+
+    async def _probe(self, url: str) -> None:
+        if await self._health(url) == "healthy":
             self.endpoints.record_healthy(url, time.monotonic())
         else:
             self.endpoints.record_failure(url, time.monotonic())
@@ -192,19 +211,26 @@ class Transport:
         caller = self._caller(token)
         if signal and request.follows_leader and self.endpoints.follows_leader:
             response = await self._send_movable(attempt, caller, signal)
+        elif self.endpoints.fails_over:
+            response = await self._send_watched(attempt, signal)
         else:
             response = await self.runtime.send(attempt, signal)
         for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
             self.background.spawn(self._probe(due))
         return response
 
+    async def _send_watched(
+        self, attempt: HttpRequest, *signals: AbortSignal | None
+    ) -> HttpResponse:
+        with any_of(*filter(None, signals)) as ended, self._silence[attempt.url].request(ended):
+            return await self.runtime.send(attempt, ended)
+
     async def _send_movable(
         self, attempt: HttpRequest, caller: str, signal: AbortSignal
     ) -> HttpResponse:
         with self.endpoints.waiting_pop(attempt.url, caller) as moved:
             try:
-                with any_of(signal, moved) as ended:
-                    return await self.runtime.send(attempt, ended)
+                return await self._send_watched(attempt, signal, moved)
             except NetworkError as error:
                 if moved.aborted:
                     raise _MovedToLeader from error

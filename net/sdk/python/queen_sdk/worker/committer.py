@@ -166,7 +166,7 @@ class Committer:
         freed = sum(entry.run_ended is not None for entry in entries)
         pop = self._next_pop(freed) if freed else None
         pending = {step: keyed_step(transaction_body(step.plans)) for step in steps}
-        attempts = pop.attempts if pop else Attempts()
+        attempts = Attempts()
         for _ in range(_MAX_RESENDS_WITHOUT_VERDICT):
             try:
                 response = await self._post_steps(list(pending.values()), pop, attempts)

@@ -8,7 +8,6 @@ from ..codec import JsonObject
 from ..ids import uuid7
 from ..runtime.base import Event
 from ..session import parameter_text
-from ..transport.transport import Attempts
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +27,6 @@ class NextPop:
 
     parameters: JsonObject
     headers: dict[str, str]
-    attempts: Attempts
     deliver: Callable[[bytes, JsonObject, Handover], None]
 
 

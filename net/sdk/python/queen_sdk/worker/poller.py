@@ -100,7 +100,7 @@ class Poller:
             self._start(LeasedBatch(body, partitions, batch, name.requested_at, handover))
 
         parameters = {"queue": context.options.queue.name, **self._pop_parameters(slots)}
-        return NextPop(parameters, worker_header() | name.header, name.attempts, deliver)
+        return NextPop(parameters, worker_header() | name.header, deliver)
 
     async def _poll(self) -> None:
         context, options = self._context, self._context.options

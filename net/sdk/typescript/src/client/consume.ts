@@ -7,7 +7,7 @@ import { type ClientContext, tracked } from './context.js'
 import { Delivery } from './deliveries.js'
 import { byPartition } from './message.js'
 import { pop, type PopSettings, type TracedMessage } from './pop.js'
-import { PopName } from './pop-name.js'
+import { newPopName } from './pop-name.js'
 
 export interface ConsumeSettings {
   each: boolean
@@ -80,7 +80,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const { signal } = this.#stop
     let remaining = consume.limit
     let idleAt = performance.now() + consume.idleMillis
-    let name = new PopName()
+    let name = newPopName()
     let isFailing = false
     while (remaining > 0 && !signal.aborted) {
       const timeout = Math.max(1, Math.ceil(Math.min(settings.timeout, idleAt - performance.now())))
@@ -100,16 +100,14 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         if (!isFailing)
           this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
         isFailing = true
-        name.repeated = true
         await sleep(outageMillis, signal)
         continue
       }
-      const { repeated } = name
-      name = new PopName()
+      name = newPopName()
       if (isFailing) this.context.transport.log.write('warn', 'pops succeed again')
       isFailing = false
       if (messages.length > 0) {
-        remaining -= await this.#process(messages, remaining, repeated)
+        remaining -= await this.#process(messages, remaining)
         idleAt = performance.now() + consume.idleMillis
       } else if (performance.now() >= idleAt) return
       else if (!settings.wait) await sleep(pollMillis, signal)
@@ -117,7 +115,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   }
 
   /** Returns the number of messages that the handler received. */
-  async #process(messages: TracedMessage[], limit: number, repeated: boolean): Promise<number> {
+  async #process(messages: TracedMessage[], limit: number): Promise<number> {
     const { leaseId } = messages[0]!
     const delivery = new Delivery(messages)
     const finished = new AbortController()
@@ -127,7 +125,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     if (leaseId) this.context.deliveries.set(leaseId, delivery)
     if (leaseId && this.subscription.consume.renew)
-      void this.#keepLease(leaseId, delivery, finished.signal, repeated)
+      void this.#keepLease(leaseId, delivery, finished.signal)
     try {
       for (const unit of this.subscription.consume.each
         ? messages.map((message) => [message])
@@ -218,11 +216,10 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     leaseId: string,
     delivery: Delivery<TracedMessage>,
     finished: AbortSignal,
-    renewsAtOnce: boolean,
   ): Promise<void> {
     const { renewMillis } = this.subscription.consume
-    for (let delay = minRenewMillis; ; renewsAtOnce = false) {
-      if (!renewsAtOnce) await sleep(renewMillis ?? delay, finished)
+    for (let delay = minRenewMillis; ;) {
+      await sleep(renewMillis ?? delay, finished)
       if (finished.aborted) return
       const { newExpiresAt } = await renewLease(this.context, leaseId, (kept) =>
         delivery.keepOnly(kept),

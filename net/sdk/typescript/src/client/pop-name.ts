@@ -1,12 +1,10 @@
 import { randomUUID } from 'node:crypto'
 
-/** Names a pop until it gets a response, so that a repeat returns the batch that it has leased. */
-export class PopName {
-  readonly headers: Record<string, string>
-  /** A repeat does not extend the lease, so its batch may be about to expire. */
-  repeated = false
+/** The headers that name a pop. A repeat under that name returns the batch that it has leased. */
+export type PopName = Record<string, string>
 
-  constructor(headers?: Record<string, string>) {
-    this.headers = { ...headers, 'queen-pop-id': randomUUID() }
-  }
-}
+/** A name lasts until its pop gets a response. */
+export const newPopName = (headers?: Record<string, string>): PopName => ({
+  ...headers,
+  'queen-pop-id': randomUUID(),
+})

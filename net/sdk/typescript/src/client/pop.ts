@@ -3,7 +3,7 @@ import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import type { Message } from './message.js'
-import { PopName } from './pop-name.js'
+import { newPopName } from './pop-name.js'
 
 /** A filter: the broker's expression language, or a list of conditions. */
 export type Where = string | readonly { field: string; op: string; value?: unknown }[]
@@ -74,7 +74,7 @@ export async function pop<T>(
   transport: Transport,
   settings: PopSettings,
   signal: AbortSignal,
-  name = new PopName(),
+  name = newPopName(),
 ): Promise<PopResult<T>> {
   const { queue, partition, namespace, task, ...query } = settings
   if (queue === undefined && namespace === undefined && task === undefined) {
@@ -94,8 +94,7 @@ export async function pop<T>(
     signal,
     drainOnAbort: true,
     // Without a lease there is no batch to return again.
-    headers: query.autoAck ? undefined : name.headers,
-    onRetry: () => (name.repeated = true),
+    headers: query.autoAck ? undefined : name,
   })
   const messages = (response?.messages ?? []).map((message) =>
     withTrace(transport, message as Message<T>),

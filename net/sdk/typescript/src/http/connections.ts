@@ -3,6 +3,7 @@ import * as https from 'node:https'
 import { isIP } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
 import { NetworkError, toError } from '../errors.js'
+import { InFlight } from '../support/in-flight.js'
 import { halfClose, isEstablished, reset, TlsAgent } from './sockets.js'
 
 /** PEM material for `https` URLs. */
@@ -49,6 +50,8 @@ export class Connections {
   readonly #agent: http.Agent
   readonly #target: http.RequestOptions
   readonly #basePath: string
+  /** Makes a request time out. */
+  readonly #open = new InFlight<() => void>()
   /** Ends a half-closed request. */
   readonly #draining = new Set<() => void>()
 
@@ -95,7 +98,12 @@ export class Connections {
         if (request.socket) reset(request.socket)
         request.destroy()
       }
+      this.#open.set(expire, expire)
       let timer = setTimeout(expire, timeoutMillis)
+      const expireIn = (millis: number) => {
+        clearTimeout(timer)
+        timer = setTimeout(expire, millis)
+      }
       const abort = () => {
         if (!drainOnAbort || !request.socket || !isEstablished(request.socket)) {
           fail(new Error('request aborted'))
@@ -104,17 +112,15 @@ export class Connections {
         }
         halfClose(request.socket)
         this.#draining.add(expire)
-        clearTimeout(timer)
-        timer = setTimeout(expire, drainMillis)
+        expireIn(drainMillis)
       }
       const supersede = () => {
-        if (signal?.aborted) return
-        clearTimeout(timer)
-        timer = setTimeout(expire, supersededMillis)
+        if (!signal?.aborted) expireIn(supersededMillis)
       }
       const finish = () => {
         superseded?.removeEventListener('abort', supersede)
         clearTimeout(timer)
+        this.#open.delete(expire)
         this.#draining.delete(expire)
         signal?.removeEventListener('abort', abort)
       }
@@ -134,6 +140,7 @@ export class Connections {
       }
       request.on('error', fail)
       request.on('response', (response) => {
+        if (superseded?.aborted && !signal?.aborted) expireIn(timeoutMillis)
         superseded?.removeEventListener('abort', supersede)
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))
@@ -149,6 +156,10 @@ export class Connections {
       })
       request.end(body && Buffer.from(body))
     })
+  }
+
+  expireRequests(): void {
+    for (const expire of this.#open.values()) expire()
   }
 
   close(): void {

@@ -19,6 +19,7 @@ import { Connections, type RawResponse, type TlsOptions } from './connections.js
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
 import { Router } from './router.js'
+import { SilenceWatch } from './silence-watch.js'
 import { type BearerToken, variesByCaller } from './token.js'
 
 /** Plain data, so that it can be sent to the lease keeper's thread. */
@@ -63,8 +64,8 @@ export interface Request {
   untraced?: boolean
   /** Called after each failed attempt that will be repeated. */
   onRetry?: (error: Error) => void
-  /** Lets a named long poll move to a new leader, and is called when it does. */
-  onMove?: () => void
+  /** For a named long poll: it is repeated at a new leader. */
+  followsLeader?: boolean
 }
 
 const probeTimeoutMillis = 2000
@@ -74,6 +75,7 @@ const movedToLeader = Symbol('moved to the leader')
 export class Transport {
   readonly #nodes: Connections[]
   readonly #router: Router
+  readonly #silence?: SilenceWatch[]
   readonly #closed = sharedController()
   /** The token of the latest request. */
   token: string | undefined
@@ -86,7 +88,15 @@ export class Transport {
     this.#nodes = settings.urls.map(
       (url) => new Connections(url, settings.tls, settings.hostHeader),
     )
-    this.#router = new Router(settings, (node) => this.#isHealthy(node))
+    this.#router = new Router(settings, async (node) => (await this.#health(node)) === 'healthy')
+    if (settings.failover && this.#nodes.length > 1)
+      this.#silence = this.#nodes.map(
+        (connections, node) =>
+          new SilenceWatch({
+            isSilent: () => this.#isSilent(node),
+            failRequests: () => connections.expireRequests(),
+          }),
+      )
   }
 
   get probe(): Probe | undefined {
@@ -161,7 +171,6 @@ export class Transport {
         node ??= this.#router.first(this.#callerOf(token), request.affinity)
         const result = await this.#attempt(node, request, body, token)
         if (result === movedToLeader) {
-          request.onMove!()
           node = undefined
           refresh = false
           continue
@@ -203,8 +212,17 @@ export class Transport {
     return (this.tokenVariesByCaller && token) || ''
   }
 
-  async #isHealthy(node: number): Promise<boolean> {
+  /** A node that refuses connections is not silent: it may still be finishing its requests. */
+  async #isSilent(node: number): Promise<boolean> {
+    if ((await this.#health(node)) !== 'silent') return false
+    for (const other of this.#nodes.keys())
+      if (other !== node && (await this.#health(other)) === 'healthy') return true
+    return false
+  }
+
+  async #health(node: number): Promise<'healthy' | 'unhealthy' | 'silent'> {
     try {
+      this.assertOpen()
       const exchange = {
         method: 'GET',
         path: '/health',
@@ -214,9 +232,9 @@ export class Transport {
       }
       const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
       parseResponse(response, false, { method: 'GET', expects: 'status' })
-      return true
-    } catch {
-      return false
+      return 'healthy'
+    } catch (error) {
+      return error instanceof NetworkError && error.code === 'ETIMEDOUT' ? 'silent' : 'unhealthy'
     }
   }
 
@@ -248,7 +266,7 @@ export class Transport {
     const router = this.#router
     const caller = this.#callerOf(token)
     const waiting =
-      request.onMove && router.followsLeader
+      request.followsLeader && router.followsLeader
         ? { node, caller, moved: new AbortController() }
         : undefined
     const exchange = {
@@ -262,7 +280,8 @@ export class Transport {
       drainOnAbort: request.drainOnAbort,
       superseded: waiting?.moved.signal,
     }
-    let response: RawResponse
+    let response: RawResponse | undefined
+    this.#silence?.[node]!.begin()
     try {
       if (waiting) router.waitingPops.add(waiting)
       response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), request.untraced)
@@ -270,6 +289,7 @@ export class Transport {
       if (waiting?.moved.signal.aborted) return movedToLeader
       throw error
     } finally {
+      this.#silence?.[node]!.end(response !== undefined)
       if (waiting) router.waitingPops.delete(waiting)
     }
     router.observe(node, caller, request.path, response)

@@ -13,7 +13,6 @@ import { isMarker, type KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
-export { ns as claimNamespace }
 const maxKeyBytes = 512
 const releaseTimeoutMillis = 2000
 
@@ -37,13 +36,11 @@ export class Claims {
   constructor(
     private readonly session: Session,
     private readonly halted: AbortSignal,
-    /** Whether a key is known to need no check. */
-    private readonly isUnclaimed?: (id: KeyId) => boolean,
   ) {}
 
   /** Whether a commit that writes the key without a claim must check that it is unclaimed. */
   needsCheck(id: KeyId): boolean {
-    return this.available && !isMarker(id) && !this.isUnclaimed?.(id)
+    return this.available && !isMarker(id)
   }
 
   disable(): void {

@@ -269,12 +269,11 @@ export class Committer {
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
-      headers: next?.name.headers,
+      headers: next?.name,
       body: `"steps":[${joinJson(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
       onRetry: () => {
         for (const attempt of attempts) attempt.repeated = true
-        if (next) next.name.repeated = true
       },
     })
   }

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { PopName } from '../client/pop-name.js'
+import { newPopName, type PopName } from '../client/pop-name.js'
 import { hasCode, toError } from '../errors.js'
 import { route } from '../http/path.js'
 import { type Batch, type NextPop, supportsSteps } from './batch.js'
@@ -14,7 +14,7 @@ export interface BatchConsumer {
   /** The partitions that occupy a slot or wait for one. */
   partitions(): number
   /** Must count the batch's partitions before it returns. */
-  process(batch: Batch, sentAt: number, repeated: boolean): Promise<void>
+  process(batch: Batch, sentAt: number): Promise<void>
   /** Whether a commit will leave in this iteration of the event loop. */
   commitIsDue(): boolean
   fail(error: Error): void
@@ -116,7 +116,7 @@ export class Poller {
 
   #reserve(slots: number): Reservation {
     this.#reservedSlots += slots
-    return { slots, name: new PopName(popHeaders) }
+    return { slots, name: newPopName(popHeaders) }
   }
 
   /** A slow commit must not stop new work. Its batch may then have to wait for slots. */
@@ -166,17 +166,14 @@ export class Poller {
         method: 'GET',
         path: route`/pop/queue/${this.queue}`,
         query,
-        headers: name.headers,
+        headers: name,
         waitMillis: longPollMillis,
         expects: 'messages',
         signal: this.stopping,
         drainOnAbort: true,
-        onRetry: () => {
-          name.repeated = true
-          // A pop that does not wait shows at once that an outage has ended.
-          query.wait = false
-        },
-        onMove: () => (name.repeated = true),
+        // A pop that does not wait shows at once that an outage has ended.
+        onRetry: () => (query.wait = false),
+        followsLeader: true,
       })
       this.subscribed = true
       return batch
@@ -196,7 +193,7 @@ export class Poller {
     const batch = await response.finally(quarantine.trackPop())
     const first = batch?.messages[0]
     if (first) this.#sawRetryCount = supportsSteps(first)
-    const processing = first && this.worker.process(batch, sentAt, reservation.name.repeated)
+    const processing = first && this.worker.process(batch, sentAt)
     this.#reservedSlots -= reservation.slots
     if (first && this.policy.lendsIdleSlots) this.fillSoon()
     else this.fill()

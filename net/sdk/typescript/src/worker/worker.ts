@@ -14,7 +14,7 @@ import { type Batch, statesOf } from './batch.js'
 import { BatchRun } from './batch-run.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
-import { type KeyId, keyId } from './effects.js'
+import { keyId } from './effects.js'
 import { describeEvent, type WorkerEvent } from './events.js'
 import { ExpiryHistory } from './expiry-history.js'
 import { FailurePolicy } from './failures.js'
@@ -67,8 +67,6 @@ export interface WorkerExtension {
   companions: Companion[]
   background: BackgroundWork
   abandonsWait: RunContext['abandonsWait']
-  /** Whether a write of the key needs no claim check. */
-  isUnclaimed: (id: KeyId) => boolean
   refill: RefillPolicy
 }
 
@@ -109,7 +107,7 @@ export class Worker {
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
     const session = (this.#session = new Session(client.transport, queue.name, emit))
-    const claims = new Claims(session, halted, extension?.isUnclaimed)
+    const claims = new Claims(session, halted)
     const refill = extension?.refill ?? eagerRefill
     this.#options = { ...options }
     this.#slots = new Slots(settings.concurrency)
@@ -122,7 +120,7 @@ export class Worker {
         settings: () => this.#settings,
         partitions: () => this.#partitions,
         commitIsDue: () => this.#context.committer.isDue,
-        process: (batch, sentAt, repeated) => this.#process(batch, sentAt, repeated),
+        process: (batch, sentAt) => this.#process(batch, sentAt),
         fail,
       },
       refill,
@@ -275,13 +273,13 @@ export class Worker {
       .finally(() => (this.#optionsRead = undefined)))
   }
 
-  async #process(batch: Batch, sentAt: number, repeated: boolean): Promise<void> {
+  async #process(batch: Batch, sentAt: number): Promise<void> {
     const leaseId = batch.messages[0]!.leaseId!
     const leased = byPartition(batch.messages)
     const partitions = leased.filter((partition) => !repeatsId(partition))
     if (partitions.length < leased.length) this.#poller.popSingly()
     const { group, leaseSeconds } = this.#settings
-    const mayBeOld = repeated || this.#loop.maxWaitMillis(sentAt) > (leaseSeconds * 1000) / 3
+    const mayBeOld = this.#loop.maxWaitMillis(sentAt) > (leaseSeconds * 1000) / 3
     const hints = batch.markers && !mayBeOld ? new MarkerHints(group, batch) : undefined
     const run: BatchRun = new BatchRun(this.#context, partitions, hints, () => {
       this.#partitions--
@@ -317,7 +315,7 @@ export class Worker {
     return statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
   }
 
-  /** After a repeated pop or a blocked event loop, the batch may belong to another worker. */
+  /** After a blocked event loop, the batch may belong to another worker. */
   async #confirmLease(leaseId: string, run: BatchRun): Promise<void> {
     const reason = 'it ended before its batch could start'
     try {

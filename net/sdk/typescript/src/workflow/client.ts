@@ -17,7 +17,6 @@ import type { Handler, StagedStep } from '../worker/step.js'
 import type { Worker, WorkerExtension } from '../worker/worker.js'
 import { BrokerClock } from './broker-clock.js'
 import { type CheckReport, checkRuns } from './check.js'
-import { ClaimWatcher } from './claim-watcher.js'
 import { type SignalSchemas, toRunId, Workflow } from './definition.js'
 import {
   forever,
@@ -132,17 +131,15 @@ export class WorkflowClient<
       replays: new ReplayCache(transport.probe ? 0 : undefined),
       clock: new BrokerClock(transport),
     }
-    const claims = new ClaimWatcher(records)
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(
       queue,
       { ...others, concurrency, group: workflowGroup, state, timeout: turnTimeout },
       (message, step) => new Turn(shared, message, step as StagedStep).take(),
       {
-        companions: [shared.hints, claims],
+        companions: [shared.hints],
         background: pool,
         abandonsWait: (id) => shared.hints.get(id) === 'terminate',
-        isUnclaimed: claims.isUnclaimed,
         refill: chainedRefill,
       },
     )
