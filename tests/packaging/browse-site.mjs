@@ -22,7 +22,12 @@ try {
   await page.locator(".tabbed-labels").getByText("Python").first().click();
   await page.getByText(".venv/bin/python billing.py").waitFor();
 
-  await page.locator(".md-search__input").pressSequentially("poison");
+  // No page has the first word.
+  const search = page.locator(".md-search__input");
+  await search.focus();
+  await page.waitForFunction("window.searchIndex !== undefined");
+  await search.fill("pesky poison");
+  await search.press("End");
   await page.locator('.md-search-result a[href*="acks.html#poison-messages"]').click();
   await page.locator("#poison-messages").waitFor();
   assert.deepEqual(problems, []);

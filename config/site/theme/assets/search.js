@@ -1,3 +1,17 @@
+// Returns as many of the word stems as any one section has, so that a question with a word that
+// the manual does not use still gets results. Among equally many, those in a title win.
+function stemsInOneSection(stems) {
+  const patterns = stems.map(stem => new RegExp(`\\b${stem}`, "i"));
+  let best = { stems, score: 0 };
+  for (const { title, text } of window.searchIndex?.docs ?? []) {
+    const found = stems.filter((_, i) => patterns[i].test(title) || patterns[i].test(text));
+    const inTitle = patterns.filter(pattern => pattern.test(title)).length;
+    const score = found.length + inTitle / (stems.length + 1);
+    if (score > best.score) best = { stems: found, score };
+  }
+  return best.stems;
+}
+
 // Gives the theme its search index. From file:// the index is built on the page's own thread, so
 // it is loaded only when the reader starts a search.
 window.__search = {
@@ -11,12 +25,14 @@ window.__search = {
   }),
 
   // By default, a section matches if it has any word of the query in exactly that form. This
-  // requires every word except filler, and accepts any ending.
+  // requires as many words as possible, ignores filler, and accepts any ending.
   transform(query) {
-    const filler = /^(an?|and|are|can|do|does|for|how|i|in|is|it|my|no|not|of|on|the|to|what|when|why|with)$/;
-    return (query.toLowerCase().match(/\w+/g) ?? [])
+    const filler = /^(an?|and|are|can|do|does|for|from|how|i|in|is|it|my|no|not|of|on|the|to|what|when|why|with|without)$/;
+    const stems = (query.toLowerCase().match(/\w+/g) ?? [])
       .filter(word => !filler.test(word))
-      .map(word => `+${word.replace(/(?<=\w{4})(ing|ies|ed|es|e|s|y)$/, "")}*`)
+      .map(word => word.replace(/(?<=\w{4})(ing|ies|ed|es|e|s|y)$/, ""));
+    return stemsInOneSection(stems)
+      .map(stem => `+${stem}*`)
       .join(" ")
       .replace(/\*$/, ""); // The theme appends the last wildcard.
   },
