@@ -13,15 +13,23 @@ from pathlib import Path
 import dialect
 import http_reference
 import python_reference
+from monitoring_reference import METRICS_SOURCE, RULES_SOURCE, metrics_page, rules_page
 from pages import INDEX, ROOT, all_pages, outline, read, replace_links
 
 _GENERATED = {
     "HTTP routes": "reference/routes.md",
     "HTTP schemas": "reference/schemas.md",
+    "Metrics": "reference/metrics.md",
+    "Alert rules": "reference/alerts.md",
     "TypeScript": "reference/typescript/README.md",
     "TypeScript: PostgreSQL": "reference/typescript/postgres.md",
     "TypeScript: testing": "reference/typescript/testing.md",
     "Python": "reference/python.md",
+}
+_PAGE_OF_SOURCE = {
+    "docs/openapi.json": _GENERATED["HTTP routes"],
+    METRICS_SOURCE: _GENERATED["Metrics"],
+    RULES_SOURCE: _GENERATED["Alert rules"],
 }
 
 
@@ -37,6 +45,9 @@ def stage_page(page: str, pages: list[str], output: Path) -> None:
             return None
         if not source.exists():
             sys.exit(f"{page} links to {path}, which does not exist")
+        # A link that is labelled with a file's name means the file itself.
+        if path in _PAGE_OF_SOURCE and source.name not in label:
+            return f"[{label}]({posixpath.relpath(_PAGE_OF_SOURCE[path], Path(page).parent)})"
         if source.is_dir() or not path.startswith(("docs/", "config/packaging/")):
             # The site has no copy of the broker's sources, and links to no other host.
             return f'<abbr title="{path} in the repository">{label}</abbr>'
@@ -75,6 +86,8 @@ def main(work: Path) -> None:
     api = json.loads(read("docs/openapi.json"))
     write(output / "reference/routes.md", dialect.convert(http_reference.routes_page(api)))
     write(output / "reference/schemas.md", dialect.convert(http_reference.schemas_page(api)))
+    write(output / "reference/metrics.md", metrics_page(read(METRICS_SOURCE)))
+    write(output / "reference/alerts.md", rules_page(read(RULES_SOURCE)))
     write(output / "reference/python.md", python_reference.page())
     (version,) = re.findall(r"project\(queen VERSION (\S+)", read("CMakeLists.txt"))
     settings = f"site_name: Queen {version}\nnav: {json.dumps(navigation())}\n"

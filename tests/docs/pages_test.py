@@ -1,12 +1,14 @@
 """The Markdown sources of the manual, and their conversion for the site."""
 
 import json
+import re
 from itertools import product
 
 import dialect
 import http_reference
 import pytest
 import word_count
+from monitoring_reference import METRICS_SOURCE, RULES_SOURCE, metrics_page, rules_page
 from pages import FENCE, INDEX, ROOT, all_pages, anchors, links, read
 
 
@@ -70,6 +72,18 @@ def test_the_generated_reference_has_every_route_and_field():
     assert text.count("\n### ") == sum(map(len, api["paths"].values()))
     fields = {name for each in objects for name in each.get("properties", {})}
     assert fields and not [name for name in fields if f"{name}` |" not in text]
+
+
+@pytest.mark.parametrize(
+    "render, source, name",
+    [
+        (metrics_page, METRICS_SOURCE, r'"((?:queen|process)_\w+)"'),
+        (rules_page, RULES_SOURCE, r'"([\w-]+)",\s*finding_level'),
+    ],
+)
+def test_the_generated_reference_describes_every_metric_and_alert_rule(render, source, name):
+    described = re.findall(r"^\| `(.+?)` \| \w+ \| \w", render(read(source)), re.M)
+    assert described and set(described) == set(re.findall(name, read(source)))
 
 
 def test_generated_text_and_table_borders_are_not_counted_as_words():

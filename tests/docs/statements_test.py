@@ -4,8 +4,10 @@ import os
 import re
 import subprocess
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
+from monitoring_reference import METRICS_SOURCE, metrics_page
 from pages import FENCE, read
 from queen_testing import DEADLINE_S, Broker, Processes
 
@@ -82,6 +84,13 @@ def test_a_limit_that_names_a_setting_is_its_default():
     defaults = dict(re.findall(r'^NUMBER\(\w+, "(\w+)", (\d+)', read("config/settings.def"), re.M))
     stated = {row[-1].strip("`"): quantity(row[0]) for row in LIMITS.values() if "QUEEN" in row[-1]}
     assert stated and stated == {name: int(defaults[name]) for name in stated}
+
+
+def test_the_reference_describes_each_metric_as_the_node_does(node):
+    with urlopen(f"{node.url}/metrics/prometheus", timeout=DEADLINE_S) as response:
+        exported = re.findall(r"# HELP (\w+) (.+)\n# TYPE \w+ (\w+)", response.read().decode())
+    rows = {f"| `{name}` | {kind} | {description} |" for name, description, kind in exported}
+    assert rows and rows <= set(metrics_page(read(METRICS_SOURCE)).splitlines())
 
 
 def test_the_commands_of_the_runbooks_work(node, tmp_path):
