@@ -54,7 +54,7 @@ func Permits(count int) LockOption {
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
 	for attempts := 1; ; attempts++ {
 		lock, err := c.TryLock(ctx, name, ttl, options...)
-		if !errors.Is(err, ErrLocked) && !errors.Is(err, ErrLockNotHeld) {
+		if !errors.Is(err, ErrLocked) {
 			return lock, err
 		}
 		if !sleep(ctx, jitter(backoff{100 * time.Millisecond, time.Second, 1.5}.after(attempts))) {
@@ -63,9 +63,9 @@ func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration, optio
 	}
 }
 
-// TryLock acquires the lock, or returns [ErrLocked]. If the response took longer than the TTL, it
-// returns [ErrLockNotHeld]. After [ErrOutcomeUnknown], the client tries for a minute to release what
-// it may have acquired. In a handler, pass [Outside].
+// TryLock acquires the lock, or returns [ErrLocked], also if it expired before the response arrived.
+// After [ErrOutcomeUnknown], the client tries for a minute to release what it may have acquired. In
+// a handler, pass [Outside].
 func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, options ...LockOption) (*Lock, error) {
 	if checkOutsideHandler(ctx) != nil {
 		return nil, errors.New("queen: a lock is not part of the handler's step; acquire it with queen.Outside(ctx)")
@@ -97,7 +97,7 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 		return nil, err
 	}
 	if !lock.Held() {
-		return nil, lock.notHeld()
+		return nil, fmt.Errorf("%w, or may be: acquiring %q took longer than its TTL", ErrLocked, name)
 	}
 	return lock, nil
 }

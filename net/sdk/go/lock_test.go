@@ -75,7 +75,7 @@ func TestALockThatExpiredInTransitIsNotReturned(t *testing.T) {
 		}
 		io.WriteString(w, `{"results":[{"op":"acquire","acquired":true,"token":1}]}`)
 	})
-	is(t, errorOf(client.TryLock(t.Context(), "lock", time.Second)), queen.ErrLockNotHeld)
+	is(t, errorOf(client.TryLock(t.Context(), "lock", time.Second)), queen.ErrLocked)
 }
 
 func TestAGuardHoldsAfterARenewalWhoseResponseWasLost(t *testing.T) {
