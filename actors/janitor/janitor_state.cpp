@@ -210,7 +210,8 @@ void janitor_state::configure(const queue_record& record, time_us now,
   state.unordered = options.unordered;
   state.idle_age = options.idle_partition_seconds * second;
   state.next_idle_scan = state.idle_age != 0 ? now : INT64_MAX;
-  state.needs_accounts = state.idle_age != 0 || options.max_stored_bytes != 0;
+  state.needs_accounts =
+    state.idle_age != 0 || options.unordered || options.max_stored_bytes != 0;
   state.bytes_max = options.max_stored_bytes;
   if (const auto known = queues_.find(record.id);
       known != queues_.end() && known->second.policy == state.policy)

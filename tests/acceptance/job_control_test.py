@@ -109,7 +109,11 @@ def test_a_cancelled_job_is_scheduled_again_only_if_it_will_run(jobs, queue):
     assert jobs.drain(queue) == ["0"]
 
 
-def test_a_dead_job_stays_while_it_has_a_dead_letter(jobs, queue):
+@pytest.mark.parametrize("idle_seconds", [60, 0])
+def test_a_dead_job_stays_while_it_has_a_dead_letter(jobs, idle_seconds):
+    queue = f"dead-{idle_seconds}"
+    jobs.configure(queue, unordered=True, idlePartitionSeconds=idle_seconds)
+    assert jobs.call(f"resources/queues/{queue}")["options"]["idlePartitionSeconds"] == idle_seconds
     jobs.push(queue, range(3))
     jobs.commit([ack(each, "dlq" if each["data"] else "completed") for each in jobs.pop(queue)])
     jobs.advance(3 * HOUR_MS)

@@ -113,12 +113,17 @@ result<void> survey_partitions(apply_context& context, queue_id queue,
   return {};
 }
 
+constexpr format_level keeps_dead_jobs = 9;
+
 } // namespace
 
 void open_accounts(apply_context& context, const queue_record& queue,
                    bool is_new) {
   const bool counts_bytes = queue.options.max_stored_bytes != 0;
-  const bool lists_idle = queue.options.idle_partition_seconds != 0;
+  // Only with that index does a partition count its dead letters.
+  const bool lists_idle =
+    queue.options.idle_partition_seconds != 0 ||
+    (queue.options.unordered && context.batch.level >= keeps_dead_jobs);
   if (!counts_bytes && !lists_idle)
     return;
   auto& accounts = context.batch.accounts.modify(queue.id);
@@ -181,9 +186,8 @@ result<void> account_dead_letter(apply_context& context, queue_id queue,
   tally.finish();
   // Retention has kept a dead job for its dead letters, and may have put off
   // its next visit for up to an hour.
-  constexpr format_level relists_dead_jobs = 9;
   if (count == 0 && head->row.listed > head->row.last_at &&
-      context.batch.level >= relists_dead_jobs)
+      context.batch.level >= keeps_dead_jobs)
     context.batch.move_retention(*head, head->row.last_at);
   context.batch.heads.mark_changed(*head);
   update_idle_index(context, *head);
