@@ -132,9 +132,8 @@ client::response outbox_broker::commit(std::span<const outbox_row> rows,
               transaction_body(rows, name_, next, expected));
 }
 
-std::optional<client::response>
-outbox_broker::create_queue(const std::string& queue,
-                            const std::string& options) {
+queue_creation outbox_broker::create_queue(const std::string& queue,
+                                           const std::string& options) {
   auto configure = [&](std::string_view mode) {
     return post("/api/v1/configure",
                 fmt::format(R"({{"queue":{},"mode":"{}","options":{}}})",
@@ -154,8 +153,8 @@ outbox_broker::create_queue(const std::string& queue,
   }
   if (response.good() && !response.is_foreign &&
       client::json_view{response.body}["options"].is_object())
-    return std::nullopt;
-  return response;
+    return {std::nullopt, response.header("queen-ignored")};
+  return {std::move(response)};
 }
 
 std::optional<int64_t> outbox_broker::acquire_lock(const std::string& owner,

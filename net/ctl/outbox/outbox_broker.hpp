@@ -31,6 +31,11 @@ struct stored_claim {
   int64_t version = 0; // 0: there is none
 };
 
+struct queue_creation {
+  std::optional<client::response> failure;
+  std::string ignored_options = {}; // those that the broker does not know
+};
+
 /// All requests but `commit` and `create_queue` fail through `throw_failure`.
 class outbox_broker {
 public:
@@ -43,10 +48,9 @@ public:
   stored_claim read_claim(std::string_view source);
   client::response commit(std::span<const outbox_row> rows,
                           const checkpoint& next, expected_versions expected);
-  /// Leaves an existing queue as it is. Returns the response that failed, if
-  /// any.
-  std::optional<client::response> create_queue(const std::string& queue,
-                                               const std::string& options);
+  /// Leaves an existing queue as it is.
+  queue_creation create_queue(const std::string& queue,
+                              const std::string& options);
   /// False also for a name that is invalid or outside the token's scope, since
   /// the commit reports that.
   bool has_timer(const std::string& queue, const std::string& key);

@@ -77,7 +77,7 @@ private:
   size_t row_limit_;
   std::string refused_uid_; // the row that a proxy refused last
   unsigned refusal_count_ = 0;
-  bool has_warned_of_definition_ = false;
+  bool has_warned_of_definition_ = false, has_warned_of_options_ = false;
   held_queues held_;
   client::clock::duration select_duration_{};
   size_t published_count_ = 0;

@@ -94,6 +94,8 @@ def test_options_create_a_missing_queue_and_change_no_other(database, processes,
     outbox.rejected("retry", "--all")
     relay.drain(database)
     assert is_unordered(outbox, "bad")
+    enqueue(outbox, """queue_options => '{"unorderd":true}'""", "jobs")
+    relay.wait_for_log('unknown options of queue "jobs": options.unorderd')
     enqueue(outbox, f"{UNORDERED}, delay => '1h'", "denied")
     relay.wait_for_log('queue "denied": scope_denied')
 
