@@ -90,6 +90,26 @@ def test_a_replay_reaches_only_the_group_and_error_of_its_alert(
     assert received == [["mine"], [], [], []]
 
 
+def test_an_alert_has_the_last_error_and_its_age_on_the_brokers_clock(broker, queue, ctl):
+    broker.push(queue, [1, 2], "p")
+    for status in 500, 503:
+        consume(broker, queue, "g", "dlq", error=f"the bank returned {status}")
+        broker.advance(3_600_000)
+    printed = ctl("needs -o table").stdout
+    assert f"{queue}: 2 new dead letters from g, for 2h" in printed
+    assert 'Its error was "the bank returned 503".' in printed
+
+
+def test_a_partial_check_says_so(broker, queue, ctl):
+    assert ctl("needs -o table").stderr == ""
+    timer = {"op": "schedule", "queue": queue, "delayMs": 60_000, "data": 1}
+    for batch in range(4):
+        timers = [{**timer, "timerKey": f"{batch}-{number}"} for number in range(256)]
+        broker.api("timers", {"operations": timers})
+    assert "problems may be missing" in ctl("needs -o table").stderr
+    broker.advance(60_000)
+
+
 def test_a_paused_group_is_resumed(broker, queue, advice, paste):
     broker.push(queue, [1, 2], "p")
     consume(broker, queue, "-g")

@@ -124,6 +124,14 @@ def add_a_consumer_group(lab):
     assert queue.drain() == 2
 
 
+def start_the_first_job_worker(lab):
+    queue = Queue(lab, unordered=True)
+    queue.push(1)
+    queue.advance(2 * HOUR)
+    yield queue.node
+    assert queue.drain() == 1
+
+
 def remove_what_rejects_the_timer(lab):
     queue = Queue(lab)
     queue.api("timers", {"operations": [{"op": "schedule", "queue": "mail", "timerKey": "large",

@@ -78,6 +78,7 @@ REMEDIES = {
     "dead-letters": [queues.replay_the_dead_letters],
     "dead-letters-old": [queues.replay_the_forgotten_dead_letters],
     "unread": [queues.add_a_consumer_group],
+    "unread-jobs": [queues.start_the_first_job_worker],
     "timers": [queues.remove_what_rejects_the_timer],
     "queue-filling": [queues.raise_the_size_limit],
     "workflow-blocked": [runs.correct_the_code],

@@ -63,9 +63,10 @@ struct dead_letter_facts {
   std::string queue, group, error; // `error` is a signature
   uint64_t count = 0;
   domain::time_us first = 0, last = 0;
+  std::string last_error = {}; // the first line of the newest one's text
 };
 
-/// A growing queue that has no consumer group.
+/// A queue that has old messages and no consumer group.
 struct unread_facts {
   std::string queue;
   uint64_t messages = 0;
@@ -134,7 +135,8 @@ struct facts {
   std::vector<group_facts> groups;
   std::vector<dead_letter_facts> dead_letters;     // of the last 24 hours
   std::vector<dead_letter_facts> old_dead_letters; // of other groups and errors
-  std::vector<unread_facts> unread;
+  std::vector<unread_facts> unread;                // growing queues
+  std::vector<unread_facts> unread_jobs; // unordered ones that are not growing
   std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;
@@ -146,6 +148,14 @@ struct facts {
   uint32_t own_group = 0;       // the tenant's Raft group
   bool unauthenticated = false; // no tokens, on a non-loopback address
   bool clock_is_manual = false;
+
+  /// Everything stalls then, and only `no-leader` reports it.
+  bool is_leaderless() const {
+    for (auto& raft_group : raft_groups)
+      if (raft_group.group == own_group && raft_group.leader == 0)
+        return true;
+    return false;
+  }
 };
 
 /// Bounds on the rows that `read_facts` reads. A larger queue is diagnosed from

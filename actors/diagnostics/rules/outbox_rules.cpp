@@ -28,6 +28,19 @@ finding outbox_finding(const outbox_facts& outbox, std::string_view title,
   return out;
 }
 
+std::string explain_silence(const facts& input, const outbox_facts& outbox) {
+  for (const auto& node : input.nodes)
+    if (node.rejects_writes)
+      return fmt::format(
+        "Its rows wait in the database. Node {} is at its disk limit, and "
+        "rejects a relay's rows and status. Free space first.",
+        node.id);
+  return fmt::format("Its rows wait in the database until \"queenctl outbox "
+                     "run\" is started again. If the outbox is no longer used, "
+                     "delete the key {} in queen-outbox.",
+                     json_string(outbox.name + "/status"));
+}
+
 std::string explain_old_rows(const outbox_facts& outbox) {
   if (!outbox.unseen_database.empty())
     return fmt::format(
@@ -47,14 +60,12 @@ bool has_outboxes(const facts& input) {
 }
 
 void find_stopped_relays(const facts& input, std::vector<finding>& out) {
+  if (input.is_leaderless())
+    return;
   for (const auto& outbox : input.outboxes)
     if (is_silent(outbox)) {
-      out.push_back(outbox_finding(
-        outbox, "no relay is reporting",
-        fmt::format("Its rows wait in the database until \"queenctl outbox "
-                    "run\" is started again. If the outbox is no longer used, "
-                    "delete the key {} in queen-outbox.",
-                    json_string(outbox.name + "/status"))));
+      out.push_back(outbox_finding(outbox, "no relay is reporting",
+                                   explain_silence(input, outbox)));
       out.back().since = input.now - outbox.status_age_us;
     } else if (!outbox.oldest_row_age_us) {
       out.push_back(

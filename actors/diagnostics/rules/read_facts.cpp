@@ -3,6 +3,7 @@
 #include "actors/diagnostics/rules/facts.hpp"
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -158,7 +159,7 @@ void fact_reader::examine_late(const queue_record& queue,
     ++out.errors[signature_of(position.cursor.last_error)];
 }
 
-// Reports a queue with messages both older and newer than an hour.
+// An ordered queue that has stopped growing may be a log that needs no reader.
 void fact_reader::read_unread(const queries::queue_view& view,
                               const queue_record& queue) {
   unread_facts out{queue.name};
@@ -173,8 +174,12 @@ void fact_reader::read_unread(const queries::queue_view& view,
         out_.now - queries::lag_us(store_, out_.now, queue.id, position);
   });
   out.messages = reader.pending;
-  if (grows && out.oldest != 0 && out_.now - out.oldest > hour_us)
+  if (out.oldest == 0 || out_.now - out.oldest <= hour_us)
+    return;
+  if (grows)
     out_.unread.push_back(std::move(out));
+  else if (queue.options.unordered)
+    out_.unread_jobs.push_back(std::move(out));
 }
 
 // Dead letter ids start with the failure time, so the scan runs backwards.
@@ -196,6 +201,8 @@ void fact_reader::read_dead_letters(const queue_record& queue) {
     auto& summary = by_signature[{row.group, signature_of(row.error)}];
     if (is_old && summary.count > 0 && out_.now - summary.last <= day_us)
       continue; // the replay of the new ones includes it
+    if (summary.count == 0)
+      summary.last_error = excerpt(row.error.substr(0, row.error.find('\n')));
     summary.last = std::max(summary.last, row.failed_at);
     summary.first = summary.count++ == 0
                       ? row.failed_at

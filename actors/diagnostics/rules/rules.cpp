@@ -126,10 +126,8 @@ std::string explain_limit(const group_facts& group, const limit_facts& limit) {
 
 template <group_state State>
 void find_groups(const facts& input, std::vector<finding>& out) {
-  // Without a leader every group stalls; `no-leader` reports the cause.
-  for (auto& group : input.raft_groups)
-    if (group.group == input.own_group && group.leader == 0)
-      return;
+  if (input.is_leaderless())
+    return;
   for (auto& consumer : input.groups) {
     if (state_of(consumer, input.now) != State)
       continue;
@@ -206,6 +204,8 @@ void find_abandoned(const facts& input, std::vector<finding>& out) {
 /// Skips workflows whose consumer group has a finding with the same cause.
 void find_unreported_overdue_runs(const facts& input,
                                   std::vector<finding>& out) {
+  if (input.is_leaderless())
+    return;
   std::vector<finding> overdue;
   find_overdue_runs(input, overdue);
   for (auto& alert : overdue) {
@@ -255,6 +255,10 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
                   input.now - letters.last < minute
                     ? "just now"
                     : format_age(letters.last, input.now) + " ago");
+    // A signature hides numbers, such as an HTTP status.
+    if (!letters.last_error.empty() && letters.last_error != letters.error)
+      alert.explanation +=
+        " Its error was " + json_string(letters.last_error) + ".";
     if (letters.error == "delivery limit")
       alert.explanation +=
         " Their leases expired deliveryLimit times without an ack: the "
@@ -264,21 +268,38 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
   }
 }
 
+finding unread_finding(const unread_facts& queue, time_us now,
+                       const char* title) {
+  finding alert;
+  alert.id = queue.queue;
+  alert.queue = queue.queue;
+  alert.count = queue.messages;
+  alert.since = queue.oldest;
+  alert.title = queue.queue + ": " + title;
+  alert.explanation = pluralize(queue.messages, "message") +
+                      "; the oldest is " + format_age(queue.oldest, now) +
+                      " old.";
+  alert.actions = {{"View the queue", "GET",
+                    "/api/v1/resources/queues/" + path_segment(queue.queue)}};
+  return alert;
+}
+
 void find_unread(const facts& input, std::vector<finding>& out) {
-  for (auto& queue : input.unread) {
-    if (queue.fetched)
-      continue;
-    finding alert;
-    alert.id = queue.queue;
-    alert.queue = queue.queue;
-    alert.count = queue.messages;
-    alert.since = queue.oldest;
-    alert.title = queue.queue + ": the queue is growing and has no consumers";
-    alert.explanation = pluralize(queue.messages, "message") +
-                        "; the oldest is " +
-                        format_age(queue.oldest, input.now) + " old.";
-    alert.actions = {{"View the queue", "GET",
-                      "/api/v1/resources/queues/" + path_segment(queue.queue)}};
+  for (auto& queue : input.unread)
+    if (!queue.fetched)
+      out.push_back(unread_finding(
+        queue, input.now, "the queue is growing and has no consumers"));
+}
+
+bool has_unread_jobs(const facts& input) {
+  return !input.unread_jobs.empty();
+}
+
+void find_unread_jobs(const facts& input, std::vector<finding>& out) {
+  for (auto& queue : input.unread_jobs) {
+    auto alert =
+      unread_finding(queue, input.now, "jobs are waiting for a first worker");
+    alert.explanation += " Start a worker on this queue, or cancel the jobs.";
     out.push_back(std::move(alert));
   }
 }
@@ -590,6 +611,10 @@ constexpr rule table[] = {
    "and is still "
    "growing",
    "it fills the disk", &find_unread},
+  {"unread-jobs", finding_level::warning,
+   "an unordered queue without consumer groups has only jobs over an hour old",
+   "its worker has never started", &find_unread_jobs, false, nullptr,
+   &has_unread_jobs},
   {"timers", finding_level::warning,
    "a timer is a minute overdue, or its message was rejected",
    "timers normally fire within a second", &find_timers},

@@ -10,13 +10,13 @@ namespace queen::ctl {
 
 namespace {
 
-std::string age_suffix(const json_value& finding) {
-  auto since = parse_iso8601(client::text_at(finding, "since"));
-  return since
-           ? fmt::format(", for {}",
-                         format_duration(
-                           static_cast<double>(wall_clock() - *since) / 1e6))
-           : "";
+std::string age_suffix(const json_value& finding,
+                       const std::string& checked_at) {
+  const auto since = parse_iso8601(client::text_at(finding, "since"));
+  const auto now = parse_iso8601(checked_at);
+  if (!since || !now)
+    return "";
+  return ", for " + format_duration(static_cast<double>(*now - *since) / 1e6);
 }
 
 /// Without these, a pasted command could reach another cluster. A token is
@@ -57,14 +57,15 @@ void print_action(command_context& ctx, const json_value& action) {
                command_of_action(applied, flags));
 }
 
-void print_finding(command_context& ctx, const json_value& finding) {
+void print_finding(command_context& ctx, const json_value& finding,
+                   const std::string& checked_at) {
   // The other rules count runs, rows, timers or nodes.
   const bool counts_messages = client::find(finding, "group") ||
                                client::text_at(finding, "rule") == "unread";
   auto count = counts_messages ? client::number_at(finding, "count") : 0;
   ctx.out.heading(client::text_at(finding, "level"),
                   fmt::format("{}{}{}", client::text_at(finding, "title"),
-                              age_suffix(finding),
+                              age_suffix(finding, checked_at),
                               count > 0
                                 ? fmt::format(", {:.0f} message{}", count,
                                               count == 1 ? "" : "s")
@@ -83,7 +84,14 @@ int list_findings(command_context& ctx) {
     urgent = urgent || client::text_at(finding, "level") == "now";
   if (ctx.out.is_table()) {
     for (auto& finding : findings.GetArray())
-      print_finding(ctx, finding);
+      print_finding(ctx, finding, client::text_at(response.body, "checkedAt"));
+    if (const auto total = client::number_at(response.body, "total");
+        total > findings.Size())
+      ctx.out.note(fmt::format("showing the {} most severe of {:.0f} problems",
+                               findings.Size(), total));
+    if (!client::flag_at(response.body, "complete"))
+      ctx.out.note("some checks read only part of their data, so problems may "
+                   "be missing and counts too low");
     if (findings.Empty() && missing.Empty())
       ctx.out.line("No problems found.");
     auto checks = client::text_at(response.body, "checks");

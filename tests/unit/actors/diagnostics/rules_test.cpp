@@ -99,6 +99,10 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.unread.push_back({"logs", 7, now - day});
      }},
+    {"unread-jobs",
+     [](facts& input) {
+       input.unread_jobs.push_back({"mail", 1, now - day});
+     }},
     {"timers",
      [](facts& input) {
        input.timers.push_back({"orders", 1, 0, now - minute, ""});
@@ -194,6 +198,20 @@ TEST_CASE("each cause yields exactly one finding with an explanation") {
     CHECK(!alert.explanation.empty());
     CHECK(alert.id.rfind(example.rule, 0) == 0);
   }
+}
+
+TEST_CASE("a relay or worker that cannot write is not reported as stopped") {
+  auto input = healthy();
+  input.outboxes.push_back({"shop", minute, 0});
+  invoice(input).overdue.count = 1;
+  auto leaderless = input;
+  leaderless.raft_groups[0].leader = 0;
+  CHECK(rules_of(evaluate(leaderless)) == "no-leader");
+
+  input.nodes[0].rejects_writes = true;
+  const auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "disk-full outbox-stopped workflow-overdue");
+  CHECK(found[1].explanation.ends_with("Free space first."));
 }
 
 TEST_CASE("every rule has a test scenario, a threshold and a reason") {
