@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <zstd.h>
 
+#include <array>
 #include <bit>
 #include <charconv>
 #include <cstring>
@@ -68,6 +69,36 @@ std::string qlog_digest(std::string_view bytes) {
   return digest.take();
 }
 
+/// Streams through small buffers, because faulting in fresh memory for a whole
+/// file costs more than compressing it.
+void compress_qlog_entries(const std::vector<archived_entry>& entries,
+                           std::string& out) {
+  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)>
+    context{ZSTD_createCCtx(), &ZSTD_freeCCtx};
+  ENSURE(context && !ZSTD_isError(ZSTD_initCStream(context.get(), 1)));
+  std::array<char, 16 << 10> buffer{};
+  const auto compress = [&](std::string_view bytes, ZSTD_EndDirective mode) {
+    ZSTD_inBuffer input{bytes.data(), bytes.size(), 0};
+    size_t unflushed = 0;
+    do {
+      ZSTD_outBuffer output{buffer.data(), buffer.size(), 0};
+      unflushed = ZSTD_compressStream2(context.get(), &output, &input, mode);
+      ENSURE(!ZSTD_isError(unflushed));
+      out.append(buffer.data(), output.pos);
+    } while (input.pos < input.size || (mode == ZSTD_e_end && unflushed != 0));
+  };
+  qlog_writer prefix;
+  for (const auto& entry : entries) {
+    prefix.bytes.clear();
+    prefix.position(entry.position);
+    prefix.number(entry.kind);
+    prefix.number(entry.payload->size());
+    compress(prefix.bytes, ZSTD_e_continue);
+    compress(*entry.payload, ZSTD_e_continue);
+  }
+  compress("", ZSTD_e_end);
+}
+
 /// Allocates for what the frame contains, not for the size that it declares.
 result<std::string> decompress_qlog(std::string_view frame) {
   const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context{
@@ -112,12 +143,6 @@ result<void> decode_qlog_entries(std::string_view frame, archive_file& out) {
 
 std::string encode(const archive_file& contents) {
   ENSURE(!contents.entries.empty());
-  qlog_writer body;
-  for (const auto& entry : contents.entries) {
-    body.position(entry.position);
-    body.number(entry.kind);
-    body.text(*entry.payload);
-  }
   qlog_writer out{std::string{qlog_magic}};
   out.number(qlog_version);
   out.number(contents.level);
@@ -129,13 +154,7 @@ std::string encode(const archive_file& contents) {
   out.number(contents.commits.size());
   for (const auto commit : contents.commits)
     out.number(commit);
-  const auto header_size = out.bytes.size();
-  const auto capacity = ZSTD_compressBound(body.bytes.size());
-  out.bytes.resize(header_size + capacity);
-  const auto size = ZSTD_compress(out.bytes.data() + header_size, capacity,
-                                  body.bytes.data(), body.bytes.size(), 1);
-  ENSURE(!ZSTD_isError(size));
-  out.bytes.resize(header_size + size);
+  compress_qlog_entries(contents.entries, out.bytes);
   out.bytes += qlog_digest(out.bytes);
   return std::move(out.bytes);
 }

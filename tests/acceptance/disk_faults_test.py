@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from queen_testing import Broker, eventually, free_port
+from queen_testing.archive import Archive
 from queen_testing.jobs import noise
 
 # In the order of tests/support/machine.hpp.
@@ -131,6 +132,36 @@ def test_a_snapshot_waits_for_the_space_to_flush(processes):
     assert len(leader.pop("q", batch=2, autoAck="true")) == 2
     leader.set("disk_full", 0)
     leader.wait_for_log("has a copy of this node")
+
+
+def test_an_unfinished_base_is_removed_from_a_full_archive_disk(processes):
+    archive = Archive(processes)
+    broker = FaultyBroker(processes, **archive.settings)
+    base = eventually(archive.bases, "there is a base")[0]
+    broker.set("disk_used_percent", 97)
+    (base / "MANIFEST.json").rename(base / "INCOMPLETE.json")
+    eventually(lambda: not base.exists(), "the base is removed")
+
+
+def test_a_running_base_stops_before_clients_reach_the_disk_limit(processes):
+    archive = Archive(processes)
+    broker = FaultyBroker(processes, QUEEN_CLOCK="manual", **archive.settings)
+    eventually(archive.bases, "there is a base")
+    broker.set("sync_takes_ms", 30)
+
+    def stops_a_base():
+        """False if the copy was faster than this test."""
+        earlier = set(archive.path.glob("*/base/*/group-0"))
+        broker.set("disk_used_percent", 50)
+        broker.advance(25 * 3600_000)
+        copy = eventually(lambda: set(archive.path.glob("*/base/*/group-0")) - earlier).pop()
+        broker.set("disk_used_percent", 97)
+        eventually(lambda: copy.parent in archive.bases() or not copy.exists())
+        return not copy.exists()
+
+    eventually(stops_a_base)
+    broker.wait_for_log("too close to QUEEN_RAFT_DISK_HIGH_PCT")
+    assert push_status(broker) == 201
 
 
 def test_a_full_memtable_waits_for_disk_space(deploy):

@@ -68,6 +68,39 @@ def test_the_log_keeps_unarchived_entries_over_a_checkpoint_and_a_crash(archive)
     assert other.exists() and not own.exists()
 
 
+def test_a_base_is_not_complete_before_the_log_files_that_lead_to_it(archive):
+    node = archive.start_node(QUEEN_ARCHIVE_INTERVAL_S="3600", QUEEN_CLOCK="manual")
+    put(node, "balance", 1)
+    node.advance(25 * 3600_000)
+    eventually(lambda: len(archive.bases()) > 1, "the nightly base appears")
+    node.kill()
+    assert archive.rows("gap") == [] and archive.queenctl("verify").returncode == 0
+    assert len(archive.history("--entity", "balance")) == 1
+
+
+def test_a_base_follows_the_loss_of_the_archive_volume(archive):
+    node = archive.start_node()
+    put(node, "unshipped", 1)
+    node.stop()
+    shutil.rmtree(archive.path)
+    node.start()
+    eventually(archive.bases, "there is a new base")
+    node.kill()
+    assert archive.restore().value("values", "unshipped") == 1
+
+
+def test_archiving_continues_while_a_base_cannot_start(archive):
+    node = archive.start_node(QUEEN_CLOCK="manual")
+    obstacle = archive.bases()[0].with_name("queen-20010101T000000Z-node1")
+    obstacle.touch()
+    node.advance(25 * 3600_000)
+    eventually(lambda: "the base failed" in finding(node), "only the base is reported")
+    put(node, "during", 1)
+    archive.wait_for(node)
+    obstacle.unlink()
+    eventually(lambda: len(archive.bases()) > 1, "the base is retried")
+
+
 def test_without_shipping_writes_succeed_and_a_base_follows_the_gap(archive, processes):
     node = archive.start_node(QUEEN_ARCHIVE_MAX_MB="1")
     segment = first_segment(node)
@@ -93,8 +126,8 @@ def test_without_shipping_writes_succeed_and_a_base_follows_the_gap(archive, pro
     assert bucket.restore().value("values", "during") == 1
 
 
-def test_a_short_failure_leaves_no_gap_and_bases_follow_the_schedule(archive):
-    node = archive.start_node(QUEEN_CLOCK="manual")
+def test_a_short_failure_leaves_no_gap(archive):
+    node = archive.start_node()
     [directory] = archive.path.glob("*/log/0")
     node.stop()
     detached = directory.rename(archive.scratch / "detached")
@@ -105,9 +138,6 @@ def test_a_short_failure_leaves_no_gap_and_bases_follow_the_schedule(archive):
     directory.unlink()
     shutil.copytree(detached, directory, dirs_exist_ok=True)
     archive.wait_for(node)
-    count = len(archive.bases())
-    node.advance(25 * 3600_000)
-    eventually(lambda: len(archive.bases()) > count, "the nightly base appears")
     assert archive.queenctl("verify").returncode == 0
 
 

@@ -16,7 +16,9 @@ namespace {
 
 // Shipped files and due bases are noticed within this time.
 constexpr int64_t archive_scan_interval_us = 5 * domain::second_us;
-constexpr int64_t identity_poll_us = 200'000;
+// How often the cluster's id and a running base are polled.
+constexpr int64_t archive_poll_us = 200'000;
+constexpr int64_t base_wait_max_us = 30 * domain::second_us;
 constexpr int64_t identity_timeout_us = 30 * domain::second_us;
 // The archive may share the data disk, so it stops before clients' writes do.
 constexpr unsigned archive_disk_margin_percent = 5;
@@ -65,15 +67,25 @@ unsigned archiver::disk_percent_max() const {
 
 int64_t archiver::run() {
   const auto started_us = wiring_.env->steady_us();
-  const bool writes = started_us >= next_write_us_;
-  if (run_round(writes))
-    return 0;
-  if (!spool_)
-    return identity_poll_us;
-  if (writes)
-    next_write_us_ = started_us + wiring_.settings.interval_us;
-  return std::clamp<int64_t>(next_write_us_ - wiring_.env->steady_us(), 0,
-                             archive_scan_interval_us);
+  std::unique_lock lock{mutex_};
+  const bool writes =
+    started_us >= next_write_us_ || shared_.base_waiting_since_us;
+  const bool is_due =
+    writes || started_us >= next_round_us_ || shared_.base_outcome;
+  lock.unlock();
+  if (is_due) {
+    if (run_round(writes))
+      return 0;
+    if (!spool_)
+      return archive_poll_us;
+    if (writes)
+      next_write_us_ = started_us + wiring_.settings.interval_us;
+    next_round_us_ =
+      std::min(next_write_us_, started_us + archive_scan_interval_us);
+  }
+  return std::clamp<int64_t>(next_round_us_ - wiring_.env->steady_us(), 0,
+                             base_running_ ? archive_poll_us
+                                           : archive_scan_interval_us);
 }
 
 void archiver::finish() {
@@ -151,6 +163,10 @@ result<void> archiver::start() {
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
   }
+  // Shipping leaves directories. Without them the volume is new, and files may
+  // have been lost with the old one.
+  if (!wiring_.disk->list(fresh.directory + "/" + fresh.cluster))
+    progress_.needs_base = true;
   spool_.emplace(*wiring_.disk,
                  persistence::archive_spool::options{
                    fresh.directory, fresh.cluster,
@@ -288,11 +304,29 @@ std::optional<backup_request> archiver::take_due_base() {
                         percent = disk_percent_max()](const std::string& path) {
     return persistence::space_below(*disk, path, percent);
   };
+  request.may_complete = [self = shared_from_this()](const auto& base) {
+    return self->base_may_complete(base);
+  };
   request.on_done = [self = shared_from_this()](result<backup_report> outcome) {
     const std::lock_guard done_lock{self->mutex_};
+    self->shared_.base_waiting_since_us.reset();
     self->shared_.base_outcome = std::move(outcome);
   };
   return request;
+}
+
+// A base that is ahead of the log files would show as a gap. The wait is
+// bounded, because a base matters most when those files cannot be written.
+bool archiver::base_may_complete(const backup_report& base) {
+  const auto now_us = wiring_.env->steady_us();
+  const std::lock_guard lock{mutex_};
+  const auto since_us = shared_.base_waiting_since_us.value_or(now_us);
+  for (size_t group = 0; group < base.groups.size(); ++group)
+    if (shared_.archived[group].index < base.groups[group].index) {
+      shared_.base_waiting_since_us = since_us;
+      return now_us >= since_us + base_wait_max_us;
+    }
+  return true;
 }
 
 void archiver::collect_base() {

@@ -58,6 +58,8 @@ private:
   result<bool> archive_group(uint32_t group);
   result<persistence::archive_file> read_entries(uint32_t group, uint64_t last);
   void record_gap(const std::string& reason);
+  /// From any thread.
+  bool base_may_complete(const backup_report& base);
   void collect_base();
   result<void> request_base();
   result<void> save_progress();
@@ -73,7 +75,8 @@ private:
   persistence::archive_progress progress_, saved_;
   /// By group: every entry that was applied before this time is written.
   std::vector<domain::time_us> written_until_;
-  int64_t next_write_us_ = 0, next_base_us_ = 0; // on the steady clock
+  // On the steady clock.
+  int64_t next_round_us_ = 0, next_write_us_ = 0, next_base_us_ = 0;
   bool base_running_ = false, gap_during_base_ = false;
   unsigned base_failures_ = 0;
   std::string base_error_;
@@ -84,6 +87,8 @@ private:
     std::vector<persistence::archive_position> archived;
     std::vector<domain::time_us> written_until;
     std::string due_base; // its path
+    /// Since when the copied base has waited for log files.
+    std::optional<int64_t> base_waiting_since_us;
     std::optional<result<backup_report>> base_outcome;
   };
   mutable std::mutex mutex_;

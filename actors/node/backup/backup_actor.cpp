@@ -17,7 +17,7 @@ namespace queen::actors {
 
 namespace {
 
-// How often the applied indexes are polled.
+// How often the applied indexes and `may_complete` are polled.
 constexpr int64_t poll_interval_us = 10'000;
 // A read point is requested again after this time, because an uncommitted index
 // may never be applied once another node leads.
@@ -102,7 +102,7 @@ private:
 
 void backup_impl::run_step() {
   const auto step_started_us = now_us();
-  const bool polling = phase_ == phase::catch_up;
+  const bool polling = phase_ == phase::catch_up || phase_ == phase::finish;
   if (auto done = step(); !done)
     complete(done.reason());
   if (phase_ == phase::done)
@@ -278,6 +278,8 @@ result<void> backup_impl::copy() {
 }
 
 result<void> backup_impl::finish() {
+  if (request_.may_complete && !request_.may_complete(report_))
+    return {};
   manifest_.created_at = domain::to_iso(wiring_.env->wall_us());
   TRY(wiring_.disk->sync_directory(request_.destination));
   TRY(complete_backup(*wiring_.disk, request_.destination, manifest_));

@@ -35,6 +35,8 @@ struct backup_request {
   /// means no restriction. Both may block.
   std::function<result<void>(const std::string& destination)> check_directory;
   std::function<result<uint64_t>(const std::string& destination)> free_space;
+  /// Optional. Polled once all files are copied; the manifest waits for true.
+  std::function<bool(const backup_report&)> may_complete;
   /// Called exactly once, on any thread. Errors: backup_exists; storage_full,
   /// io_failed, damaged; timeout if the node lags or a group has no leader;
   /// overloaded if another backup is running; shutting_down.
