@@ -35,6 +35,7 @@ result<void> set_replay_option(replay_arguments& out, const std::string& name,
   }
   if (name == (is_history ? "--after-entry" : "--before-entry")) {
     const auto entry = parse_entry_id(value);
+    out.omits_group |= value.find(':') == std::string::npos;
     if (entry && is_history)
       out.query.after.push_back(*entry);
     else

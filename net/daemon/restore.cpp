@@ -83,6 +83,16 @@ result<void> check_outside_archive(const std::string& setting,
                setting + "=" + directory + ": must be outside the archive"};
 }
 
+/// Every Raft group has its own indexes, so a guess could select another time.
+result<void> check_entry_groups(const replay_arguments& command,
+                                const persistence::archive_catalog& catalog) {
+  if (!command.omits_group || catalog.groups() == 1)
+    return {};
+  return actors::outside_archive(
+    catalog,
+    "the archive has several Raft groups, so name the entry as GROUP:INDEX");
+}
+
 void report_restored(const config::settings& settings,
                      const std::string& source, size_t groups) {
   spdlog::info(
@@ -97,6 +107,7 @@ restore_to_target(const config::settings& settings,
                   const persistence::archive_catalog& catalog) {
   TRY(
     check_outside_archive("QUEEN_RAFT_DIR", settings.directory, catalog.root));
+  TRY(check_entry_groups(command, catalog));
   actors::replay_bounds bounds(catalog.groups());
   if (command.before)
     bounds = TRY(actors::bounds_before(catalog, *command.before));
@@ -128,6 +139,10 @@ result<int> run_restore(const config::settings& settings,
     report_restored(settings, command.source, catalog.groups());
     return 0;
   }
+  if (disk.list(command.source + "/base"))
+    return error{errc::bad_request,
+                 command.source + " is one cluster's part of an archive; name "
+                                  "the directory above it"};
   offline_storage storage{settings, 1};
   const auto manifest =
     TRY(actors::restore(storage.wiring, command.source, settings.directory));
@@ -166,10 +181,15 @@ result<int> run_history(const config::settings& settings,
   query.key = TRY(payload_key_of(settings));
   persistence::posix_reader disk;
   const auto catalog = TRY(open_archive(disk, command.source, command.cluster));
+  TRY(check_entry_groups(command, catalog));
   offline_storage storage{settings, catalog.groups()};
   const auto printed = print_history(storage.wiring, catalog, query, temporary);
   if (!printed && printed.reason().code != errc::shutting_down)
     return printed.reason();
+  // The end line is still right, and a later export can resume from it.
+  if (printed && !query.until)
+    if (const auto tails = persistence::check_group_tails(catalog); !tails)
+      catalog.warn(tails.reason().detail);
   return printed ? 0 : 1;
 }
 

@@ -98,6 +98,22 @@ def test_an_operator_is_named_for_keys_jobs_and_workflow_runs(archive):
     assert "cancelled" in [event["kind"] for event in cancelled["events"]]
 
 
+def test_repairs_of_a_workflow_queue_are_printed_without_internal_rows(archive):
+    node = archive.start_node()
+    timer = {"op": "schedule", "queue": "wf.order", "timerKey": "t", "delaySeconds": 3600}
+    node.api("timers", {"operations": [timer | {"data": 1}]})
+    node.request("DELETE", "timers/wf.order/t")
+    node.push("wf.order", [2])
+    ack(node, message := node.pop("wf.order")[0], "dlq")
+    path = "messages/{partitionId}/{transactionId}".format(**message)
+    assert node.request("DELETE", path)[0] == 200
+    node.stop()
+    lines = archive.history()
+    assert [each["action"] for each in items(lines, "timers")] == ["scheduled", "cancelled"]
+    assert "dead letter" in str(items(lines, "events"))
+    assert items(lines, "keys") == []
+
+
 def test_resumed_exports_concatenate_to_the_whole(frozen):
     whole = frozen.history()
     *first, end = frozen.run("--history", "--until", whole[-4]["at"]).stdout.splitlines()
@@ -157,7 +173,7 @@ def start_fork(archive, *flags):
 
 def test_a_fork_shows_its_source_has_its_time_and_does_not_boot_as_a_node(frozen, processes, capfd):
     previous, line = [each for each in frozen.history() if each["group"] == 0][-2:]
-    fork = start_fork(frozen, "--before-entry", line["entry"])
+    fork = start_fork(frozen, "--before-entry", f"0:{line['entry']}")
     assert "listens on 127.0.0.1:" in capfd.readouterr().err
     source = {name: line[name] for name in ("cluster", "group", "entry")}
     assert fork.call("/health")["fork"] == source

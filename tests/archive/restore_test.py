@@ -53,7 +53,7 @@ def test_a_restore_stops_at_its_target_and_only_reads(frozen, rounds):
     for flags, expected in [
         ([], (6, 6)),
         (["--until", rounds[0, 2]["at"]], (2, 2)),
-        (["--before-entry", rounds[0, 5]["entry"]], (4, 5)),
+        (["--before-entry", f"0:{rounds[0, 5]['entry']}"], (4, 5)),
         ([f"--before-entry=1:{rounds[1, 3]['entry']}"], (2, 2)),
     ]:
         node = frozen.restore(*flags, **SETTINGS, **TENANCY)
@@ -111,7 +111,8 @@ def test_a_group_whose_last_files_are_missing_is_not_taken_for_idle(frozen, roun
     file_of(frozen, rounds[1, 6]).unlink()
     assert "of group 1 are missing" in frozen.refusal("--until", rounds[0, 6]["at"])
     assert ends(frozen.run("--restore").stderr) == [rounds[0, 6]["entry"], rounds[1, 5]["entry"]]
-    assert "of group 1 were committed, but are missing" in frozen.run("--restore").stderr
+    for mode in "--restore", "--history":
+        assert "of group 1 were committed, but are missing" in frozen.run(mode).stderr
 
 
 def test_files_that_differ_are_both_named(frozen, rounds):
@@ -131,10 +132,29 @@ def test_files_that_differ_are_both_named(frozen, rounds):
 @pytest.mark.parametrize(
     "flag",
     ["until=2001-01-01T00:00:00Z", "until=2201-01-01T00:00:00Z", "until=2027-01-04T09:00:00"]
-    + [f"before-entry={entry}" for entry in ("0", "1", "9999", "7:5", "-1", "")],
+    + [f"before-entry={entry}" for entry in ("0:0", "0:1", "0:9999", "7:5", "-1", "")],
 )
 def test_a_bad_target_names_the_restorable_range(frozen, rounds, flag):
     assert f"to 0:{rounds[0, 6]['entry']} ({rounds[0, 6]['at']})" in frozen.refusal(f"--{flag}")
+
+
+def test_an_entry_needs_its_group_if_there_are_several(frozen, rounds):
+    entry = rounds[1, 3]["entry"]
+    assert "GROUP:INDEX" in frozen.refusal("--before-entry", entry)
+    assert "GROUP:INDEX" in frozen.run("--history", "--after-entry", entry, status=1).stderr
+
+
+def test_the_directory_of_a_cluster_is_not_taken_for_an_unfinished_backup(frozen):
+    [frozen.path] = frozen.path.iterdir()
+    assert "name the directory above it" in frozen.refusal()
+
+
+def test_a_restore_and_a_history_start_after_expired_objects(frozen, rounds):
+    (frozen.bases()[0] / "MANIFEST.json").unlink()
+    file_of(frozen, rounds[0, 2]).unlink()
+    assert frozen.queenctl("verify").returncode == 0
+    assert ends(frozen.run("--restore").stderr) == [rounds[group, 6]["entry"] for group in (0, 1)]
+    assert frozen.history("--entity", "round")[0] == rounds[1, 4]
 
 
 def test_one_of_several_clusters_must_be_named(frozen, rounds):
@@ -180,7 +200,7 @@ def test_an_interrupted_restore_does_not_boot(frozen, processes):
 def test_a_history_removes_the_scratch_data_of_killed_runs_only(frozen):
     running = stall(frozen, "--history")
     [scratch] = frozen.scratch.iterdir()
-    frozen.run("--history", *["--after-entry=5"] * 2, status=1)
+    frozen.run("--history", *["--after-entry=0:5"] * 2, status=1)
     assert scratch.stat().st_mode & 0o777 == 0o700
     running.kill()
     running.wait()

@@ -27,7 +27,28 @@ void describe_message(history_item& item, const message_view& message) {
   item.add_value("data", message.payload);
 }
 
+template <class Effect, class... Listed>
+constexpr bool is_listed_effect = (std::is_same_v<Effect, Listed> || ...);
+
 } // namespace
+
+template <class Effect>
+void entry_describer::add(const Effect&) {
+  // Only the applier knows the offsets, so `finish` describes it.
+  constexpr bool is_push = std::is_same_v<Effect, domain::append>;
+  // An operator's change has an audit event in the same entry.
+  constexpr bool is_administrative =
+    is_listed_effect<Effect, put_queue, put_group, change_group, erase_cursor,
+                     erase_dead_letters, put_flow, encrypt_all>;
+  constexpr bool is_housekeeping =
+    is_listed_effect<Effect, ensure_partition, trim_partition, put_outcome,
+                     end_rows, end_lease, name_cluster, put_trace, watch_space,
+                     check_payload_key, record_clock_lag, skip_versions,
+                     survey_queue, erase_partitions, tally_queue,
+                     rewrite_values, expire_outcomes>;
+  static_assert(is_push || is_administrative || is_housekeeping,
+                "describe the new effect in the history, or list it here");
+}
 
 entry_describer::entry_describer(const persistence::store& store,
                                  const log_entry& entry)

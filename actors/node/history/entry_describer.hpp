@@ -29,10 +29,9 @@ private:
     std::string queue, partition;
   };
 
-  // An effect that clients can observe needs an overload. Administrative
-  // changes have their audit event, and the rest is housekeeping.
+  /// Compiles only for the effects that are listed as needing no description.
   template <class Effect>
-  void add(const Effect&) {}
+  void add(const Effect&);
   void add(const domain::put_cursor& effect);
   void add(const domain::file_dead_letter& effect);
   void add(const domain::cancel_messages& effect);
