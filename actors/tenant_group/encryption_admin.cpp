@@ -51,12 +51,14 @@ void encryption_admin::enable(const domain::enable_encryption& command,
               std::move(client), std::move(reply));
 }
 
-bool encryption_admin::admit(const domain::pop& pop,
-                             domain::reply_to& client) const {
-  const auto& keys = context_->store->payload_key;
-  if (!pop.auto_ack || pop.state_namespace.empty() || !keys)
+bool admit_auto_ack(const persistence::store& store, const domain::pop& pop,
+                    domain::reply_to& client) {
+  const auto& keys = store.payload_key;
+  if (!pop.auto_ack || !keys)
     return true;
-  if (const auto progress = stored_rewrite_progress(*context_->store))
+  if (const auto progress = pop.state_namespace.empty()
+                              ? std::nullopt
+                              : stored_rewrite_progress(store))
     for (const auto id : progress->old_keys)
       if (!keys->has(id)) {
         client(error{

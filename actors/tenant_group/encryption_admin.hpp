@@ -13,6 +13,12 @@ namespace queen::actors {
 result<void>
 check_member_keys(const std::map<raft::node_id, std::vector<uint32_t>>& keys);
 
+/// A pop that commits on delivery cannot hand its messages back. Rejects it and
+/// returns false if its state might not decrypt. Otherwise wraps `client`, so
+/// that the leader decrypts the reply: the responding node may lack a key.
+bool admit_auto_ack(const persistence::store& store, const domain::pop& pop,
+                    domain::reply_to& client);
+
 class encryption_admin {
 public:
   encryption_admin(context_ptr context, leader_log& log)
@@ -20,11 +26,6 @@ public:
 
   void enable(const domain::enable_encryption& command,
               domain::reply_to client);
-
-  /// A pop that commits on delivery cannot hand its messages back. Rejects it
-  /// and returns false if its state might not decrypt. Otherwise wraps
-  /// `client`, so that this node decrypts the reply.
-  bool admit(const domain::pop& pop, domain::reply_to& client) const;
 
 private:
   result<void> check_members() const;

@@ -4,6 +4,7 @@
 #include "actors/kv/kv_state.hpp"
 #include "actors/protocol/reply_details.hpp"
 #include "actors/query/queries.hpp"
+#include "actors/tenant_group/encryption_admin.hpp"
 #include "actors/tenant_group/once_markers.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
@@ -89,6 +90,8 @@ domain::reply_to pop_router::with_completion(const pop_ptr& pop,
 void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
                        std::vector<released_partition> released,
                        sync_hold_ptr hold) {
+  if (!admit_auto_ack(*context_->store, *pop, client))
+    return;
   serve_pop message{pop, with_completion(pop, std::move(client)),
                     context_->now() + int64_t{pop->timeout_ms} * 1000};
   message.released = std::move(released);

@@ -277,8 +277,6 @@ void sequencer::execute(const domain::pop& command, request received) {
     received.client = flows_.with_holds(command, std::move(received.client));
     return spawn_query(std::move(received));
   }
-  if (!encryption_.admit(command, received.client))
-    return;
   if (!command.state_namespace.empty() || command.per_partition != 0)
     raise_level_for(*received.command, *context_, log_);
   named_pops_.serve(share_command(received, command),

@@ -5,18 +5,21 @@ import collections
 import concurrent.futures
 import os
 import pathlib
+import re
 import secrets
 import subprocess
 import threading
 
 import pytest
-from queen_testing import FULL_SIZE, JWT_SECRET, Broker, eventually, token
+from queen_testing import FULL_SIZE, JWT_SECRET, Broker, eventually, free_port, token
+from queen_testing.archive import Archive
 from queen_testing.credentials import hs256_token
 
 from queen_sdk import AsyncQueen, Queue, State, workflow
 
 OLD_KEY, NEW_KEY = "0a" * 32, "0b" * 32
 KINDS = ("messages", "deadLetters", "timers", "values", "replies", "traces")
+ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
 
 
 def enable(node):
@@ -62,9 +65,23 @@ def queenctl(node, *arguments, **options):
     return subprocess.run(command, capture_output=True, text=True, **options)
 
 
+def decoded(path):
+    """The entries of an archive file, or the rows of the store whose CURRENT file this is."""
+    content = path.read_bytes()
+    if path.suffix == ".qlog":
+        start = content.index(ZSTD_MAGIC)
+        return subprocess.check_output(["zstd", "-d"], input=content[start:-64])
+    if path.name == "CURRENT":
+        command = ["ldb", f"--db={path.parent}", "--try_load_options=false", "--hex", "scan"]
+        rows = subprocess.check_output(command, text=True)
+        assert rows, path
+        return bytes.fromhex("".join(re.findall("0x([0-9A-F]*)", rows)))
+    return content
+
+
 def found_in(folder, markers):
-    """Compression may split a marker, so any of its quarters counts."""
-    files = [path.read_bytes() for path in pathlib.Path(folder).rglob("*") if path.is_file()]
+    """Obsolete rows are not decoded, and compression may split a marker, so a quarter counts."""
+    files = [decoded(path) for path in pathlib.Path(folder).rglob("*") if path.is_file()]
     content = b"".join(each.rstrip(b"\0") for each in files)
     return {
         kind
@@ -88,9 +105,30 @@ async def run_workflow(node, argument, result):
         return await runs.execute("run", argument)
 
 
+def store_from_snapshot(node):
+    """Starts the stopped node, and returns the store that a new learner receives from it."""
+    own, raft, http = (f"127.0.0.1:{free_port(node.processes)}" for _ in range(3))
+    node.settings |= {
+        "QUEEN_RAFT_NODE_ID": "1",
+        "QUEEN_RAFT_PEERS": f"1={own}/127.0.0.1:{node.port}",
+    }
+    # After a forced recovery, the log cannot serve a new member.
+    node.start(QUEEN_RAFT_RECOVER="true", QUEEN_ARCHIVE_DIR="")
+    settings = {"QUEEN_RAFT_NODE_ID": "2", "QUEEN_RAFT_PEERS": f"2={raft}/{http}"}
+    settings |= {"QUEEN_RAFT_JOIN": "true", "PORT": http.split(":")[1]}
+    learner = Broker(node.processes, wait=False, QUEEN_ENCRYPTION_KEY=OLD_KEY, **settings)
+    eventually(learner.health)
+    member = {"id": 2, "raft": raft, "http": http}
+    node.wait_until_healthy().api("system/raft/membership/learners", member)
+    eventually(lambda: "has a copy of this node" in node.process.output.read_text())
+    learner.wait_until_healthy().stop()
+    return max(pathlib.Path(learner.settings["QUEEN_RAFT_DIR"]).glob("group-0.*"))
+
+
 @pytest.mark.parametrize("enabled", [True, False])
 def test_markers_reach_the_disk_only_without_the_switch(processes, tmp_path, enabled):
-    node = Broker(processes, quiet=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, LOG_LEVEL="debug")
+    archive = Archive(processes)
+    node = archive.start_node(quiet=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, LOG_LEVEL="debug")
     if enabled:
         assert enable(node) == (200, {"all": True})
     markers = new_markers("value message dead timer trace input result")
@@ -128,9 +166,11 @@ def test_markers_reach_the_disk_only_without_the_switch(processes, tmp_path, ena
     node.api("admin/backups", {"to": str(tmp_path / "backup")})
     node.stop()
     data = pathlib.Path(node.settings["QUEEN_RAFT_DIR"])
-    for folder in (data / "log", data / "group-0", tmp_path / "backup"):
-        assert found_in(folder, markers) == (set() if enabled else set(markers)), folder
+    expected = set() if enabled else set(markers)
+    for folder in (data / "log", data / "group-0", tmp_path / "backup", archive.path):
+        assert found_in(folder, markers) == expected, folder
     assert not any(marker in node.process.output.read_text() for marker in markers.values())
+    assert found_in(store_from_snapshot(node), markers) == expected
 
 
 def test_the_switch_needs_a_valid_body_the_format_level_and_a_key(processes):
@@ -340,9 +380,10 @@ def test_a_value_without_its_key_is_an_error_until_it_is_replaced(without_old_ke
     assert keyed_read(node, "accounts", "ada")[0] == 500
     assert node.value("other", "key") is None
     eventually(lambda: node.waiting("payments", "__QUEUE_MODE__")[0]["state"] == "ready")
-    following = {"queue": "payments", "state": "accounts"}
-    steps = node.api("steps", {"steps": [{"kv": [other]}], "next": following})
-    assert steps["results"][0]["success"] and key_id in str(steps["next"])
+    for auto_ack in True, False:
+        following = {"queue": "payments", "state": "accounts", "autoAck": auto_ack}
+        steps = node.api("steps", {"steps": [{"kv": [other]}], "next": following})
+        assert steps["results"][0]["success"] and key_id in str(steps["next"])
     assert eventually(lambda: node.pop("payments"))[0]["deliveryAttempt"] == 1
 
     for row in (all_rows(node, "accounts")["ada"], *node.api("entities/ada")["encryptedKeys"]):
@@ -366,6 +407,39 @@ def test_pops_consume_nothing_that_they_cannot_decrypt(without_old_key):
     assert node.connection.request("pop/queue/unleased?autoAck=true")[0] == 500
     restart(node, OLD_KEY, NEW_KEY)
     assert node.connection.call("pop/queue/unleased")["messages"][0]["data"] == 2
+
+
+def test_a_follower_without_the_key_delivers_what_its_pop_has_committed(deploy):
+    cluster = deploy(3, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_ENCRYPTION_KEY_ACCEPTED=NEW_KEY)
+    eventually(lambda: enable(cluster.nodes[0])[0] == 200)
+    cluster.leader().push("unleased", [1, 2])
+    for node in cluster.nodes:
+        restart(node, NEW_KEY, OLD_KEY, clean=True)
+    follower = cluster.nodes[-1]
+    eventually(lambda: usage(follower, "own")["activeGroups"])
+
+    def restarts_as_follower():
+        restart(follower, NEW_KEY, clean=True, QUEEN_RAFT_ELECTION_MS="30000")
+        return cluster.leader() is not follower
+
+    eventually(restarts_as_follower)
+    assert follower.pop("unleased", batch=1, autoAck="true")[0]["data"] == 1
+    step = {"kv": [{"op": "delete", "ns": "other", "key": "key"}]}
+    steps = follower.api("steps", {"steps": [step], "next": {"queue": "unleased", "autoAck": True}})
+    assert steps["next"]["messages"][0]["data"] == 2
+
+
+def test_deleted_values_no_longer_count_as_unreadable(without_old_key):
+    node = without_old_key.nodes[0]
+    restart(node, NEW_KEY, QUEEN_CLOCK="manual")
+
+    def unreadable():
+        node.advance(300_000)
+        return node.api("admin/encryption")["rewrite"]["unreadable"]
+
+    for key, remaining in ("ada", 3), ("bob", 2):
+        node.kv("delete", "accounts", key)
+        eventually(lambda: unreadable() == remaining)
 
 
 def test_workers_wait_for_a_missing_key_and_lose_nothing(without_old_key, connect):
