@@ -1,9 +1,11 @@
-"""Prints the archive's costs: tests/support/python tests/archive/measure.py [PAYMENTS]
+"""Prints the costs of the archive and of encryption. It needs QUEEND of an optimized build.
 
-It needs QUEEND and QUEENCTL of an optimized build, and an idle machine.
+tests/support/python tests/archive/measure.py cpu [PAYMENTS [ANOTHER_QUEEND]]
+tests/support/python tests/archive/measure.py replay [PAYMENTS]
 """
 
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -12,6 +14,8 @@ from queen_testing import Broker, Processes
 from queen_testing.archive import Archive
 
 ACCOUNTS = [str(number) for number in range(50)]
+PAYMENTS_PER_TURN = 500
+DEFAULT_INTERVAL = {"QUEEN_ARCHIVE_INTERVAL_S": "5"}
 
 
 def step_of(message):
@@ -24,35 +28,70 @@ def step_of(message):
     }
 
 
-def load(node, payments):
-    """Returns the elapsed seconds and the node's CPU seconds."""
-    started, cpu = time.monotonic(), node.process.cpu_seconds()
+def pay(node, payments):
     for _ in range(payments // len(ACCOUNTS)):
-        payment = {"queue": "payments", "payload": os.urandom(50).hex()}
-        node.api("push", {"items": [payment | {"partition": name} for name in ACCOUNTS]})
-        steps = [step_of(message) for message in node.pop("payments", batch=len(ACCOUNTS))]
-        assert all(result["success"] for result in node.api("steps", {"steps": steps})["results"])
-    return time.monotonic() - started, node.process.cpu_seconds() - cpu
+        items = [
+            {"queue": "payments", "partition": name, "payload": os.urandom(50).hex()}
+            for name in ACCOUNTS
+        ]
+        node.api("push", {"items": items})
+        messages = node.pop("payments", batch=len(ACCOUNTS), state="accounts")
+        results = node.api("steps", {"steps": list(map(step_of, messages))})["results"]
+        assert [result["success"] for result in results] == [True] * len(ACCOUNTS)
 
 
-def measure(processes, payments):
-    _, plain_cpu = load(Broker(processes), payments)
+def measure_cpu(processes, payments="100000", other_program=""):
+    """The nodes take turns, so that other load on the machine affects them alike."""
+    nodes = {
+        "plain": Broker(processes),
+        "archiving": Archive(processes).start_node(**DEFAULT_INTERVAL),
+        "encrypted": Broker(processes, QUEEN_ENCRYPTION_KEY=os.urandom(32).hex()),
+    }
+    nodes["encrypted"].api("admin/encryption", {"all": True})
+    if other_program:
+        nodes[other_program] = Broker(processes, program=other_program)
+    before = {name: node.process.cpu_seconds() for name, node in nodes.items()}
+    for _ in range(int(payments) // PAYMENTS_PER_TURN):
+        for node in nodes.values():
+            pay(node, PAYMENTS_PER_TURN)
+    used = {name: node.process.cpu_seconds() - before[name] for name, node in nodes.items()}
+    for name, seconds in used.items():
+        micros, ratio = seconds / int(payments) * 1e6, seconds / used["plain"]
+        print(f"{name}: {micros:.0f} us of CPU per payment, {ratio:.3f} of plain")
+
+
+def replay(archive, mode):
+    started = time.monotonic()
+    command = archive.command(mode, LOG_LEVEL="info")
+    process = subprocess.Popen(**command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+    log = process.stderr.read().decode()
+    _, status, usage = os.wait4(process.pid, 0)
+    assert status == 0, log
+    print(
+        f"  {mode}: {time.monotonic() - started:.1f} s,",
+        f"{usage.ru_utime + usage.ru_stime:.1f} s of CPU, {usage.ru_maxrss >> 10} MiB,",
+        f"{log.count('of at most')} progress lines",
+    )
+    shutil.rmtree(archive.restored)
+
+
+def measure_replay(processes, payments="100000"):
+    """Replays the archive of that many payments, and of ten times as many."""
     archive = Archive(processes)
-    node = archive.start_node()
-    seconds, cpu = load(node, payments)
-    node.stop()
-    print(f"{payments} payments: {seconds:.1f} s; archiving adds {cpu / plain_cpu - 1:.0%} CPU")
-    for mode in "--restore", "--history":
+    node, seconds, paid = archive.start_node(**DEFAULT_INTERVAL), 0.0, 0
+    for total in int(payments), 10 * int(payments):
         started = time.monotonic()
-        command = archive.command(mode, LOG_LEVEL="warn")
-        process = subprocess.Popen(**command, stdout=subprocess.DEVNULL)
-        _, status, usage = os.wait4(process.pid, 0)
-        assert status == 0
-        print(f"  {mode}: {time.monotonic() - started:.1f} s, {usage.ru_maxrss >> 10} MiB")
+        pay(node, total - paid)
+        seconds, paid = seconds + time.monotonic() - started, total
+        print(f"{total} payments: {seconds:.1f} s, {node.process.cpu_seconds():.1f} s of CPU")
+        archive.wait_for(node)
+        for mode in "--restore", "--history":
+            replay(archive, mode)
 
 
 if __name__ == "__main__":
-    smaller = int(sys.argv[1]) if sys.argv[1:] else 200_000
-    for size in smaller, 10 * smaller:
-        with Processes() as started_processes:
-            measure(started_processes, size)
+    measurements = {"cpu": measure_cpu, "replay": measure_replay}
+    if not sys.argv[1:] or sys.argv[1] not in measurements:
+        sys.exit(__doc__)
+    with Processes() as started_processes:
+        measurements[sys.argv[1]](started_processes, *sys.argv[2:])
