@@ -19,8 +19,13 @@ queen_conformance_test(blocking scenarios --driver=blocking)
 queen_conformance_test(asyncio scenarios --driver=asyncio)
 queen_conformance_test(uvloop scenarios --driver=asyncio --uvloop
   --ignore=scenarios/contention_test.py)
+# These mostly wait for brokers of their own, so they run beside the others.
+set(outages workflows/crashes_test.py workflows/released_runs_test.py
+  workflows/restore_test.py)
+list(TRANSFORM outages PREPEND --ignore= OUTPUT_VARIABLE without_outages)
 queen_conformance_test(workflows_python workflows --driver=asyncio
-  --ignore=workflows/mixed_test.py)
+  --ignore=workflows/mixed_test.py ${without_outages})
+queen_conformance_test(workflows_python_outages ${outages} --driver=asyncio)
 
 add_test(NAME conformance_lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint)
 set_tests_properties(conformance_lint PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
@@ -32,10 +37,14 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_conformance_test(typescript scenarios --driver=typescript
     --typescript-sdk=${package})
   queen_conformance_test(workflows_typescript workflows --driver=typescript
-    --typescript-sdk=${package})
+    --typescript-sdk=${package} --ignore=workflows/mixed_test.py
+    ${without_outages})
+  queen_conformance_test(workflows_typescript_outages ${outages}
+    workflows/mixed_test.py --driver=typescript --typescript-sdk=${package})
   queen_conformance_test(workflows_mixed workflows/mixed_test.py
     --driver=asyncio --typescript-sdk=${package})
   set_tests_properties(conformance_workflows_typescript
+    conformance_workflows_typescript_outages
     conformance_workflows_mixed PROPERTIES FIXTURES_REQUIRED sdk_typescript_tree)
   queen_conformance_test(parity parity_test.py --typescript-sdk=${package})
   add_test(NAME conformance_lint_typescript

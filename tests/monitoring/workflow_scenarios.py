@@ -41,8 +41,19 @@ class Run:
     def follow(self, finding, *flags):
         """Runs the command of the finding's last action."""
         noun, verb, *arguments = finding["actions"][-1]["command"]
-        subprocess.run([os.environ["QUEENCTL"], noun, verb, f"--server={self.node.url}", *flags,
-                        "--", *arguments], check=True, timeout=60)
+        subprocess.run(
+            [
+                os.environ["QUEENCTL"],
+                noun,
+                verb,
+                f"--server={self.node.url}",
+                *flags,
+                "--",
+                *arguments,
+            ],
+            check=True,
+            timeout=60,
+        )
 
     def resume(self, finding):
         assert (finding["workflow"], finding["partition"], finding["count"]) == ("invoice", RUN, 1)
@@ -64,7 +75,7 @@ def correct_the_code(lab):
 
 def replay_the_start(lab):
     run = Run(lab)
-    message, = run.node.pop("wf.invoice", consumerGroup="workflow", subscriptionMode="all")
+    (message,) = run.node.pop("wf.invoice", consumerGroup="workflow", subscriptionMode="all")
     ids = {key: message[key] for key in ("transactionId", "partitionId", "leaseId")}
     run.node.api("ack", {**ids, "consumerGroup": "workflow", "status": "dlq"})
     findings = yield run.node
@@ -105,16 +116,25 @@ def restore_the_deleted_timer(lab):
 
     run = Run(lab)
     # These fill the sample of open runs, because their ids sort first.
-    run.node.api("push", {"items": [
-        {"queue": "wf.invoice", "partition": f"+{n}", "payload": {"type": "start"}}
-        for n in range(100)]})
-    run.work(sleeps, lambda: len(timers()) == 101)
-    key, = [timer["timerKey"] for timer in timers() if timer["partition"] == RUN]
+    run.node.api(
+        "push",
+        {
+            "items": [
+                {"queue": "wf.invoice", "partition": f"+{n}", "payload": {"type": "start"}}
+                for n in range(100)
+            ]
+        },
+    )
+    run.node.push("wf.invoice", [{"type": "start", "at": 1 << 42}], "timed")
+    run.work(sleeps, lambda: len(timers()) == 102)
+    run.node.request("DELETE", "timers/wf.invoice/start:timed")
+    (key,) = [timer["timerKey"] for timer in timers() if timer["partition"] == RUN]
     run.node.request("DELETE", f"timers/wf.invoice/{quote(key)}")
     findings = yield run.node
-    assert findings["workflow-timer"]["count"] == 1
+    assert findings["workflow-timer"]["count"] == 2
     run.follow(findings["workflow-timer"])
-    run.work(sleeps, lambda: len(timers()) == 101)
+    run.follow({"actions": [{"command": ["workflow", "resume", "invoice", "timed"]}]})
+    run.work(sleeps, lambda: len(timers()) == 102)
 
 
 def delete_the_unknown_signal(lab):

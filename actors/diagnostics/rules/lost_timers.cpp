@@ -24,6 +24,21 @@ bool has_unhandled_message(const persistence::store& store, queue_id queue,
   return row && first_pending(*row, cursor ? cursor->cursor : 0) < row->next;
 }
 
+std::vector<std::string> expected_timers(const kv_row& record,
+                                         const std::string& run) {
+  const auto status = text_field(record, {"status"});
+  const auto uid = text_field(record, {"uid"});
+  // A run that is queued for a retry has no such timer, but a message.
+  if (status == "queued" && !uid.empty())
+    return {"start:" + run};
+  if (status != "running")
+    return {};
+  auto keys = members_with(record, {"pending"}, "until");
+  for (auto& name : keys)
+    name.insert(0, uid + ":");
+  return keys;
+}
+
 } // namespace
 
 bool has_lost_timer(const persistence::store& store, const queue_record& queue,
@@ -31,13 +46,10 @@ bool has_lost_timer(const persistence::store& store, const queue_record& queue,
   const auto record_key = key::kv(queue.tenant, queue.name, run);
   const auto stored = read_row<kv_row>(store, record_key);
   auto record = stored;
-  if (!record || !decrypt_value(record->value, store.payload_key) ||
-      text_field(*record, {"status"}) != "running")
+  if (!record || !decrypt_value(record->value, store.payload_key))
     return false;
-  const auto key_prefix = text_field(*record, {"uid"}) + ":";
-  for (const auto& op : members_with(*record, {"pending"}, "until")) {
-    const auto timer_key =
-      key::timer(queue.tenant, queue.name, key_prefix + op);
+  for (const auto& name : expected_timers(*record, run)) {
+    const auto timer_key = key::timer(queue.tenant, queue.name, name);
     // These reads share no snapshot, so they follow a timer's life: it becomes
     // a message, whose turn changes the record or sets the timer again.
     if (!store.get(timer_key))

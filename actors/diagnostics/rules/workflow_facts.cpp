@@ -172,7 +172,7 @@ private:
          marks->next())
       ids.emplace(marks->key().substr(prefix.size()));
     for (const auto& id : ids)
-      if (!stalled_.contains(id) && record_field(id, "status") == "running" &&
+      if (!stalled_.contains(id) && !record_field(id, "uid").empty() &&
           has_lost_timer(store_, queue_, id) &&
           count_run(out_.lost_timer, id, 0))
         out_.lost_timer_uid = record_field(id, "uid");

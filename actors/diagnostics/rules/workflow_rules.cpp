@@ -125,8 +125,8 @@ void find_lost_timers(const facts& input, std::vector<finding>& out) {
     if (workflow.lost_timer.count > 0)
       add_wake(out.emplace_back(run_finding(
                  workflow, workflow.lost_timer, "waiting for a deleted timer",
-                 "Its sleep, timeout or backoff cannot end. Resuming the run "
-                 "sets the timer again, for the same time.")),
+                 "It cannot start, or end its sleep, timeout or backoff. "
+                 "Resuming the run sets the timer again, for the same time.")),
                workflow.lost_timer_uid);
 }
 

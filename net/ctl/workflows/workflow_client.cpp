@@ -267,8 +267,12 @@ bool workflow_client::start(const std::string& id, const std::string& message,
     client::set(queued, "status", "queued", allocator);
     if (replaces || message.size() > format_1_start_bytes_max)
       client::set(queued, "format", json_value{2}, allocator);
-    if (replaces)
+    if (replaces) {
+      const auto generation =
+        static_cast<int64_t>(client::number_at(conflict, "value.generation"));
       client::set(queued, "again", json_value{true}, allocator);
+      client::set(queued, "generation", json_value{generation + 1}, allocator);
+    }
     auto operations = put_record(
       id, queued, previous ? client::text_at(conflict, "version") : "0");
     if (replaces)

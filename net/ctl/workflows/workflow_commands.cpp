@@ -18,11 +18,19 @@ namespace {
 
 constexpr size_t signal_name_bytes_max = 100;
 constexpr size_t value_bytes_max = 2 << 20;
-/// A worker may start functions for this long after a termination commits.
+/// A worker may start functions for this long after a termination commits,
+/// unless a turn has ended the run.
 constexpr milliseconds start_window{1000};
 
 workflow_client selected_workflow(command_context& ctx) {
   return {ctx, ctx.args.positional(0)};
+}
+
+void await_termination(workflow_client& workflow, const std::string& id) {
+  const auto deadline = std::chrono::steady_clock::now() + start_window;
+  while (std::chrono::steady_clock::now() < deadline &&
+         !has_ended(workflow.record(id)))
+    std::this_thread::sleep_for(milliseconds{25});
 }
 
 std::string selected_run(const command_context& ctx) {
@@ -380,7 +388,7 @@ int stop_run(command_context& ctx) {
     ctx.print_server_once();
   workflow.stop(id, type);
   if (type == "terminate")
-    std::this_thread::sleep_for(start_window);
+    await_termination(workflow, id);
   return report_request(ctx, fmt::format("{} requested", type));
 }
 

@@ -43,12 +43,21 @@ class Interpreter:
 
         return self._ctx.run(name, function, **options)
 
-    async def map(self, count, callback, options):
+    def items(self, count, callback, options):
         async def function(item, step):
             arguments = {"id": self._ctx.id, "key": step.key, "seen": [], "item": item}
             return await self._call_back(callback, arguments, step) if callback else item
 
-        results = await self._ctx.map("item", range(count), function, **options)
+        return self._ctx.map("item", range(count), function, **options)
+
+    async def every(self, *arguments):
+        for each in (results := await self.items(*arguments)):
+            if isinstance(each, sdk.StepFailed):
+                raise each
+        return results
+
+    async def map(self, *arguments):
+        results = await self.items(*arguments)
         return [each.reason if isinstance(each, sdk.StepFailed) else each for each in results]
 
     def until(self, name, millis):
@@ -94,6 +103,17 @@ class Interpreter:
         rivals = [self.evaluate(each) for each in operations]
         done, _ = await asyncio.wait(rivals, return_when=asyncio.FIRST_COMPLETED)
         return min(map(rivals.index, done))
+
+    async def either(self, *operations):
+        rivals = [self.evaluate(each) for each in operations]
+        done, _ = await asyncio.wait(rivals, return_when=asyncio.FIRST_COMPLETED)
+        return done.pop().result()
+
+    async def keep(self, operation, rival, meanwhile):
+        future = self.evaluate(operation)
+        await asyncio.wait([future, self.evaluate(rival)], return_when=asyncio.FIRST_COMPLETED)
+        await self.evaluate(meanwhile)
+        return await future
 
     async def seq(self, *programs):
         values = []

@@ -19,6 +19,7 @@ let calls = 0
 const bigPrefix = 'bigint:'
 
 function parse(line) {
+  if (!/\d{16}/.test(line)) return JSON.parse(line)
   const quoted = line.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.e+-]*/g, (token) =>
     /^-?\d+$/.test(token) && !Number.isSafeInteger(+token) ? `"${bigPrefix}${token}"` : token,
   )
@@ -233,6 +234,17 @@ function block({ until }) {
 
 const creates = (create) => (command) => void objects.set(command.name, create(command))
 
+/** Without messages, no response can be on its way, so the pop need not drain for two seconds. */
+function stopWorker({ worker, idle }) {
+  if (!idle) return objects.get(worker).stop()
+  const sockets = load('/dist/http/sockets.js')
+  const { halfClose } = sockets
+  sockets.halfClose = sockets.reset
+  const stopped = objects.get(worker).stop()
+  sockets.halfClose = halfClose
+  return stopped
+}
+
 const commands = {
   client: creates(createClient),
   close: ({ client }) => objects.get(client).close(),
@@ -271,7 +283,7 @@ const commands = {
     (await objects.get(lock).run(() => callBack(body, {}), { wait })).acquired,
   worker: creates(createWorker),
   'worker.run': ({ worker }) => objects.get(worker).run(),
-  'worker.stop': ({ worker }) => objects.get(worker).stop(),
+  'worker.stop': stopWorker,
   'worker.health': ({ worker }) => objects.get(worker).health(),
   workflow: creates(createWorkflow),
   'workflow.worker': creates(createWorkflowWorker),

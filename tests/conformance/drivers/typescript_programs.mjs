@@ -26,10 +26,18 @@ export function interpret(
         callback ? callBack(callback, { ...args, key: step.key }, step).then(toValue) : name
       return ctx.run(name, fn, options)
     },
-    async map(count, callback, options) {
+    items(count, callback, options) {
       const fn = (item, step) =>
         callback ? callBack(callback, { id: ctx.id, key: step.key, seen: [], item }, step) : item
-      const results = await ctx.map('item', Array(count).keys(), fn, options)
+      return ctx.map('item', Array(count).keys(), fn, options)
+    },
+    async every(...args) {
+      const results = await forms.items(...args)
+      for (const each of results) if (each instanceof StepFailed) throw each
+      return results
+    },
+    async map(...args) {
+      const results = await forms.items(...args)
       return results.map((each) => (each instanceof StepFailed ? each.reason : each))
     },
     until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
@@ -59,6 +67,13 @@ export function interpret(
     },
     first: (...operations) =>
       Promise.race(operations.map((each, index) => start(each).then(() => index))),
+    either: (...operations) => Promise.race(operations.map(start)),
+    async keep(operation, rival, meanwhile) {
+      const promise = start(operation)
+      await Promise.race([promise, evaluate(rival)])
+      await evaluate(meanwhile)
+      return await promise
+    },
     async seq(...programs) {
       const values = []
       for (const program of programs) {

@@ -81,6 +81,7 @@ class Workflow:
         self.driver, self.broker = client.driver, broker
         self.name, self.queue = name, f"wf.{name}"
         self._worker = None
+        self._permit_keys, self._permit_version = set(), 0
         program = self._with_callbacks(program)
         self.handle = client.create("workflow", workflowName=name, program=program, options=options)
 
@@ -104,12 +105,12 @@ class Workflow:
         self._running = self.driver.start("worker.run", worker=self._worker)
         return self
 
-    def begin_stop(self):
+    def begin_stop(self, idle=False):
         if self._worker:
-            self.driver.start("worker.stop", worker=self._worker)
+            self.driver.start("worker.stop", worker=self._worker, idle=idle)
 
     def stop(self):
-        self.begin_stop()
+        self.begin_stop(idle=bool(self.broker) and self.is_idle())
         self._running.wait()
         eventually(Proxy.has_relayed_disconnects)
 
@@ -138,22 +139,30 @@ class Workflow:
         """As any HTTP client can."""
         self.broker.push(self.queue, messages, run_id)
 
-    def _permits(self, after):
+    def _follow_permits(self):
+        """Returns whether they have changed since the last call."""
+        after = self._permit_version
         watch = {"ns": f"{self.queue}.tasks", "prefix": "", "after": after, "timeoutMs": 0}
         changes = self.broker.api("kv/watch", watch)
         if not changes["next"]:  # The broker is still building its index, or has never had a key.
             self.broker.kv("put", "harness", "version", value=1, forever=True)
-        return changes
+        if changes.get("reset"):
+            self._permit_keys.clear()
+        for row in changes["rows"]:
+            (self._permit_keys.add if "value" in row else self._permit_keys.discard)(row["key"])
+        self._permit_version = changes["next"]
+        return bool(changes["rows"] or changes.get("reset"))
 
     def is_idle(self):
         """No message waits, and no task has existed since before that was checked."""
-        if not (before := self._permits(0))["next"]:
+        if not self._permit_version:
+            self._follow_permits()
+        was_clear = self._permit_version and not self._permit_keys
+        if self.broker.waiting(self.queue, "workflow"):
             return False
-        if any("value" in row for row in before["rows"]) or self.broker.waiting(
-            self.queue, "workflow"
-        ):
-            return False
-        return not self._permits(before["next"])["rows"]
+        if self._follow_permits() and not self._permit_keys:
+            return self.is_idle()
+        return bool(was_clear) and not self._permit_keys
 
     def wait_for_tasks(self, count=1):
         eventually(lambda: len(self.keys(".tasks")) == count)

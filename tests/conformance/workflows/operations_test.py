@@ -75,7 +75,8 @@ def test_a_race_has_one_winner_on_every_replay_in_every_order(deploy, form):
         assert flow.result(run_id) == [expected, expected, received("end")]
         loses = form == "race" and order[0] != 2
         assert child.record(child_id)["status"] == ("cancelled" if loses else "completed")
-    assert flow.timers() == 0
+    timers = flow.broker.api(f"timers/{flow.queue}")["rows"]
+    assert all(timer["timerKey"].endswith(":purge") for timer in timers)
 
 
 def test_racing_functions_keep_their_winner_on_replay(deploy, new_gate):
@@ -219,3 +220,14 @@ def test_a_string_may_end_in_half_of_a_surrogate_pair(deploy):
     flow, text = deploy(seq(["input"], receive("go"))), "cut \ud83d"
     flow.push({"type": "start", "input": text}, signal_message("go", text))
     assert flow.record().get("value") == [text, received("go", text)]
+
+
+def test_all_turns_continue_the_trace_context_of_the_start(deploy, broker):
+    child = deploy(run("f"), child=True)
+    flow = deploy(seq(run("a"), run("b"), ["call", "c", child.name], ["sleep", "s", "0s"]))
+    headers = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01"}
+    broker.push(flow.queue, [{"type": "start"}], "r", headers=headers)
+    flow.result()
+    turns = [(each["data"]["type"], each["headers"]) for each in broker.take(flow.queue)]
+    assert {kind for kind, _ in turns} == {"start", "continue", "result", "timer"}
+    assert all(each == headers for _, each in turns)

@@ -1,14 +1,8 @@
 """Runs continue after an outage, a purge or a restore."""
 
-import os
-import shutil
-import subprocess
-import uuid
-
 import pytest
-from harness.brokers import ManualBroker
 from harness.driver import SdkError, Throw
-from harness.workflows import DAY_MS, Workflow, raising, receive, received, run, seq, signal_message
+from harness.workflows import DAY_MS, raising, receive, received, run, seq
 
 FAILED = "failed", "step_failed"
 
@@ -220,25 +214,21 @@ def test_resume_replaces_the_messages_that_were_deleted_with_the_queue(deploy, b
     assert flow.result() == [None, None, received("go")]
 
 
-def test_a_worker_forgets_the_history_that_a_restore_has_lost(processes, connect, tmp_path):
-    def label(step):
-        step.put("parcels", "r", parcel := uuid.uuid4().hex)
-        return parcel * 200
+def test_a_retry_repeats_the_failed_items_of_a_map_that_is_wider_than_its_concurrency(deploy):
+    def load(step):
+        calls.append(step.item)
+        assert step.key.endswith(f"#{step.item + 1}")
+        if step.item in failing:
+            raise Throw("down")
+        return step.item
 
-    data, backup = processes.data_folder / "restored", str(tmp_path / "backup")
-    broker = ManualBroker(processes, QUEEN_RAFT_DIR=str(data))
-    program = seq(receive("paid"), run("label", label), run("print"), receive("go"))
-    flow = Workflow(connect(broker, own_process=True), broker, "ship", program).work()
+    calls, flow = [], deploy(["every", 7, load, {"concurrency": 2, "attempts": 1}])
+    failing = [0, 1, 4, 5]
     flow.start()
-    flow.settle()
-    broker.api("admin/backups", {"to": backup})
-    flow.signal("paid")
-    flow.settle()
-    broker.kill()
-    shutil.rmtree(data)
-    environment = processes.environment({"QUEEN_RAFT_DIR": str(data)})
-    subprocess.run([os.environ["QUEEND"], "--restore", backup], env=environment, check=True)
-    broker.start()
-    broker.wait_until_healthy()
-    flow.push(signal_message("paid"), signal_message("go"))
-    assert flow.result()[1] == broker.value("parcels", "r") * 200
+    for still_failing in [1, 4, 5], []:
+        assert flow.state() == FAILED
+        calls, repeated, failing = [], failing, still_failing
+        flow.call("retry", "r")
+        flow.settle()
+        assert sorted(calls) == repeated
+    assert flow.result() == list(range(7))

@@ -58,3 +58,10 @@ def test_a_run_stores_all_replies_before_it_ends(deploy):
     flow.push(*({**signal_message("ask", n), "replyTo": str(n)} for n in range(90)))
     flow.signal("go")
     assert flow.result() == len(flow.keys(".replies")) == 90
+
+
+def test_a_run_that_replaces_another_has_its_own_request_keys(deploy):
+    flow, key = deploy(["serve", 1]), "k" * 200
+    for value in "abc":
+        assert flow.call("start", "r", 0, again=True)["started"]
+        assert request(flow, "ask", value, key=key) == request(flow, "ask", key=key) == [value, 1]

@@ -1,5 +1,7 @@
 """A termination is final, and a compensation follows what it undoes."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, run, seq
@@ -225,3 +227,20 @@ def test_a_cancellation_spares_the_compensation_of_a_failure(deploy):
     flow.call("cancel", "r")
     assert flow.work().state() == ("failed", "non_retryable")
     assert flow.record()["tail"][-1]["value"] == "release"
+
+
+def test_a_stop_reaches_only_a_run_that_was_started_before_it(deploy):
+    def send(run_id):
+        for call in run_id.split():
+            flow.call(call, run_id, *{"start": [None], "signal": ["s"]}.get(call, []))
+
+    executed = set()
+    flow = deploy(run("f", lambda step: executed.add(step.run_id)), work=None)
+    spared = {"terminate start", "cancel cancel start", "signal terminate signal start"}
+    stopped = {"signal start terminate", "signal terminate start terminate"}
+    with ThreadPoolExecutor(5) as pool:  # Without a worker, a termination takes a second.
+        list(pool.map(send, spared | stopped))
+    flow.work()
+    assert {flow.state(run_id) for run_id in spared} == {("completed", None)}
+    assert {flow.state(run_id) for run_id in stopped} == {TERMINATED}
+    assert (executed, flow.keys(".cancel")) == (spared, [])

@@ -1,5 +1,6 @@
 """Slow functions leave their turn, and commit on their own."""
 
+import pytest
 from harness.driver import Throw
 from harness.waiting import eventually
 from harness.workflows import HOUR_MS, Hanging, receive, received, run, seq
@@ -179,3 +180,31 @@ def test_a_deadline_beats_a_function_that_a_conflict_holds_in_its_turn(deploy, b
     broker.advance(300)
     assert flow.result()["index"] == 1
     hanging.wait_for_reasons()
+
+
+def test_a_deadline_beats_a_map_and_starts_no_further_item(deploy, broker):
+    hanging, deadline = Hanging(), ["sleep", "deadline", "1s"]
+    slow, fast = ["items", 5, hanging, {"concurrency": 2}], ["items", 2, None, {}]
+    flow = deploy(seq(["race", slow, deadline], ["race", fast, deadline]))
+    flow.start()
+    flow.wait_for_tasks(2)
+    broker.advance(1000)
+    assert flow.result() == [{"index": 1, "value": None}, {"index": 0, "value": [0, 1]}]
+    hanging.wait_for_reasons(2)
+    assert (len(hanging.calls), flow.timers()) == (2, 0)
+
+
+@pytest.mark.parametrize("capacity", ["released", "on another worker"])
+def test_runs_that_wait_for_the_pool_take_no_turns(deploy, broker, gate, capacity):
+    slow = run("f", lambda step: gate.hold())
+    flow = deploy(slow, work={"concurrency": 1, "grace": "1ms"})
+    for run_id in "abc":
+        flow.start(run_id)
+        flow.wait_for_tasks()
+    flow.settle_turns()
+    assert [len(broker.payloads(flow.queue, run_id)) for run_id in "bc"] == [1, 1]
+    if capacity != "released":
+        flow.stop()
+        deploy(run("f", lambda step: None)).advance(1010)
+    gate.open()
+    assert ([flow.result(run_id) for run_id in "abc"], flow.timers()) == ([None] * 3, 0)

@@ -39,8 +39,10 @@ def test_a_timed_start_is_queued_until_its_time_and_can_be_cancelled(deploy, bro
     flow.signal("go")
     flow.push({"type": "start", "input": "pushed"})
     flow.call("cancel", "cancelled")
-    assert (flow.state("cancelled"), flow.timers()) == (("cancelled", "cancelled"), 1)
-    flow.advance(100 * DAY_MS - 10)
+    assert flow.state("cancelled") == ("cancelled", "cancelled")
+    flow.advance(8 * DAY_MS)
+    assert (flow.timers(), len(flow.keys(".values"))) == (1, 1)
+    flow.advance(92 * DAY_MS - 10)
     assert flow.state() == ("queued", None)
     flow.advance(20)
     assert flow.result() == [pytest.approx(due, abs=10), "timed", received("go")]
@@ -93,3 +95,27 @@ def test_a_signal_beats_its_timeout_only_if_it_came_in_time(deploy, broker, trou
         flow.stop()
     deploy(program).advance(60_000)
     assert (flow.result("early"), flow.result("late")) == (received("go"), None)
+
+
+def test_resume_replaces_the_deleted_timer_of_a_timed_start(deploy, broker):
+    flow = deploy(["input"])
+    flow.call("start", "r", "timed", at=int(broker.now_ms()) + DAY_MS)
+    flow.settle()
+    broker.connection.call(f"/api/v1/timers/{flow.queue}/start:r", method="DELETE")
+    assert flow.timers() == 0
+    flow.call("resume", "r")
+    assert flow.state() == ("queued", None)
+    flow.advance(DAY_MS + 10)
+    assert flow.result() == "timed"
+    flow.advance(8 * DAY_MS)
+    assert flow.keys(".values") == []
+
+
+def test_no_run_starts_after_unschedule_although_it_was_due(deploy, broker):
+    flow = deploy(run("f"), work=None)
+    flow.call("schedule", "often", None, every="1h", overlap=True)
+    broker.advance(HOUR_MS + 10)
+    assert broker.payloads(flow.queue, "often@schedule")
+    flow.call("unschedule", "often")
+    flow.work().settle()
+    assert flow.keys("") == flow.keys(".schedules") == []

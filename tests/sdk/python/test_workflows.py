@@ -226,3 +226,19 @@ async def test_a_compensation_waits_for_the_thread_of_a_plain_function(broker):
         release.set()
         await broker.settle_async()
     assert events == ["charged", "refunded"]
+
+
+@pytest.mark.parametrize("wrap", [asyncio.ensure_future, asyncio.create_task])
+@pytest.mark.parametrize("use", ["drop", "await", "poll"])
+def test_a_receive_that_wait_left_pending_takes_a_signal_only_if_it_is_used(wrap, use):
+    async def code(ctx, _):
+        loser = wrap(ctx.receive("go"))
+        await asyncio.wait([loser, ctx.receive("a")], return_when=asyncio.FIRST_COMPLETED)
+        await ctx.receive("b")
+        if use == "poll":
+            return loser.done() and loser.result().value
+        return (await (loser if use == "await" else ctx.receive("go"))).value
+
+    assert (
+        replay(code, {"signal": "a"}, {"signal": "go", "value": 7}, {"signal": "b"})[0].value == 7
+    )

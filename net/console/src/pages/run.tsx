@@ -36,6 +36,7 @@ const blockedAdvice = new Map([
     "idle",
     "The code awaits something that is not a ctx operation. Move that into ctx.run, then resume the run.",
   ],
+  ["ambiguous_key", "Resuming does not continue it."],
   ["journal_full", "Cancel the run: its code still has room to compensate."],
   [
     "version_too_old",

@@ -271,3 +271,9 @@ test('a node that ignores onceField causes no warning, unlike other fields', asy
     assert.equal(warnings.length, expected)
   }
 })
+
+test('options in a second argument of the constructor cause a warning', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  await new Queen('http://127.0.0.1:1', { tls: {} }).close()
+  assert.match(mock.calls[0].arguments[0], /ignores its second argument/)
+})

@@ -471,3 +471,16 @@ test('the test broker waits for a task, and attempts can be unlimited', async (t
   await broker.advance('2m')
   assert.deepEqual([(await runs.status('a')).status, calls], ['completed', 7])
 })
+
+test('the loser of a native race takes a signal only if other code waits for it', async (t) => {
+  const { race, any } = Object.getOwnPropertyDescriptors(Promise)
+  const runs = deploy(t, async (ctx) => {
+    const [dropped, watched] = [ctx.receive('s'), ctx.receive('s')]
+    const branch = (async () => (await watched).value)()
+    await Promise.any(new Set([dropped, watched, ctx.receive('go')]))
+    return [await branch, (await ctx.receive('s')).value]
+  })
+  await pushRaw(runs, 'a', [{ type: 'start' }, ...signals(1, 'go'), ...signals(2, 's')])
+  assert.deepEqual(await runs.result('a'), [0, 1])
+  assert.deepEqual([Promise.race, Promise.any], [race.value, any.value])
+})

@@ -19,7 +19,7 @@ from .formats import Verdict, to_stored
 from .function_reads import FunctionReads
 from .function_step import FunctionStep
 from .hints import stops_functions
-from .operations import Function
+from .operation import Function
 from .reads import Send
 from .reporter import Reporter
 from .run import Run

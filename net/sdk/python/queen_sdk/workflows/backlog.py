@@ -31,7 +31,7 @@ def _chunk_owner(run: Run, arrival: int) -> str:
 
 def awaited_ranges(run: Run, operations: OperationTable) -> list[BacklogRange]:
     """The waiting signals that a `receive` would take."""
-    awaited = operations.awaited_signals if run.backlog else set()
+    awaited = operations.signals.awaited if run.backlog else set()
     return [each for each in run.backlog if each["name"] in awaited]
 
 
@@ -39,9 +39,9 @@ def must_wait(run: Run, name: str, operations: OperationTable, is_running: bool)
     """Whether a new signal would overtake one in the backlog, or is too much for the journal."""
     if run.journal.is_full:
         return True
-    if is_running and name in operations.awaited_signals:
+    if is_running and name in operations.signals.awaited:
         return bool(awaited_ranges(run, operations))
-    signals = operations.unconsumed_signals
+    signals = operations.signals.unconsumed
     return (
         bool(run.backlog)
         or len(signals) >= _MAX_UNCONSUMED_SIGNALS

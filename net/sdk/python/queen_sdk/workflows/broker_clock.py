@@ -37,10 +37,14 @@ class BrokerClock:
         """The earliest `time.monotonic()` at which the broker's clock can have shown this time."""
         return time_ms / 1000 - self._max_offset_seconds
 
+    @property
+    def recent(self) -> Now | None:
+        """None if the turn must call `read`."""
+        is_recent = time.monotonic() - self._sampled_at < _MAX_SAMPLE_AGE_SECONDS
+        return self._extrapolate if is_recent else None
+
     async def read(self, send: Send, lease_id: str, seconds: int) -> Now | None:
         """Returns None if the lease is lost, so that the turn cannot commit."""
-        if time.monotonic() - self._sampled_at < _MAX_SAMPLE_AGE_SECONDS:
-            return self._extrapolate
         if self._is_manual is None:
             self._is_manual = await self._check_manual()
         path, body = wire.path("lease", lease_id, "extend"), codec.encode({"seconds": seconds})

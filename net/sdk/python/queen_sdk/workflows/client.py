@@ -28,7 +28,7 @@ from .repair import Repairer, RepairReport
 from .requests import await_reply
 from .result import ResultWaiter
 from .schedule import schedule_key
-from .start_window import START_WINDOW_SECONDS
+from .start_window import await_termination
 from .timeouts import to_timeout_ms
 from .turn import Turn
 from .values import load_value
@@ -149,6 +149,8 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             timer.every(every)
         else:
             raise ValueError("schedule() needs either every, or cron with an optional time_zone")
+        kv = Transaction[Any](self._session).kv
+        await self._commit(kv.put_if_absent(self._resources.schedules, name, "", forever=True))
         await self._runtime.call(timer.ensure)
 
     @operation
@@ -201,9 +203,13 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
 
         Raises `RequestRejected`, `RunEnded` or `ResultTimeout`.
         """
-        timeout_ms = to_timeout_ms(timeout)
+        timeout_ms, has_key = to_timeout_ms(timeout), key is not None
         if not is_text(key := uuid7() if key is None else wire.to_name(key, "key")):
             raise ValueError(f"key must be text of 1 to {MAX_ID_BYTES} bytes")
+        # A run that has replaced another must not answer with that one's replies.
+        record = (await self._read(to_run_id(id))).get("value") if has_key else None
+        if record and "generation" in record:
+            key = f"{record['generation']}~{key}"
         message = {"type": "signal", "name": name, "value": value, "replyTo": key}
         await self._signal(id, message, key)
         return await await_reply(self._session, self._resources, to_run_id(id), key, timeout_ms)
@@ -218,11 +224,11 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     async def terminate(self, id: wire.Partition) -> None:
         """Ends the run without calling its code, and cancels its children.
 
-        It takes a second, after which no function of the run starts or commits.
+        Once it has returned, no function of the run starts or commits.
         """
         kv = self._push(run_id := to_run_id(id), {"type": "terminate"}).kv
         await self._commit(kv.put(self._resources.hints, run_id, "terminate", forever=True))
-        await self._session.runtime.sleep(START_WINDOW_SECONDS)
+        await await_termination(self._session, self._resources.records, run_id)
 
     @operation
     async def resume(self, id: wire.Partition) -> None:

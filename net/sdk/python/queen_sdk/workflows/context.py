@@ -1,9 +1,7 @@
 """The `ctx` argument of a workflow."""
 
-import asyncio
 import functools
 import inspect
-import itertools
 import math
 from asyncio import Future
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -16,11 +14,11 @@ from ..errors import PayloadError
 from ..round_trip import encode_plain
 from ..worker.options import Backoff
 from .definition import In, Out, Workflow
-from .errors import StepFailed
 from .formats import MAX_NAME_BYTES, MAX_PENDING, check_value, is_text, to_epoch_ms, to_stored
 from .formats import truncated
 from .function_step import FunctionStep
-from .operations import AttemptPolicy, Call, Function, RaceResult, Receive, Sleep
+from .operation import AttemptPolicy, Call, Function, Map, Receive, Sleep
+from .operations import RaceResult
 from .outcomes import Restart
 from .requests import Signal
 from .timeouts import to_timeout_ms
@@ -178,25 +176,8 @@ class WorkflowContext:
             raise TypeError("ctx.map() needs a name, items in a stable order and a function")
         if type(concurrency) is not int or not 1 <= concurrency <= MAX_PENDING:
             raise ValueError(f"concurrency must be a positive integer of at most {MAX_PENDING}")
-        policy, results = _to_policy(attempts, backoff, timeout, cancellable), list[Any](items)
-        # An operation is requested when this generator reaches its item.
-        operations = (
-            (index, self._replay.request(name, Function(function, policy, before=(item,))))
-            for index, item in enumerate(results)
-        )
-
-        async def work(first: tuple[int, Future[Any]]) -> None:
-            for index, operation in itertools.chain([first], operations):
-                try:
-                    results[index] = await operation
-                except StepFailed as error:
-                    results[index] = error
-
-        async def collect(firsts: list[tuple[int, Future[Any]]]) -> list[Any]:
-            await asyncio.gather(*(work(first) for first in firsts))
-            return results
-
-        return asyncio.ensure_future(collect(list(itertools.islice(operations, concurrency))))
+        policy = _to_policy(attempts, backoff, timeout, cancellable)
+        return self._replay.request(name, Map(Function(function, policy), list(items), concurrency))
 
     def sleep(self, name: str, duration: Duration) -> Future[None]:
         """Waits until `duration` after `ctx.now()`, without occupying a worker."""

@@ -51,6 +51,7 @@ class Workflow(Generic[In, Out]):
         oldest_version: int,
         retention_seconds: int,
         mailbox: Mailbox,
+        distinct_names: bool = False,
     ) -> None:
         if not inspect.iscoroutinefunction(code):
             raise TypeError("a workflow must be an `async def` that takes ctx and the input")
@@ -60,6 +61,7 @@ class Workflow(Generic[In, Out]):
         self._code: Code[In, Out] = code
         self._retention_seconds = retention_seconds
         self._mailbox = mailbox
+        self._distinct_names = distinct_names
         self._resources = Resources(name)
 
     def __repr__(self) -> str:
@@ -110,11 +112,14 @@ def workflow(
     retention: Duration = "7d",
     input: Schema = None,
     signals: Mapping[str, Schema] | None = None,
+    distinct_names: bool = False,
 ) -> Callable[[Code[In, Out]], Workflow[In, Out]]:
     """Decorates a function that survives crashes and deployments.
 
     It is replayed from its journal, so it must be deterministic: I/O, clocks and randomness belong
     inside `ctx.run`. Schemas are those of `Queue`. With `signals`, other names are rejected.
+    `distinct_names` declares that concurrent branches never share the name of a function or child,
+    so a restore blocks no run.
     """
     if not is_workflow_name(name):
         raise ValueError(
@@ -125,7 +130,9 @@ def workflow(
         raise ValueError("a workflow needs integers with 1 <= oldest_version <= version")
     seconds = to_whole_seconds(retention, "retention")
     mailbox = Mailbox(Resources(name).queue.name, input, signals)
-    return lambda code: Workflow(name, code, version, oldest_version, seconds, mailbox)
+    return lambda code: Workflow(
+        name, code, version, oldest_version, seconds, mailbox, distinct_names
+    )
 
 
 def declare_workflow(

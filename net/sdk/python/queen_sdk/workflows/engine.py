@@ -11,6 +11,7 @@ from .definition import Workflow
 from .function_pool import FunctionPool
 from .hints import HintWatcher
 from .replay_cache import ReplayCache, uncached_urls
+from .start_window import StartWindow
 from .threads import FunctionThreads
 
 
@@ -29,10 +30,11 @@ class Engine:
         functions: int | None,
     ) -> None:
         self.workflow = workflow
-        self.pool = FunctionPool(concurrency, functions)
+        self.pool = FunctionPool(session, concurrency, functions)
         self.threads = FunctionThreads(session, self.pool.size)
         self.hints = HintWatcher(workflow._resources.hints, self.pool.on_hint)
         self.clock = BrokerClock(session)
+        self.window = StartWindow(self.clock)
         caches = uncached_urls.isdisjoint(session.transport.endpoints.urls)
         self.replays = ReplayCache() if caches else ReplayCache(0)
 
@@ -43,7 +45,7 @@ class Engine:
 
     def busy_partitions(self) -> list[str]:
         """See `WorkerExtension`."""
-        return [run_id for run_id, _ in self.pool.tasks.copy().values()]
+        return [run_id for run_id, _ in self.pool.tasks.copy().values()] + self.pool.parked.ids
 
     def abandons_wait(self, partition: str) -> bool:
         """See `WorkerExtension`."""
@@ -60,4 +62,5 @@ class Engine:
         """See `WorkerExtension`."""
         for _, task in self.pool.tasks.values():
             task.cancel()
+        self.pool.parked.close()
         self.replays.close()

@@ -13,12 +13,16 @@ from ..round_trip import encode_plain
 # A record has this format only while it uses a feature that format 1 lacks.
 RECORD_FORMAT = 2
 GROUP = "workflow"
+# Continues a run that is blocked with `ambiguous_key`. The code never receives it.
+ACCEPT_KEYS_SIGNAL = "queen:accept-keys"
+# From this patch on, an abandoned `receive` takes no signal.
+ABANDONMENT_PATCH = "queen:abandoned-receive"
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
 MAX_DEPTH = 100
 MAX_VALUE_BYTES = 2 << 20
 # A larger value is stored in chunks.
 MAX_INLINE_BYTES = 32 << 10
-# An input that waits in a timer must fit its payload.
+# Of a timed or scheduled start. A schedule's input must fit its timer.
 MAX_TIMED_INPUT_BYTES = 1_000_000
 MAX_PENDING = 128
 MAX_ID_BYTES = 200
@@ -123,6 +127,8 @@ class Parent(TypedDict):
     op: str
     # The parent's uid with its origin in place of the message id.
     origin: NotRequired[str]
+    # The trace context of the parent's turns.
+    traceparent: NotRequired[str]
 
 
 class Entry(TypedDict, total=False):
@@ -140,8 +146,11 @@ class Entry(TypedDict, total=False):
     shouldRestart: bool
     stored: StoredValue
     replyTo: str
-    # The functions whose earlier failure no longer counts.
+    # The first 128 of the functions whose failures no longer count, and the position of the first.
     retry: list[str]
+    retryFrom: int
+    # Only within a replay: it stands for such a failure of this function.
+    retried: str
     ms: int
     attempts: list[FailedAttempt]
     # Random, so that it identifies the journal up to this entry.
@@ -189,6 +198,18 @@ class Record(TypedDict):
     startAt: NotRequired[int]
     # This queued record has replaced that of an ended run.
     again: NotRequired[bool]
+    # How many ended runs with this id have been replaced.
+    generation: NotRequired[int]
+    # The chunks of the input, until `startAt`.
+    input: NotRequired[Entry]
+    # The key version with which a client queued the run. An older hint is not meant for it.
+    queuedVersion: NotRequired[int]
+    # Such a hint has been deleted, and its messages are still to come.
+    hadStaleHint: NotRequired[bool]
+    # The run has lost no history in a restore up to this time, or that loss was accepted.
+    checkedAt: NotRequired[int]
+    # Its ready functions wait for a worker's capacity, and no `continue` is under way.
+    parked: NotRequired[bool]
 
 
 class Resources:
@@ -204,6 +225,7 @@ class Resources:
         self.replies = f"wf.{workflow}.replies"
         self.schedules = f"wf.{workflow}.schedules"
         self.restarts = f"wf.{workflow}.restarts"
+        self.probe = f"wf.{workflow}.probe"
         self.queue: Queue[Any] = Queue(self.records, **QUEUE_OPTIONS)
 
 
@@ -231,7 +253,7 @@ def queued_record(input_bytes: int, at: int | None, previous: Record | None) -> 
     record = previous.copy() if previous and not has_ended(previous) else new_record("queued")
     record["status"] = "queued"
     if previous and has_ended(previous):
-        record["again"] = True
+        record["again"], record["generation"] = True, previous.get("generation", 0) + 1
     if at is not None:
         record["startAt"] = at
     if at is not None or "again" in record or input_bytes > MAX_INLINE_BYTES:

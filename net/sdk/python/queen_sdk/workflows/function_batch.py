@@ -9,7 +9,7 @@ from .engine import Engine
 from .formats import Entry, byte_size, is_small
 from .function_pool import FUNCTIONS_PER_SLOT
 from .journal import MAX_TAIL_BYTES
-from .operations import Function
+from .operation import Function
 from .reads import Send
 from .reporter import Reporter
 from .run import Run

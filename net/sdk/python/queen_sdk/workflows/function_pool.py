@@ -5,7 +5,9 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 
+from ..session import Session
 from .attempt import Attempt
+from .parked_runs import ParkedRuns
 
 FUNCTIONS_PER_SLOT = 16
 # After this, a turn gives up its slot, which the results of tasks need too.
@@ -15,7 +17,8 @@ _MAX_WAIT_SECONDS = 0.25
 class FunctionPool:
     """Belongs to the worker's event loop."""
 
-    def __init__(self, concurrency: int, functions: int | None) -> None:
+    def __init__(self, session: Session, concurrency: int, functions: int | None) -> None:
+        self.parked = ParkedRuns(session, self.capacity)
         self.allows_tasks = functions != 0
         self.size = self._free = functions or FUNCTIONS_PER_SLOT * concurrency
         # The run and the supervisor of each attempt that has outlived its turn.
@@ -28,18 +31,23 @@ class FunctionPool:
         """How many more functions the run may start."""
         return self._free if len(self._by_run) < self._max_runs or run_id in self._by_run else 0
 
+    def must_park(self, run_id: str) -> bool:
+        """Tasks can take any time, so a run must not wait for their places in its slot."""
+        return bool(self.tasks) and not self.capacity(run_id)
+
     async def await_capacity(self, run_id: str) -> bool:
-        """Waits for a short time, and returns whether the run has capacity."""
+        """Waits a short time for the functions of other turns. True if the run has capacity."""
         if not self.capacity(run_id):
             with suppress(TimeoutError):
                 async with asyncio.timeout(_MAX_WAIT_SECONDS):
-                    while not self.capacity(run_id):
+                    while not (self.capacity(run_id) or self.tasks):
                         self._released.clear()
                         await self._released.wait()
         return self.capacity(run_id) > 0
 
     def add(self, run_id: str, attempts: Sequence[Attempt]) -> None:
         """Each needs a `release`."""
+        self.parked.discard(run_id)
         self._free -= len(attempts)
         self._by_run.setdefault(run_id, []).extend(attempts)
 
@@ -63,6 +71,7 @@ class FunctionPool:
             del self._by_run[run_id]
         self._free += 1
         self._released.set()
+        self.parked.wake_next()
 
     def on_hint(self, run_id: str, hint: str) -> None:
         """Passes a hint on to the run's attempts."""

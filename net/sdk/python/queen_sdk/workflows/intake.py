@@ -11,7 +11,7 @@ from ..worker.identity import digest, origin_of
 from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
-from .formats import awaits_retry, byte_size, check_value, has_ended, is_open
+from .formats import ACCEPT_KEYS_SIGNAL, awaits_retry, byte_size, check_value, has_ended, is_open
 from .outcomes import Ending
 from .run import Run
 
@@ -50,13 +50,16 @@ def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object)
         original = envelope.replay_of
         return _start(run, message, original["messageId"] if original else envelope.id)
     if kind == "signal":
-        return _signal(run, message)
+        return _accept_keys(run) if message["name"] == ACCEPT_KEYS_SIGNAL else _signal(run, message)
     if kind in ("cancel", "terminate"):
-        # Replacing a run deletes its hint, so this message was meant for the previous run.
-        if record["status"] == "unstarted" or ("again" in record and not hint):
+        # The hint of a message from before the client's start has been deleted.
+        is_stale = not hint and ("again" in record or "hadStaleHint" in record)
+        if is_stale or record["status"] == "unstarted":
             return Next.NOTHING
         return _cancel(run) if kind == "cancel" else _terminate(run)
-    return _take_internal(run, message, hint) if message["uid"] == record["uid"] else Next.NOTHING
+    if message["uid"] != record["uid"]:
+        return Next.NOTHING
+    return _start_if_due(run) if "input" in record else _take_internal(run, message, hint)
 
 
 def _take_while_failed(run: Run, message: JsonObject, hint: object) -> Intake:
@@ -78,13 +81,28 @@ def _start(run: Run, message: JsonObject, uid: str) -> Intake:
         max_bytes = MAX_TIMED_INPUT_BYTES if at else MAX_VALUE_BYTES
         check_value(codec.encode(message.get("input")), "the input", max_bytes)
     except PayloadError as error:
-        run.start(uid, None, run.record["tail"])
+        run.start(uid, Entry(value=None), run.record["tail"])
         run.end(Ending("failed", run_error("invalid_input", error)))
         return Next.SAVE
     if at > run.now():
-        run.postpone_start(message)
+        run.postpone_start(uid, message.get("input"), at)
         return Next.SAVE
-    run.start(uid, message.get("input"), run.record["tail"])
+    run.start(uid, Entry(value=message.get("input")), run.record["tail"])
+    return Next.REPLAY
+
+
+def _start_if_due(run: Run) -> Intake:
+    if run.record["startAt"] > run.now():
+        run.set_start_timer()
+        return Next.NOTHING
+    run.start(run.uid, run.record["input"], run.record["tail"])
+    return Next.REPLAY
+
+
+def _accept_keys(run: Run) -> Intake:
+    if not (error := run.record["error"]) or error["code"] != "ambiguous_key":
+        return Next.NOTHING
+    run.record["checkedAt"] = run.now()
     return Next.REPLAY
 
 

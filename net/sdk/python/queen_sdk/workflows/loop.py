@@ -43,6 +43,49 @@ class _OrderedTask(asyncio.Task[Any]):
         return self._number
 
 
+class Abandonable(OrderedFuture):
+    """Knows whether `asyncio.wait` has stopped waiting for it, and nothing else does."""
+
+    was_released = False
+    # It would have ended, had it not been abandoned. `done` then catches up.
+    was_passed_over = False
+    # The task that `create_task` has made of it, which only passes its result on.
+    task: asyncio.Future[Any] | None = None
+
+    @property
+    def is_abandoned(self) -> bool:
+        """False again as soon as something awaits it."""
+        waiters = len(self._callbacks or ())
+        if self.task:
+            waiters += len(self.task._callbacks or ()) - 1
+        return self.was_released and waiters == 0
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self.was_released = True
+        return super().remove_done_callback(callback)
+
+
+class _AbandonableTask(_OrderedTask):
+    """Reports a future that has caught up as done, without waiting for its own next step."""
+
+    def __init__(self, future: Abandonable, loop: "ReplayLoop", **options: Any) -> None:
+        self._future, future.task = future, self
+        super().__init__(_await(future), loop, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self._future.was_released = True
+        return super().remove_done_callback(callback)
+
+    def done(self) -> bool:
+        return super().done() or (self._future.was_passed_over and self._future.done())
+
+    def result(self) -> Any:
+        return super().result() if super().done() else self._future.result()
+
+    def exception(self) -> BaseException | None:
+        return super().exception() if super().done() else self._future.exception()
+
+
 class ReplayLoop:
     """The part of a loop that tasks and futures need. It runs inside its owner's call."""
 
@@ -88,8 +131,11 @@ class ReplayLoop:
         """Also accepts an operation, which is a future."""
         if self._tasks:
             awaitable = self.completion_order.choose(awaitable)
-        coroutine = awaitable if asyncio.iscoroutine(awaitable) else _await(awaitable)
-        self._tasks.append(_OrderedTask(coroutine, self, **options))
+        if isinstance(awaitable, Abandonable):
+            self._tasks.append(_AbandonableTask(awaitable, self, **options))
+        else:
+            coroutine = awaitable if asyncio.iscoroutine(awaitable) else _await(awaitable)
+            self._tasks.append(_OrderedTask(coroutine, self, **options))
         return self._tasks[-1]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
@@ -129,7 +175,7 @@ class ReplayLoop:
     def unwind(self) -> None:
         """Ends all tasks and generators now, which the garbage collector would do at any time."""
         for _ in range(_MAX_UNWIND_ROUNDS):
-            self._tasks = [task for task in self._tasks if not task.done()]
+            self._tasks = [task for task in self._tasks if not asyncio.Task.done(task)]
             if not (self._tasks or self._generators):
                 return
             with self.entered():

@@ -5,7 +5,7 @@ from typing import Any, TypeAlias
 
 from ..codec import JsonObject, encode
 from ..errors import NonRetryable, PayloadError
-from .formats import MAX_ERROR_BYTES, MAX_NAME_BYTES, MAX_VALUE_BYTES, is_too_deep
+from .formats import MAX_ERROR_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES, MAX_VALUE_BYTES, is_too_deep
 from .formats import is_signal_name, is_text, is_workflow_name
 from .journal import MAX_ENTRIES
 
@@ -14,6 +14,11 @@ _Check: TypeAlias = Callable[[Any], bool]
 
 def _is_count(value: object, limit: int = (1 << 53) - 1) -> bool:
     return type(value) is int and 0 <= value <= limit
+
+
+def _is_reply_key(value: object) -> bool:
+    """The caller's key, after the run's generation."""
+    return is_text(value, MAX_ID_BYTES + 20)
 
 
 def _fits(value: object, max_bytes: int = MAX_VALUE_BYTES) -> bool:
@@ -37,14 +42,19 @@ def _object(**checks: _Check) -> _Check:
 
 
 _is_parent = _object(
-    workflow=is_workflow_name, id=is_text, uid=is_text, op=is_text, origin=_optional(is_text)
+    workflow=is_workflow_name,
+    id=is_text,
+    uid=is_text,
+    op=is_text,
+    origin=_optional(is_text),
+    traceparent=_optional(is_text),
 )
 _is_error = _object(code=is_text, message=lambda text: isinstance(text, str))
 
 _FIELDS: dict[str, dict[str, _Check]] = {
     "start": {"parent": _optional(_is_parent), "at": _optional(_is_count)},
     "schedule": {"name": lambda name: is_text(name, MAX_NAME_BYTES)},
-    "signal": {"name": is_signal_name, "value": _fits, "replyTo": _optional(is_text)},
+    "signal": {"name": is_signal_name, "value": _fits, "replyTo": _optional(_is_reply_key)},
     "cancel": {},
     "terminate": {},
     "continue": {"uid": is_text},

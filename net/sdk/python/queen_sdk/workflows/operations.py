@@ -1,17 +1,18 @@
-"""The operations that one replay has requested, and the signals that wait for them."""
+"""The operations that one replay has requested."""
 
 import asyncio
-import bisect
 import itertools
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, TypeAlias
+from typing import Any
 
-from ..worker.options import Backoff
 from .errors import Cancelled, LostRace
-from .formats import MAX_NAME_BYTES, MAX_PENDING, Entry, is_text
-from .loop import OrderedFuture, ReplayLoop
+from .fan_out import FanOut
+from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
+from .loop import ReplayLoop
+from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep
+from .signal_router import Receiver, SignalRouter
 
 
 @dataclass(frozen=True)
@@ -20,83 +21,6 @@ class RaceResult:
 
     index: int
     value: Any
-
-
-@dataclass(frozen=True, slots=True)
-class AttemptPolicy:
-    """The options of `ctx.run`."""
-
-    attempts: float
-    backoff: Backoff
-    timeout_ms: int
-    cancellable: bool
-
-
-@dataclass(slots=True)
-class Function:
-    """A request of `ctx.run`."""
-
-    kind: ClassVar[str] = "run"
-    function: Callable[..., Any]
-    policy: AttemptPolicy
-    # The arguments before and after the step.
-    before: tuple[Any, ...] = ()
-    after: tuple[Any, ...] = ()
-    # The first sleep to end among those that it races.
-    deadline: "Sleep | None" = None
-
-
-@dataclass(slots=True)
-class Sleep:
-    """A request of `ctx.sleep`."""
-
-    kind: ClassVar[str] = "sleep"
-    until: int
-    # None if it waits for a date.
-    length_ms: int | None = None
-
-
-@dataclass(slots=True)
-class Receive:
-    """A request of `ctx.receive`."""
-
-    kind: ClassVar[str] = "receive"
-    signals: Sequence[str]
-    until: int | None
-
-
-@dataclass(slots=True)
-class Call:
-    """A request of `ctx.call`."""
-
-    kind: ClassVar[str] = "call"
-    workflow: str
-    input: Any
-
-
-OperationRequest: TypeAlias = Function | Sleep | Receive | Call
-
-
-@dataclass(slots=True)
-class _Arrival:
-    position: int
-    entry: Entry
-    # What `receive` returns.
-    value: Any
-
-
-class _Operation(OrderedFuture):
-    id: str
-    # The table's open operations.
-    open: dict[str, OperationRequest]
-    end_order = math.inf
-    consumed: _Arrival | None = None
-    races: tuple[Callable[[], None], ...] = ()
-
-    def cancel(self, msg: Any = None) -> bool:
-        """Ends the operation, so that the `receive` of a cancelled task swallows no signal."""
-        self.open.pop(self.id, None)
-        return super().cancel(msg)
 
 
 def _settle(future: asyncio.Future[Any], value: Any, error: BaseException | None) -> None:
@@ -112,16 +36,15 @@ class OperationTable:
     def __init__(self, loop: ReplayLoop) -> None:
         # By id, in the order of their requests.
         self.open: dict[str, OperationRequest] = {}
+        self.signals = SignalRouter()
+        # Of the journal entry that was delivered last.
+        self.position = -1
+        # Whether any operation has been `is_order_dependent`.
+        self.has_branches = False
         self._loop = loop
-        self._all: dict[str, _Operation] = {}
+        self._all: dict[str, Operation] = {}
         self._occurrences: dict[str, int] = {}
-        self._signals: list[_Arrival] = []
         self._clock = itertools.count()
-
-    @property
-    def unconsumed_signals(self) -> list[Entry]:
-        """In the order of their arrival."""
-        return [arrival.entry for arrival in self._signals]
 
     @property
     def active(self) -> Iterator[tuple[str, OperationRequest]]:
@@ -129,43 +52,72 @@ class OperationTable:
         return itertools.islice(self.open.items(), MAX_PENDING)
 
     @property
-    def awaited_signals(self) -> set[str]:
-        """The names that an open `receive` waits for."""
-        receives = (each for each in self.open.values() if isinstance(each, Receive))
-        return {name for receive in receives for name in receive.signals}
+    def order_dependent(self) -> Iterator[str]:
+        """The active operations whose number depends on the order of concurrent branches."""
+        return (op for op, _ in self.active if self._all[op].is_order_dependent)
 
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""
         return op in self._all
 
-    def add(self, name: str, request: OperationRequest) -> asyncio.Future[Any]:
+    def add(self, name: str, request: OperationRequest | Map) -> asyncio.Future[Any]:
         """Opens the next operation of this kind and name."""
         if not is_text(name, MAX_NAME_BYTES):
             raise ValueError(
                 f"the name of ctx.{request.kind}() must be text of 1 to {MAX_NAME_BYTES} bytes"
             )
+        if isinstance(request, Map):
+            return self._add_map(name, request)
         prefix = request.kind + ":" + name
         occurrence = self._occurrences[prefix] = self._occurrences.get(prefix, 0) + 1
-        operation = _Operation(self._loop)
-        operation.id, operation.open = f"{prefix}#{occurrence}", self.open
-        self._all[operation.id], self.open[operation.id] = operation, request
+        operation = self.create(f"{prefix}#{occurrence}", request)
+        if isinstance(operation, Receiver):
+            self.signals.add_receiver(operation, self)
+        elif self.open and not isinstance(request, Sleep):
+            self._note_branches(operation)
+        self.begin(operation)
         return operation
 
+    def create(self, op: str, request: OperationRequest) -> Operation:
+        """The operation is not open yet."""
+        operation = (Receiver if isinstance(request, Receive) else Operation)(self._loop)
+        operation.id, operation.request, operation.open = op, request, self.open
+        return operation
+
+    def begin(self, operation: Operation) -> None:
+        """Makes it the latest open operation."""
+        operation.position = self.position
+        self._all[operation.id], self.open[operation.id] = operation, operation.request
+
     def end(self, op: str, value: Any = None, error: Exception | None = None) -> None:
+        """Applies the journal entry of an open operation."""
+        if isinstance(operation := self._all[op], Receiver):
+            self.signals.time_out(operation)
+        else:
+            self.finish(operation, value, error)
+
+    def finish(
+        self, operation: Operation, value: Any = None, error: BaseException | None = None
+    ) -> None:
         """Does nothing if the operation has ended."""
-        if self.open.pop(op, None) is None:
+        if operation.has_ended:
             return
-        operation = self._all[op]
+        self.open.pop(operation.id, None)
         operation.end_order = next(self._clock)
         _settle(operation, value, error)
-        for decide in operation.races:
-            decide()
+        for listener in operation.on_end:
+            listener()
+
+    def skip_failure(self, op: str) -> None:
+        """Takes the place of a failure that a retry has dropped."""
+        if op in self.open and (on_retry := self._all[op].on_retry):
+            on_retry()
 
     def cancel_all(self) -> None:
         """Makes every open operation raise `Cancelled`, except compensations."""
-        for op, request in list(self.open.items()):
-            if not isinstance(request, Function) or request.policy.cancellable:
-                self.end(op, error=Cancelled())
+        for operation in [*(self._all[op] for op in self.open), *self.signals.parked]:
+            if not isinstance(operation.request, Function) or operation.request.policy.cancellable:
+                self.finish(operation, error=Cancelled())
 
     def renew_deadline(self, op: str, now_ms: int) -> None:
         """A function that is retried gets its whole time again."""
@@ -173,29 +125,12 @@ class OperationTable:
         if isinstance(request, Function) and request.deadline and request.deadline.length_ms:
             request.deadline.until = now_ms + request.deadline.length_ms
 
-    def add_signal(self, entry: Entry, value: Any) -> None:
-        """Keeps a signal until `match_signal` finds a receiver."""
-        self._signals.append(_Arrival(next(self._clock), entry, value))
-
-    def match_signal(self) -> bool:
-        """Gives the oldest awaited signal to its earliest `receive`, if there is one."""
-        receivers: dict[str, str] = {}
-        for op, request in self.open.items() if self._signals else ():
-            for name in request.signals if isinstance(request, Receive) else ():
-                receivers.setdefault(name, op)
-        for index, arrival in enumerate(self._signals if receivers else ()):
-            if receiver := receivers.get(arrival.entry["signal"]):
-                self._all[receiver].consumed = self._signals.pop(index)
-                self.end(receiver, arrival.value)
-                return True
-        return False
-
     def race(self, operations: Sequence[object]) -> asyncio.Future[RaceResult]:
         """The losers end at the moment at which the winner does."""
-        rivals = [each for each in operations if isinstance(each, _Operation)]
+        rivals = [each for each in operations if isinstance(each, Operation)]
         if not rivals or len(rivals) < len(operations):
-            raise TypeError("ctx.race() needs what ctx.run, sleep, receive or call returned")
-        requests = [self.open.get(each.id) for each in rivals]
+            raise TypeError("ctx.race() needs what ctx.run, map, sleep, receive or call returned")
+        requests = [part.request for each in rivals for part in (each, *each.items)]
         sleeps = [each for each in requests if isinstance(each, Sleep)]
         for request in requests:
             if sleeps and isinstance(request, Function) and not request.deadline:
@@ -218,13 +153,29 @@ class OperationTable:
                 rival.cancel()
 
         for each in rivals:
-            each.races += (decide,)
+            each.on_end += (decide,)
         result.add_done_callback(pass_on_cancellation)
         decide()
         return result
 
-    def _lose(self, operation: _Operation) -> None:
-        self.end(operation.id, error=LostRace(operation.id))
-        if operation.consumed:
-            bisect.insort(self._signals, operation.consumed, key=lambda arrival: arrival.position)
-            operation.consumed = None
+    def _lose(self, operation: Operation) -> None:
+        self.finish(operation, error=LostRace(operation.id))
+        if isinstance(operation, Receiver):
+            self.signals.return_signal(operation)
+
+    def _add_map(self, name: str, request: Map) -> Operation:
+        """Numbers all items at once, so that no key depends on which ones end first."""
+        used = self._occurrences.get(prefix := f"run:{name}", 0)
+        self._occurrences[prefix] = used + len(request.items)
+        self._note_branches(whole := self.create(f"map:{name}", request.function))
+        FanOut(self, whole, request, f"{prefix}#", used + 1).fill()
+        return whole
+
+    def _note_branches(self, operation: Operation) -> None:
+        """An open operation of an earlier entry belongs to a branch that could have come first."""
+        for oldest in (self._all[op] for op in self.open):
+            if isinstance(oldest, Receiver) and oldest.is_abandoned:
+                continue
+            if oldest.position < self.position:
+                operation.is_order_dependent = self.has_branches = True
+            return

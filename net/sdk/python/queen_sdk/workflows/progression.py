@@ -6,18 +6,18 @@ from dataclasses import dataclass
 from .backlog import add_to_backlog, awaited_ranges, must_wait, take_from_backlog
 from .engine import Engine
 from .errors import run_error
-from .formats import BacklogRange, Entry
+from .formats import ABANDONMENT_PATCH, MAX_PENDING, BacklogRange, Entry
 from .function_batch import FunctionBatch, Ready
 from .hints import stops_functions
 from .journal import Journal, load_entries, load_latest
-from .operations import Function, Receive, Sleep
+from .operation import Function, Receive, Sleep
 from .outcomes import Blocked, Ending, Restart, RunOutcome
 from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
+from .restore_guard import find_ambiguity
 from .run import Run
-from .start_window import renew_window, window_from
 from .values import with_values
 
 # Keeps a loop of short sleeps from filling one turn.
@@ -58,13 +58,16 @@ class Progression:
         self._read = read
         self._has_executed = False
         self._expiries = 0
+        self._has_checked_keys = False
+        self._ambiguity: Blocked | None = None
         self._decimals = engine.context.session.decimals
         self._suspended = engine.replays.take(run.uid)
         self._replay = self._suspended.replay if self._suspended else self._new_replay()
 
     @property
     def _outcome(self) -> RunOutcome | None:
-        return self._replay.outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
+        outcome = self._ambiguity or self._replay.outcome
+        return outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
 
     @property
     def _awaited_backlog(self) -> list[BacklogRange]:
@@ -83,6 +86,8 @@ class Progression:
             if plan.is_cancel and "cancelling" in run.record and run.has_task:
                 await self._cancel_unless_compensating()
             await self._deliver(plan, entry)
+            if self._replay.operations.has_branches:
+                await self._check_keys()
             dropped_all = not run.has_task or await self._drop_tasks()
             restarts = isinstance(self._replay.outcome, Restart)
             latest = await load_latest(self._read, run.resources, run.record) if restarts else []
@@ -127,12 +132,24 @@ class Progression:
         if "replied" in record and not self._replay.outcome:
             record["replied"] = min(record["replied"], len(self._replay.requests.replies))
 
+    async def _check_keys(self) -> None:
+        """An operation that is pending has its number for good."""
+        run = self._run
+        if self._has_checked_keys or self._engine.workflow._distinct_names:
+            return
+        new = [op for op in self._replay.operations.order_dependent if op not in run.pending]
+        if new and not (self._outcome or "cancelling" in run.record):
+            self._has_checked_keys = True
+            if error := await find_ambiguity(run, new[0], self._send):
+                self._ambiguity = Blocked(error)
+
     async def _drop_failures(self) -> None:
         """If the run cannot be retried, it fails again, and its record gets the reason."""
         outcome = self._replay.outcome
         op = outcome.error.get("op") if isinstance(outcome, Ending) and outcome.error else None
         if op and not self._replay.retry_obstacle(op):
-            self._run.append(Entry(at=self._run.now(), retry=self._replay.latest_failures))
+            ops, first = self._replay.latest_failures[:MAX_PENDING], self._replay.failures_from
+            self._run.append(Entry(at=self._run.now(), retry=ops, retryFrom=first))
             self._discard_replay()
             await self._restore()
 
@@ -181,10 +198,12 @@ class Progression:
             replay.deliver([run.append(Entry(at=run.now(), cancel=True))])
         if run.backlog and not defers:
             await self._drain_backlog()
+        if replay.operations.has_branches:
+            await self._check_keys()
         ready = self._ready_functions() if plan.may_execute else []
         if ready and await engine.pool.await_capacity(run.id):
-            message_time, reader = engine.clock.to_local(run.at), engine.services.reader
-            start_by = window_from(message_time) or await renew_window(run, reader, message_time)
+            window, reader = engine.window, engine.services.reader
+            start_by = window.current(run) or await window.renew(run, reader, self._send)
             is_stopped = stops_functions(engine.hints.get(run.id), run.record["cancelled"])
             if start_by and not is_stopped and engine.pool.capacity(run.id):
                 self._has_executed = True
@@ -277,7 +296,7 @@ class Progression:
         if outcome is None:
             if not run.wait_for(replay.operations) or not has_replied or self._awaited_backlog:
                 return False
-            return plan.has_successor or not run.has_ready_function
+            return plan.has_successor or not run.has_ready_function or self._park()
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:
@@ -295,17 +314,27 @@ class Progression:
                 self._run.record["noRetry"] = obstacle
         return True
 
+    def _park(self) -> bool:
+        """Returns False if the ready functions need not wait for tasks."""
+        if must_park := self._engine.pool.must_park(self._run.id):
+            self._run.park()
+            self._engine.pool.parked.add(self._run)
+        return must_park
+
     def _record_patches(self) -> None:
         record, patches = self._run.record, self._replay.patches
-        if len(patches) > len(record.get("patches", ())):
+        if patches and (added := list(patches)[len(record.get("patches", ())) :]):
             record["patches"] = [list(each) for each in patches.items()]
-            record.update({"patchVersion": self._engine.workflow.version, "extended": True})
+            record["extended"] = True
+            if added != [ABANDONMENT_PATCH]:
+                record["patchVersion"] = self._engine.workflow.version
 
     def _save(self) -> bool:
         """Keeps the code if its next turn is near, or if a replay would have to read pages."""
         run, record = self._run, self._run.record
         is_worth_keeping = record["pages"] > 0 or run.has_ready_function or run.has_task
-        keeps = not self._replay.outcome and is_worth_keeping and run.mark_journal()
+        is_running = record["status"] == "running" and not self._replay.outcome
+        keeps = is_running and is_worth_keeping and run.mark_journal()
         run.save()
         if keeps:
             page = record["pages"] if record["tail"] else record["pages"] - 1

@@ -10,9 +10,10 @@ from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
 from .errors import StepFailed, Suspended, run_error
-from .formats import Entry, Record, quoted
+from .formats import ABANDONMENT_PATCH, Entry, Record, quoted
 from .loop import ReplayLoop
-from .operations import Call, OperationRequest, OperationTable
+from .operation import Call, Map, OperationRequest
+from .operations import OperationTable
 from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
 from .requests import Requests, require_workflow_code
 
@@ -23,12 +24,13 @@ _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O i
 
 
 def _without_retried(entries: Sequence[Entry]) -> Sequence[Entry]:
-    """Omits the failures that a later `retry` entry has dropped. Entries keep their positions."""
-    retried = {op: index for index, entry in enumerate(entries) for op in entry.get("retry", ())}
-    kept = list(entries)
-    for index, entry in enumerate(entries if retried else ()):
-        if index < retried.get(entry.get("op", ""), 0):
-            kept[index] = Entry(at=entry["at"], shouldRestart=entry.get("shouldRestart", False))
+    """Replaces the failures that a later `retry` entry has dropped."""
+    kept, first = list(entries), len(entries)
+    for position, entry in reversed(list(enumerate(entries))):
+        first = min(first, entry.get("retryFrom", first))
+        if position >= first and "error" in entry and entry["op"].startswith("run:"):
+            advice = entry.get("shouldRestart", False)
+            kept[position] = Entry(at=entry["at"], shouldRestart=advice, retried=entry["op"])
     return kept
 
 
@@ -50,9 +52,9 @@ class Replay:
         self.cancelled = False
         # The functions that have failed since the code last requested an operation.
         self.latest_failures: list[str] = []
+        # The position of the first of them.
+        self.failures_from = 0
         self._failed_beside_child = False
-        # Of the entry that was delivered last.
-        self._position = -1
         # Nothing has followed from the entries at this position and later.
         self.first_new = 0
         self.now_ms = 0
@@ -77,7 +79,7 @@ class Replay:
     @property
     def carried_entries(self) -> list[Entry]:
         """What a restart must keep."""
-        return self.operations.unconsumed_signals + self._missed
+        return self.operations.signals.unconsumed + self._missed
 
     def retry_obstacle(self, op: str) -> str | None:
         """Why the run could not continue if the failure of `op` were dropped."""
@@ -93,10 +95,12 @@ class Replay:
         last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
         is_retried = bool(entries) and "retry" in entries[-1]
         has_acted = pending or record["cancelled"] or "cancelling" in record or is_retried
-        self.first_new = self._position + 1 + (len(entries) if has_acted else last_result)
+        self.first_new = self.operations.position + 1 + (len(entries) if has_acted else last_result)
         if "blockedAt" in record and record["status"] == "blocked":
             results = (i for i, each in enumerate(entries) if each.get("op", "").startswith("run:"))
-            self.first_new = max(record["blockedAt"], self._position + 1 + max(results, default=-1))
+            self.first_new = max(
+                record["blockedAt"], self.operations.position + 1 + max(results, default=-1)
+            )
         self.patches = {name: position for name, position in record.get("patches", ())}
         if self._version < (oldest := self.workflow.oldest_version):
             text = f"the run has version {self._version}, but oldest_version is {oldest}"
@@ -123,7 +127,7 @@ class Replay:
                 self._apply(entry, value)
                 self._run_until_idle()
 
-    def request(self, name: str, request: OperationRequest) -> asyncio.Future[Any]:
+    def request(self, name: str, request: OperationRequest | Map) -> asyncio.Future[Any]:
         """Opens an operation for the code."""
         if self._closed:
             self._suspensions += 1
@@ -131,7 +135,8 @@ class Replay:
                 raise Suspended
             return self._loop.create_future()
         require_workflow_code(f"ctx.{request.kind}()")
-        if ambiguity := self._loop.completion_order.find_ambiguity(request.kind, name):
+        kind = "run" if isinstance(request, Map) else request.kind
+        if ambiguity := self._loop.completion_order.find_ambiguity(kind, name):
             self._block("error", ambiguity)
         if not self._outcome and self.latest_failures:
             self.latest_failures, self._failed_beside_child = [], False
@@ -145,13 +150,19 @@ class Replay:
     def patched(self, name: str) -> bool:
         """See `WorkflowContext`."""
         require_workflow_code("ctx.patched()")
-        if name in self.patches:
-            return self.patches[name] <= self._position
-        if self._position < self.first_new:
-            return False
-        if len(self.patches) >= _MAX_PATCHES:
+        if name not in self.patches and len(self.patches) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
-        self.patches[name] = self._position
+        return self._applies(name)
+
+    def _skips_abandoned(self) -> bool:
+        return self._applies(ABANDONMENT_PATCH)
+
+    def _applies(self, name: str) -> bool:
+        if name in self.patches:
+            return self.patches[name] <= self.operations.position
+        if self.operations.position < self.first_new:
+            return False
+        self.patches[name] = self.operations.position
         return True
 
     def close(self) -> None:
@@ -169,15 +180,17 @@ class Replay:
 
     def _apply(self, entry: Entry, value: Any) -> None:
         self.should_restart |= entry.get("shouldRestart", False)
-        self._position += 1
+        self.operations.position += 1
         if op := entry.get("op"):
             self._expect_requested(op)
             if "error" in entry and op.startswith("run:"):
+                if not self.latest_failures:
+                    self.failures_from = self.operations.position
                 self.latest_failures.append(op)
                 active = self.operations.active
                 self._failed_beside_child |= any(isinstance(each, Call) for _, each in active)
         elif "signal" in entry:
-            self.operations.add_signal(entry, self.requests.to_signal(entry, value))
+            self.operations.signals.add_signal(entry, self.requests.to_signal(entry, value))
         elif "cancel" in entry and self._outcome:
             self._missed.append(entry)
         if self._outcome or (op and op not in self.operations.open):
@@ -191,12 +204,14 @@ class Replay:
             self.operations.cancel_all()
         elif "start" in entry:
             self._loop.create_task(self._call(value))
+        elif "retried" in entry:
+            self.operations.skip_failure(entry["retried"])
         for retried in entry.get("retry", ()):
             self.operations.renew_deadline(retried, self.now_ms)
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():
-            if self._outcome or not self.operations.match_signal():
+            if self._outcome or not self.operations.signals.match(self._skips_abandoned):
                 return
         self._block("error", "the code polls without awaiting a ctx operation")
 

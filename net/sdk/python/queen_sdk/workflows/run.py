@@ -1,10 +1,11 @@
 """The transitions of a run's record, with the messages, timers and keys that they stage."""
 
+import math
 import secrets
 from collections.abc import Container, Sequence
 from typing import Any, cast
 
-from ..codec import JsonObject, present
+from ..codec import JsonObject, encode, present
 from ..durations import expiry_fields
 from ..transport.retry import backoff_ms
 from ..worker.step import AsyncStep
@@ -14,7 +15,8 @@ from .definition import Workflow
 from .formats import RECORD_FORMAT, BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
 from .formats import RunError, Verdict, byte_size, has_ended, is_open
 from .journal import MAX_TAIL_BYTES, Journal, paginate
-from .operations import Call, Function, OperationRequest, OperationTable
+from .operation import Call, Function, OperationRequest
+from .operations import OperationTable
 from .outcomes import Ending
 from .requests import reply_key
 from .values import ValueWriter
@@ -30,6 +32,8 @@ _MAX_TASK_CRASHES = 3
 _MAX_CARRIED_PAGES = 36
 # For so many restarts, the latest entries before them stay readable.
 _KEPT_RESTARTS = 10
+# When another worker may take a parked run. The delay grows with the wait.
+_MIN_PARK_MS, _MAX_PARK_MS = 1000, 30_000
 
 
 def _index_keys(run_id: str, record: Record) -> dict[str, JsonObject | None]:
@@ -69,6 +73,10 @@ class Run:
         # Empty until it is loaded.
         self.journal = Journal()
         self.clock: Now | None = None
+        # The `time.monotonic()` before this turn extended its lease, if it has.
+        self.extended_at = -math.inf
+        # The trace context of the turn's message. Passing it on makes the turns' spans siblings.
+        self.headers: dict[str, str] | None = None
         self._workflow = workflow
         self._options = step._context.options
         self._indexed = _index_keys(run_id, record)
@@ -121,15 +129,16 @@ class Run:
             "child" in each or ("task" in each and "reported" not in each) for each in others
         )
 
-    def start(self, uid: str, input: Any, carried: Sequence[Entry]) -> None:
+    def start(self, uid: str, input: Entry, carried: Sequence[Entry]) -> None:
         """Begins a journal with the input, followed by the carried entries."""
         record, at = self.record, max(self.at, self.journal.last["at"])
-        first = Entry(at=at, start=True, value=input)
+        first = cast(Entry, {"at": at, "start": True, **input})
         if is_open(record) and carried:
             first["carried"] = len(carried)
         record.update({"uid": uid, "status": "running", "version": self._workflow.version})
         record.update({"pages": 0, "tail": [], "cancelled": False})
-        _remove(record, "patches", "patchVersion", "replied", "startAt", "again")
+        _remove(record, "patches", "patchVersion", "replied")
+        self._leave_queue()
         record["startedAt"] = record["startedAt"] or at
         self.journal = Journal()
         self.append(first)
@@ -138,11 +147,18 @@ class Run:
             _remove(entry, "shouldRestart", "mark")
             self.append(entry)
 
-    def postpone_start(self, message: JsonObject) -> None:
-        """Has a timer deliver the start again, at its time or at the broker's horizon."""
-        self.record.update({"status": "queued", "startAt": message["at"]})
-        _remove(self.record, "again")
-        self._set_timer(f"start:{self.id}", message, message["at"] - self.now())
+    def postpone_start(self, uid: str, input: Any, start_at: int) -> None:
+        """Stores the input outside the timer, so that `resume` can replace a timer that is lost."""
+        self._leave_queue()
+        self.record["input"] = Entry(stored=self.values.store_encoded(uid, encode(input)))
+        self.record.update({"uid": uid, "startAt": start_at, "extended": True})
+        self.record["checkedAt"] = self.at
+        self.set_start_timer()
+
+    def set_start_timer(self) -> None:
+        """It fires at the start's time, or at the broker's horizon."""
+        message = {"type": "retry", "uid": self.uid}
+        self._set_timer(f"start:{self.id}", message, self.record["startAt"] - self.now())
 
     def restart(self, input: Any, carried: Sequence[Entry], latest: list[Entry]) -> None:
         """Does no more than fits the turn. The next turn's replay then asks for it again."""
@@ -159,7 +175,7 @@ class Run:
             {"number": number, "uid": self.uid, "omitted": omitted, "entries": latest},
             ttl=f"{self._workflow._retention_seconds}s",
         )
-        self.start(f"{first}.{number}", input, carried)
+        self.start(f"{first}.{number}", Entry(value=input), carried)
 
     def reopen(self) -> None:
         """Takes up a failed run that a client has queued again."""
@@ -208,6 +224,12 @@ class Run:
     def request_turn(self) -> None:
         """Stages a `continue`."""
         self.send({"type": "continue", "uid": self.uid})
+
+    def park(self) -> None:
+        """Replaces `request_turn` while the worker has no capacity for the ready functions."""
+        delay_ms = min(_MAX_PARK_MS, max(_MIN_PARK_MS, self.now() - self.journal.last["at"]))
+        self.record["parked"] = True
+        self.schedule({"type": "continue", "uid": self.uid}, delay_ms)
 
     def settle(self, op: str, verdict: Verdict, at: int) -> Entry | None:
         """Applies the end of an attempt. Returns its entry, unless the function executes again."""
@@ -315,9 +337,8 @@ class Run:
             return False
         if record["parent"] and not self.budget.try_spend(size=byte_size(ending.value)):
             return False
-        if "startAt" in record:
-            self.step.cancel(self.resources.queue, f"start:{self.id}")
-        _remove(record, "cancelling", "startAt", "again")
+        self._leave_queue()
+        _remove(record, "cancelling")
         record.update({"status": ending.status, "error": ending.error, "endedAt": self.now()})
         if not ending.error:
             cast(JsonObject, record).update(self.store(Entry(value=ending.value), self.uid))
@@ -333,7 +354,10 @@ class Run:
             message["error"] = {"code": error["code"], "message": error["message"]}
         else:
             message["value"] = value
-        self.step.push(Resources(parent["workflow"]).queue, message, partition=parent["id"])
+        queue, headers = Resources(parent["workflow"]).queue, {
+            "traceparent": parent.get("traceparent")
+        }
+        self.step.push(queue, message, partition=parent["id"], headers=present(headers))
 
     def schedule(self, message: JsonObject, delay_ms: int) -> None:
         """Beyond the broker's horizon, the message carries the rest of the delay."""
@@ -344,7 +368,7 @@ class Run:
 
     def send(self, message: JsonObject) -> None:
         """Stages a message to this run."""
-        self.step.push(self.resources.queue, message)
+        self.step.push(self.resources.queue, message, headers=self.headers)
 
     def send_to_child(self, op: str, workflow: str, message: JsonObject) -> None:
         """Stages a message to the run of a `call`."""
@@ -416,6 +440,8 @@ class Run:
             parent = Parent(workflow=self._workflow.name, id=self.id, uid=self.uid, op=op)
             if "origin" in self.record:
                 parent["origin"] = self.record["origin"] + self.uid.removeprefix(self.first_uid)
+            if self.headers:
+                parent["traceparent"] = self.headers["traceparent"]
             start = {"type": "start", "input": request.input, "parent": parent}
             self.send_to_child(op, request.workflow, start)
             self.pending[op] = {"since": since, "child": request.workflow}
@@ -429,6 +455,8 @@ class Run:
     def _abandon_except(self, kept: Container[str] = ()) -> bool:
         """Returns False if some operations are left for the next turn."""
         self._unblock()
+        if self.record.pop("parked", False):
+            self._cancel_timer("continue")
         for op in [op for op in self.pending if op not in kept]:
             if kept and "task" in self.pending[op]:  # While the code runs, it needs `drop_task`.
                 continue
@@ -442,6 +470,11 @@ class Run:
             if "child" in operation:
                 self._cancel_child(op, operation["child"])
         return True
+
+    def _leave_queue(self) -> None:
+        if "startAt" in self.record:
+            self.step.cancel(self.resources.queue, f"start:{self.id}")
+        _remove(self.record, "startAt", "input", "again", "queuedVersion", "hadStaleHint")
 
     def _revoke_permit(self, op: str) -> None:
         self.step.kv.delete(self.resources.tasks, f"{self.uid}:{op}")
@@ -459,7 +492,7 @@ class Run:
 
     def _set_timer(self, key: str, payload: JsonObject, delay_ms: int) -> None:
         delay = f"{max(0, min(delay_ms, _TIMER_HORIZON_MS))}ms"
-        self.step.schedule(self.resources.queue, key, payload, delay=delay)
+        self.step.schedule(self.resources.queue, key, payload, delay=delay, headers=self.headers)
 
     def _cancel_timer(self, suffix: str) -> None:
         self.step.cancel(self.resources.queue, f"{self.uid}:{suffix}")

@@ -24,7 +24,10 @@ async def start_scheduled(
     match = re.search(r"@([\dT:.-]{26}Z)$", (message.replay_of or message.raw)["transactionId"])
     due = match[1] if match else message.raw["createdAt"]
     run_id = f"{name}@{due[:len('YYYY-MM-DDThh:mm:ss.sss')]}Z"
-    if not message.data.get("overlap") and (last := await step.kv.get(resources.schedules, name)):
+    # The commit depends on this read, so no run starts after `unschedule`.
+    if (last := await step.kv.get(resources.schedules, name)) is None:
+        return f"skipped {quoted(run_id)}, because its schedule has been removed"
+    if last and not message.data.get("overlap"):
         [previous] = await read(resources.records, [last])
         if previous and not has_ended(previous):
             return f"skipped {quoted(run_id)}, because {quoted(last)} is {previous['status']}"

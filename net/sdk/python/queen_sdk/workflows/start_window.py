@@ -1,52 +1,108 @@
 """Keeps a function from starting after `terminate` has returned, whatever the hint watch has seen.
 
-`terminate` returns one window after its commit, so a turn may start functions for one window after
-any moment at which the run was not terminated. The creation of its message is such a moment, since
-an earlier `terminate` would precede it in the partition. Only an older message costs a read.
+A turn may start functions for one window after a read that found no termination, and only while it
+holds the lease. So `terminate` can return once a turn has ended the run, or else after one window.
 """
 
+import asyncio
+import itertools
 import math
 import time
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 
-from .. import codec
+from ..errors import QueenError
+from ..session import Session
+from ..transport.retry import SINGLE_ATTEMPT, backoff_ms
 from ..worker.reader import Reader
+from .broker_clock import BrokerClock
+from .formats import has_ended
+from .reads import Send, get_request, kv_request
 from .run import Run
 
-START_WINDOW_SECONDS = 1
+_WINDOW_SECONDS = 1
 # Leaves the turn time to start its functions.
 _MAX_AGE_SECONDS = 0.7
 # A broker that always responds more slowly must not stall the run.
 _MAX_READS = 3
+_MAX_LISTED_HINTS = 100
+_MAX_LISTINGS = 100
 
 
-def window_from(moment: float) -> float | None:
+def _window_from(moment: float) -> float | None:
     """The window's end, unless too little of it is left. All times are `time.monotonic()`."""
-    return moment + START_WINDOW_SECONDS if time.monotonic() - moment < _MAX_AGE_SECONDS else None
+    return moment + _WINDOW_SECONDS if time.monotonic() - moment < _MAX_AGE_SECONDS else None
 
 
-def _may_have_lost_lease(run: Run, message_time: float) -> bool:
-    """Another worker may then have ended the run, and deleted its hint."""
-    lease_seconds = run.step._context.options.lease_seconds
-    return time.monotonic() + _MAX_AGE_SECONDS - message_time > lease_seconds
+@dataclass(slots=True)
+class _Listing:
+    """The hints of the runs whose ids begin with one character. A scan needs a prefix."""
+
+    sent_at: float
+    # None until the response, and if there are too many.
+    ids: set[str] | None = None
+    settled: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-async def renew_window(run: Run, reader: Reader, message_time: float) -> float | None:
-    """The end of a new window, or None if the run is terminated."""
-    hint, record = (run.resources.hints, run.id), (run.resources.records, run.id)
-    for _ in range(_MAX_READS):
-        sent_at = time.monotonic()
-        may_have_lost_lease = _may_have_lost_lease(run, message_time)
-        rows = await reader.read([hint, record] if may_have_lost_lease else [hint], run.step.signal)
-        if rows[hint].value == b'"terminate"':
+class StartWindow:
+    """Lets the turns of one worker share lists of the hints, so that most need no read."""
+
+    def __init__(self, clock: BrokerClock) -> None:
+        self._clock = clock
+        self._listings: dict[str, _Listing] = {}
+
+    def current(self, run: Run) -> float | None:
+        """The end of the window, unless the turn must call `renew`."""
+        listing = self._listings.get(run.id[0])
+        if not listing or listing.ids is None or run.id in listing.ids or self._may_lose_lease(run):
             return None
-        if may_have_lost_lease and _is_over(run, rows[record].value):
-            return None
-        if end := window_from(sent_at):
+        return _window_from(listing.sent_at)
+
+    async def renew(self, run: Run, reader: Reader, send: Send) -> float | None:
+        """The end of a new window, or None if no function may start."""
+        if not self._may_lose_lease(run):
+            await self._list(run.resources.hints, run.id[0], send)
+        if end := self.current(run):
             return end
-    return math.inf
+        hint, step = (run.resources.hints, run.id), run.step
+        lease = step._message.lease_id or "", step._context.options.lease_seconds
+        for _ in range(_MAX_READS):
+            sent_at = time.monotonic()
+            if self._may_lose_lease(run) and not await self._clock.read(send, *lease):
+                return None
+            if (await reader.read([hint], step.signal))[hint].value == b'"terminate"':
+                return None
+            if end := _window_from(sent_at):
+                return end
+        return math.inf
+
+    def _may_lose_lease(self, run: Run) -> bool:
+        """A lease begins after its message was created."""
+        age = time.monotonic() - max(run.extended_at, self._clock.to_local(run.at))
+        return age + _WINDOW_SECONDS > run.step._context.options.lease_seconds
+
+    async def _list(self, ns: str, prefix: str, send: Send) -> None:
+        if (latest := self._listings.get(prefix)) and _window_from(latest.sent_at):
+            await latest.settled.wait()
+            return
+        if len(self._listings) >= _MAX_LISTINGS:
+            self._listings.clear()
+        listing = self._listings[prefix] = _Listing(time.monotonic())
+        scan = {"op": "getPrefix", "ns": ns, "prefix": prefix, "keysOnly": True}
+        try:
+            [page] = (await send(kv_request({**scan, "limit": _MAX_LISTED_HINTS})))["results"]
+            listing.ids = None if page["truncated"] else {row["key"] for row in page["rows"]}
+        finally:
+            listing.settled.set()
 
 
-def _is_over(run: Run, record: bytes | None) -> bool:
-    stored = codec.decode(record or b"{}")
-    is_replaced = not (stored.get("uid") or run.uid).startswith(run.first_uid)
-    return is_replaced or stored.get("status") == "cancelled"
+async def await_termination(session: Session, ns: str, run_id: str) -> None:
+    """Call it after a termination has committed. If the reads fail, the window passes instead."""
+    deadline, polls = time.monotonic() + _WINDOW_SECONDS, itertools.count(1)
+    while (seconds := deadline - time.monotonic()) > 0:
+        with suppress(QueenError):
+            request = replace(get_request(ns, run_id), timeout_seconds=_WINDOW_SECONDS)
+            [row] = (await session.request(request, SINGLE_ATTEMPT))["results"]
+            if row["found"] and has_ended(row["value"]):
+                return
+        await session.runtime.sleep(min(seconds, backoff_ms(4, 250, next(polls), 0) / 1000))

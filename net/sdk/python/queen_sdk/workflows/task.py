@@ -51,7 +51,7 @@ class Task:
         self._attempt = attempt
         self._message, self._host = run.step._message, run.step._staging.host
         self._address = {"uid": run.uid, "op": attempt.op, "task": self.token}
-        self._destination = run.step._destination(run.resources.queue, run.id, None)
+        self._destination = run.step._destination(run.resources.queue, run.id, run.headers)
         self._permit = run.resources.tasks, f"{run.uid}:{attempt.op}"
         self._hint = run.resources.hints, run.id
         self._poll_seconds = min(_MAX_POLL_SECONDS, self._context.options.lease_seconds / 4)

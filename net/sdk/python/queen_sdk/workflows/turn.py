@@ -1,6 +1,7 @@
 """Handles one message of a run in one step."""
 
 import asyncio
+import time
 from collections.abc import Sequence
 from typing import Any, cast
 
@@ -53,6 +54,8 @@ class Turn:
         record = _to_record(step.state, run_id, workflow)
         self._payload = parse_message(message.data)
         self._run = Run(workflow, run_id, record, to_epoch_ms(message.created_at), step)
+        if (traceparent := message.headers.get("traceparent")) and is_text(traceparent):
+            self._run.headers = {"traceparent": traceparent}
         self._reporter = Reporter(self._session, workflow.name, run_id)
 
     @property
@@ -73,6 +76,8 @@ class Turn:
             hint = await self._step.kv.get(run.resources.hints, run.id)
         elif self._engine.hints.may_have(run.id):
             [hint] = await self._read(run.resources.hints, [run.id])
+        if record["status"] == "queued" and not record["uid"] and kind != "start":
+            hint = await self._drop_if_stale(hint)
         # A termination calls no code, so a worker of any version can apply it.
         if "terminate" not in (kind, hint):
             if reason := needs_newer_worker(record, self._engine.workflow.version):
@@ -95,8 +100,11 @@ class Turn:
     async def _apply(self, hint: object) -> None:
         run, engine, message = self._run, self._engine, self._message
         assert message.lease_id is not None
-        lease_seconds = engine.context.options.lease_seconds
-        run.clock = await engine.clock.read(self._send, message.lease_id, lease_seconds)
+        run.clock = engine.clock.recent
+        if not run.clock:
+            sent_at, lease_seconds = time.monotonic(), engine.context.options.lease_seconds
+            if clock := await engine.clock.read(self._send, message.lease_id, lease_seconds):
+                run.clock, run.extended_at = clock, sent_at
         if (plan := self._plan(hint)).reopened:
             run.reopen()
         intake = take_in(run, self._payload, message, hint)
@@ -117,13 +125,18 @@ class Turn:
         cancels = kind == "cancel" or "cancelling" in record
         # While a hint is stored, its message is still to come.
         awaits_cancel = not cancels and stops_functions(hint, record["cancelled"])
-        has_continued = record["status"] == "running" and self._run.has_ready_function
+        has_continued = (
+            waits
+            and record["status"] == "running"
+            and "parked" not in record
+            and self._run.has_ready_function
+        )
         return TurnPlan(
-            reopened=record["status"] == "queued" and record["uid"] is not None,
+            reopened=record["status"] == "queued" and bool(record["uid"]) and "input" not in record,
             is_retry=kind == "retry" and not self._payload.get("op"),
             is_cancel=kind == "cancel",
             may_execute=not (waits or awaits_cancel),
-            has_successor=awaits_cancel or (waits and not cancels and has_continued),
+            has_successor=awaits_cancel or (has_continued and not cancels),
         )
 
     async def _send(self, request: Request) -> Any:
@@ -134,6 +147,20 @@ class Turn:
         """Sees the writes of earlier turns, and does not make the commit depend on the keys."""
         reads = (self._staging.host.read((ns, key), self._staging) for key in keys)
         return [self._session.decode(each or b"null") for each in await asyncio.gather(*reads)]
+
+    async def _drop_if_stale(self, hint: object) -> Any:
+        """A hint from before the client queued the run was meant for an id that had none."""
+        run, step = self._run, self._step
+        hint_key, record_key = (run.resources.hints, run.id), (run.resources.records, run.id)
+        hint = hint and await step.kv.get(*hint_key)
+        rows = await self._engine.services.reader.read([hint_key, record_key], step.signal)
+        queued_version = run.record.setdefault("queuedVersion", rows[record_key].version)
+        if not hint or rows[hint_key].version >= queued_version:
+            return hint
+        step.kv.delete(*hint_key)
+        run.record["hadStaleHint"] = True
+        run.save()
+        return None
 
     async def _start_scheduled(self) -> None:
         resources = self._run.resources

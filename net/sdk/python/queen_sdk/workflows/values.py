@@ -30,6 +30,10 @@ class ValueWriter:
         """Returns None for a value that stays inline. `owner` is the prefix of the chunks' keys."""
         if is_small(value) or len(encoded := codec.encode(value)) <= MAX_INLINE_BYTES:
             return None
+        return self.store_encoded(owner, encoded)
+
+    def store_encoded(self, owner: str, encoded: bytes) -> StoredValue:
+        """Stores JSON text of any size."""
         ref = hashlib.sha256(encoded).hexdigest()[:32]
         starts = range(0, len(encoded), _CHUNK_BYTES)
         for index, start in enumerate(starts):

@@ -4,7 +4,7 @@ from ..errors import NonRetryable, PayloadError, RetryAfter
 from ..worker.effects import CannotCollapse, Effects, Key, Put
 from .errors import detailed_error, run_error
 from .formats import MAX_DEPTH, RunError, Verdict, is_too_deep
-from .operations import AttemptPolicy
+from .operation import AttemptPolicy
 
 MAX_FUNCTION_KV = 40
 

@@ -26,9 +26,9 @@ export function mustWait(
 ): boolean {
   if (journal!.isFull) return true
   const ranges = record.backlog?.ranges ?? []
-  const awaited = operations.awaitedSignals
+  const awaited = operations.signals.awaited
   if (isRunning && awaited.has(name)) return ranges.some((range) => awaited.has(range.name))
-  const signals = operations.unconsumedSignals
+  const signals = operations.signals.unconsumed
   return (
     ranges.length > 0 ||
     signals.length >= maxUnconsumed.entries ||
@@ -54,7 +54,7 @@ export function addToBacklog(run: Run, entry: Entry): void {
 
 export function awaitedRanges({ record }: Run, operations: OperationTable): BacklogRange[] {
   if (!record.backlog?.ranges.length) return []
-  const awaited = operations.awaitedSignals
+  const awaited = operations.signals.awaited
   return record.backlog.ranges.filter(({ name }) => awaited.has(name))
 }
 

@@ -1,12 +1,12 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { ClientContext } from '../client/context.js'
+import { Kv } from '../client/kv.js'
 import type { Name } from '../client/message.js'
 import { QueueBuilder } from '../client/queue-builder.js'
 import { TimerBuilder } from '../client/timer.js'
 import { Transaction } from '../client/transaction.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
-import { sleep } from '../support/async.js'
 import { type Duration, toTimerMillis } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
@@ -38,7 +38,7 @@ import { ReplayCache } from './replay-cache.js'
 import { awaitReply } from './requests.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
-import { startWindowMillis } from './start-window.js'
+import { awaitTermination, StartWindow } from './start-window.js'
 import { Starter } from './starter.js'
 import { Turn } from './turn.js'
 
@@ -121,7 +121,8 @@ export class WorkflowClient<
     if (functions !== undefined) integerAtLeast(0, functions, 'functions')
     const { transport } = this.context
     const { queue, records, hints } = workflow.resources
-    const pool = new FunctionPool(concurrency, functions)
+    const pool = new FunctionPool(concurrency, functions, transport)
+    const clock = new BrokerClock(transport)
     const shared = {
       workflow,
       transport,
@@ -129,7 +130,8 @@ export class WorkflowClient<
       hints: new HintWatcher(hints, (id, hint) => pool.onHint(id, hint)),
       // Under the test broker every turn replays, which exposes code that is not deterministic.
       replays: new ReplayCache(transport.probe ? 0 : undefined),
-      clock: new BrokerClock(transport),
+      clock,
+      window: new StartWindow(clock),
     }
     const state = { ns: records, initial: undefined, forever: true }
     return this.createWorker(
@@ -179,7 +181,14 @@ export class WorkflowClient<
       .key(key)
       .partition(key)
       .payload({ type: 'schedule', name, input: stored, overlap })
-    await (cron === undefined ? timer.every(every!) : timer.cron(cron, timeZone)).ensure()
+    const recurring = cron === undefined ? timer.every(every!) : timer.cron(cron, timeZone)
+    await new Kv(this.context.transport).putIfAbsent(
+      this.workflow.resources.schedules,
+      name,
+      '',
+      forever,
+    )
+    await recurring.ensure()
   }
 
   /** Removes a schedule. The runs that it has started continue. */
@@ -231,11 +240,14 @@ export class WorkflowClient<
     id: Name,
     name: N,
     value?: StandardSchemaV1.InferInput<Signals[N]>,
-    { key = uuidV7(), ...options }: RequestOptions = {},
+    { key, ...options }: RequestOptions = {},
   ): Promise<unknown> {
     const timeoutMillis = toTimeout(options, 'request()')
-    const replyTo = toName(key, 'key')
+    let replyTo = toName(key ?? uuidV7(), 'key')
     if (!isId(replyTo)) throw new RangeError(`key must be text of 1 to ${limits.idBytes} bytes`)
+    // A run that has replaced another must not answer with that one's replies.
+    const generation = key !== undefined && (await this.#read(toRunId(id)))?.value.generation
+    if (generation) replyTo = `${generation}~${replyTo}`
     await this.#signal(id, name, value, replyTo, replyTo)
     return awaitReply(
       this.context.transport,
@@ -255,7 +267,7 @@ export class WorkflowClient<
   }
 
   /**
-   * Ends the run without calling its code, and cancels its children. It takes a second, after which
+   * Ends the run without calling its code, and cancels its children. Once it has returned,
    * no function of the run starts or commits.
    */
   async terminate(id: Name): Promise<void> {
@@ -263,7 +275,7 @@ export class WorkflowClient<
     await this.#push(key, { type: 'terminate' })
       .kv.put(this.workflow.resources.hints, key, 'terminate', forever)
       .commit()
-    await sleep(startWindowMillis)
+    await awaitTermination(this.context.transport, this.workflow.resources.records, key)
   }
 
   /** Replays the run's dead letters, restores its timers, and retries blocked code or failing functions now. */

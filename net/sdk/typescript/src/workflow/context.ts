@@ -5,7 +5,7 @@ import { truncateBytes } from '../support/text.js'
 import { toBackoff } from '../worker/options.js'
 import type { Step } from '../worker/step.js'
 import { type SignalSchemas, Workflow } from './definition.js'
-import { StepFailed } from './errors.js'
+import type { StepFailed } from './errors.js'
 import { isOperationName, limits, toStored, toTime } from './formats.js'
 import type { Replay } from './replay.js'
 
@@ -128,7 +128,7 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
   }
 
   /** Executes `fn` for each item, and resolves with each one's value or `StepFailed`, in order. */
-  async map<I, T>(
+  map<I, T>(
     name: string,
     items: Iterable<I>,
     fn: (item: I, step: WorkflowStep) => T,
@@ -138,22 +138,14 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
       throw new TypeError('ctx.map() needs a name, items and a function')
     if (integerAtLeast(1, concurrency, 'concurrency') > limits.pending)
       throw new RangeError(`concurrency must be at most ${limits.pending}`)
-    const policy = toPolicy(options)
-    const remaining = [...items].entries()
-    const results: (Awaited<T> | StepFailed)[] = []
-    const work = async () => {
-      for (const [index, item] of remaining) {
-        try {
-          const call = (step: WorkflowStep) => fn(item, step)
-          results[index] = await this.#replay.request<T>(name, { kind: 'run', fn: call, policy })
-        } catch (error) {
-          if (!(error instanceof StepFailed)) throw error
-          results[index] = error
-        }
-      }
-    }
-    await Promise.all(Array.from({ length: concurrency }, work))
-    return results
+    const list = [...items]
+    return this.#replay.request(name, {
+      kind: 'map',
+      fn: (index, step) => fn(list[index]!, step),
+      policy: toPolicy(options),
+      count: list.length,
+      concurrency,
+    })
   }
 
   /** Waits until `duration` after `ctx.now()`, without occupying a worker. */

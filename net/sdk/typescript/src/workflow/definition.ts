@@ -7,6 +7,7 @@ import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
 import { StagedStep, type StepKv } from '../worker/step.js'
 import type { WorkflowContext } from './context.js'
 import {
+  acceptKeysSignal,
   forever,
   isId,
   isSignalName,
@@ -29,6 +30,8 @@ export interface WorkflowOptions<Parsed, Input, Signals> {
   oldestVersion?: number
   /** How long an ended run is kept, and its id stays taken. Default `'7d'`. */
   retention?: Duration
+  /** Declares that concurrent branches never share the name of a function or child, so a restore blocks no run. */
+  distinctNames?: boolean
   input?: StandardSchemaV1<Input, Parsed>
   /** If present, other signals are rejected. */
   signals?: Signals
@@ -77,6 +80,8 @@ export class Workflow<
   /** @internal */
   readonly retentionSeconds: number
   /** @internal */
+  readonly distinctNames: boolean
+  /** @internal */
   readonly resources: Resources
   /** @internal The queue, with a schema that checks the input or value in an outgoing message. */
   readonly mailbox: QueueDefinition
@@ -100,7 +105,7 @@ export class Workflow<
       throw new TypeError('defineWorkflow() needs a name, options and a function')
     rejectUnknown(
       options,
-      ['version', 'oldestVersion', 'retention', 'input', 'signals'],
+      ['version', 'oldestVersion', 'retention', 'distinctNames', 'input', 'signals'],
       'defineWorkflow()',
     )
     this.name = name
@@ -112,6 +117,7 @@ export class Workflow<
       toSeconds(options.retention ?? '7d', 'retention'),
       'retention in seconds',
     )
+    this.distinctNames = options.distinctNames === true
     this.#input = options.input
     this.#signals = options.signals && new Map(Object.entries(options.signals))
     for (const signal of this.#signals?.keys() ?? []) this.assertSignal(signal)
@@ -154,7 +160,7 @@ export class Workflow<
       throw new TypeError(
         `a signal name must be text of 1 to ${limits.nameBytes} bytes without "|"`,
       )
-    if (this.#signals && !this.#signals.has(name))
+    if (this.#signals && !this.#signals.has(name) && name !== acceptKeysSignal)
       throw new TypeError(
         `unknown signal ${JSON.stringify(name)}; workflow "${this.name}" declares ${[...this.#signals.keys()].join(', ') || 'none'}`,
       )

@@ -8,7 +8,7 @@ export const limits = {
   valueBytes: 2 << 20,
   /** A larger value is stored in chunks. */
   inlineBytes: 32 << 10,
-  /** An input that waits in a timer must fit its payload. */
+  /** Of a timed or scheduled start. A schedule's input must fit its timer. */
   timedInputBytes: 1_000_000,
   progressBytes: 4 << 10,
   /** Leaves room for envelopes in the parsers of the broker and of every SDK. */
@@ -30,6 +30,10 @@ export const limits = {
 /** A record has this format only while it uses a feature that format 1 lacks. */
 export const recordFormat = 2
 export const workflowGroup = 'workflow'
+/** Continues a run that is blocked with `ambiguous_key`. The code never receives it. */
+export const acceptKeysSignal = 'queen:accept-keys'
+/** From this patch on, an abandoned `receive` takes no signal. */
+export const abandonmentPatch = 'queen:abandoned-receive'
 export const forever = { forever: true } as const
 
 /** Why an operation or a run failed, or why a run is blocked. */
@@ -93,6 +97,8 @@ export interface Parent {
   op: string
   /** The parent's uid with its origin in place of the message id. */
   origin?: string
+  /** The trace context of the parent's turns. */
+  traceparent?: string
 }
 
 /** A value, or where its chunks are. */
@@ -109,8 +115,10 @@ export interface Entry extends ValueHolder {
   signal?: string
   replyTo?: string
   cancel?: true
-  /** The functions whose earlier failure no longer counts. */
+  /** The first 128 of the functions whose failures no longer count. */
   retry?: string[]
+  /** The position of the first of those failures. */
+  retryFrom?: number
   op?: string
   error?: RunError
   ms?: number
@@ -161,6 +169,18 @@ export interface RunRecord extends RunStatus, ValueHolder {
   startAt?: number
   /** This queued record has replaced that of an ended run. */
   again?: true
+  /** How many ended runs with this id have been replaced. */
+  generation?: number
+  /** The chunks of the input, until `startAt`. */
+  input?: ValueHolder
+  /** The key version with which a client queued the run. An older hint is not meant for it. */
+  queuedVersion?: number
+  /** Such a hint has been deleted, and its messages are still to come. */
+  hadStaleHint?: true
+  /** The run has lost no history in a restore up to this time, or that loss was accepted. */
+  checkedAt?: number
+  /** Its ready functions wait for a worker's capacity, and no `continue` is under way. */
+  parked?: true
 }
 
 /** How an attempt ended. With `delayMs`, the function is retried. */
@@ -202,6 +222,7 @@ export interface Resources {
   replies: string
   schedules: string
   restarts: string
+  probe: string
 }
 
 export const resourcesOf = (workflow: string): Resources => ({
@@ -223,6 +244,7 @@ export const resourcesOf = (workflow: string): Resources => ({
   replies: `wf.${workflow}.replies`,
   schedules: `wf.${workflow}.schedules`,
   restarts: `wf.${workflow}.restarts`,
+  probe: `wf.${workflow}.probe`,
 })
 
 export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
@@ -244,7 +266,8 @@ export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
 /** The record that accompanies a start. `previous` holds early signals, or a run that has ended. */
 export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRecord): RunRecord {
   const record = { ...newRecord('queued'), startAt: at }
-  if (previous && hasEnded(previous)) record.again = true
+  if (previous && hasEnded(previous))
+    Object.assign(record, { again: true, generation: (previous.generation ?? 0) + 1 })
   else if (previous) Object.assign(record, previous, { status: 'queued' })
   if (at !== undefined || record.again || isLarger(input, limits.inlineBytes))
     record.format = recordFormat
@@ -338,6 +361,8 @@ type Fields = Record<string, unknown>
 type Check = (value: unknown) => boolean
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0
+/** The caller's key, after the run's generation. */
+const isReplyKey: Check = (value) => isText(value, limits.idBytes + 20)
 const fits: Check = (value) => {
   try {
     toStored(value, 'the value')
@@ -366,12 +391,13 @@ const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
         uid: isId,
         op: isId,
         origin: optional(isId),
+        traceparent: optional(isId),
       }),
     ),
     at: optional(isCount),
   },
   schedule: { name: isOperationName },
-  signal: { name: isSignalName, value: fits, replyTo: optional(isId) },
+  signal: { name: isSignalName, value: fits, replyTo: optional(isReplyKey) },
   cancel: {},
   terminate: {},
   continue: { uid: isId },

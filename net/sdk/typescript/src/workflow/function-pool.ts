@@ -1,8 +1,10 @@
+import type { Transport } from '../http/transport.js'
 import { sharedController, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
 import type { BackgroundWork } from '../worker/worker.js'
 import type { Attempt } from './attempt.js'
 import type { Hint } from './formats.js'
+import { ParkedRuns } from './parked-runs.js'
 
 export const functionsPerSlot = 16
 /** After this, a turn gives up its slot, which the results of tasks need too. */
@@ -11,6 +13,7 @@ const maxWaitMillis = 250
 /** Bounds the functions that one worker executes, in turns and as tasks. */
 export class FunctionPool implements BackgroundWork {
   readonly allowsTasks: boolean
+  readonly parked: ParkedRuns
   readonly #maxRuns: number
   readonly #byRun = new InFlight<string, Attempt[]>()
   readonly #tasks = new Map<Attempt, { id: string; ended: Promise<void> }>()
@@ -18,7 +21,8 @@ export class FunctionPool implements BackgroundWork {
   #free: number
   #released?: AbortController
 
-  constructor(concurrency: number, functions: number | undefined) {
+  constructor(concurrency: number, functions: number | undefined, transport: Transport) {
+    this.parked = new ParkedRuns(transport, (id) => this.capacity(id) > 0)
     this.allowsTasks = functions !== 0
     this.#free = functions || functionsPerSlot * concurrency
     this.#maxRuns = functions ? Infinity : concurrency
@@ -33,10 +37,15 @@ export class FunctionPool implements BackgroundWork {
     return this.#byRun.size < this.#maxRuns || this.#byRun.get(id) ? this.#free : 0
   }
 
-  /** Resolves when the run has capacity, or after a short time. */
+  /** Tasks can take any time, so a run must not wait for their places in its slot. */
+  mustPark(id: string): boolean {
+    return this.#tasks.size > 0 && this.capacity(id) === 0
+  }
+
+  /** Waits a short time for the functions of other turns. */
   async awaitCapacity(id: string): Promise<void> {
     const deadline = performance.now() + maxWaitMillis
-    while (this.capacity(id) === 0 && performance.now() < deadline)
+    while (this.capacity(id) === 0 && !this.mustPark(id) && performance.now() < deadline)
       await sleep(
         Math.max(1, deadline - performance.now()),
         (this.#released ??= sharedController()).signal,
@@ -71,6 +80,7 @@ export class FunctionPool implements BackgroundWork {
     this.#free++
     this.#released?.abort()
     this.#released = undefined
+    this.parked.wakeNext()
   }
 
   onHint(id: string, hint: Hint): void {
@@ -78,7 +88,8 @@ export class FunctionPool implements BackgroundWork {
   }
 
   busyWith(): string[] {
-    return [...this.#tasks].map(([{ op }, { id }]) => `${op} of run ${JSON.stringify(id)}`)
+    const tasks = [...this.#tasks].map(([{ op }, { id }]) => `${op} of run ${JSON.stringify(id)}`)
+    return this.parked.isEmpty ? tasks : [...tasks, 'runs that wait for capacity']
   }
 
   drained(): Promise<unknown> {
@@ -87,6 +98,7 @@ export class FunctionPool implements BackgroundWork {
 
   shutDown(): void {
     this.#graceOver.abort()
+    this.parked.clear()
     for (const attempt of this.#tasks.keys()) attempt.abort('shutdown')
   }
 }

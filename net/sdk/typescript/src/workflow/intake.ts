@@ -5,6 +5,7 @@ import { digest, originOf } from '../worker/identity.js'
 import { addToBacklog } from './backlog.js'
 import { Cancelled, toRunError } from './errors.js'
 import {
+  acceptKeysSignal,
   awaitsRetry,
   byteSize,
   type Entry,
@@ -51,13 +52,14 @@ export function takeIn(
   }
   if (hasEnded(record)) return awaitsRetry(record) ? takeWhileFailed(run, message, hint) : nothing
   if (hint === 'terminate' && record.status !== 'unstarted') return terminate(run)
-  // Replacing a run deletes its hint, so this message was meant for the previous run.
-  const isStale = record.status === 'unstarted' || (record.again && !hint)
+  // The hint of a message from before the client's start has been deleted.
+  const isStale = record.status === 'unstarted' || ((record.again ?? record.hadStaleHint) && !hint)
   switch (message.type) {
     case 'start':
       return start(run, message, envelope.replayOf?.messageId ?? envelope.id)
     case 'signal': {
       const { name, value, replyTo } = message
+      if (name === acceptKeysSignal) return acceptKeys(run)
       return signal(run, { at: run.at, signal: name, value, replyTo: replyTo ?? undefined })
     }
     case 'cancel':
@@ -65,7 +67,8 @@ export function takeIn(
     case 'terminate':
       return isStale ? nothing : terminate(run)
     default:
-      return message.uid === record.uid ? takeInternal(run, message, hint) : nothing
+      if (message.uid !== record.uid) return nothing
+      return record.input ? startIfDue(run) : takeInternal(run, message, hint)
   }
 }
 
@@ -88,15 +91,31 @@ function start(run: Run, message: MessageOf<'start'>, uid: string): Intake {
   try {
     toStored(input, 'the input', at ? limits.timedInputBytes : limits.valueBytes)
   } catch (error) {
-    run.start(uid, undefined, early)
+    run.start(uid, {}, early)
     run.end({ status: 'failed', error: toRunError('invalid_input', error) })
     return save
   }
   if (at && at > run.now()) {
-    run.postponeStart(message, at)
+    run.postponeStart(uid, input, at)
     return save
   }
-  run.start(uid, input, early)
+  run.start(uid, { value: input }, early)
+  return replay()
+}
+
+function startIfDue(run: Run): Intake {
+  const { startAt, input, tail } = run.record
+  if (startAt! > run.now()) {
+    run.setStartTimer()
+    return nothing
+  }
+  run.start(run.uid, input!, tail)
+  return replay()
+}
+
+function acceptKeys(run: Run): Intake {
+  if (run.record.error?.code !== 'ambiguous_key') return nothing
+  run.record.checkedAt = run.now()
   return replay()
 }
 

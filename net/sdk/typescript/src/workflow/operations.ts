@@ -1,121 +1,89 @@
-import type { AttemptPolicy, WorkflowStep } from './context.js'
+import type { WorkflowStep } from './context.js'
 import { Cancelled, LostRace } from './errors.js'
-import { type Entry, isOperationName, limits } from './formats.js'
+import { fanOut } from './fan-out.js'
+import { isOperationName, limits } from './formats.js'
+import { type FunctionRequest, Operation, type OperationRequest } from './operation.js'
+import { Receiver, SignalRouter } from './signal-router.js'
 
-export interface FunctionRequest {
-  kind: 'run'
-  fn: (step: WorkflowStep) => unknown
-  policy: AttemptPolicy
-  /** The first sleep to end among those that it races. */
-  deadline?: SleepRequest
-}
-
-interface SleepRequest {
-  kind: 'sleep'
-  until: number
-  /** Absent if it waits for a date. */
-  length?: number
-}
-
-export type OperationRequest =
-  | FunctionRequest
-  | SleepRequest
-  | { kind: 'receive'; signals: string[]; until?: number }
-  | { kind: 'call'; workflow: string; input: unknown }
-
-interface ArrivedSignal {
-  entry: Entry
-  /** What `receive` resolves with. */
-  value: unknown
-  position: number
+export interface MapRequest extends Pick<FunctionRequest, 'policy'> {
+  kind: 'map'
+  fn: (index: number, step: WorkflowStep) => unknown
+  count: number
+  concurrency: number
 }
 
 const ignore = () => undefined
 
-class Operation {
-  resolve!: (value: unknown) => void
-  reject!: (error: Error) => void
-  readonly promise = new Promise((resolve, reject) => {
-    this.resolve = resolve
-    this.reject = reject
-  })
-  /** Its position among the operations that have ended. */
-  endOrder = Infinity
-  consumed?: ArrivedSignal
-  /** Decides the races that it is part of. */
-  onEnd?: (() => void)[]
-
-  constructor(
-    readonly id: string,
-    readonly request: OperationRequest,
-  ) {}
-}
-
-/** The operations that one replay has requested, and the signals that wait for them. */
+/** The operations that one replay has requested. */
 export class OperationTable {
   /** In the order of their requests. */
   readonly open = new Map<string, Operation>()
+  readonly signals: SignalRouter
+  /** Of the journal entry that was delivered last. */
+  position = -1
+  /** Whether any operation has been `isOrderDependent`. */
+  hasBranches = false
   readonly #all: Operation[] = []
   /** By name. */
   readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
-  readonly #signals: ArrivedSignal[] = []
   #clock = 0
 
-  get unconsumedSignals(): Entry[] {
-    return this.#signals.map(({ entry }) => entry)
+  constructor(skipsAbandoned: () => boolean) {
+    this.signals = new SignalRouter(this, skipsAbandoned)
   }
 
   /** The open operations that may begin. Later ones wait until these have ended. */
-  get active(): Iterable<{ id: string; request: OperationRequest }> {
+  get active(): Iterable<Operation> {
     if (this.open.size <= limits.pending) return this.open.values()
     const operations = this.open.values()
     return Array.from({ length: limits.pending }, () => operations.next().value!)
-  }
-
-  get awaitedSignals(): Set<string> {
-    const names = new Set<string>()
-    for (const { request } of this.open.values())
-      if (request.kind === 'receive') for (const name of request.signals) names.add(name)
-    return names
   }
 
   wasRequested(id: string): boolean {
     return this.open.has(id) || this.#all.findLast((operation) => operation.id === id) !== undefined
   }
 
-  add(name: string, request: OperationRequest): Promise<unknown> {
-    let counts = this.#occurrences.get(name)
-    if (!counts) {
-      if (!isOperationName(name))
-        throw new TypeError(
-          `the name of ctx.${request.kind}() must be text of 1 to ${limits.nameBytes} bytes`,
-        )
-      this.#occurrences.set(name, (counts = { run: 0, sleep: 0, receive: 0, call: 0 }))
-    }
-    const operation = new Operation(`${request.kind}:${name}#${++counts[request.kind]}`, request)
-    this.#all.push(operation)
-    this.open.set(operation.id, operation)
+  add(name: string, request: OperationRequest | MapRequest): Promise<unknown> {
+    if (request.kind === 'map') return this.#addMap(name, request)
+    const id = `${request.kind}:${name}#${++this.#countsOf(name, request.kind)[request.kind]}`
+    const operation =
+      request.kind === 'receive' ? new Receiver(id, request) : new Operation(id, request)
+    if (operation instanceof Receiver) this.signals.addReceiver(operation)
+    else if (request.kind !== 'sleep') this.#noteBranches(operation)
+    this.begin(operation)
     return operation.promise
   }
 
-  /** Does nothing if the operation has ended. */
+  begin(operation: Operation): void {
+    operation.position = this.position
+    this.#all.push(operation)
+    this.open.set(operation.id, operation)
+  }
+
+  /** Applies the journal entry of an open operation. */
   end(id: string, value: unknown, error?: Error): void {
-    const operation = this.open.get(id)
-    if (!operation) return
-    this.open.delete(id)
+    const operation = this.open.get(id)!
+    if (operation instanceof Receiver) this.signals.timeOut(operation)
+    else this.finish(operation, value, error)
+  }
+
+  /** Does nothing if the operation has ended. */
+  finish(operation: Operation, value: unknown, error?: Error): void {
+    if (operation.hasEnded) return
+    this.open.delete(operation.id)
     operation.endOrder = this.#clock++
     if (error) {
       // The code may await it in a later turn, or never.
       operation.promise.catch(ignore)
       operation.reject(error)
     } else operation.resolve(value)
-    operation.onEnd?.forEach((decide) => decide())
+    operation.onEnd?.forEach((listener) => listener(value, error))
   }
 
   cancelAll(): void {
-    for (const { id, request } of this.open.values())
-      if (request.kind !== 'run' || request.policy.cancellable)
-        this.end(id, undefined, new Cancelled())
+    for (const operation of [...this.open.values(), ...this.signals.parked])
+      if (operation.request.kind !== 'run' || operation.request.policy.cancellable)
+        this.finish(operation, undefined, new Cancelled())
   }
 
   /** A function that is retried gets its whole time again. */
@@ -125,38 +93,19 @@ export class OperationTable {
       request.deadline.until = now + request.deadline.length
   }
 
-  addSignal(entry: Entry, value: unknown): void {
-    this.#signals.push({ entry, value, position: this.#clock++ })
-  }
-
-  /** Gives the oldest awaited signal to its earliest `receive`. Returns whether there was one. */
-  matchSignal(): boolean {
-    if (this.#signals.length === 0) return false
-    const receivers = new Map<string | undefined, Operation>()
-    for (const operation of [...this.open.values()].reverse())
-      if (operation.request.kind === 'receive')
-        for (const name of operation.request.signals) receivers.set(name, operation)
-    const index = this.#signals.findIndex(({ entry }) => receivers.has(entry.signal))
-    if (index < 0) return false
-    const signal = this.#signals.splice(index, 1)[0]!
-    const receiver = receivers.get(signal.entry.signal)!
-    receiver.consumed = signal
-    this.end(receiver.id, signal.value)
-    return true
-  }
-
   race<T>(promises: readonly Promise<unknown>[]): Promise<{ index: number; value: T }> {
     const rivals = promises.flatMap(
       (promise) => this.#all.findLast((operation) => operation.promise === promise) ?? [],
     )
     if (rivals.length === 0 || rivals.length < promises.length)
       throw new TypeError(
-        'ctx.race() needs the promises that ctx.run, sleep, receive or call returned',
+        'ctx.race() needs the promises that ctx.run, map, sleep, receive or call returned',
       )
     const [deadline] = rivals
       .flatMap(({ request }) => (request.kind === 'sleep' ? request : []))
       .sort((a, b) => a.until - b.until)
     for (const { request } of rivals) if (request.kind === 'run') request.deadline ??= deadline
+    for (const rival of rivals) if (rival instanceof Receiver) rival.observers.attached++
     const result = new Promise<{ index: number; value: T }>((resolve, reject) => {
       let decided = false
       const decide = () => {
@@ -179,10 +128,46 @@ export class OperationTable {
   }
 
   #lose(operation: Operation): void {
-    this.end(operation.id, undefined, new LostRace(operation.id))
-    if (!operation.consumed) return
-    this.#signals.push(operation.consumed)
-    this.#signals.sort((a, b) => a.position - b.position)
-    operation.consumed = undefined
+    this.finish(operation, undefined, new LostRace(operation.id))
+    if (operation instanceof Receiver) this.signals.returnSignal(operation)
+  }
+
+  /** Numbers all items at once, so that no key depends on which ones end first. */
+  #addMap(name: string, { fn, policy, count, concurrency }: MapRequest): Promise<unknown> {
+    const first = (this.#countsOf(name, 'map').run += count) - count + 1
+    const whole = new Operation<FunctionRequest>(`map:${name}`, { kind: 'run', fn: ignore, policy })
+    const itemAt = (index: number) =>
+      new Operation(`run:${name}#${first + index}`, {
+        kind: 'run',
+        fn: (step: WorkflowStep) => fn(index, step),
+        policy,
+        get deadline() {
+          return whole.request.deadline
+        },
+      })
+    this.#noteBranches(whole)
+    this.#all.push(whole)
+    fanOut(this, whole, count, concurrency, itemAt)
+    return whole.promise
+  }
+
+  #countsOf(name: string, call: string): Record<OperationRequest['kind'], number> {
+    let counts = this.#occurrences.get(name)
+    if (counts) return counts
+    if (!isOperationName(name))
+      throw new TypeError(
+        `the name of ctx.${call}() must be text of 1 to ${limits.nameBytes} bytes`,
+      )
+    this.#occurrences.set(name, (counts = { run: 0, sleep: 0, receive: 0, call: 0 }))
+    return counts
+  }
+
+  /** An open operation from an earlier entry belongs to a branch that could have come first. */
+  #noteBranches(operation: Operation): void {
+    for (const oldest of this.open.values()) {
+      if (oldest instanceof Receiver && oldest.observers.areGone) continue
+      if (oldest.position < this.position) operation.isOrderDependent = this.hasBranches = true
+      return
+    }
   }
 }

@@ -1,7 +1,7 @@
 import type { Message } from '../client/message.js'
 import { addToBacklog, awaitedRanges, mustWait, takeFromBacklog } from './backlog.js'
 import { toRunError } from './errors.js'
-import type { Entry } from './formats.js'
+import { abandonmentPatch, type Entry, limits } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { stopsFunctions } from './hints.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
@@ -9,8 +9,8 @@ import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
+import { findAmbiguity } from './restore-guard.js'
 import type { Run } from './run.js'
-import { renewWindow, windowFrom } from './start-window.js'
 import type { TurnContext } from './turn.js'
 import { withValues } from './values.js'
 
@@ -43,6 +43,8 @@ export class Progression {
   #replay!: Replay
   #hasExecuted = false
   #expiries = 0
+  #hasCheckedKeys = false
+  #ambiguity?: Outcome
 
   constructor(
     private readonly context: TurnContext,
@@ -54,7 +56,7 @@ export class Progression {
   ) {}
 
   get #outcome(): Outcome {
-    const { outcome } = this.#replay
+    const outcome = this.#ambiguity ?? this.#replay.outcome
     return outcome.status === 'running' && this.run.journal!.isFull ? journalFull : outcome
   }
 
@@ -95,15 +97,17 @@ export class Progression {
       await replay.deliver([run.append({ at: run.now(), cancel: true })])
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
+    if (replay.operations.hasBranches) await this.#checkKeys()
     const ready = plan.mayExecute ? this.#readyFunctions() : []
-    if (ready.length > 0) {
-      const { pool, hints, clock } = this.context
+    if (ready.length > 0 && !this.context.pool.mustPark(run.id)) {
+      const { pool, hints, window } = this.context
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
-      const messageTime = clock.toLocal(run.at)
-      const startBy = windowFrom(messageTime) ?? (await renewWindow(run, messageTime))
+      const startBy =
+        window.current(run) ?? (await window.renew(run, this.message.leaseId!, this.send))
       if (pool.capacity(run.id) > 0 && !stopsFunctions(hints.get(run.id), record.cancelled)) {
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
         this.#hasExecuted = true
+        if (record.parked) pool.parked.delete(run.id)
         let results: Entry[] = []
         try {
           const ended = await batch.start(ready, startBy)
@@ -116,6 +120,7 @@ export class Progression {
       }
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
+    if (replay.operations.hasBranches) await this.#checkKeys()
     const droppedAll = !run.hasTask || (await this.#dropTasks())
     const restarts = replay.outcome.status === 'restarting'
     const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
@@ -150,13 +155,28 @@ export class Progression {
     await this.#replay.restore(entries, record)
   }
 
+  /** An operation that is pending has its number for good. */
+  async #checkKeys(): Promise<void> {
+    const { run } = this
+    if (this.#hasCheckedKeys || this.context.workflow.distinctNames) return
+    if (this.#outcome.status !== 'running' || run.record.cancelling) return
+    const operation = [...this.#replay.operations.active].find(
+      ({ id, isOrderDependent }) => isOrderDependent && !run.pending(id),
+    )
+    if (!operation) return
+    this.#hasCheckedKeys = true
+    const error = await findAmbiguity(run, operation.id, this.send)
+    this.#ambiguity = error && { status: 'blocked', error }
+  }
+
   /** If the run cannot be retried, it fails again, and its record gets the reason. */
   async #dropFailures(): Promise<void> {
     const replay = this.#replay
     const { outcome } = replay
     if (outcome.status !== 'failed' || !outcome.error.op || replay.retryObstacle(outcome.error.op))
       return
-    this.run.append({ at: this.run.now(), retry: replay.latestFailures })
+    const retry = replay.latestFailures.slice(0, limits.pending)
+    this.run.append({ at: this.run.now(), retry, retryFrom: replay.failuresFrom })
     replay.close()
     await this.#restore()
   }
@@ -275,7 +295,7 @@ export class Progression {
     if (record.cancelling) return hasReplied
     if (outcome.status === 'running') {
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
-      return isComplete && (hasSuccessor || !run.hasReadyFunction)
+      return isComplete && (hasSuccessor || !run.hasReadyFunction || this.#park())
     }
     if (!hasReplied) return false
     if (outcome.status === 'restarting') {
@@ -289,12 +309,23 @@ export class Progression {
     return true
   }
 
+  /** Returns false if the ready functions need not wait for tasks. */
+  #park(): boolean {
+    const { pool } = this.context
+    if (!pool.mustPark(this.run.id)) return false
+    this.run.park()
+    pool.parked.add(this.run, this.message.traceId ?? undefined)
+    return true
+  }
+
   #recordPatches(): void {
     const { record } = this.run
     const { patches } = this.#replay
     if (!patches || patches.size === record.patches?.length) return
+    const added = [...patches.keys()].slice(record.patches?.length)
     record.patches = [...patches]
-    record.patchVersion = this.context.workflow.version
+    if (added.some((name) => name !== abandonmentPatch))
+      record.patchVersion = this.context.workflow.version
     record.extended = true
   }
 
@@ -304,7 +335,11 @@ export class Progression {
     const { record, journal } = run
     const replay = this.#replay
     const isWorthKeeping = record.pages > 0 || run.hasReadyFunction || run.hasTask
-    const keeps = replay.outcome.status === 'running' && isWorthKeeping && run.markJournal()
+    const keeps =
+      record.status === 'running' &&
+      replay.outcome.status === 'running' &&
+      isWorthKeeping &&
+      run.markJournal()
     run.save()
     if (!keeps) return replay.close()
     const page = record.tail.length > 0 ? record.pages : record.pages - 1

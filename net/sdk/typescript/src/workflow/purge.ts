@@ -1,7 +1,6 @@
-import { route } from '../http/path.js'
 import { hasEnded, type MessageOf } from './formats.js'
 import { pageKeys } from './journal.js'
-import type { Send } from './reads.js'
+import { listKeys, type Send } from './reads.js'
 import type { Run } from './run.js'
 
 const keysPerTurn = 50
@@ -19,20 +18,8 @@ export async function purge(run: Run, message: MessageOf<'purge'>, send: Send): 
     for (const key of pageKeys(uid, kept, pages)) step.kv.delete(resources.journal, key)
     if (kept > 0 || prefix) run.send({ ...message, pages: kept })
   } else if (prefix) {
-    const scan = {
-      op: 'getPrefix',
-      ns: resources.values,
-      prefix,
-      limit: keysPerTurn,
-      keysOnly: true,
-    }
-    const { results } = await send<{ results: [{ rows: { key: string }[]; truncated: boolean }] }>({
-      method: 'POST',
-      path: route`/kv`,
-      expects: 'results',
-      body: { operations: [scan] },
-    })
-    for (const { key } of results[0].rows) step.kv.delete(resources.values, key)
-    if (results[0].truncated) run.send(message)
+    const { rows, truncated } = await listKeys(send, resources.values, prefix, keysPerTurn)
+    for (const { key } of rows) step.kv.delete(resources.values, key)
+    if (truncated) run.send(message)
   }
 }

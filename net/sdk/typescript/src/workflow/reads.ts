@@ -22,6 +22,21 @@ export function valueReader(transport: Transport, options: Partial<Request> = {}
 /** Sends a request that is safe to repeat, on behalf of a turn. */
 export type Send = <T>(request: Request) => Promise<T>
 
+interface KeyPage {
+  rows: { key: string }[]
+  truncated: boolean
+}
+
+export async function listKeys(send: Send, ns: string, prefix: string, limit: number): Promise<KeyPage> {
+  const { results } = await send<{ results: [KeyPage] }>({
+    method: 'POST',
+    path: route`/kv`,
+    expects: 'results',
+    body: { operations: [{ op: 'getPrefix', ns, prefix, limit, keysOnly: true }] },
+  })
+  return results[0]
+}
+
 const outageMillis = 1000
 
 /** Outlasts outages until `signal` aborts. */

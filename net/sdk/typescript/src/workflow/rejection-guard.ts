@@ -1,6 +1,7 @@
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
 import { InFlight } from '../support/in-flight.js'
+import { stopWatching, watchRaces } from './observers.js'
 
 /** The promises that have settled, by the scope of the replay that is guarded. */
 const guarded = new InFlight<unknown, Promise<unknown>[]>()
@@ -19,12 +20,14 @@ export function guardRejections(onRejection: (error: unknown) => void): () => vo
   if (!scope) return () => undefined
   const settled: Promise<unknown>[] = []
   guarded.set(scope, settled)
+  if (!stopHook) watchRaces()
   stopHook ??= promiseHooks.onSettled((promise) => {
     guarded.get(handlerScope.getStore())?.push(promise)
   }) as () => void
   return () => {
     guarded.delete(scope)
     if (guarded.size === 0) {
+      stopWatching()
       stopHook?.()
       stopHook = undefined
     }

@@ -12,9 +12,18 @@ import {
   toResultError,
   toRunError,
 } from './errors.js'
-import { type Entry, limits, type RunError, type RunRecord, toStored } from './formats.js'
+import {
+  abandonmentPatch,
+  type Entry,
+  limits,
+  type RunError,
+  type RunRecord,
+  toStored,
+} from './formats.js'
 import { whenIdle } from './idle.js'
-import { type OperationRequest, OperationTable } from './operations.js'
+import { countObservers } from './observers.js'
+import type { OperationRequest } from './operation.js'
+import { type MapRequest, OperationTable } from './operations.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
 
@@ -64,23 +73,28 @@ function outcomeOfError(error: unknown): Outcome {
   return blocked('error', error)
 }
 
-/** Omits the failures that a later `retry` entry has dropped. The other entries keep their positions. */
-function withoutRetried(entries: readonly Entry[]): readonly Entry[] {
+/** `retried` stands for a failure of that function which no longer counts. */
+type ReplayEntry = Entry & { retried?: string }
+
+/** Replaces the failures that a later `retry` entry has dropped. */
+function withoutRetried(entries: readonly Entry[]): readonly ReplayEntry[] {
   if (!entries.some(({ retry }) => retry)) return entries
-  const retried = new Map<string | undefined, number>()
-  entries.forEach(({ retry }, position) => retry?.forEach((op) => retried.set(op, position)))
-  return entries.map((entry, position) =>
-    position < (retried.get(entry.op) ?? 0)
-      ? { at: entry.at, shouldRestart: entry.shouldRestart }
-      : entry,
-  )
+  const kept: ReplayEntry[] = [...entries]
+  let from = Infinity
+  for (let position = entries.length - 1; position >= 0; position--) {
+    const { at, op, error, retryFrom = Infinity, shouldRestart } = entries[position]!
+    from = Math.min(from, retryFrom)
+    if (position >= from && error && op?.startsWith('run:'))
+      kept[position] = { at, shouldRestart, retried: op }
+  }
+  return kept
 }
 
 type StoredRun = Pick<RunRecord, 'pending'> & Partial<RunRecord>
 
 /** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
 export class Replay {
-  readonly operations = new OperationTable()
+  readonly operations = new OperationTable(() => this.#applies(abandonmentPatch))
   readonly requests = new Requests(() => this.#assertInCode('reply() or reject()'))
   /** By name, the position of the entry from which each patch applies. */
   patches?: Map<string, number>
@@ -90,9 +104,9 @@ export class Replay {
   exception: unknown
   /** The functions that have failed since the code last requested an operation. */
   latestFailures: string[] = []
+  /** The position of the first of them. */
+  failuresFrom = 0
   #failedBesideChild = false
-  /** Of the entry that was delivered last. */
-  #position = -1
   /** Nothing has followed from the entries at this position and later. */
   firstNew = 0
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
@@ -129,7 +143,7 @@ export class Replay {
   /** What a restart must keep. */
   get carriedEntries(): Entry[] {
     return [
-      ...this.operations.unconsumedSignals,
+      ...this.operations.signals.unconsumed,
       ...(this.#missedCancel ? [this.#missedCancel] : []),
     ]
   }
@@ -152,10 +166,12 @@ export class Replay {
     const expected = Object.keys(pending)
     const hasActed = expected.length > 0 || cancelled || cancelling || entries.at(-1)?.retry
     this.firstNew =
-      this.#position + 1 + (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
+      this.operations.position +
+      1 +
+      (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
     if (status === 'blocked' && blockedAt !== undefined) {
       const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
-      this.firstNew = Math.max(blockedAt, this.#position + 1 + lastResult)
+      this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
     this.patches = patches && new Map(patches)
     const { oldestVersion } = this.workflow
@@ -175,7 +191,7 @@ export class Replay {
     return Promise.resolve()
   }
 
-  request<T>(name: string, request: OperationRequest): Promise<T> {
+  request<T>(name: string, request: OperationRequest | MapRequest): Promise<T> {
     this.#assertInCode(`ctx.${request.kind}()`)
     if (this.#phase !== 'delivering') {
       this.#block('idle', strayAwait)
@@ -195,12 +211,17 @@ export class Replay {
 
   patched(name: string): boolean {
     this.#assertInCode('ctx.patched()')
-    const position = this.patches?.get(name)
-    if (position !== undefined) return position <= this.#position
-    if (this.#position < this.firstNew) return false
-    if ((this.patches ??= new Map()).size >= limits.patches)
+    if (!this.patches?.has(name) && (this.patches?.size ?? 0) >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
-    this.patches.set(name, this.#position)
+    return this.#applies(name)
+  }
+
+  #applies(name: string): boolean {
+    const position = this.patches?.get(name)
+    if (position !== undefined) return position <= this.operations.position
+    if (this.operations.position < this.firstNew) return false
+    this.patches ??= new Map()
+    this.patches.set(name, this.operations.position)
     return true
   }
 
@@ -249,7 +270,7 @@ export class Replay {
       let next = 0
       let releaseGuard: (() => void) | undefined
       const advance = () => {
-        if (this.#outcome || !this.operations.matchSignal()) {
+        if (this.#outcome || !this.operations.signals.match()) {
           if (next === entries.length) {
             this.#phase = 'paused'
             releaseGuard?.()
@@ -277,6 +298,7 @@ export class Replay {
   }
 
   #guard(): () => void {
+    if (this.operations.signals.hasReceivers) countObservers()
     return guardRejections((error) => this.#noteRejection(error))
   }
 
@@ -285,13 +307,13 @@ export class Replay {
     if (outcomeOfError(error).status === 'blocked') this.branchError = error
   }
 
-  #apply(entry: Entry, value: unknown): void {
+  #apply(entry: ReplayEntry, value: unknown): void {
     const { op, error } = entry
     this.shouldRestart ||= entry.shouldRestart ?? false
-    this.#position++
+    this.operations.position++
     if (op) this.#expectRequested(op)
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
-    if (entry.signal) this.operations.addSignal(entry, this.requests.toSignal(entry, value))
+    if (entry.signal) this.operations.signals.addSignal(entry, this.requests.toSignal(entry, value))
     if (entry.cancel && this.#outcome) this.#missedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at
@@ -299,11 +321,12 @@ export class Replay {
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.operations.cancelAll()
     else if (entry.start) this.#call(value)
+    else if (entry.retried) this.operations.open.get(entry.retried)?.onRetry?.()
     else entry.retry?.forEach((id) => this.operations.renewDeadline(id, entry.at))
   }
 
   #noteFailure(op: string): void {
-    this.latestFailures.push(op)
+    if (this.latestFailures.push(op) === 1) this.failuresFrom = this.operations.position
     for (const { request } of this.operations.active)
       this.#failedBesideChild ||= request.kind === 'call'
   }

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import type { Headers } from '../client/message.js'
 import { backoffMillis } from '../http/retry.js'
 import { encodeAccepted } from '../support/json.js'
 import type { StagedStep } from '../worker/step.js'
@@ -26,12 +27,14 @@ import {
   type Verdict,
 } from './formats.js'
 import { Journal, paginate } from './journal.js'
-import type { OperationRequest, OperationTable } from './operations.js'
+import type { OperationRequest } from './operation.js'
+import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
 import { replyKey } from './requests.js'
 import { type Indexed, updateIndex } from './run-index.js'
 import { ValueWriter } from './values.js'
 
+const queuedFields = ['startAt', 'input', 'again', 'queuedVersion', 'hadStaleHint'] as const
 const horizonMillis = 90 * 86_400_000
 const replyExpiry = { ttlSeconds: 3600 }
 const keptAttempts = { count: 10, bytes: 12 << 10 }
@@ -41,6 +44,8 @@ const maxTaskCrashes = 3
 const maxCarriedPages = 36
 /** For so many restarts, the latest entries before them stay readable. */
 const keptRestarts = 10
+/** When another worker may take a parked run. The delay grows with the wait. */
+const parkMillis = { min: 1000, max: 30_000 }
 
 /** The transitions of a run's record, each with the messages, timers and keys that it stages. No I/O. */
 export class Run {
@@ -50,6 +55,10 @@ export class Run {
   /** Absent until it is loaded. */
   journal?: Journal
   clock?: Now
+  /** The `performance.now()` before this turn extended its lease, if it has. */
+  extendedAt = -Infinity
+  /** The trace context of the turn's message. Passing it on makes the turns' spans siblings. */
+  headers?: Headers
   readonly #indexed: Indexed
   readonly #cancelledChildren: { ns: string; id: string }[] = []
   #appended = false
@@ -109,19 +118,15 @@ export class Run {
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
-  start(uid: string, input: unknown, carried: Entry[]): void {
+  start(uid: string, input: ValueHolder, carried: Entry[]): void {
     const { record } = this
     const at = Math.max(this.at, this.journal?.last?.at ?? 0)
-    const first: Entry = { at, start: true, value: input }
+    const first: Entry = { at, start: true, ...input }
     if (isOpen(record) && carried.length > 0) first.carried = carried.length
     const { version } = this.workflow
     Object.assign(record, { uid, cancelled: false, status: 'running', version, pages: 0, tail: [] })
-    record.patches =
-      record.patchVersion =
-      record.replied =
-      record.startAt =
-      record.again =
-        undefined
+    record.patches = record.patchVersion = record.replied = undefined
+    this.#leaveQueue()
     record.startedAt ??= at
     this.journal = new Journal()
     this.append(first)
@@ -129,10 +134,18 @@ export class Run {
       this.append({ ...entry, at, shouldRestart: undefined, mark: undefined })
   }
 
-  /** Has a timer deliver the start again, at its time or at the broker's horizon. */
-  postponeStart(message: MessageOf<'start'>, startAt: number): void {
-    Object.assign(this.record, { status: 'queued', startAt, again: undefined })
-    this.#setTimer(`start:${this.id}`, message, startAt - this.now())
+  /** Stores the input outside the timer, so that `resume` can replace a timer that is lost. */
+  postponeStart(uid: string, value: unknown, startAt: number): void {
+    this.#leaveQueue()
+    const input = this.values.store(uid, { value }, 0)
+    Object.assign(this.record, { uid, startAt, input, extended: true, checkedAt: this.at })
+    this.setStartTimer()
+  }
+
+  /** It fires at the start's time, or at the broker's horizon. */
+  setStartTimer(): void {
+    const message = { type: 'retry', uid: this.uid }
+    this.#setTimer(`start:${this.id}`, message, this.record.startAt! - this.now())
   }
 
   /** Does nothing more than fits the turn. The next turn's replay then asks for it again. */
@@ -153,7 +166,7 @@ export class Run {
       { number, uid, omitted: this.journal!.length - latest.length, entries: latest },
       { ttlSeconds: this.workflow.retentionSeconds },
     )
-    this.start(`${this.firstUid}.${number}`, input, carried)
+    this.start(`${this.firstUid}.${number}`, { value: input }, carried)
   }
 
   /** Takes up a failed run that a client has queued again. */
@@ -206,6 +219,14 @@ export class Run {
 
   continue(): void {
     this.send({ type: 'continue', uid: this.uid })
+  }
+
+  /** Replaces `continue` while the worker has no capacity for the ready functions. */
+  park(): void {
+    const waitedMillis = this.now() - this.journal!.last!.at
+    const delayMillis = Math.min(parkMillis.max, Math.max(parkMillis.min, waitedMillis))
+    this.record.parked = true
+    this.schedule({ type: 'continue', uid: this.uid }, delayMillis)
   }
 
   /** Applies the end of an attempt. Returns the entry to append, unless the function executes again. */
@@ -316,9 +337,8 @@ export class Run {
     const { record } = this
     if (!this.#abandonExcept()) return false
     if (record.parent && !this.budget.trySpend(0, byteSize(value))) return false
-    if (record.startAt !== undefined)
-      this.step.cancel(this.resources.queue.name, `start:${this.id}`)
-    record.cancelling = record.startAt = record.again = undefined
+    this.#leaveQueue()
+    if (record.cancelling) record.cancelling = undefined
     Object.assign(record, this.store({ value }), {
       status,
       error: error ?? null,
@@ -331,9 +351,14 @@ export class Run {
   reportToParent(value: unknown): void {
     const { parent, error } = this.record
     if (!parent) return
-    const { workflow, id, uid, op } = parent
+    const { workflow, id, uid, op, traceparent } = parent
     const outcome = error ? { error: { code: error.code, message: error.message } } : { value }
-    this.send({ type: 'result', uid, op, ...outcome }, workflow, id)
+    this.send(
+      { type: 'result', uid, op, ...outcome },
+      workflow,
+      id,
+      traceparent ? { traceparent } : undefined,
+    )
   }
 
   /** Beyond the broker's horizon, the message carries the rest of the delay. */
@@ -346,9 +371,15 @@ export class Run {
     )
   }
 
-  send(message: RunMessage, workflow?: string, partition = this.id): void {
+  send(
+    message: RunMessage,
+    workflow?: string,
+    partition = this.id,
+    headers = workflow ? undefined : this.headers,
+  ): void {
     this.step.push(workflow ? resourcesOf(workflow).queue : this.resources.queue.name, message, {
       partition,
+      headers,
     })
   }
 
@@ -419,7 +450,7 @@ export class Run {
       if (!this.budget.trySpend(0, byteSize(request.input))) return false
       pending[op] = { since, child: request.workflow }
       const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
-      const parent = { workflow: this.workflow.name, id, uid, op, origin }
+      const parent = { workflow: this.workflow.name, id, uid, op, origin, ...this.headers }
       this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
     } else if (request.kind !== 'run' && request.until !== undefined) {
       if (!this.budget.trySpend(0, 0, 1)) return false
@@ -432,6 +463,10 @@ export class Run {
   /** Returns false if some are left for the next turn. While the code runs, tasks need `dropTask`. */
   #abandonExcept(open?: ReadonlyMap<string, unknown>): boolean {
     this.#unblock()
+    if (this.record.parked) {
+      this.record.parked = undefined
+      this.#cancelTimer('continue')
+    }
     for (const [op, { child, task, until }] of Object.entries(this.record.pending)) {
       if (open && (open.has(op) || task)) continue
       if (!this.budget.trySpend(task ? 1 : 0, 0, 1)) return false
@@ -441,6 +476,13 @@ export class Run {
       delete this.record.pending[op]
     }
     return true
+  }
+
+  #leaveQueue(): void {
+    const { record } = this
+    if (record.startAt !== undefined)
+      this.step.cancel(this.resources.queue.name, `start:${this.id}`)
+    for (const field of queuedFields) if (field in record) record[field] = undefined
   }
 
   #revokePermit(op: string): void {
@@ -474,7 +516,7 @@ export class Run {
 
   #setTimer(key: string, payload: object, delayMillis: number): void {
     const delay = `${Math.max(0, Math.min(delayMillis, horizonMillis))}ms`
-    this.step.schedule(this.resources.queue.name, key, payload, { delay })
+    this.step.schedule(this.resources.queue.name, key, payload, { delay, headers: this.headers })
   }
 
   #cancelTimer(suffix: string): void {

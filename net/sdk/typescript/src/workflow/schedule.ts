@@ -41,8 +41,12 @@ export async function startScheduled(
   const { transactionId } = message.replayOf ?? message
   const due = /@([\dT:.-]{26}Z)$/.exec(transactionId)?.[1] ?? message.createdAt
   const id = `${name}@${due.slice(0, 'YYYY-MM-DDThh:mm:ss.sss'.length)}Z`
-  const previousId = overlap ? undefined : await step.kv.get<string>(schedules, name)
-  const previous = previousId && ((await read(records, previousId)) as RunRecord | undefined)
+  // The commit depends on this read, so no run starts after `unschedule`.
+  const previousId = await step.kv.get<string>(schedules, name)
+  if (previousId === undefined)
+    return `skipped ${JSON.stringify(id)}, because its schedule has been removed`
+  const previous =
+    !overlap && previousId && ((await read(records, previousId)) as RunRecord | undefined)
   if (previous && !hasEnded(previous))
     return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(previousId)} is ${previous.status}`
   const existing = await step.kv.get<RunRecord>(records, id)

@@ -1,43 +1,99 @@
 // Keeps a function from starting after `terminate` has returned, whatever the hint watch has seen.
 //
-// `terminate` returns one window after its commit, so a turn may start functions for one window after
-// any moment at which the run was not terminated. The creation of its message is such a moment, since
-// an earlier `terminate` would precede it in the partition. Only an older message costs a read.
+// A turn may start functions for one window after a read that found no termination, and only while
+// it holds the lease. So `terminate` can return once a turn has ended the run, or else after one window.
+import { backoffMillis } from '../http/retry.js'
+import type { Transport } from '../http/transport.js'
+import { sleep } from '../support/async.js'
 import { keyId } from '../worker/effects.js'
-import type { RunRecord } from './formats.js'
-import { readKey } from './reads.js'
+import type { BrokerClock } from './broker-clock.js'
+import { hasEnded, type RunRecord } from './formats.js'
+import { listKeys, readKey, readRow, type Send } from './reads.js'
 import type { Run } from './run.js'
 
-export const startWindowMillis = 1000
+const windowMillis = 1000
 /** Leaves the turn time to start its functions. */
 const maxAgeMillis = 700
 /** A broker that always responds more slowly must not stall the run. */
 const maxReads = 3
+const maxListedHints = 100
+const maxListings = 100
 
 /** The window's end, unless too little of it is left. All times are those of `performance.now()`. */
-export const windowFrom = (time: number): number | undefined =>
-  performance.now() - time < maxAgeMillis ? time + startWindowMillis : undefined
+const windowFrom = (time: number): number | undefined =>
+  performance.now() - time < maxAgeMillis ? time + windowMillis : undefined
 
-/** Another worker may then have ended the run, and deleted its hint. */
-const mayHaveLostLease = ({ step }: Run, messageTime: number): boolean =>
-  performance.now() + maxAgeMillis - messageTime > step.host.worker.settings.leaseSeconds * 1000
-
-/** Resolves with the end of a new window, which has passed if the run is terminated. */
-export async function renewWindow(run: Run, messageTime: number): Promise<number> {
-  const read = (ns: string) => readKey(run.step.host.worker.reader, keyId(ns, run.id))
-  for (let reads = 0; reads < maxReads; reads++) {
-    const sentAt = performance.now()
-    const [hint, stored] = await Promise.all([
-      read(run.resources.hints),
-      mayHaveLostLease(run, messageTime) ? read(run.resources.records) : undefined,
-    ])
-    if (hint.value === 'terminate' || isOver(run, stored?.value as RunRecord | undefined))
-      return -Infinity
-    const end = windowFrom(sentAt)
-    if (end) return end
-  }
-  return Infinity
+/** The hints of the runs whose ids begin with one character. A scan needs a prefix. */
+interface Listing {
+  sentAt: number
+  /** Absent until the response, and if there are too many. */
+  ids?: Set<string>
+  settled?: Promise<unknown>
 }
 
-const isOver = ({ firstUid }: Run, stored: RunRecord | undefined): boolean =>
-  stored?.status === 'cancelled' || stored?.uid?.startsWith(firstUid) === false
+const prefixOf = ({ id }: Run): string => String.fromCodePoint(id.codePointAt(0)!)
+
+/** Lets the turns of one worker share lists of the hints, so that most need no read. */
+export class StartWindow {
+  readonly #listings = new Map<string, Listing>()
+
+  constructor(private readonly clock: BrokerClock) {}
+
+  /** The end of the window, unless the turn must call `renew`. */
+  current(run: Run): number | undefined {
+    const listing = this.#listings.get(prefixOf(run))
+    const isClear = listing?.ids?.has(run.id) === false && !this.#mayLoseLease(run)
+    return isClear ? windowFrom(listing.sentAt) : undefined
+  }
+
+  /** Resolves with the end of a new window, which has passed if no function may start. */
+  async renew(run: Run, leaseId: string, send: Send): Promise<number> {
+    const { reader, settings } = run.step.host.worker
+    if (!this.#mayLoseLease(run)) await this.#list(run, send)
+    let end = this.current(run)
+    for (let reads = 0; !end && reads < maxReads; reads++) {
+      const sentAt = performance.now()
+      const [hint, holdsLease] = await Promise.all([
+        readKey(reader, keyId(run.resources.hints, run.id)),
+        !this.#mayLoseLease(run) || this.clock.read(send, leaseId, settings.leaseSeconds),
+      ])
+      end = hint.value === 'terminate' || !holdsLease ? -Infinity : windowFrom(sentAt)
+    }
+    return end ?? Infinity
+  }
+
+  /** A lease begins after its message was created. */
+  #mayLoseLease({ at, extendedAt, step }: Run): boolean {
+    const age = performance.now() - Math.max(extendedAt, this.clock.toLocal(at))
+    return age + windowMillis > step.host.worker.settings.leaseSeconds * 1000
+  }
+
+  async #list(run: Run, send: Send): Promise<void> {
+    const prefix = prefixOf(run)
+    const latest = this.#listings.get(prefix)
+    if (latest && windowFrom(latest.sentAt)) return void (await latest.settled)
+    if (this.#listings.size >= maxListings) this.#listings.clear()
+    const listing: Listing = { sentAt: performance.now() }
+    this.#listings.set(prefix, listing)
+    const read = listKeys(send, run.resources.hints, prefix, maxListedHints).then((page) => {
+      if (!page.truncated) listing.ids = new Set(page.rows.map(({ key }) => key))
+    })
+    // An error belongs to this turn. The others then read their own hints.
+    listing.settled = Promise.allSettled([read])
+    await read
+  }
+}
+
+/** Call it after a termination has committed. If the reads fail, the window passes instead. */
+export async function awaitTermination(
+  transport: Transport,
+  ns: string,
+  id: string,
+): Promise<void> {
+  const signal = AbortSignal.timeout(windowMillis)
+  for (let polls = 1; !signal.aborted; polls++) {
+    const row = await readRow<RunRecord>(transport, ns, id, { signal }).catch(() => undefined)
+    if (row && hasEnded(row.value)) return
+    await sleep(backoffMillis(4, 250, polls, 0), signal)
+  }
+}

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { Message } from '../client/message.js'
+import type { Headers, Message } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { backoffMillis } from '../http/retry.js'
 import { sleep } from '../support/async.js'
@@ -36,7 +36,7 @@ export class Task {
   readonly #address: { uid: string; op: string; task: string }
   readonly #permitId: KeyId
   readonly #hintId: KeyId
-  readonly #headers = withTraceHeaders(undefined)
+  readonly #headers?: Headers
   /** The latest reads of the permit and the hint. */
   readonly #fences = new Map<KeyId, StoredKey>()
   #result?: AttemptResult
@@ -44,12 +44,13 @@ export class Task {
 
   constructor(
     private readonly attempt: Attempt,
-    { uid, id, resources, step }: Run,
+    { uid, id, resources, step, headers }: Run,
     private readonly message: Message,
     private readonly send: Send,
     private readonly graceOver: AbortSignal,
   ) {
     this.#host = step.host
+    this.#headers = withTraceHeaders(headers)
     this.#address = { uid, op: attempt.op, task: this.token }
     this.#permitId = keyId(resources.tasks, `${uid}:${attempt.op}`)
     this.#hintId = keyId(resources.hints, id)

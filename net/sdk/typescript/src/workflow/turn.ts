@@ -26,11 +26,12 @@ import { type HintWatcher, stopsFunctions } from './hints.js'
 import { takeIn } from './intake.js'
 import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
-import { type ReadValue, type Send, sendUntilAborted } from './reads.js'
+import { readKey, type ReadValue, type Send, sendUntilAborted } from './reads.js'
 import type { ReplayCache } from './replay-cache.js'
 import { Reporter } from './reporter.js'
 import { Run } from './run.js'
 import { startScheduled } from './schedule.js'
+import type { StartWindow } from './start-window.js'
 import { loadValue } from './values.js'
 
 /** What the turns of one worker share. */
@@ -40,6 +41,7 @@ export interface TurnContext {
   replays: ReplayCache
   pool: FunctionPool
   clock: BrokerClock
+  window: StartWindow
   transport: Transport
 }
 
@@ -70,6 +72,8 @@ export class Turn {
     if (record.format > recordFormat)
       throw new RetryAfter('1s', needsNewerWorker(record, workflow.version))
     this.#run = new Run(workflow, id, copyRecord(record), Date.parse(createdAt), step)
+    const traceparent = message.headers?.traceparent
+    if (traceparent && isId(traceparent)) this.#run.headers = { traceparent }
     this.#reporter = new Reporter(transport.log, workflow.name, id)
   }
 
@@ -99,6 +103,8 @@ export class Turn {
     let hint: unknown
     if (ownsHint) hint = await step.kv.get(resources.hints, id)
     else if (context.hints.mayHave(id)) hint = await this.#read(resources.hints, id)
+    if (record.status === 'queued' && !record.uid && payload.type !== 'start')
+      hint = await this.#dropIfStale(hint)
     // A termination calls no code, so a worker of any version can apply it.
     if (payload.type !== 'terminate' && hint !== 'terminate') {
       const reason = needsNewerWorker(record, context.workflow.version)
@@ -109,7 +115,11 @@ export class Turn {
     }
     if (stops && record.status === 'unstarted') await this.#queueIfStalled()
     const { leaseSeconds } = step.host.worker.settings
-    run.clock ??= await context.clock.read(this.#send, message.leaseId!, leaseSeconds)
+    if (!run.clock) {
+      const sentAt = performance.now()
+      run.clock = await context.clock.read(this.#send, message.leaseId!, leaseSeconds)
+      if (run.clock) run.extendedAt = sentAt
+    }
     await this.#apply(payload, hint)
     // A hint stays until it has had its effect, and a cancellation never deletes a termination.
     const isApplied =
@@ -147,14 +157,32 @@ export class Turn {
     // While a hint is stored, its message is still to come.
     const awaitsCancel = !cancels && stopsFunctions(hint, record.cancelled)
     return {
-      reopened: record.status === 'queued' && record.uid !== null,
+      reopened: record.status === 'queued' && record.uid !== null && !record.input,
       isRetry: payload.type === 'retry' && !payload.op,
       isCancel: payload.type === 'cancel',
       mayExecute: !waits && !awaitsCancel,
       hasSuccessor:
         awaitsCancel ||
-        (waits && !cancels && record.status === 'running' && this.#run.hasReadyFunction),
+        (waits &&
+          !cancels &&
+          !record.parked &&
+          record.status === 'running' &&
+          this.#run.hasReadyFunction),
     }
+  }
+
+  /** A hint from before the client queued the run was meant for an id that had none. */
+  async #dropIfStale(hint: unknown): Promise<unknown> {
+    const { id, record, resources, step } = this.#run
+    const read = (ns: string) => readKey(step.host.worker.reader, keyId(ns, id))
+    record.queuedVersion ??= (await read(resources.records)).version
+    if (!hint) return hint
+    const current = await step.kv.get(resources.hints, id)
+    if (!current || (await read(resources.hints)).version >= record.queuedVersion) return current
+    step.kv.delete(resources.hints, id)
+    record.hadStaleHint = true
+    this.#run.save()
+    return undefined
   }
 
   async #startScheduled(payload: MessageOf<'schedule'>): Promise<void> {

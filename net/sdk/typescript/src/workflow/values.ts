@@ -22,8 +22,8 @@ export class ValueWriter {
   }
 
   /** Replaces a large `value` with `stored`, in a copy. `owner` is the prefix of the chunks' keys. */
-  store<T extends ValueHolder>(owner: string, holder: T): T {
-    if (!isLarger(holder.value, limits.inlineBytes)) return holder
+  store<T extends ValueHolder>(owner: string, holder: T, inlineBytes = limits.inlineBytes): T {
+    if (!isLarger(holder.value, inlineBytes)) return holder
     const json = Buffer.from(encode(holder.value))
     const ref = createHash('sha256').update(json).digest('hex').slice(0, 32)
     const chunks = Math.ceil(json.length / chunkBytes)

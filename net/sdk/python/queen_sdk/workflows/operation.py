@@ -1,0 +1,106 @@
+"""What the code can request, and the future that it gets for a request."""
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, TypeAlias
+
+from ..worker.options import Backoff
+from .loop import OrderedFuture
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptPolicy:
+    """The options of `ctx.run`."""
+
+    attempts: float
+    backoff: Backoff
+    timeout_ms: int
+    cancellable: bool
+
+
+@dataclass(slots=True)
+class Function:
+    """A request of `ctx.run`."""
+
+    kind: ClassVar[str] = "run"
+    function: Callable[..., Any]
+    policy: AttemptPolicy
+    # The arguments before and after the step.
+    before: tuple[Any, ...] = ()
+    after: tuple[Any, ...] = ()
+    # The first sleep to end among those that it races.
+    deadline: "Sleep | None" = None
+
+
+@dataclass(slots=True)
+class Sleep:
+    """A request of `ctx.sleep`."""
+
+    kind: ClassVar[str] = "sleep"
+    until: int
+    # None if it waits for a date.
+    length_ms: int | None = None
+
+
+@dataclass(slots=True)
+class Receive:
+    """A request of `ctx.receive`."""
+
+    kind: ClassVar[str] = "receive"
+    signals: Sequence[str]
+    until: int | None
+
+
+@dataclass(slots=True)
+class Call:
+    """A request of `ctx.call`."""
+
+    kind: ClassVar[str] = "call"
+    workflow: str
+    input: Any
+
+
+OperationRequest: TypeAlias = Function | Sleep | Receive | Call
+
+
+@dataclass(slots=True)
+class Map:
+    """A request of `ctx.map`."""
+
+    kind: ClassVar[str] = "map"
+    function: Function
+    items: Sequence[Any]
+    concurrency: int
+
+
+class Operation(OrderedFuture):
+    """Its table sets the first three fields."""
+
+    id: str
+    request: OperationRequest
+    # The table's open operations.
+    open: dict[str, OperationRequest]
+    end_order = math.inf
+    # The position of the journal entry that led to the request.
+    position = 0
+    # Another branch could have taken its number, had that branch's operation ended first.
+    is_order_dependent = False
+    # They decide the races that it is part of, and advance its `ctx.map`.
+    on_end: tuple[Callable[[], None], ...] = ()
+    # Called in place of a failure that a retry has dropped.
+    on_retry: Callable[[], None] | None = None
+    # The open items, if it is a `ctx.map`.
+    items: Sequence["Operation"] = ()
+
+    @property
+    def has_ended(self) -> bool:
+        """Unlike `done`, which the code calls, it takes no signal."""
+        return super().done()
+
+    def cancel(self, msg: Any = None) -> bool:
+        """Ends the operation, so that the `receive` of a cancelled task swallows no signal."""
+        self.open.pop(self.id, None)
+        for item in self.items:
+            item.cancel()
+        return super().cancel(msg)

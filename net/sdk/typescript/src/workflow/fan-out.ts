@@ -1,0 +1,53 @@
+import { LostRace, StepFailed } from './errors.js'
+import type { Operation } from './operation.js'
+import type { OperationTable } from './operations.js'
+
+/** Keeps `concurrency` items of a `ctx.map` open, and ends `whole` with their results. */
+export function fanOut(
+  table: OperationTable,
+  whole: Operation,
+  count: number,
+  concurrency: number,
+  itemAt: (index: number) => Operation,
+): void {
+  const results: unknown[] = []
+  const running = new Set<Operation>()
+  const retried: Operation[] = []
+  let next = 0
+
+  function create(index: number): Operation {
+    const item = itemAt(index)
+    item.isOrderDependent = whole.isOrderDependent && index < concurrency
+    item.onEnd = [
+      (value, error) => {
+        running.delete(item)
+        if (error && !(error instanceof StepFailed)) return table.finish(whole, undefined, error)
+        results[index] = error ?? value
+        fill()
+      },
+    ]
+    // The journal has the items that followed the failure, so this one must give up its place.
+    item.onRetry = () => {
+      running.delete(item)
+      table.open.delete(item.id)
+      retried.push(item)
+      fill()
+    }
+    return item
+  }
+
+  function fill(): void {
+    while (running.size < concurrency) {
+      const item = next < count ? create(next++) : retried.shift()
+      if (!item) break
+      running.add(item)
+      table.begin(item)
+    }
+    if (running.size === 0) table.finish(whole, results)
+  }
+
+  whole.onEnd = [
+    () => running.forEach((item) => table.finish(item, undefined, new LostRace(item.id))),
+  ]
+  fill()
+}
