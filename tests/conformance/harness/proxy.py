@@ -198,7 +198,11 @@ class Proxy:
                     if response is DROP:
                         return
                     if response is None:
+                        # A watch takes no lease, and stays half-closed until its timeout.
+                        if request.target.endswith("/kv/watch"):
+                            self._relaying.discard(client)
                         _relay(request, client, upstream)
+                        self._relaying.add(client)
                     else:
                         client.sendall(response.raw)
                     request.finished = True
