@@ -265,7 +265,6 @@ LACKING_IN = {
 # What a driver cannot exercise although no public name shows it: {feature: {driver: reason}}.
 RUNTIME_LIMITS = {
     "event.blocked": {"blocking": "Each handler has a thread, so there is no event loop to block."},
-    "silent node": {"go": "A request leaves a frozen node only at its timeout."},
     "read during a commit": {
         "cpp": "A partition uses one connection, so a read waits for the partition's commit. "
         "That time does not count against the handler's timeout.",

@@ -146,6 +146,5 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 	for _, call := range commits {
 		call.repeated = call.repeated || steps.uncertain
 	}
-	response.Next.recovered = steps.uncertain
 	return response, err
 }

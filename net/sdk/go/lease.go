@@ -42,7 +42,10 @@ func startLease(e *engine, leased *batch, partitions [][]*rawMessage) {
 		l.runs = append(l.runs, run)
 	}
 	e.poller.work.Add(1)
-	go l.keep(ctx, leased.recovered)
+	for _, run := range l.runs {
+		go l.admit(run)
+	}
+	go l.keep(ctx)
 }
 
 func (l *lease) admit(run *partitionRun) {
@@ -76,14 +79,12 @@ func (l *lease) admit(run *partitionRun) {
 	e.poller.partitionDone()
 }
 
-// keep starts the partitions, and renews the lease. A recovered lease is renewed first.
-func (l *lease) keep(ctx context.Context, recovered bool) {
-	held := !recovered || l.renew(ctx)
-	for _, run := range l.runs {
-		go l.admit(run)
-	}
-	for held && sleep(ctx, l.length/3-time.Since(l.renewedAt)) {
-		held = l.renew(ctx)
+// keep renews the lease until it has ended or is lost.
+func (l *lease) keep(ctx context.Context) {
+	for sleep(ctx, l.length/3-time.Since(l.renewedAt)) {
+		if !l.renew(ctx) {
+			return
+		}
 	}
 }
 

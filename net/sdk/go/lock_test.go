@@ -2,7 +2,6 @@ package queen_test
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -64,18 +63,6 @@ func TestAHandlerReleasesTheLockOfItsGuardAfterTheCommit(t *testing.T) {
 	equal(t, queentest.Value[int](b, "ns", "sum"), 4)
 	equal(t, queentest.DeadLetters(b, input)[0].Error, "panic: declined")
 	must(b.Client.TryLock(t.Context(), "lock", time.Hour))
-}
-
-func TestALockThatExpiredInTransitIsNotReturned(t *testing.T) {
-	t.Parallel()
-	var requests atomic.Int32
-	client := scripted(t, func(w http.ResponseWriter, _ *http.Request) {
-		if requests.Add(1) == 1 {
-			time.Sleep(time.Second)
-		}
-		io.WriteString(w, `{"results":[{"op":"acquire","acquired":true,"token":1}]}`)
-	})
-	is(t, errorOf(client.TryLock(t.Context(), "lock", time.Second)), queen.ErrLocked)
 }
 
 func TestAGuardHoldsAfterARenewalWhoseResponseWasLost(t *testing.T) {

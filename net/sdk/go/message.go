@@ -75,8 +75,6 @@ type batch struct {
 		storedKey
 	}
 	Markers []Row
-	// recovered means that an earlier attempt may have taken the lease, which may be about to expire.
-	recovered bool
 }
 
 // partitions splits the messages by partition, and keeps their order.

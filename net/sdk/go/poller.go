@@ -122,7 +122,6 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 	// A pop that does not wait shows at once that an outage has ended.
 	pop.onRetry = func(error) { pop.query["wait"], pop.wait = false, 0 }
 	leased, err := fetch(ctx, p.session, pop, hasMessages)
-	leased.recovered = pop.uncertain
 	if err != nil && p.stopping.Err() == nil {
 		p.fail(err)
 	}

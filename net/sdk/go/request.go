@@ -90,7 +90,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		case ctx.Err() != nil:
 			return contextError(ctx)
 		case err == errMoved:
-			r.uncertain, plan.node = true, c.router.first(time.Now())
+			plan.node = c.router.first(time.Now())
 			continue
 		case refresh:
 			continue

@@ -139,7 +139,6 @@ def test_a_worker_leaves_a_stopping_node_without_waiting(connect, broker, nodes,
     assert nodes[0].count("pop") > 0
 
 
-@pytest.mark.feature("silent node")
 def test_requests_leave_a_silent_node_before_their_timeout(
     connect, broker, nodes, queue, out, gate
 ):
