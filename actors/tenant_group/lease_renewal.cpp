@@ -9,8 +9,7 @@ namespace queen::actors {
 // A repeat can arrive after its client has received the batch through another
 // one, and has extended the lease.
 bool lease_renewal::could_shorten_lease() const {
-  if (parts_.locks.is_in_use(attempt_.request_id))
-    return true;
+
   const auto& store = *parts_.context->store;
   const auto found = find_leased_batch(*parts_.context, attempt_);
   const auto* batch = found ? std::get_if<domain::pop_reply>(&*found) : nullptr;
@@ -33,6 +32,12 @@ bool lease_renewal::could_shorten_lease() const {
 }
 
 bool lease_renewal::run_slice() {
+  const auto& lease = attempt_.request_id;
+  if (!parts_.locks.drain(lease)) {
+    parts_.locks.wait(
+      lease, [self = shared_from_this()] { self->parts_.work.submit(self); });
+    return true;
+  }
   auto respond = on_reply([context = parts_.context, attempt = attempt_,
                            client = std::move(client_)](domain::reply reply) {
     if (!std::holds_alternative<error>(reply))
@@ -44,7 +49,7 @@ bool lease_renewal::run_slice() {
     respond(domain::extend_reply{});
     return true;
   }
-  const auto& lease = attempt_.request_id;
+
   const auto extension =
     std::make_shared<const domain::extend_lease>(domain::extend_lease{
       attempt_.tenant, to_string(lease), attempt_.lease_seconds});

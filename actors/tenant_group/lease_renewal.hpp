@@ -8,13 +8,15 @@
 
 namespace queen::actors {
 
-class lease_renewal : public sliced_task {
+class lease_renewal : public sliced_task,
+                      public std::enable_shared_from_this<lease_renewal> {
 public:
   struct dependencies {
     context_ptr context;
     transaction_planner& planner;
     transaction_launcher& launcher;
     row_locks& locks;
+    work_queue& work;
   };
 
   /// `attempt` has the lease's id as its request id.

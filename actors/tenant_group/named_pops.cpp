@@ -77,7 +77,8 @@ void named_pops::take_over(const domain::pop& earlier,
     on_reply([this, earlier, client = std::move(client)](domain::reply reply) {
       if (std::holds_alternative<error>(reply))
         return client(std::move(reply));
-      work_.submit(std::make_shared<lease_renewal>(parts_, earlier, client));
+      parts_.work.submit(
+        std::make_shared<lease_renewal>(parts_, earlier, client));
     });
   log_.append({lease_record(lease, lease)},
               holding({locks_.pin(lease)}, std::move(on_applied)),

@@ -17,9 +17,8 @@ namespace queen::actors {
 class named_pops {
 public:
   named_pops(const lease_renewal::dependencies& parts, pop_router& router,
-             leader_log& log, work_queue& work)
-    : parts_(parts), router_(router), log_(log), work_(work),
-      locks_(parts.locks) {}
+             leader_log& log)
+    : parts_(parts), router_(router), log_(log), locks_(parts.locks) {}
 
   /// Passes the pop to the router, unless it is a repeat.
   void serve(const pop_ptr& pop, domain::reply_to client,
@@ -51,7 +50,6 @@ private:
   lease_renewal::dependencies parts_;
   pop_router& router_;
   leader_log& log_;
-  work_queue& work_;
   row_locks& locks_;
   std::map<domain::uuid, waiting_pop> waiting_;  // by request id
   std::map<domain::uuid, domain::uuid> running_; // request ids by name

@@ -292,6 +292,8 @@ void sequencer::execute(const domain::extend_lease& command, request received) {
     if (named_pops_.is_taken_over(*lease))
       return received.client(domain::extend_reply{});
   }
+  if (lease && keys_.is_locked(*lease))
+    return wait_for(*lease, std::move(received));
   if (lease)
     received.client = holding({keys_.pin(*lease)}, std::move(received.client));
   launcher_.launch(planner_.plan_extension(share_command(received, command),

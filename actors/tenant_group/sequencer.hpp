@@ -106,7 +106,7 @@ private:
   flow_admin flows_;
   pop_router pops_;
   named_pops named_pops_{
-    {context_, planner_, launcher_, keys_}, pops_, log_, work_};
+    {context_, planner_, launcher_, keys_, work_}, pops_, log_};
   step_runner steps_;
   job_admin jobs_{{self_, context_, log_, pops_, work_, keys_}};
   cleanup_gate cleanups_{

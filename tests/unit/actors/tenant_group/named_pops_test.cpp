@@ -58,7 +58,10 @@ TEST_CASE_METHOD(named_client, "named pop: a repeat renews the lease") {
   const auto first = take();
   for (int repeat = 0; repeat < 3; ++repeat) {
     advance(9s);
-    CHECK(take().lease_id == first.lease_id);
+    const auto repeated = begin(attempt());
+    if (repeat == 0)
+      begin(release_of(first));
+    CHECK(finish<pop_reply>(repeated).lease_id == first.lease_id);
   }
 }
 
