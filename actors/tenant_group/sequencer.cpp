@@ -159,22 +159,23 @@ std::optional<domain::uuid> sequencer::reserve(request& received) {
              : job_locks{*cancellation}.blocking_key(keys_);
   }
   const auto group_key = group_change_key(command);
-  if (group_key)
-    for (const auto& needed : {*group_key, lock_key::cleanup()})
-      if (keys_.is_locked(needed))
-        return needed;
+  if (group_key && keys_.is_locked(*group_key))
+    return group_key;
+  // A seek can be long, so each of its parts waits for the janitor itself.
+  const bool pins_cleanup =
+    group_key && !std::holds_alternative<domain::move_group>(command);
+  if (pins_cleanup && keys_.is_locked(lock_key::cleanup()))
+    return lock_key::cleanup();
   if (const auto key = deletion_key(command, queues_)) {
     if (!keys_.drain(*key))
       return key;
     lock_until_reply(*key, received);
   }
-  if (group_key) {
+  if (group_key)
     lock_until_reply(*group_key, received);
-    // A seek can be long, so each of its parts has a pin of its own.
-    if (!std::holds_alternative<domain::move_group>(command))
-      received.client =
-        holding({keys_.pin(lock_key::cleanup())}, std::move(received.client));
-  }
+  if (pins_cleanup)
+    received.client =
+      holding({keys_.pin(lock_key::cleanup())}, std::move(received.client));
   return std::nullopt;
 }
 
