@@ -86,6 +86,9 @@ private:
   candidate_loader candidates_{*context_, identity_, subscription_, stored_,
                                state_};
   std::vector<serve_pop> before_subscription_;
+  // It comes through the tenant group, and may overtake the applier's
+  // notification of the subscription.
+  std::optional<subscription_changed> early_change_;
   pop_server pops_{{self_, *context_, tenant_group_, identity_, subscription_,
                     state_, candidates_}};
   label_watchers watchers_{self_, state_};
@@ -244,6 +247,7 @@ void consumer_group_impl::store_subscription(subscription_tracker::write effect,
 }
 
 void consumer_group_impl::on_subscribed(const applied_entry* entry) {
+  const auto change = std::exchange(early_change_, std::nullopt);
   if (!entry) {
     subscription_.rejected();
     for (auto& pop : std::exchange(before_subscription_, {})) {
@@ -254,6 +258,8 @@ void consumer_group_impl::on_subscribed(const applied_entry* entry) {
     }
     return;
   }
+  for (const auto& stored : entry->groups)
+    subscription_.on_stored(stored.group);
   subscription_.created(entry->index);
   // A policy makes it collect candidates before it knows where it starts.
   if (state_.flow())
@@ -262,9 +268,13 @@ void consumer_group_impl::on_subscribed(const applied_entry* entry) {
     pops_.open(std::move(pop));
     run_actions();
   }
+  if (change && change->index > entry->index)
+    handle(*change);
 }
 
 void consumer_group_impl::handle(const subscription_changed& event) {
+  if (subscription_.creating())
+    early_change_ = event;
   auto unchanged = subscription_.current();
   if (unchanged && event.subscription)
     unchanged->paused = event.subscription->paused;

@@ -81,6 +81,12 @@ void subscription_tracker::created(uint64_t index) {
     subscription_->since_index = index;
 }
 
+void subscription_tracker::on_stored(const domain::group_record& stored) {
+  if (subscription_ && subscription_->created_at == stored.created_at &&
+      subscription_->since_index == 0)
+    subscription_ = with_start_of(stored, std::move(*subscription_));
+}
+
 void subscription_tracker::rejected() {
   creating_ = false;
   subscription_.reset();

@@ -40,6 +40,8 @@ public:
   /// `created`, because the entry's index defines which messages are new.
   domain::put_group create(const domain::pop& first, domain::time_us now);
   void created(uint64_t index);
+  /// Takes the start that apply has stored, which may be that of a seek.
+  void on_stored(const domain::group_record& stored);
   void rejected();
   /// The deletion of this queue is in the log, but may not have applied.
   void ignore_rows_of(domain::queue_id deleted) { deleted_queue_ = deleted; }

@@ -64,5 +64,11 @@ inline constexpr format_level sliced_timer_cleanup = 8;
 inline constexpr format_level principal = 9;
 /// Named pops and `onceField`.
 inline constexpr format_level pop_hints = 9;
+/// A first pop keeps the start of a seek that precedes it in the log.
+inline constexpr format_level keeps_seek_start = 9;
+/// Earlier versions would boot a fork as an ordinary node.
+inline constexpr format_level fork_marker = 9;
+/// Retention visits a dead job again once its last dead letter is gone.
+inline constexpr format_level relists_dead_jobs = 9;
 
 } // namespace queen::feature

@@ -1,5 +1,6 @@
 #include "actors/node/archive/archive_restore.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/archive/archive_replay.hpp"
 #include "actors/node/archive/archive_settings.hpp"
@@ -9,9 +10,6 @@
 namespace queen::actors {
 
 namespace {
-
-/// Earlier versions would boot a fork as an ordinary node.
-constexpr format_level fork_marker_level = 9;
 
 /// The cursor as if its batch had not been delivered.
 domain::cursor_record without_delivery(domain::cursor_record row) {
@@ -59,7 +57,7 @@ restore_archive(const restore_wiring& wiring,
   std::vector<persistence::archive_position> ends;
   restore_plan plan;
   plan.groups = catalog.groups();
-  plan.level = is_fork ? fork_marker_level : first_level;
+  plan.level = is_fork ? feature::fork_marker : first_level;
   plan.prepare = [&]() -> result<void> {
     if (!is_fork)
       return {};

@@ -3,6 +3,8 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
+
 namespace queen::actors {
 
 using namespace domain;
@@ -113,7 +115,7 @@ result<void> survey_partitions(apply_context& context, queue_id queue,
   return {};
 }
 
-constexpr format_level keeps_dead_jobs = 9;
+constexpr format_level keeps_dead_jobs = feature::relists_dead_jobs;
 
 } // namespace
 
@@ -187,7 +189,7 @@ result<void> account_dead_letter(apply_context& context, queue_id queue,
   // Retention has kept a dead job for its dead letters, and may have put off
   // its next visit for up to an hour.
   if (count == 0 && head->row.listed > head->row.last_at &&
-      context.batch.level >= keeps_dead_jobs)
+      context.batch.level >= feature::relists_dead_jobs)
     context.batch.move_retention(*head, head->row.last_at);
   context.batch.heads.mark_changed(*head);
   update_idle_index(context, *head);

@@ -3,6 +3,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/former_groups.hpp"
@@ -83,15 +84,19 @@ result<void> apply_effect(apply_context& context, const put_group& effect) {
   auto& batch = context.batch;
   const auto row_key =
     key::group(effect.tenant, effect.group.queue, effect.group.group);
+  const auto stored = batch.level >= feature::keeps_subscription
+                        ? read_row<group_record>(batch.rows.store(), row_key)
+                        : std::nullopt;
   // A consumer group may store its subscription again while a pause or a new
   // filter is in flight. The stored row is then the newer one.
-  if (batch.level >= feature::keeps_subscription)
-    if (auto stored = read_row<group_record>(batch.rows.store(), row_key);
-        stored && stored->created_at == effect.group.created_at)
-      return {};
+  if (stored && stored->created_at == effect.group.created_at)
+    return {};
   if (batch.level >= feature::former_groups)
     former_groups::forget(batch.rows, effect.tenant, effect.group);
   auto group = effect.group;
+  if (batch.level >= feature::keeps_seek_start && stored &&
+      awaits_first_pop(stored))
+    group = with_start_of(*stored, std::move(group));
   // The leader does not know the index of an entry that it proposes.
   if (group.mode == subscription_mode::from_new && group.since_index == 0)
     group.since_index = context.out.index;

@@ -1,6 +1,6 @@
 // How the leader pauses and seeks consumer groups.
 
-#include "tests/unit/actors/diagnostics/test_node.hpp"
+#include "tests/unit/actors/tenant_group/slow_node.hpp"
 
 namespace subscription_admin_test {
 
@@ -122,6 +122,23 @@ TEST_CASE(
   else
     CHECK(entries > 4 * partition_count / limit);
   CHECK(consume(node) == 0);
+}
+
+TEST_CASE_METHOD(slow_node,
+                 "race: a first pop keeps the start of a seek in flight") {
+  push("q", {"old"});
+  auto seek = command_for_queue<move_group>();
+  seek.group = "g";
+  seek.to = group_target::time;
+  begin(seek);
+  begin(pushes("q", {"new"}));
+  auto first = pop_of_group("g");
+  first.mode = subscription_mode::from_new;
+  first.partitions = 2;
+  CHECK(finish<pop_reply>(begin(first)).partitions.size() == 2);
+  const auto stored = read_row<group_record>(
+    node().store(0), key::group(default_tenant(), "q", "g"));
+  CHECK(stored.value().mode != subscription_mode::from_new);
 }
 
 } // namespace subscription_admin_test
