@@ -25,7 +25,8 @@ struct follow_up {
 
   place partition = place::dropped;
   domain::time_us at = 0;
-  bool ends_pop = false; // the pop claims no further partitions
+  bool ends_pop = false;      // the pop claims no further partitions
+  bool awaits_commit = false; // so the pop must not hold back the next sync
 };
 
 namespace claims {
@@ -62,7 +63,9 @@ inline follow_up follow_up_of(const claim_again&, domain::time_us) {
 struct lease_busy {};
 inline follow_up follow_up_of(const lease_busy&, domain::time_us now) {
   constexpr domain::time_us typical_commit_us = 1000;
-  return {place::delayed, now + typical_commit_us};
+  return {.partition = place::delayed,
+          .at = now + typical_commit_us,
+          .awaits_commit = true};
 }
 
 /// Another lease or a delay lasts until then. The time may have passed when the
@@ -107,6 +110,10 @@ inline follow_up follow_up_after(const claim_outcome& outcome,
   return std::visit(
     [now](const auto& known) { return claims::follow_up_of(known, now); },
     outcome);
+}
+
+inline bool awaits_commit(const claim_outcome& outcome) {
+  return follow_up_after(outcome, 0).awaits_commit;
 }
 
 } // namespace queen::actors

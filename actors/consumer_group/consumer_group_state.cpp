@@ -75,8 +75,7 @@ bool consumer_group_state::claimed(ticket_id id, partition_id partition,
   }
   // Granted claims keep their leases busy until the pop commits. If a round of
   // retries took longer than their delay, it would never get there.
-  const bool busy_again = std::holds_alternative<claims::lease_busy>(outcome) &&
-                          pop->granted > 0 &&
+  const bool busy_again = next.awaits_commit && pop->granted > 0 &&
                           !pop->found_busy.insert(partition).second;
   if (next.ends_pop || busy_again)
     limits.partitions = 0;
@@ -214,7 +213,7 @@ void consumer_group_state::evaluate(ticket_id id, time_us now,
   }
   bool over = late || paused_ || pop.limits.awaits_creation() ||
               (is_exhausted(id, pop) && pop.skips == 0);
-  if (over && (late || !pop.limits.wait)) {
+  if (full || (over && (late || !pop.limits.wait))) {
     pops_.set_phase(id, phase::ending);
     out.push_back(reply_empty{id});
   }

@@ -30,7 +30,7 @@ public:
   template <class Take>
   bool add_reply(claim_reply& reply, Take take) {
     // The lease may be waiting for the sync that this pop holds back.
-    if (reply.is<claims::lease_busy>())
+    if (awaits_commit(reply.outcome))
       release_hold();
     round_.add(reply, take);
     return round_.is_complete();

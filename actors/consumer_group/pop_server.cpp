@@ -136,7 +136,7 @@ size_t pop_server::send_round(std::span<const group_action> actions,
 /// Returns false if the partition may be claimable again.
 bool pop_server::record_claim(open_pop& pop, claim_reply& reply) {
   --open_claims_;
-  found_busy_ |= reply.is<claims::lease_busy>();
+  found_busy_ |= awaits_commit(reply.outcome);
   const bool granted = reply.is<claims::granted>();
   const bool fits = parts_.state.claimed(reply.ticket, reply.partition,
                                          reply.outcome, parts_.context.now());

@@ -540,4 +540,14 @@ TEST_CASE("pop: the replies of a round count in the order of its claims") {
   } while (std::next_permutation(arrivals.begin(), arrivals.end()));
 }
 
+TEST_CASE(
+  "pop: an outcome that ends a long poll without a grant ends it empty") {
+  group g;
+  g.state.partitions().appended(1, 1, g.now);
+  g.open(1, true);
+  REQUIRE(g.next().size() == 1);
+  g.state.claimed(1, 1, claims::pop_full{}, g.now);
+  CHECK(g.next() == std::vector<std::string>{"1 is empty"});
+}
+
 } // namespace consumer_group_state_test
