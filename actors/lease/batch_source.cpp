@@ -6,7 +6,7 @@ namespace queen::actors {
 
 std::optional<batch_read> read_for_claim(lease_actor::pointer self,
                                          const dispatch_table_ptr& table,
-                                         const lease_data& lease,
+                                         const partition_lease& lease,
                                          pinned<reader_actor> partition,
                                          claim_read&& plan) {
   if (!partition) {

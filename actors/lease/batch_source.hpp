@@ -11,7 +11,7 @@ namespace queen::actors {
 /// None: the lease receives the result as a message.
 std::optional<batch_read> read_for_claim(lease_actor::pointer self,
                                          const dispatch_table_ptr& table,
-                                         const lease_data& lease,
+                                         const partition_lease& lease,
                                          pinned<reader_actor> partition,
                                          claim_read&& plan);
 

@@ -50,7 +50,7 @@ private:
   lease_actor::pointer self_;
   const dispatch_table_ptr& table_;
   residency& residency_;
-  lease_data lease_;
+  partition_lease lease_;
   // The transaction that it voted yes on, until that is applied or aborted.
   std::optional<sequence_number> reserved_for_;
   // The steps whose cursors are in `lease_` but have not applied yet, in log

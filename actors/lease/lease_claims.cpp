@@ -11,7 +11,7 @@ using domain::offset_t;
 
 namespace {
 
-batch_terms terms_of(const lease_data& lease, const claim& request,
+batch_terms terms_of(const partition_lease& lease, const claim& request,
                      offset_t start, offset_t log_start) {
   // Two jobs can have the same name, and the ack of one would complete both.
   const auto messages = lease.is_job ? 1 : request.batch;
@@ -21,7 +21,7 @@ batch_terms terms_of(const lease_data& lease, const claim& request,
           request.bytes, !request.auto_ack};
 }
 
-const std::string& partition_name_of(lease_data& lease,
+const std::string& partition_name_of(partition_lease& lease,
                                      const batch_read& read) {
   auto& name = lease.identity.partition_name;
   if (name.empty())
@@ -63,7 +63,7 @@ result<void> check_payload_keys(const selected_batch& batch,
   return {};
 }
 
-claim_reply grant_batch(lease_data& lease, const claim& request,
+claim_reply grant_batch(partition_lease& lease, const claim& request,
                         selected_batch batch, bool suspect) {
   // Messages that are committed on delivery cannot be handed back.
   if (request.auto_ack)
@@ -111,7 +111,7 @@ claim_reply grant_batch(lease_data& lease, const claim& request,
 
 // The consumer group logs the skips of many partitions in one entry. If more
 // messages follow, the pop waits instead, because they may have priority.
-claim_reply skip_unwanted(const lease_data& lease, const claim& request,
+claim_reply skip_unwanted(const partition_lease& lease, const claim& request,
                           offset_t to, bool more_follows) {
   auto out = request.reply(lease.identity.partition, claims::skipped{});
   if (more_follows)
@@ -123,7 +123,7 @@ claim_reply skip_unwanted(const lease_data& lease, const claim& request,
 
 } // namespace
 
-std::optional<claim_outcome> reason_to_decline(const lease_data& lease,
+std::optional<claim_outcome> reason_to_decline(const partition_lease& lease,
                                                const claim& request) {
   const auto now = std::max(request.now, lease.context.now());
   if (const auto until = lease.state.busy_until(request.options, now))
@@ -134,7 +134,7 @@ std::optional<claim_outcome> reason_to_decline(const lease_data& lease,
 }
 
 std::vector<domain::effect>
-dead_letter_if_exhausted(const lease_data& lease,
+dead_letter_if_exhausted(const partition_lease& lease,
                          const domain::queue_options& options) {
   if (!lease.state.exhausted(options))
     return {};
@@ -147,7 +147,7 @@ dead_letter_if_exhausted(const lease_data& lease,
   return effects;
 }
 
-std::optional<claim_read> plan_claim_read(lease_data& lease,
+std::optional<claim_read> plan_claim_read(partition_lease& lease,
                                           const claim& request) {
   const auto& cursor = lease.state.row();
   const auto& subscription = request.subscription;
@@ -175,7 +175,7 @@ std::optional<claim_read> plan_claim_read(lease_data& lease,
   return out;
 }
 
-claim_reply decide_claim(lease_data& lease, const claim& request,
+claim_reply decide_claim(partition_lease& lease, const claim& request,
                          const batch_read& read, offset_t start) {
   const auto partition = lease.identity.partition;
   const auto terms = terms_of(lease, request, start, read.log_start);

@@ -3,18 +3,18 @@
 
 #pragma once
 
-#include "actors/lease/lease_data.hpp"
+#include "actors/lease/partition_lease.hpp"
 
 namespace queen::actors {
 
 /// For a lease that is not reserved. None: the claim goes on.
-std::optional<claim_outcome> reason_to_decline(const lease_data& lease,
+std::optional<claim_outcome> reason_to_decline(const partition_lease& lease,
                                                const claim& request);
 
 /// The effects that dead-letter a message whose deliveries have all expired.
 /// Empty if there is none.
 std::vector<domain::effect>
-dead_letter_if_exhausted(const lease_data& lease,
+dead_letter_if_exhausted(const partition_lease& lease,
                          const domain::queue_options& options);
 
 struct claim_read {
@@ -23,12 +23,12 @@ struct claim_read {
   std::optional<domain::partition_row> row; // if it had to be read for that
 };
 /// None: the partition has no message for the group.
-std::optional<claim_read> plan_claim_read(lease_data& lease,
+std::optional<claim_read> plan_claim_read(partition_lease& lease,
                                           const claim& request);
 
 /// The caller must reserve the lease if the reply has effects. With
 /// `claim_again`, it must also propose them before it replies.
-claim_reply decide_claim(lease_data& lease, const claim& request,
+claim_reply decide_claim(partition_lease& lease, const claim& request,
                          const batch_read& read, domain::offset_t start);
 
 } // namespace queen::actors

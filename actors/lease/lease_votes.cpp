@@ -8,14 +8,14 @@ namespace queen::actors {
 
 namespace {
 
-group_rows_view group_rows(const lease_data& lease) {
+group_rows_view group_rows(const partition_lease& lease) {
   return {*lease.context.store, lease.identity.tenant, lease.identity.queue,
           lease.state};
 }
 
 // While an older member could not read a retryDelay, messages are redelivered
 // at once, as in its release.
-domain::queue_options writable_options(const lease_data& lease,
+domain::queue_options writable_options(const partition_lease& lease,
                                        domain::queue_options options) {
   if (options.retry_delay != 0 && !lease.context.allows(feature::retry_delay))
     options.retry_delay = 0;
@@ -23,7 +23,7 @@ domain::queue_options writable_options(const lease_data& lease,
 }
 
 // The request may have no acks for this lease and only require it.
-vote vote_on_acks(lease_data& lease, const prepare& request,
+vote vote_on_acks(partition_lease& lease, const prepare& request,
                   domain::time_us now) {
   auto rows = group_rows(lease);
   batch_lookup messages{lease.batch, lease.stored,    rows,
@@ -50,7 +50,7 @@ vote vote_on_acks(lease_data& lease, const prepare& request,
   return out;
 }
 
-void vote_on_job(const lease_data& lease, const prepare& request,
+void vote_on_job(const partition_lease& lease, const prepare& request,
                  const domain::job_change& change, domain::time_us now,
                  vote& out) {
   if (change.action == domain::job_change::kind::retry)
@@ -63,7 +63,7 @@ void vote_on_job(const lease_data& lease, const prepare& request,
 }
 
 // A seek of the whole queue clears the group's filter history instead.
-uint64_t filter_floor_after(const lease_data& lease,
+uint64_t filter_floor_after(const partition_lease& lease,
                             const domain::move_group& seek) {
   auto group = seek.partition ? group_rows(lease).subscription() : std::nullopt;
   return group && group->where_since != 0 &&
@@ -72,7 +72,7 @@ uint64_t filter_floor_after(const lease_data& lease,
            : 0;
 }
 
-void vote_on_seek(const lease_data& lease, const domain::move_group& seek,
+void vote_on_seek(const partition_lease& lease, const domain::move_group& seek,
                   vote& out) {
   auto row = lease.stored.row();
   auto decision = lease.state.prepare_move(
@@ -88,7 +88,7 @@ void vote_on_seek(const lease_data& lease, const domain::move_group& seek,
 
 } // namespace
 
-vote vote_of_lease(lease_data& lease, const prepare& request) {
+vote vote_of_lease(partition_lease& lease, const prepare& request) {
   vote out;
   out.sequence = request.sequence;
   out.slot = request.slot;

@@ -2,10 +2,10 @@
 
 #pragma once
 
-#include "actors/lease/lease_data.hpp"
+#include "actors/lease/partition_lease.hpp"
 
 namespace queen::actors {
 
-vote vote_of_lease(lease_data& lease, const prepare& request);
+vote vote_of_lease(partition_lease& lease, const prepare& request);
 
 } // namespace queen::actors

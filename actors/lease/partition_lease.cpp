@@ -1,4 +1,4 @@
-#include "actors/lease/lease_data.hpp"
+#include "actors/lease/partition_lease.hpp"
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -16,7 +16,8 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
 
 } // namespace
 
-lease_data::lease_data(const group_context& group, lease_identity&& names)
+partition_lease::partition_lease(const group_context& group,
+                                 lease_identity&& names)
   : context(group), identity(std::move(names)),
     stored(*context.store, identity.queue_id, identity.partition),
     state({identity.queue_id, identity.partition, identity.group},
@@ -24,7 +25,7 @@ lease_data::lease_data(const group_context& group, lease_identity&& names)
           context.clustered() ? context.limits.clock_skew_us : 0),
     selector(identity.group, stored, context.store->payload_key) {}
 
-void lease_data::fold(const domain::log_entry& entry) {
+void partition_lease::fold(const domain::log_entry& entry) {
   for (auto& effect : entry.effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && put->partition == identity.partition &&
@@ -33,7 +34,7 @@ void lease_data::fold(const domain::log_entry& entry) {
   drop_finished_batch();
 }
 
-void lease_data::on_applied(const applied_entry& entry) {
+void partition_lease::on_applied(const applied_entry& entry) {
   entry.for_each_cursor(
     identity.queue_id, identity.partition, [this](auto& cursor) {
       if (cursor.group == identity.group)
@@ -42,25 +43,25 @@ void lease_data::on_applied(const applied_entry& entry) {
   drop_finished_batch();
 }
 
-void lease_data::drop_finished_batch() {
+void partition_lease::drop_finished_batch() {
   auto& row = state.row();
   if (!row || row->cursor >= row->batch_end)
     batch.drop();
 }
 
-void lease_data::record_end(const job_outcome& outcome,
-                            std::vector<domain::effect>& effects) const {
+void partition_lease::record_end(const job_outcome& outcome,
+                                 std::vector<domain::effect>& effects) const {
   if (is_job && context.level() >= feature::job_state)
     record_job_end(state, outcome, context.now(), effects);
 }
 
-void lease_data::keep_origins(std::vector<domain::effect>& effects) const {
+void partition_lease::keep_origins(std::vector<domain::effect>& effects) const {
   for (auto& effect : effects)
     if (auto dead_letter = std::get_if<domain::file_dead_letter>(&effect))
       dead_letter->keeps_origin = context.allows(feature::isolation);
 }
 
-void lease_data::show(inspection_fields& out) const {
+void partition_lease::show(inspection_fields& out) const {
   auto row = state.row().value_or(domain::cursor_record{});
   out.text("queue", identity.queue)
     .number("partitionId", identity.partition)

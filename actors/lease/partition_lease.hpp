@@ -12,11 +12,11 @@
 
 namespace queen::actors {
 
-struct lease_data {
+struct partition_lease {
   /// Reads the stored cursor. `group` must outlive this object.
-  lease_data(const group_context& group, lease_identity&& names);
-  lease_data(const lease_data&) = delete;
-  lease_data& operator=(const lease_data&) = delete;
+  partition_lease(const group_context& group, lease_identity&& names);
+  partition_lease(const partition_lease&) = delete;
+  partition_lease& operator=(const partition_lease&) = delete;
 
   /// Takes its cursor from an entry that is proposed, but has not applied.
   void fold(const domain::log_entry& entry);
