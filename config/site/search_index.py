@@ -13,9 +13,12 @@ def main(site: Path) -> None:
     index = json.loads(source.read_text())
     skipped = "CHANGELOG", "files/", "docs/index"
     index["docs"] = [each for each in index["docs"] if not each["location"].startswith(skipped)]
-    for entry in index["docs"]:
+    for position, entry in enumerate(index["docs"]):
         if "#" not in entry["location"]:
-            entry["text"] = ""  # It repeats the page's sections.
+            # The theme finds a page's introduction only through this entry, which has all of the
+            # page's text. The generated pages are too long to index twice.
+            if entry["location"].startswith("reference/"):
+                entry["text"] = index["docs"][position + 1]["text"]
         elif kind := next((k for path, k in _SECONDARY.items() if path in entry["location"]), None):
             # The theme ranks by title, which would put hundreds of declarations above the guides.
             # A title without separators matches no query, so these are found by their text.

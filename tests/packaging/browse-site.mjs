@@ -22,11 +22,13 @@ try {
   await page.locator(".tabbed-labels").getByText("Python").first().click();
   await page.getByText(".venv/bin/python billing.py").waitFor();
 
-  // No page has the first word.
   const search = page.locator(".md-search__input");
   await search.focus();
   await page.waitForFunction("window.searchIndex !== undefined");
-  await search.fill("pesky poison");
+  await search.fill("avoid duplicates for you"); // In a page's introduction, with a stop word.
+  await search.press("End");
+  await page.locator('.md-search-result a[href*="idempotency.html"]').first().waitFor();
+  await search.fill("pesky poison"); // No page has the first word.
   await search.press("End");
   await page.locator('.md-search-result a[href*="acks.html#poison-messages"]').click();
   await page.locator("#poison-messages").waitFor();

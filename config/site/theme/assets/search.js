@@ -1,3 +1,9 @@
+// The theme would not index stop words such as "every", so a query with one would find nothing.
+const configElement = document.getElementById("__config");
+const config = JSON.parse(configElement.textContent);
+config.translations["search.config.pipeline"] = "trimmer";
+configElement.textContent = JSON.stringify(config);
+
 // Returns as many of the word stems as any one section has, so that a question with a word that
 // the manual does not use still gets results. Among equally many, those in a title win.
 function stemsInOneSection(stems) {
@@ -27,7 +33,7 @@ window.__search = {
   // By default, a section matches if it has any word of the query in exactly that form. This
   // requires as many words as possible, ignores filler, and accepts any ending.
   transform(query) {
-    const filler = /^(an?|and|are|can|do|does|for|from|how|i|in|is|it|my|no|not|of|on|the|to|what|when|why|with|without)$/;
+    const filler = /^(an?|and|are|can|do|does|for|from|how|i|in|is|it|my|no|not|of|on|per|should|the|to|what|when|why|with|without)$/;
     const stems = (query.toLowerCase().match(/\w+/g) ?? [])
       .filter(word => !filler.test(word))
       .map(word => word.replace(/(?<=\w{4})(ing|ies|ed|es|e|s|y)$/, ""));
