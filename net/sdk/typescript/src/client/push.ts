@@ -4,7 +4,7 @@ import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { Lazy } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
-import { encodeWith, joinJson, quote } from '../support/json.js'
+import { encodeWith, quote } from '../support/json.js'
 import { toName } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
@@ -117,7 +117,7 @@ export const sendItems = (
       method: 'POST',
       path: route`/push`,
       expects: 'array',
-      body: `{"items":[${joinJson(items)}]}`,
+      body: `{"items":[${items.join()}]}`,
       affinity: queue,
       ...options,
     },

@@ -3,7 +3,7 @@ import { hasCode } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
-import { decode, encodeWith } from '../support/json.js'
+import { decode, encodeWith, quote } from '../support/json.js'
 import { traceHeaderNames } from '../tracing.js'
 import type { Headers } from './message.js'
 
@@ -30,16 +30,27 @@ export type PeekedTimer<T = unknown> =
   (Schemas['Timer'] & { found: true; data: T }) | { found: false }
 
 export function encodeTimer(timer: TimerOperation): string {
-  const { json } = timer
-  const fields = { ...timer }
-  fields.json = undefined
-  if (json === undefined) return JSON.stringify(fields)
+  const { op, queue, timerKey, partition, txn, delayMs, json } = timer
+  if (json === undefined) return JSON.stringify(timer)
   // The broker reads a string in `payload` as base64. Unlike `data`, this works on every version.
-  return encodeWith(
-    fields,
-    'payload',
-    json.startsWith('"') ? `"${Buffer.from(json).toString('base64')}"` : json,
+  const payload = json.startsWith('"') ? `"${Buffer.from(json).toString('base64')}"` : json
+  const extra =
+    timer.headers ??
+    timer.every ??
+    timer.cron ??
+    timer.timeZone ??
+    timer.until ??
+    timer.count ??
+    timer.catchUp
+  if (
+    extra !== undefined ||
+    !partition ||
+    typeof txn !== 'string' ||
+    !timerKey ||
+    !Number.isFinite(delayMs)
   )
+    return encodeWith({ ...timer, json: undefined }, 'payload', payload)
+  return `{"op":"${op}","queue":${quote(queue)},"timerKey":${quote(timerKey)},"partition":${quote(partition)},"txn":${quote(txn)},"delayMs":${delayMs},"payload":${payload}}`
 }
 
 export async function peekTimer<T>(

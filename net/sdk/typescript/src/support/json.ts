@@ -95,9 +95,11 @@ const needsNoEscape = /^[ !#-[\]-~]*$/
 export const quote = (text: string): string =>
   needsNoEscape.test(text) ? `"${text}"` : JSON.stringify(text)
 
-/** Like `join()`, but copies nothing: the text is copied once, when its request is sent. */
-export const joinJson = (items: string[]): string =>
-  items.reduce((all, item) => (all ? `${all},${item}` : item), '')
+/**
+ * For text that outlives its tick. A template literal would be a tree of its pieces, each of which
+ * the garbage collector copies.
+ */
+export const concat = (...pieces: string[]): string => pieces.join('')
 
 /** A cheap upper bound of the bytes that a decoded value has as JSON. Infinite if `encode` would throw. */
 export function maxEncodedBytes(value: unknown): number {

@@ -1,9 +1,10 @@
 // Turns finished steps into transactions within the broker's limits. Pure functions.
+import type { WireExpiry } from '../client/kv-operations.js'
 import type { Message } from '../client/message.js'
 import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
 import { describeError } from '../errors.js'
-import { encode, joinJson, quote } from '../support/json.js'
+import { concat, encode, quote } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
   absorbEffects,
@@ -86,10 +87,20 @@ export const isOnlyAck = ({ steps, kv }: Part): boolean =>
 /** `members` is JSON text. */
 function kvOperation(id: KeyId, op: string, members: string, value?: string): Part['kv'][number] {
   const { ns, key } = splitKeyId(id)
-  return { id, op, value, json: `{"op":"${op}","ns":${quote(ns)},"key":${quote(key)},${members}}` }
+  return {
+    id,
+    op,
+    value,
+    json: concat(`{"op":"${op}","ns":${quote(ns)},"key":${quote(key)},`, members, '}'),
+  }
 }
 
 const membersOf = (fields: object): string => encode(fields).slice(1, -1)
+
+function encodeExpiry(expiry: WireExpiry): string {
+  if ('ttlSeconds' in expiry) return `"ttlSeconds":${expiry.ttlSeconds}`
+  return expiry.forever === true ? '"forever":true' : membersOf(expiry)
+}
 
 function kvOperations(id: KeyId, write: Write | undefined, expect: number | undefined): Part['kv'] {
   const condition = expect === undefined ? '"required":true' : `"expect":${expect},"required":true`
@@ -98,12 +109,7 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
     case undefined:
       return check()
     case 'put': {
-      const expiry =
-        'ttlSeconds' in write.expiry
-          ? `"ttlSeconds":${write.expiry.ttlSeconds}`
-          : write.expiry.forever === true
-            ? '"forever":true'
-            : membersOf(write.expiry)
+      const expiry = encodeExpiry(write.expiry)
       if (write.ifAbsent && expect) return check()
       if (write.ifAbsent && expect === undefined)
         return [kvOperation(id, 'putIfAbsent', `${expiry},"value":${write.json}`)]
@@ -133,9 +139,9 @@ function encodeAck({ message, outcome }: FinishedStep): string {
           error: outcome.error && describeError(outcome.error),
           delayMs: outcome.delayMs,
         })
-  return (
-    `{"type":"ack","transactionId":${quote(transactionId)},"partitionId":${quote(partitionId)},` +
-    `"leaseId":${quote(leaseId!)},"consumerGroup":${quote(consumerGroup)},${result}}`
+  return concat(
+    `{"type":"ack","transactionId":${quote(transactionId)},"partitionId":${quote(partitionId)},`,
+    `"leaseId":${quote(leaseId!)},"consumerGroup":${quote(consumerGroup)},${result}}`,
   )
 }
 
@@ -278,8 +284,8 @@ export function encodeTransaction(
     for (const push of part.pushes) pushes.push(push)
     for (const { json } of part.kv) kv.push(json)
   }
-  if (pushes.length > 0) operations.push(`{"type":"push","items":[${joinJson(pushes)}]}`)
+  if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
   for (const guard of guards) kv.push(encode(guard))
   for (const part of parts) for (const id of part.claimChecks) kv.push(encodeClaimCheck(id))
-  return `"operations":[${joinJson(operations)}],"kv":[${joinJson(kv)}],"timers":[${joinJson(timers.map(encodeTimer))}]`
+  return `"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]`
 }

@@ -7,7 +7,7 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import { forwardAbort, sharedController } from '../support/async.js'
-import { encode, joinJson } from '../support/json.js'
+import { encode } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
 import type { Claims } from './claims.js'
@@ -270,7 +270,7 @@ export class Committer {
       path: route`/steps`,
       expects: 'results',
       headers: next?.name,
-      body: `"steps":[${joinJson(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
+      body: `"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
       onRetry: () => {
         for (const attempt of attempts) attempt.repeated = true

@@ -14,7 +14,7 @@ import { allowWrites, assertMayStage, deadLetterSteps } from '../handler-scope.j
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
-import { decode, encode, quote } from '../support/json.js'
+import { concat, decode, encode, quote } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
@@ -248,11 +248,13 @@ export class StagedStep implements Step<unknown> {
     }
     const { traceId } = this.message
     this.#effects.pushes.push(
-      `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}` +
-        (this.identifiesOutputs ? `,"transactionId":"${this.#outputId(address)}"` : '') +
-        (address.headers === undefined ? '' : `,"headers":${JSON.stringify(address.headers)}`) +
-        (traceId ? `,"traceId":${quote(traceId)}` : '') +
+      concat(
+        `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}`,
+        this.identifiesOutputs ? `,"transactionId":"${this.#outputId(address)}"` : '',
+        address.headers === undefined ? '' : `,"headers":${JSON.stringify(address.headers)}`,
+        traceId ? `,"traceId":${quote(traceId)}` : '',
         `,"payload":${json}}`,
+      ),
     )
   }
 
