@@ -2,7 +2,7 @@
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 
 from .errors import Aborted
 
@@ -12,9 +12,18 @@ class AbortSignal:
 
     def __init__(self) -> None:
         self.reason: str | None = None
-        self.event = threading.Event()
+        self._event: threading.Event | None = None
         self._mutex = threading.Lock()
-        self._listeners: list[Callable[[], object]] = []
+        self._listeners: dict[_Listening, Callable[[], object]] = {}
+
+    @property
+    def event(self) -> threading.Event:
+        """Is set when the signal aborts. It is created on demand, since most signals need none."""
+        with self._mutex:
+            self._event = event = self._event or threading.Event()
+        if self.aborted:
+            event.set()
+        return event
 
     @property
     def aborted(self) -> bool:
@@ -27,8 +36,9 @@ class AbortSignal:
             if self.aborted:
                 return
             self.reason = reason
-            listeners = list(self._listeners)
-        self.event.set()
+            listeners = list(self._listeners.values())
+        if self._event:
+            self._event.set()
         for listener in listeners:
             listener()
 
@@ -37,19 +47,27 @@ class AbortSignal:
         if self.aborted:
             raise Aborted(f"aborted: {self.reason}", self.reason)
 
-    @contextmanager
-    def listening(self, listener: Callable[[], object]) -> Iterator[None]:
+    def listening(self, listener: Callable[[], object]) -> AbstractContextManager[None]:
         """Calls `listener` on the aborting thread if the signal is or becomes set in the block."""
-        with self._mutex:
-            self._listeners.append(listener)
-            aborted = self.aborted
-        try:
-            if aborted:
-                listener()
-            yield
-        finally:
-            with self._mutex:
-                self._listeners.remove(listener)
+        return _Listening(self, listener)
+
+
+class _Listening:
+    """A class, because every message enters several, and a generator costs more."""
+
+    def __init__(self, signal: AbortSignal, listener: Callable[[], object]) -> None:
+        self._signal, self._listener = signal, listener
+
+    def __enter__(self) -> None:
+        with self._signal._mutex:
+            if self._signal.reason is None:
+                self._signal._listeners[self] = self._listener
+                return
+        self._listener()
+
+    def __exit__(self, *exception: object) -> None:
+        with self._signal._mutex:
+            self._signal._listeners.pop(self, None)
 
 
 @contextmanager

@@ -84,6 +84,8 @@ class Keeper:
         """Stops renewing a lease."""
         with self._changed:
             self._leases.discard(lease)
+        # Breaks the cycle with its holder, which would leave each batch to the garbage collector.
+        lease.should_renew = lambda: False
 
     def _run(self) -> None:
         while lease := self._next_due():

@@ -79,8 +79,8 @@ class Queue(Generic[T]):
         self, name: str, *, schema: type[T] | Callable[[Any], T] | None = None, **options: Any
     ) -> None:
         self.name = name
-        self.options = queue_options(options)
-        self._parse: Callable[[Any], T] | None = _parser(schema)
+        self.options = queue_options(options) if options else {}
+        self._parse: Callable[[Any], T] | None = None if schema is None else _parser(schema)
 
     def __repr__(self) -> str:
         return f"Queue({self.name!r})"

@@ -7,6 +7,7 @@ import socket
 import ssl
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
+from functools import partial
 from typing import Any
 
 import aiohttp
@@ -66,7 +67,10 @@ class _LoopEvent:
     def set(self) -> None:
         self._flag = True
         for waiter in list(self._waiters):
-            _call_on(waiter.get_loop(), _resolver(waiter))
+            if waiter.get_loop() is asyncio._get_running_loop():
+                _resolve(waiter)
+            else:
+                _call_on(waiter.get_loop(), partial(_resolve, waiter))
 
     def clear(self) -> None:
         self._flag = False
@@ -75,10 +79,12 @@ class _LoopEvent:
         return self._flag
 
     async def wait(self, seconds: float | None = None) -> bool:
+        if self._flag:
+            return True
         loop = asyncio.get_running_loop()
         waiter = loop.create_future()
         self._waiters.append(waiter)
-        timer = None if seconds is None else loop.call_later(seconds, _resolver(waiter))
+        timer = None if seconds is None else loop.call_later(seconds, _resolve, waiter)
         try:
             if not self._flag:
                 await waiter
@@ -89,12 +95,12 @@ class _LoopEvent:
         return self._flag
 
 
-def _resolver(future: asyncio.Future[None]) -> Callable[[], None]:
-    def resolve() -> None:
+def _resolve(future: asyncio.Future[None]) -> None:
+    try:
         if not future.done():
             future.set_result(None)
-
-    return resolve
+    except asyncio.InvalidStateError:
+        pass  # A signal handler has resolved it in between.
 
 
 async def _start_despite_cancellation(coroutine: Coro[None]) -> None:

@@ -39,26 +39,41 @@ def run_to_end(coroutine: Coro[R]) -> R:
 
 
 class _ThreadEvent:
+    """Unlike `threading.Event`, it has a lock only for each waiting thread."""
+
     def __init__(self) -> None:
-        self._event = threading.Event()
+        self._flag = False
+        self._waiters: list[threading.Lock] = []
 
     def set(self) -> None:
-        self._event.set()
+        self._flag = True
+        for waiter in self._waiters.copy():
+            with suppress(RuntimeError):  # An earlier call has released it.
+                waiter.release()
 
     def clear(self) -> None:
-        self._event.clear()
+        self._flag = False
 
     def is_set(self) -> bool:
-        return self._event.is_set()
+        return self._flag
 
     async def wait(self, seconds: float | None = None) -> bool:
         if seconds is not None or threading.current_thread() is not threading.main_thread():
-            return self._event.wait(seconds)
+            return self._block(-1 if seconds is None else max(0, seconds))
         # A signal that arrives just before the wait begins does not interrupt it, and Python runs
         # the handler only when the main thread wakes.
-        while not self._event.wait(_SIGNAL_CHECK_SECONDS):
+        while not self._block(_SIGNAL_CHECK_SECONDS):
             pass
         return True
+
+    def _block(self, timeout: float) -> bool:
+        waiter = threading.Lock()
+        waiter.acquire()
+        self._waiters.append(waiter)
+        try:
+            return self._flag or waiter.acquire(timeout=timeout)
+        finally:
+            self._waiters.remove(waiter)
 
 
 class _ThreadPool:

@@ -3,8 +3,6 @@
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
@@ -48,15 +46,14 @@ class Vitals:
         with self._mutex:
             self._counts[kind] += messages
 
-    @contextmanager
-    def handling(self, call: object) -> Iterator[None]:
+    def begin(self, call: object, now: float) -> None:
         """Records that a handler is running."""
-        self._started_at[call] = time.monotonic()
-        try:
-            yield
-        finally:
-            del self._started_at[call]
-            self._extra_seconds.pop(call, None)
+        self._started_at[call] = now
+
+    def end(self, call: object) -> None:
+        """Records that a handler has returned."""
+        self._started_at.pop(call, None)
+        self._extra_seconds.pop(call, None)
 
     def allow(self, call: object, extra_seconds: float) -> None:
         """Lets a running handler exceed the worker's timeout before it counts as stuck."""

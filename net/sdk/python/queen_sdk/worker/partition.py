@@ -259,7 +259,7 @@ class PartitionRun:
     async def _attempt(
         self, runner: Runner, batch: Batch, effects: Effects, waits_for_room: bool
     ) -> Committed | Rejection:
-        if rejection := await self._create_queues(effects):
+        if effects.queues and (rejection := await self._create_queues(effects)):
             return rejection
         if rejection := self._contention.local_conflict(effects):
             return rejection

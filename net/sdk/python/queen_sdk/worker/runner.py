@@ -206,8 +206,8 @@ class Runner:
     async def _execute(self, message: Message[Any], staging: Staging) -> Outcome:
         started = time.monotonic()
         try:
-            with self._context.vitals.handling(self):
-                return await self._call_handler(message, staging)
+            self._context.vitals.begin(self, started)
+            return await self._call_handler(message, staging)
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
                 raise
@@ -215,6 +215,7 @@ class Runner:
             return hint_at_old_state(outcome_of(error), state, self._stored_state)
         finally:
             staging.running = False
+            self._context.vitals.end(self)
             elapsed = time.monotonic() - started
             self.longest_handler_seconds = max(self.longest_handler_seconds, elapsed)
 
