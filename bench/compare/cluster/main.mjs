@@ -8,6 +8,7 @@
 //   delay     the same latency, through a proxy that delays every link in each direction
 //   kill      the leader gets SIGKILL. The gap is the longest time between two completed steps; the
 //             slowest step also shows work that a lost lease held
+//   freeze    only if named, for Queen: the leader gets SIGSTOP, like a machine that has lost power
 //   restart   the leader gets SIGTERM, and starts again
 //
 //   queen-leader, queen-follower
@@ -44,7 +45,7 @@ const settings = parseSettings(
     seconds: 6,
     'delay-ms': 1,
   },
-  { systems: Object.keys(contenders) },
+  { only: ['steady', 'delay', 'kill', 'freeze', 'restart'], systems: Object.keys(contenders) },
 )
 const { rate, seconds, 'delay-ms': delayMs } = settings
 
@@ -62,6 +63,7 @@ async function latency(trial) {
   const half = Math.ceil(sent.length / 2)
   return {
     'push p50 ms': percentile(stored, 0.5),
+    'push p99 ms': percentile(stored, 0.99),
     'handler p50 ms': percentile(handling, 0.5),
     'step p50 ms': percentile(done, 0.5),
     'step p99 ms': percentile(done, 0.99),
@@ -103,6 +105,10 @@ const measurements = {
     title: 'the leader is killed',
     measure: (trial) => interruption(trial, trial.cluster.killLeader, 4),
   },
+  freeze: {
+    title: 'the leader freezes',
+    measure: (trial) => interruption(trial, trial.cluster.freezeLeader, 7),
+  },
   restart: {
     title: 'the leader restarts',
     // Long enough for Queen's leadership to return to the restarted node.
@@ -112,7 +118,11 @@ const measurements = {
 
 if (settings.systems.includes('nats') && !process.env.NATS_SERVER)
   throw new Error('set NATS_SERVER to the path of nats-server')
-if (settings.systems.some((name) => contenders[name].system !== 'queen')) install()
+if (settings.systems.some((name) => contenders[name].system !== 'queen')) {
+  if (settings.only.includes('freeze'))
+    throw new Error('freeze needs systems=queen-leader or queen-follower')
+  install()
+}
 for (const name of settings.only) {
   const { title, measure, ...options } = measurements[name]
   await compare(title, settings, async (system, dir) => {
