@@ -118,9 +118,14 @@ class System:
             counts = [sum(map(len, self.payloads(sdk).values())) for sdk in SDKS]
             return min(counts) >= transactions
 
+        def count(table):
+            return connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
+
         with self.database.connect(autocommit=True) as connection:
-            query = "SELECT count(*) >= %s AND NOT EXISTS (TABLE queen.outbox) FROM target"
-            eventually(lambda: connection.execute(query, [transactions * len(SDKS)]).fetchone()[0])
+            # The deadline limits a stall, not the time that a busy machine needs for all rows.
+            for rows in reversed(range(transactions * len(SDKS), count("target"), -50)):
+                eventually(lambda: count("target") >= rows)
+            eventually(lambda: count("queen.outbox") == 0)
         eventually(drained)
 
     def payloads(self, queue):
