@@ -3,40 +3,19 @@
 import json
 import os
 import signal
-import struct
 from pathlib import Path
 
 import pytest
-from queen_testing import Broker, eventually, free_port
+from queen_testing import eventually, faulty_broker, free_port
 from queen_testing.archive import Archive
 from queen_testing.jobs import noise
 
-# In the order of tests/support/machine.hpp.
-FIELDS = ["clock_ahead_s", "sync_takes_ms", "disk_full", "syncs", "disk_used_percent"]
-FIELDS += ["inodes_used_percent", "syncs_stalled", "statvfs_stalled"]
 PUSH = {"items": [{"queue": "q", "partition": "q", "payload": 1}]}
 
 
-class FaultyBroker(Broker):
+class FaultyBroker(faulty_broker.FaultyBroker):
     def __init__(self, processes, **options):
         super().__init__(processes, quiet=True, LOG_LEVEL="info", **options)
-
-    def start(self, **overrides):
-        machine = str(self.directory / "machine")
-        library = os.environ["WORSE_MACHINE_LIBRARY"]
-        super().start(LD_PRELOAD=library, WORSE_MACHINE=machine, **overrides)
-
-    def set(self, field, value):
-        with open(self.directory / "machine", "r+b") as machine:
-            os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * FIELDS.index(field))
-
-    def wait_for_log(self, text):
-        eventually(lambda: text in self.process.output.read_text(), f"the node logs {text!r}")
-
-    def wait_for_ticks(self):
-        """Until the work that the node does once a second has run."""
-        uptime = self.metric("queen_uptime_seconds")
-        eventually(lambda: self.metric("queen_uptime_seconds") > uptime + 1.5)
 
 
 def push_status(broker):

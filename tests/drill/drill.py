@@ -13,7 +13,7 @@ from books import GROUPS, stuck_stages
 from checks import Checks
 from clock import DAY, HOUR
 from incidents import INCIDENTS
-from queen_testing import DEADLINE_S, Processes, eventually
+from queen_testing import DEADLINE_S, Processes, eventually, free_port
 from queen_testing.postgres import Installation, Postgres
 from releases import Releases
 from system import System
@@ -29,6 +29,8 @@ def incidents_of(seed: int) -> list[str]:
 
 def play(system: System, checks: Checks, names: list[str]) -> None:
     clock, random = checks.clock, system.random
+    if any(name.startswith("cluster-") for name in names):
+        system.spare_ports = [free_port(system.processes) for _ in range(2)]
     clock.jump(DAY - clock.now() % DAY + random.randrange(DAY))
     for program in "relay", "statistics", "workers", "api":
         system.start(program)

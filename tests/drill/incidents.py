@@ -17,11 +17,12 @@ import releases
 from books import GROUPS
 from clock import LEASE_S, MINUTE, Clock
 from on_call import OnCall
-from queen_testing import DEADLINE_S, MIB, eventually
+from queen_testing import DEADLINE_S, MIB, Broker, eventually
 from queen_testing.credentials import hs256_token
 from queen_testing.endpoints import Endpoint
 from queen_testing.postgres import Postgres
 from system import System
+from temporary_cluster import TemporaryCluster
 
 Incident = Iterator[None]
 INCIDENTS: dict[str, Callable[[System], Incident]] = {}
@@ -353,4 +354,114 @@ def wrong_queue_deleted(system: System) -> Incident:
     entries = [json.loads(line) for line in history.splitlines() if line.startswith("{")]
     (deletion,) = (each for each in entries if "'deleted'" in str(each.get("events")))
     restore_broker(system, safe_orders, archive, "--before-entry", str(deletion["entry"]))
+    yield
+
+
+# The following causes end before their `yield`, because no other incident could begin without
+# writes or without the manual clock. They check their own alerts.
+
+
+def wait_for_alert(node: Broker, rule: str) -> None:
+    def is_raised() -> bool:
+        alerts = node.connection.attempt("needs")[1].get("needs", [])
+        return any(alert["rule"] == rule for alert in alerts)
+
+    eventually(is_raised, f"node {node.number} reports {rule}", pause_max_s=0.5)
+
+
+@incident
+def full_disk(system: System) -> Incident:
+    """The workers hold orders that they cannot commit, and then lose their leases."""
+    broker, clock = system.broker, Clock(system)
+    with frozen(system):
+        broker.set("disk_used_percent", 100)
+        wait_for_alert(broker, "disk-full")
+    for _ in range(2):
+        system.place_orders()
+        broker.wait_for_ticks()
+        clock.jump(10 * MINUTE)
+    wait_for_alert(broker, "outbox-stopped")
+    broker.set("disk_used_percent", 0)
+    eventually(lambda: broker.metric("queen_raft_storage_full") == 0, "the disk has room")
+    yield
+
+
+@incident
+def stalled_disk(system: System) -> Incident:
+    """Half of the time, the node is killed with its writes in flight."""
+    broker = system.broker
+    with frozen(system):
+        broker.set("syncs_stalled", 1)
+    system.place_orders()
+    broker.wait_for_ticks()
+    if system.random.random() < 0.5:
+        broker.kill()
+    broker.set("syncs_stalled", 0)
+    if broker.process.poll() is not None:
+        broker.start()
+        broker.wait_until_healthy()
+        Clock(system).jump(LEASE_S + 1)
+    yield
+
+
+@contextlib.contextmanager
+def three_nodes(system: System) -> Iterator[TemporaryCluster]:
+    with broker_down(system, clean=True):
+        cluster = TemporaryCluster(system)
+        serve_orders(system, cluster.leader())
+        yield cluster
+        cluster.shrink()
+
+
+def serve_orders(system: System, node: Broker) -> None:
+    """Waits until new orders have reached the workers, unless another incident holds them back."""
+
+    def is_served() -> bool:
+        system.check_running()
+        status, queue = node.connection.attempt("resources/queues/orders")
+        if status != 200:
+            return False
+        is_relayed = "relay" in system.running and system.is_database_usable
+        if is_relayed and not queue["options"]["maxStoredBytes"]:
+            if system.column("SELECT id FROM queen.outbox"):
+                return False
+        path = "pop/queue/orders?consumerGroup=accounts&explain=true"
+        status, waiting = node.connection.attempt(path)
+        return "workers" not in system.running or (
+            status == 200 and all(row["state"] != "ready" for row in waiting["partitions"])
+        )
+
+    system.place_orders()
+    eventually(is_served, f"node {node.number} has served the orders")
+
+
+@incident
+def cluster_loses_nodes(system: System) -> Incident:
+    """The leader crashes, and then its successor. The first one returns with an empty disk."""
+    with three_nodes(system) as cluster:
+        first = cluster.leader()
+        first.kill()
+        second = cluster.leader()
+        wait_for_alert(second, "one-fault")
+        serve_orders(system, second)
+        second.kill()
+        system.place_orders()
+        (survivor,) = set(cluster.nodes) - {first, second}
+        wait_for_alert(survivor, "no-leader")
+        second.start()
+        serve_orders(system, cluster.leader())
+        shutil.rmtree(first.settings["QUEEN_RAFT_DIR"])
+        first.start()
+    yield
+
+
+@incident
+def cluster_restarts(system: System) -> Incident:
+    with three_nodes(system) as cluster:
+        for node in system.random.sample(cluster.nodes, 3):
+            system.place_orders(1)
+            node.stop()
+            serve_orders(system, cluster.leader())
+            node.start()
+            cluster.wait_until_complete()
     yield

@@ -8,7 +8,8 @@ from typing import Any
 
 from books import ACCOUNTS, STATISTICS, Books, Order, Stage
 from provider import Provider
-from queen_testing import SOURCE, Broker, Connection, Processes, eventually, free_port
+from queen_testing import SOURCE, Connection, Processes, eventually, free_port
+from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.postgres import GRANTS, PASSWORD, Postgres
 from queen_testing.processes import Program
 from releases import LANGUAGES, REPORT_START, UVLOOP, WITHOUT_SCHEDULE, Releases
@@ -36,7 +37,8 @@ class System:
         self.may_be_lost: set[str] = set()
 
         settings: dict[str, Any] = {"QUEEN_CLOCK": "manual", "QUEEN_CORES": "1"}
-        self.broker = Broker(processes, secure=True, quiet=True, **settings)
+        self.broker = FaultyBroker(processes, secure=True, quiet=True, **settings)
+        self.spare_ports: list[int] = []  # Of further nodes, which the clients know from the start.
         self.has_schedules = not self.broker.health()["version"].startswith("0.9.")
         self.edits += [] if self.has_schedules else [WITHOUT_SCHEDULE]
         self.provider = processes.enter_context(Provider())
@@ -53,7 +55,9 @@ class System:
 
     def environment(self) -> dict[str, str]:
         """Of the application, the relay and the operator's shell."""
-        broker, certificate = self.broker, self.processes.certificate[0]
+        certificate = self.processes.certificate[0]
+        ports = self.broker.port, *self.spare_ports
+        urls = ",".join(f"https://127.0.0.1:{port}" for port in ports)
         variables = {
             "PATH": f"{os.path.dirname(os.environ['QUEENCTL'])}:{os.environ['PATH']}",
             "API_PORT": str(self.api.http.port),
@@ -61,7 +65,7 @@ class System:
             "DATABASE_URL": self.database.as_app().url,
             "QUEEN_TOKEN_FILE": str(self.token_file),
         }
-        variables |= {"QUEEN_URL": broker.url, "QUEEN_SERVER": broker.url}
+        variables |= {"QUEEN_URL": urls, "QUEEN_SERVER": urls}
         variables |= {"SSL_CERT_FILE": certificate, "NODE_EXTRA_CA_CERTS": certificate}
         variables |= {"PGHOST": "127.0.0.1", "PGPORT": str(self.database.port), "PGUSER": "app"}
         variables |= {"PGDATABASE": self.database.name, "PGPASSWORD": PASSWORD}
