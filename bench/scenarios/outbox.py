@@ -18,7 +18,7 @@ from queen_testing.postgres import Installation, Postgres
 
 @contextlib.contextmanager
 def servers() -> Iterator[tuple[Broker, Postgres]]:
-    with Installation() as installation, Processes() as processes:
+    with Installation(in_memory=False) as installation, Processes() as processes:
         yield Broker(processes), Postgres(installation, fsync="on", shared_buffers="128MB")
 
 

@@ -14,8 +14,8 @@ def test_the_lock_is_extended_while_a_statement_waits(outbox, database):
     with database.connect() as migration:
         migration.execute("LOCK queen.outbox")
         eventually(lambda: database.execute("SELECT 1 FROM pg_locks WHERE NOT granted"))
-        expiry = lock_of(outbox)["expiresAt"]
-        eventually(lambda: lock_of(outbox)["expiresAt"] > expiry)
+        expiry = eventually(lambda: lock_of(outbox).get("expiresAt"))
+        eventually(lambda: (lock_of(outbox).get("expiresAt") or expiry) > expiry)
 
 
 def test_the_lock_expires_if_a_statement_hangs(outbox, database):

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -101,6 +102,8 @@ def project(tmp_path_factory):
     }.items():
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(code)
+    # A copy can keep its bytecode, which makes each start cheaper.
+    shutil.copytree(PYTHON_SDK / "queen_sdk", folder / "queen_sdk")
     installed, modules = TYPESCRIPT_SDK / "node_modules", folder / "node_modules"
     modules.mkdir()
     (modules / "queen-sdk").symlink_to(TYPESCRIPT_SDK)
@@ -130,11 +133,11 @@ def tables(database):
 @pytest.fixture
 def start(processes, project, database):
     def start_program(name, **variables):
-        command = [sys.executable, "-B", project / name]
+        command = [sys.executable, project / name]
         if name.endswith(".mts"):
             command = ["node", (project / name).with_suffix(".mjs")]
         elif "django" in name:
-            command[2:] = [
+            command[1:] = [
                 "-m",
                 "django",
                 "shell",
@@ -142,7 +145,7 @@ def start(processes, project, database):
                 "-c",
                 f"import {name[:-3]}",
             ]
-        variables.update(DATABASE_URL=database.url, PYTHONPATH=f"{PYTHON_SDK}:{project}")
+        variables.update(DATABASE_URL=database.url, PYTHONPATH=str(project))
         return processes.start(*command, **variables)
 
     return start_program

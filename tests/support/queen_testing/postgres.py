@@ -17,7 +17,7 @@ from typing import Any
 
 import psycopg
 
-from .processes import SOURCE, TOOLS, free_port
+from .processes import SOURCE, TOOLS, free_port, has_room_in_memory
 from .waiting import DEADLINE_S, eventually
 
 SCHEMA = (SOURCE / "net/ctl/outbox/schema.sql").read_text()
@@ -68,12 +68,16 @@ class Installation:
     """A temporary copy of the programs, with the data and the processes of its servers.
 
     The servers refuse to run as root, and `nobody` may be unable to read root's home directory.
+    A database has hundreds of files, so `in_memory` puts them in /dev/shm if that has room.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, in_memory: bool = True) -> None:
         source = TOOLS / "postgres/usr"
         assert source.exists(), "PostgreSQL is missing; run config/scripts/install-packages tests"
-        self.folder = Path(tempfile.mkdtemp(prefix="queen-postgres-", dir="/tmp"))
+        in_memory = in_memory and has_room_in_memory()
+        in_memory = in_memory and not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC
+        parent = "/dev/shm" if in_memory else "/tmp"
+        self.folder = Path(tempfile.mkdtemp(prefix="queen-postgres-", dir=parent))
         unused = shutil.ignore_patterns("bitcode", "locale", "doc", "man")
         shutil.copytree(source, self.folder / "usr", symlinks=True, ignore=unused)
         self._started: list[subprocess.Popen[bytes]] = []

@@ -35,6 +35,11 @@ def free_port(owner: contextlib.ExitStack = _UNTIL_EXIT) -> int:
     return int(reservation.getsockname()[1])
 
 
+def has_room_in_memory() -> bool:
+    is_usable = not FULL_SIZE and os.access("/dev/shm", os.W_OK)
+    return is_usable and shutil.disk_usage("/dev/shm").free > 4096 * MIB
+
+
 class Program(subprocess.Popen[bytes]):
     """A background process whose standard output is appended to a file."""
 
@@ -75,9 +80,8 @@ class Processes(contextlib.ExitStack):
     def __init__(self, folder: Path | None = None, in_memory: bool = False) -> None:
         super().__init__()
         self.folder = self.data_folder = folder or self._temporary_folder(None)
-        if in_memory and not FULL_SIZE and os.access("/dev/shm", os.W_OK):
-            if shutil.disk_usage("/dev/shm").free > 4096 * MIB:
-                self.data_folder = self._temporary_folder("/dev/shm")
+        if in_memory and has_room_in_memory():
+            self.data_folder = self._temporary_folder("/dev/shm")
         self.node_numbers, self._output_numbers = itertools.count(1), itertools.count()
 
     def _temporary_folder(self, parent: str | None) -> Path:
