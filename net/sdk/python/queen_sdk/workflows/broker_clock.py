@@ -20,7 +20,9 @@ from .reads import Send
 # Returns the broker's time in milliseconds since 1970.
 Now: TypeAlias = Callable[[], int]
 
-_MAX_SAMPLE_AGE_SECONDS = 10
+# Then one turn takes a new sample, while the others keep the old one.
+_REFRESH_SECONDS = 10
+_MAX_SAMPLE_AGE_SECONDS = 60
 
 
 class BrokerClock:
@@ -30,7 +32,7 @@ class BrokerClock:
         self._session = session
         self._is_manual: bool | None = None
         self._sample_ms = 0
-        self._sampled_at = -math.inf
+        self._sampled_at = self._refresh_at = -math.inf
         self._max_offset_seconds = math.inf
 
     def to_local(self, time_ms: int) -> float:
@@ -40,11 +42,12 @@ class BrokerClock:
     @property
     def recent(self) -> Now | None:
         """None if the turn must call `read`."""
-        is_recent = time.monotonic() - self._sampled_at < _MAX_SAMPLE_AGE_SECONDS
-        return self._extrapolate if is_recent else None
+        valid_until = min(self._refresh_at, self._sampled_at + _MAX_SAMPLE_AGE_SECONDS)
+        return self._extrapolate if time.monotonic() < valid_until else None
 
     async def read(self, send: Send, lease_id: str, seconds: int) -> Now | None:
         """Returns None if the lease is lost, so that the turn cannot commit."""
+        self._refresh_at = time.monotonic() + _REFRESH_SECONDS
         if self._is_manual is None:
             self._is_manual = await self._check_manual()
         path, body = wire.path("lease", lease_id, "extend"), codec.encode({"seconds": seconds})

@@ -110,6 +110,10 @@ class Progression:
     async def _unseen_entries(self) -> list[Entry]:
         run = self._run
         if suspended := self._suspended:
+            if (tail := run.record["tail"]) and tail[-1].get("mark") == suspended.journal.last[
+                "mark"
+            ]:
+                return []
             entries = await load_entries(self._read, run.resources, run.record, suspended.page)
             for seen in range(len(entries), 0, -1):
                 if entries[seen - 1].get("mark") == suspended.journal.last["mark"]:

@@ -6,7 +6,9 @@ import type { Send } from './reads.js'
 /** Returns the broker's time in milliseconds since 1970. */
 export type Now = () => number
 
-const maxSampleAgeMillis = 10_000
+/** Then one turn takes a new sample, while the others keep the old one. */
+const refreshMillis = 10_000
+const maxSampleAgeMillis = 60_000
 
 /**
  * Follows the broker's clock, because timers take a delay while sleeps have a deadline, and the
@@ -14,6 +16,7 @@ const maxSampleAgeMillis = 10_000
  */
 export class BrokerClock {
   #isManual?: Promise<boolean>
+  #refreshAt = 0
   #sample?: { takenAt: number; now: Now; maxOffset: number }
 
   constructor(private readonly transport: Transport) {}
@@ -21,7 +24,8 @@ export class BrokerClock {
   /** Absent if the turn must call `read`. A manual clock can jump, so it is read in every turn. */
   get recent(): Now | undefined {
     const sample = this.#sample
-    return sample && performance.now() - sample.takenAt < maxSampleAgeMillis
+    const time = performance.now()
+    return sample && time < this.#refreshAt && time - sample.takenAt < maxSampleAgeMillis
       ? sample.now
       : undefined
   }
@@ -33,6 +37,7 @@ export class BrokerClock {
 
   /** Resolves with undefined if the lease is lost, so that the turn cannot commit. */
   async read(send: Send, leaseId: string, seconds: number): Promise<Now | undefined> {
+    this.#refreshAt = performance.now() + refreshMillis
     const isManual = await (this.#isManual ??= this.#checkManual())
     const sentAt = performance.now()
     const { success, newExpiresAt } = await send<{ success: boolean; newExpiresAt: string }>({

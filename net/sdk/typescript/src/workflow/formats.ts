@@ -124,7 +124,7 @@ export interface Entry extends ValueHolder {
   ms?: number
   attempts?: FailedAttempt[]
   shouldRestart?: true
-  /** Random, so that it identifies the journal up to this entry. */
+  /** Unique, so that it identifies the journal up to this entry. */
   mark?: string
 }
 

@@ -27,7 +27,12 @@ interface KeyPage {
   truncated: boolean
 }
 
-export async function listKeys(send: Send, ns: string, prefix: string, limit: number): Promise<KeyPage> {
+export async function listKeys(
+  send: Send,
+  ns: string,
+  prefix: string,
+  limit: number,
+): Promise<KeyPage> {
   const { results } = await send<{ results: [KeyPage] }>({
     method: 'POST',
     path: route`/kv`,

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import type { Headers } from '../client/message.js'
 import { backoffMillis } from '../http/retry.js'
 import { encodeAccepted } from '../support/json.js'
@@ -46,6 +46,9 @@ const maxCarriedPages = 36
 const keptRestarts = 10
 /** When another worker may take a parked run. The delay grows with the wait. */
 const parkMillis = { min: 1000, max: 30_000 }
+
+const markPrefix = randomBytes(6).toString('base64url')
+let marks = 0
 
 /** The transitions of a run's record, each with the messages, timers and keys that it stages. No I/O. */
 export class Run {
@@ -125,7 +128,7 @@ export class Run {
     if (isOpen(record) && carried.length > 0) first.carried = carried.length
     const { version } = this.workflow
     Object.assign(record, { uid, cancelled: false, status: 'running', version, pages: 0, tail: [] })
-    record.patches = record.patchVersion = record.replied = undefined
+    if (record.extended) record.patches = record.patchVersion = record.replied = undefined
     this.#leaveQueue()
     record.startedAt ??= at
     this.journal = new Journal()
@@ -204,7 +207,7 @@ export class Run {
       const previous = tail.at(-2)
       // A short journal is cheaper for another worker to replay than to store with every mark.
       if (pages === 0 && previous?.mark) tail[tail.length - 2] = { ...previous, mark: undefined }
-      this.journal!.last!.mark = randomUUID().slice(-12)
+      this.journal!.last!.mark = markPrefix + (marks++).toString(36)
     }
     return this.journal!.last!.mark !== undefined
   }

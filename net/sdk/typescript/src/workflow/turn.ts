@@ -115,6 +115,7 @@ export class Turn {
     }
     if (stops && record.status === 'unstarted') await this.#queueIfStalled()
     const { leaseSeconds } = step.host.worker.settings
+    run.clock ??= context.clock.recent
     if (!run.clock) {
       const sentAt = performance.now()
       run.clock = await context.clock.read(this.#send, message.leaseId!, leaseSeconds)
