@@ -27,12 +27,13 @@ export function fanOut(
       },
     ]
     // The journal has the items that followed the failure, so this one must give up its place.
-    item.onRetry = () => {
+    const requeue = () => {
       running.delete(item)
       table.open.delete(item.id)
       retried.push(item)
       fill()
     }
+    item.onRetry = requeue
     return item
   }
 
