@@ -175,7 +175,8 @@ def test_again_replaces_only_a_run_that_has_ended(ctl, broker, name):
     put_indexed(broker, name, RUN, RECORDS["failed"])
     for code in 0, 4:
         ctl("workflow", "start", name, RUN, "--again", code=code)
-    assert broker.value(f"wf.{name}", RUN) == {**RECORDS["queued"], "format": 2, "again": True}
+    replacement = {**RECORDS["queued"], "format": 2, "again": True, "generation": 1}
+    assert broker.value(f"wf.{name}", RUN) == replacement
     assert broker.value(f"wf.{name}.index", f"failed/{RUN}") is None
 
 
