@@ -67,7 +67,7 @@ function endOne(seed, open) {
 export async function play([...journal], operations) {
   const seed = journal[0].value
   const replay = new Replay(defineWorkflow('w', {}, evaluate), seed, 1)
-  await replay.restore(journal, { pending: {} })
+  await replay.restore(journal, { pending: {}, patches: journal[0].patches })
   while (replay.outcome.status === 'running' && operations-- > 0) {
     journal.push({
       at: journal.length,
@@ -75,6 +75,8 @@ export async function play([...journal], operations) {
     })
     await replay.deliver(journal.slice(-1))
   }
+  // A run keeps its patches in its record.
+  if (replay.patches) journal[0] = { ...journal[0], patches: [...replay.patches] }
   return { journal, outcome: replay.outcome }
 }
 
