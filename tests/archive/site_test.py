@@ -55,6 +55,9 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
             queen.queue("payments").partition(account).push([{"data": cents} for cents in new])
             amounts += new
 
+    def balances():
+        return [balance(first, account) for account in paid]
+
     store, shippers = ObjectStore(processes), []
 
     def restart_shippers():
@@ -64,7 +67,7 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
             shippers.append(store.ship(script, spool.path))
 
     with queen:
-        start_ledger(queen, batch=5, lease="10s")
+        start_ledger(queen, batch=50 if FULL_SIZE else 5, lease="10s")
         pay()
         restart(site.nodes[1], **spools[1].settings)
         restart(site.nodes[2])
@@ -79,7 +82,9 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
             # On a busy machine, the shippers' start takes the CPU that elections need.
             if FULL_SIZE:
                 restart_shippers()
-        eventually(lambda: all(balance(first, name) == sum(paid[name]) for name in paid))
+        # The deadline applies to each advance, so that it does not measure speed.
+        while (seen := balances()) != [sum(amounts) for amounts in paid.values()]:
+            eventually(lambda: balances() != seen, f"the balances change from {seen}")
     targets = [group["applied"] for node in site.nodes for group in node.health()["raft"]["groups"]]
 
     def is_shipped(node, spool):
@@ -88,9 +93,9 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
         is_empty = not any(files for _, _, files in os.walk(spool.path))
         return is_current and is_empty and node.metric("queen_archive_delay_seconds") == 0
 
-    waiting = spools[0].files()[0]
+    waiting = spools[0].files()[:1]  # At full size, all may be shipped already.
     restart_shippers()
-    eventually(lambda: not waiting.exists(), "shipping has begun")
+    eventually(lambda: not any(map(os.path.exists, waiting)), "shipping has begun")
     restart_shippers()
     eventually(lambda: all(map(is_shipped, site.nodes, spools)), "all is shipped")
     for process in *shippers, *(node.process for node in site.nodes):
