@@ -135,6 +135,8 @@ void network::post(raft::node_id from, raft::node_id to,
   }
   if (w.cut || below(1000) < weather_.lost)
     return;
+  if (keeps_order_)
+    return carry(from, to, std::move(shared));
   for (int copies = below(1000) < weather_.doubled ? 2 : 1; copies > 0;
        --copies) {
     auto stray =

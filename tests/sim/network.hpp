@@ -56,6 +56,9 @@ public:
   /// The connection breaks, and its ends make a new one.
   void reset(raft::node_id a, raft::node_id b);
   void set(weather how) { weather_ = how; }
+  /// Raft's messages then keep their order too, as they do on a real
+  /// connection.
+  void keep_order(bool enabled) { keeps_order_ = enabled; }
 
 private:
   using pair = std::pair<raft::node_id, raft::node_id>;
@@ -91,6 +94,7 @@ private:
   ends ends_;
   std::mt19937_64 chance_;
   weather weather_;
+  bool keeps_order_ = false;
   std::map<raft::node_id, bool> up_;
   std::map<raft::node_id, int64_t> replaced_; // when
   uint64_t generation_ = 0;

@@ -157,6 +157,9 @@ void cluster::until_finished() {
 
 // If a majority remains without it, the last node's disk stalls throughout.
 void cluster::with_quiet_periods() {
+  // An append that overtakes another is rejected, and sent again only after a
+  // heartbeat. That is a fault, which these periods must not have.
+  world_.wires().keep_order(true);
   const auto begun = world_.now_us();
   world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.run_until_whole(whole_us);
@@ -172,6 +175,7 @@ void cluster::with_quiet_periods() {
     complain(check_liveness(world_));
   }
   last.scheduler().stall_disk(false);
+  world_.wires().keep_order(false);
   liveness_us_ = finish_us;
   until_finished();
   world_.run_until(world_.now_us() + quiet_end_us);
