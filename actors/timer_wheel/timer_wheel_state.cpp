@@ -359,8 +359,13 @@ std::vector<timer_ref> timer_wheel_state::take_due(time_us now, size_t count) {
 }
 
 void timer_wheel_state::again(const timer_ref& which, time_us at) {
+  const auto timer = stored(which);
+  // A distant timer is left to the index. In memory, it would keep earlier ones
+  // from being read.
+  if (!timer || (at == timer->deliver_at && at > read_until_))
+    return;
   const auto known = near_.find(which);
-  if ((known == near_.end() || at < known->second) && stored(which))
+  if (known == near_.end() || at < known->second)
     set(which, at);
 }
 

@@ -314,4 +314,16 @@ TEST_CASE("race: a timer whose retry is dropped from memory is found again") {
   CHECK(w.due() == names{"retried"});
 }
 
+TEST_CASE("race: a timer that is postponed while it fires blocks no other") {
+  wheel w{1};
+  w.one(schedule("postponed", second));
+  w.one(schedule("next", 2 * second));
+  w.now += second;
+  REQUIRE(w.due() == names{"postponed"});
+  w.one(schedule("postponed", 86'400 * second));
+  w.state.again(ref("postponed"), w.now + 86'400 * second);
+  w.now += second;
+  CHECK(w.due() == names{"next"});
+}
+
 } // namespace timer_wheel_state_test
