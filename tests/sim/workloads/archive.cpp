@@ -53,6 +53,7 @@ public:
     }
     for (int attempt = 0; attempt < 4; ++attempt)
       check_restore(*catalog);
+    check_restore(with_lost_files(*catalog));
     check_history(*catalog);
     if (bucket_.disk.operations() != operations)
       fail("a restore or the history has written to the archive");
@@ -156,13 +157,22 @@ private:
     return out;
   }
 
+  /// As if the bucket had lost the middle third of each group's log files.
+  static archive_catalog with_lost_files(archive_catalog catalog) {
+    for (auto& files : catalog.files) {
+      const auto third = std::ssize(files) / 3;
+      files.erase(files.begin() + third, files.begin() + 2 * third);
+    }
+    return catalog;
+  }
+
   void check_restore(const archive_catalog& catalog) {
     actors::replay_bounds bounds;
     bool is_reachable = true;
     for (uint32_t group = 0; group < in_.groups(); ++group) {
       const auto ranges = catalog.ranges(group);
       const auto first = ranges.front().first;
-      const auto index = first + below(ranges.back().last - first + 1);
+      const auto index = first + below(catalog.last_index(group) - first + 1);
       bounds.push_back({index});
       is_reachable &=
         std::any_of(ranges.begin(), ranges.end(), [&](auto range) {
