@@ -282,9 +282,14 @@ def test_the_switch_and_a_rotation_keep_balances_exact_through_leader_kills(depl
     cluster = deploy(3, secure=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="3")
     node, queen = cluster.nodes[0], connect(cluster, retry_attempts=20)
     keys = 100_000 if FULL_SIZE else 1000
-    opening = {"op": "put", "ns": "accounts", "value": 100, "forever": True}
+
+    def send(path, body):
+        """A busy machine can cause an election at any time."""
+        eventually(lambda: node.connection.attempt(path, body)[0] == 200, f"{path} succeeds")
+
+    opening = {"op": "put", "ns": "accounts", "value": 100, "expect": 0, "forever": True}
     for first in range(0, keys, 50):
-        node.api("kv", {"operations": [{**opening, "key": f"a{first + i}"} for i in range(50)]})
+        send("kv", {"operations": [{**opening, "key": f"a{first + i}"} for i in range(50)]})
     eventually(lambda: len(all_rows(node, "accounts")) == keys)
     before = all_rows(node, "accounts")
     watch = {
@@ -292,7 +297,7 @@ def test_the_switch_and_a_rotation_keep_balances_exact_through_leader_kills(depl
         "prefix": "",
         "after": max(row["version"] for row in before.values()),
     }
-    node.api("kv/watch", {**watch, "timeoutMs": 1})
+    send("kv/watch", {**watch, "timeoutMs": 1})
     writer = node.connect()
     writer.headers["Authorization"] = f"Bearer {token('read-write')}"
     assert writer.request("admin/encryption", {"all": True})[0] == 403
