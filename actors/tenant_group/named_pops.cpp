@@ -1,5 +1,6 @@
 #include "actors/tenant_group/named_pops.hpp"
 
+#include "actors/consumer_group/lease_release.hpp"
 #include "actors/protocol/lease_record.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
@@ -60,6 +61,14 @@ named_pops::reply_to_resent(const domain::pop& pop) const {
       locks_.is_in_use(pop.name))
     return no_batch(pop);
   return std::nullopt;
+}
+
+void named_pops::deliver_again(const domain::pop& pop, domain::reply stored,
+                               domain::reply_to client) {
+  if (pop.name.nil() || !is_batch(stored))
+    return client(std::move(stored));
+  parts_.work.submit(
+    std::make_shared<lease_renewal>(parts_, pop, std::move(client)));
 }
 
 std::optional<domain::reply>

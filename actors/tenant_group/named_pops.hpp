@@ -27,6 +27,10 @@ public:
   /// For an attempt that its node has resent: the batch that it has leased, or
   /// an empty one if its client has moved on. None: it must be served.
   std::optional<domain::reply> reply_to_resent(const domain::pop& pop) const;
+  /// Delivers that reply. The failover has used up part of its lease, so a
+  /// named pop's lease is renewed first.
+  void deliver_again(const domain::pop& pop, domain::reply stored,
+                     domain::reply_to client);
   /// Ends a pop that waits for another attempt. Returns false if there is none
   /// with this id.
   bool cancel(const domain::uuid& request_id);

@@ -475,8 +475,12 @@ void sequencer::dispatch(request received) {
   auto transaction = std::get_if<domain::transaction>(command.get());
   const bool keyed = transaction && !transaction->key_id.nil();
   if (received.is_retry || keyed)
-    if (auto stored = find_stored_reply(*command))
+    if (auto stored = find_stored_reply(*command)) {
+      if (const auto* pop = std::get_if<domain::pop>(command.get()))
+        return named_pops_.deliver_again(*pop, std::move(*stored),
+                                         std::move(received.client));
       return received.client(std::move(*stored));
+    }
   if (const auto blocking = reserve(received))
     return wait_for(*blocking, std::move(received));
   std::visit(

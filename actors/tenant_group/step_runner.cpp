@@ -156,7 +156,7 @@ void step_runner::start(std::shared_ptr<const domain::commit_steps> command,
   if (auto pop = command->pop_part()) {
     if (auto stored =
           is_retry ? parts_.pops.reply_to_resent(*pop) : std::nullopt)
-      results->deliver(count, std::move(*stored));
+      parts_.pops.deliver_again(*pop, std::move(*stored), {results, count});
     else
       waiting_pops_.insert_or_assign(
         pop->request_id, waiting_pop{pop_ptr{command, pop}, {results, count}});

@@ -65,6 +65,21 @@ TEST_CASE_METHOD(named_client, "named pop: a repeat renews the lease") {
   }
 }
 
+TEST_CASE_METHOD(named_client, "named pop: a resent attempt renews its lease") {
+  push("q", {"a"});
+  const auto first = attempt();
+  execute(first);
+  advance(9s);
+  const auto resent = std::make_shared<port>();
+  submit message;
+  message.requests.push_back(
+    {std::make_shared<const command>(first), {resent, 1}, true});
+  caf::anon_send(node().tenant_group_of(0), std::move(message));
+  CHECK(finish<pop_reply>(resent).lease_id == first.request_id);
+  advance(9s);
+  CHECK(take().lease_id == first.request_id);
+}
+
 TEST_CASE_METHOD(named_client, "named pop: a late repeat keeps an extension") {
   push("q", {"a"});
   const auto lease = take().lease_id;
