@@ -242,3 +242,14 @@ def test_a_receive_that_wait_left_pending_takes_a_signal_only_if_it_is_used(wrap
     assert (
         replay(code, {"signal": "a"}, {"signal": "go", "value": 7}, {"signal": "b"})[0].value == 7
     )
+
+
+@pytest.mark.parametrize("first", [0, 1])
+def test_an_abandoned_receive_wins_a_later_race_if_its_signal_came_first(first):
+    async def code(ctx, _):
+        rivals = [ctx.receive("x"), ctx.receive("y")]
+        await asyncio.wait([rivals[0], ctx.receive("a")], return_when=asyncio.FIRST_COMPLETED)
+        await ctx.receive("b")
+        return (await ctx.race(rivals)).index
+
+    assert replay(code, *({"signal": name} for name in ["axyb", "ayxb"][first]))[0].value == first

@@ -160,3 +160,58 @@ test('members of Object.prototype are not part of a message or a journal', (t) =
   assert.equal(parseMessage({ type: 'cancel' }).type, 'cancel')
   assert.equal(isLarger([{ at: 1 }], 10), false)
 })
+
+/** Delivers the entries one by one, and checks that a replay of all of them has the same value. */
+async function liveValueOf(code, entries) {
+  const live = await replay(code, [])
+  const journal = [{ start: true }, ...entries].map((entry, at) => ({ at, ...entry }))
+  for (const entry of journal.slice(1)) await live.deliver([entry])
+  const again = new Replay(live.workflow, 'id', 1)
+  await again.restore(journal, { pending: {}, patches: [...live.patches] })
+  assert.deepEqual(again.outcome, live.outcome)
+  return live.outcome?.value
+}
+
+for (const combinator of ['race', 'any'])
+  test(`a receive that is polled with Promise.${combinator} gets its signal`, async () => {
+    async function code(ctx) {
+      const stop = ctx.receive('stop')
+      while (!(await Promise[combinator]([stop, Promise.resolve(null)])))
+        await ctx.run('charge', assert.fail)
+      return (await stop).value
+    }
+    const entries = [{ op: 'run:charge#1' }, { signal: 'stop', value: 7 }, { op: 'run:charge#2' }]
+    assert.equal(await liveValueOf(code, entries), 7)
+  })
+
+test('a polled receive takes no signal that came after its timeout', async () => {
+  async function code(ctx) {
+    const stop = ctx.receive('stop', { timeout: '1s' })
+    await Promise.race([stop, null])
+    await ctx.receive('stop')
+    await ctx.sleep('s', '2s')
+    return (await Promise.race([stop, 'open'])) ?? 'expired'
+  }
+  const entries = [
+    { signal: 'stop' },
+    { op: 'receive:stop#1' },
+    { signal: 'stop' },
+    { op: 'sleep:s#1' },
+  ]
+  assert.equal(await liveValueOf(code, entries), 'expired')
+})
+
+test('an abandoned receive wins a later ctx.race if its signal came first', async () => {
+  async function code(ctx) {
+    const rivals = [ctx.receive('stop'), ctx.sleep('a', '1s')]
+    await Promise.race([rivals[0], null])
+    await ctx.sleep('b', '2s')
+    return (await ctx.race(rivals)).index
+  }
+  const ends = [{ signal: 'stop' }, { op: 'sleep:a#1' }]
+  for (const first of [0, 1])
+    assert.equal(
+      await liveValueOf(code, [ends[first], ends[1 - first], { op: 'sleep:b#1' }]),
+      first,
+    )
+})

@@ -44,7 +44,6 @@ class OperationTable:
         self._loop = loop
         self._all: dict[str, Operation] = {}
         self._occurrences: dict[str, int] = {}
-        self._clock = itertools.count()
 
     @property
     def active(self) -> Iterator[tuple[str, OperationRequest]]:
@@ -103,7 +102,7 @@ class OperationTable:
         if operation.has_ended:
             return
         self.open.pop(operation.id, None)
-        operation.end_order = next(self._clock)
+        operation.end_order = next(self.signals.clock)
         _settle(operation, value, error)
         for listener in operation.on_end:
             listener()
@@ -152,6 +151,8 @@ class OperationTable:
             for rival in rivals if result.cancelled() else ():
                 rival.cancel()
 
+        for each in rivals:
+            each.done()  # A receiver that was passed over takes its signal.
         for each in rivals:
             each.on_end += (decide,)
         result.add_done_callback(pass_on_cancellation)

@@ -5,6 +5,7 @@ signal until the code awaits it again, or asks whether it is done.
 """
 
 import bisect
+import itertools
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -32,7 +33,7 @@ class Receiver(Operation, Abandonable):
     request: Receive
     router: "SignalRouter"
     consumed: _Arrival | None = None
-    # The number of the first arrival after its timeout.
+    # The router's clock at its timeout.
     expiry = math.inf
 
     @property
@@ -58,7 +59,8 @@ class SignalRouter:
         self._signals: list[_Arrival] = []
         # In the order of their requests.
         self._receivers: list[Receiver] = []
-        self._arrivals = 0
+        # Orders the arrivals of signals and the ends of operations.
+        self.clock = itertools.count()
 
     @property
     def unconsumed(self) -> list[Entry]:
@@ -78,8 +80,7 @@ class SignalRouter:
 
     def add_signal(self, entry: Entry, value: Any) -> None:
         """Keeps a signal until `match` finds a receiver."""
-        self._signals.append(_Arrival(self._arrivals, entry, value))
-        self._arrivals += 1
+        self._signals.append(_Arrival(next(self.clock), entry, value))
 
     def match(self, skips_abandoned: Callable[[], bool]) -> bool:
         """Gives the oldest awaited signal to its earliest `receive`. True if one has ended."""
@@ -107,14 +108,16 @@ class SignalRouter:
         """Ends a receiver that would have ended, had it not been abandoned."""
         if arrival := next((each for each in self._signals if _accepts(receiver, each)), None):
             self._consume(receiver, arrival)
+            receiver.end_order = arrival.number
         elif receiver.expiry < math.inf:
             self._table.finish(receiver)
+            receiver.end_order = receiver.expiry
 
     def time_out(self, receiver: Receiver) -> None:
         """A receiver whose signal came in time can still take it, if the code awaits it again."""
         if not (receiver.was_passed_over and receiver.is_abandoned):
             return self._table.finish(receiver)
-        receiver.expiry = self._arrivals
+        receiver.expiry = next(self.clock)
         self._park(receiver)
 
     def return_signal(self, receiver: Receiver) -> None:

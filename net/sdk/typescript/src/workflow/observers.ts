@@ -23,6 +23,8 @@ export class Observers {
   attached = 0
   /** The races among them that are decided. */
   released = 0
+  /** Called before a race looks at the promise. Returns whether that has settled it. */
+  catchUp?: () => boolean
 
   constructor(promise: Promise<unknown>) {
     byPromise.set(promise, this)
@@ -40,9 +42,12 @@ const wrap = (name: keyof typeof originals): Combinator =>
       return originals[name].call(this, iterable)
     const watched: Observers[] = []
     function* members() {
+      // Only one member can win, and the others must not take a signal.
+      let hasCaughtUp = false
       for (const member of iterable) {
         const observers = observersOf(member)
         if (observers) watched.push(observers)
+        hasCaughtUp ||= observers?.catchUp?.() ?? false
         yield member
       }
     }

@@ -39,6 +39,11 @@ export class OperationTable {
     return Array.from({ length: limits.pending }, () => operations.next().value!)
   }
 
+  /** Orders the ends of operations and the arrivals of signals. */
+  tick(): number {
+    return this.#clock++
+  }
+
   wasRequested(id: string): boolean {
     return this.open.has(id) || this.#all.findLast((operation) => operation.id === id) !== undefined
   }
@@ -71,7 +76,7 @@ export class OperationTable {
   finish(operation: Operation, value: unknown, error?: Error): void {
     if (operation.hasEnded) return
     this.open.delete(operation.id)
-    operation.endOrder = this.#clock++
+    operation.endOrder = this.tick()
     if (error) {
       // The code may await it in a later turn, or never.
       operation.promise.catch(ignore)
@@ -105,7 +110,11 @@ export class OperationTable {
       .flatMap(({ request }) => (request.kind === 'sleep' ? request : []))
       .sort((a, b) => a.until - b.until)
     for (const { request } of rivals) if (request.kind === 'run') request.deadline ??= deadline
-    for (const rival of rivals) if (rival instanceof Receiver) rival.observers.attached++
+    for (const rival of rivals) {
+      if (!(rival instanceof Receiver)) continue
+      rival.observers.attached++
+      this.signals.catchUp(rival)
+    }
     const result = new Promise<{ index: number; value: T }>((resolve, reject) => {
       let decided = false
       const decide = () => {

@@ -13,9 +13,9 @@ interface ArrivedSignal {
 export class Receiver extends Operation<ReceiveRequest> {
   readonly observers = new Observers(this.promise)
   consumed?: ArrivedSignal
-  /** It would have taken a signal, had it not been abandoned. */
+  /** It might have taken a signal, had it not been abandoned. */
   wasPassedOver = false
-  /** The first arrival after its timeout. */
+  /** The table's clock at its timeout. */
   expiry = Infinity
 }
 
@@ -29,7 +29,6 @@ export class SignalRouter {
   #receivers: Receiver[] = []
   /** Abandoned receivers that have left the open operations. */
   parked: Receiver[] = []
-  #arrivals = 0
 
   constructor(
     private readonly table: OperationTable,
@@ -52,10 +51,12 @@ export class SignalRouter {
 
   addReceiver(receiver: Receiver): void {
     this.#receivers.push(receiver)
+    const catchUp = () => this.catchUp(receiver)
+    receiver.observers.catchUp = catchUp
   }
 
   addSignal(entry: Entry, value: unknown): void {
-    this.#signals.push({ entry, value, arrival: this.#arrivals++ })
+    this.#signals.push({ entry, value, arrival: this.table.tick() })
   }
 
   /** Gives the oldest awaited signal to its earliest `receive`. Returns whether one has ended. */
@@ -83,11 +84,28 @@ export class SignalRouter {
     return expired !== undefined
   }
 
+  /**
+   * Ends a receiver that would have ended, had it not been abandoned, and returns whether it did.
+   * A race with a settled member is decided before the next `match`.
+   */
+  catchUp(receiver: Receiver): boolean {
+    if (!receiver.wasPassedOver || receiver.hasEnded) return false
+    const { request, expiry } = receiver
+    const index = this.#signals.findIndex(
+      ({ entry, arrival }) => arrival < expiry && request.signals.includes(entry.signal!),
+    )
+    if (index >= 0) receiver.consumed = this.#signals.splice(index, 1)[0]
+    else if (expiry === Infinity) return false
+    this.table.finish(receiver, receiver.consumed?.value)
+    receiver.endOrder = receiver.consumed?.arrival ?? expiry
+    return true
+  }
+
   /** A receiver whose signal came in time can still take it, if the code awaits it again. */
   timeOut(receiver: Receiver): void {
     if (!receiver.wasPassedOver || !this.#skips(receiver))
       return this.table.finish(receiver, undefined)
-    receiver.expiry = this.#arrivals
+    receiver.expiry = this.table.tick()
     this.#park(receiver)
   }
 
@@ -104,7 +122,9 @@ export class SignalRouter {
   }
 
   #park(receiver: Receiver): void {
-    if (this.table.open.delete(receiver.id)) this.parked.push(receiver)
+    if (!this.table.open.delete(receiver.id)) return
+    receiver.wasPassedOver = true
+    this.parked.push(receiver)
   }
 
   #unpark(): void {
