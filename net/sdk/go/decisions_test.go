@@ -53,3 +53,17 @@ func TestRetriesAvoidANodeUntilItsRetryAfterHasPassed(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatRespondsDuringItsCheckIsNotAbandoned(t *testing.T) {
+	routes := router{nodes: make([]nodeState, 2), waiting: map[*request]openAttempt{}}
+	attempt, unwatch := routes.watch(t.Context(), &request{}, 0)
+	defer unwatch()
+	routes.recordResponse(0, "", "", false, time.Unix(11, 0))
+	if routes.abandon(0, time.Unix(10, 0)); attempt.Err() != nil {
+		t.Fatal("the attempt was cancelled although its node had responded")
+	}
+	routes.beginSilenceCheck(0, time.Unix(22, 0)) // An overlapping check is not a response.
+	if routes.abandon(0, time.Unix(20, 0)); attempt.Err() == nil {
+		t.Error("the attempt still waits at a silent node")
+	}
+}

@@ -19,7 +19,8 @@ func (c *Client) probe(node int) {
 // requests would otherwise wait for their timeout, long after the cluster has elected another leader.
 func (c *Client) watchSilence(ctx context.Context, node int) {
 	for waiting := true; waiting; waiting = sleep(ctx, silenceTime) {
-		if !c.router.beginSilenceCheck(node, time.Now()) {
+		began := time.Now()
+		if !c.router.beginSilenceCheck(node, began) {
 			continue
 		}
 		if _, silent := c.checkHealth(ctx, node); !silent {
@@ -27,8 +28,8 @@ func (c *Client) watchSilence(ctx context.Context, node int) {
 		}
 		for offset := 1; offset < len(c.nodes); offset++ {
 			if healthy, _ := c.checkHealth(ctx, (node+offset)%len(c.nodes)); healthy {
-				c.router.abandon(node)
-				return
+				c.router.abandon(node, began)
+				break
 			}
 		}
 	}

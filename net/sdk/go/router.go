@@ -34,7 +34,8 @@ type nodeState struct {
 	// A URL that has shown several ids counts as a load balancer until balancedUntil.
 	balancedUntil, probeAt time.Time
 	// checkedAt is the time of the last response, or of the last check for silence.
-	checkedAt time.Time
+	checkedAt   time.Time
+	respondedAt time.Time
 	// A candidate has passed a health check, so the next command goes there to learn its id.
 	down, candidate bool
 }
@@ -86,7 +87,7 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := &r.nodes[node]
-	state.down, state.checkedAt = false, now
+	state.down, state.checkedAt, state.respondedAt = false, now, now
 	if r.nodes[r.fallback].down {
 		r.fallback = node
 	}
@@ -151,10 +152,13 @@ func (r *router) beginSilenceCheck(node int, now time.Time) (due bool) {
 	return due
 }
 
-// abandon cancels the attempts at a silent node.
-func (r *router) abandon(node int) {
+// abandon cancels the attempts at a silent node, unless it has responded since the check began.
+func (r *router) abandon(node int, checkBegan time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.nodes[node].respondedAt.After(checkBegan) {
+		return
+	}
 	for _, attempt := range r.waiting {
 		if attempt.node == node {
 			attempt.cancel(errSilent)
