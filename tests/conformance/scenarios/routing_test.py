@@ -155,3 +155,29 @@ def test_requests_leave_a_silent_node_before_their_timeout(
     client.push(queue, [{"ops": []}])
     worker.wait_for("committed")
     assert len(broker.payloads(queue)) == 1
+
+
+def test_requests_that_could_take_effect_twice_wait_at_a_silent_node(
+    connect, broker, nodes, queue, out, gate, pytestconfig
+):
+    driver, seen = pytestconfig.getoption("driver"), []
+    if driver == "go":
+        pytest.skip("Go has no autoAck pop, and resends a cancellation")
+    broker.configure(out, unordered=True)
+    client = connect(*nodes, timeoutMs=3600_000)
+    settle_on(nodes[0], client, out)
+    broker.push(queue, ["only"])
+    nodes[0].rule = lambda request: gate.hold(request.route)
+    calls = {"jobs": client.start("jobs.cancel", queue=out)}
+    if driver != "cpp":
+        calls["pop"] = client.consume(
+            queue, lambda message, call: seen.append(message.data), commitOnDelivery=True, limit=1
+        ).run
+    eventually(lambda: set(calls) <= set(gate.arrivals))
+    nodes.leader = nodes[1]
+    client.push(out, [0])  # It returns once the client has found the node silent.
+    gate.open()
+    for route, call in calls.items():
+        call.wait()
+        assert nodes[1].count(route) + nodes[2].count(route) == 0
+    assert seen == (["only"] if "pop" in calls else [])

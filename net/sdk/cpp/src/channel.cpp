@@ -3,6 +3,7 @@
 #include "net/sdk/cpp/client.hpp"
 
 #include <algorithm>
+#include <array>
 #include <random>
 #include <thread>
 
@@ -33,6 +34,20 @@ static bool is_throttled(const http::response& response) {
   return response.status == 429 || response.status == 507;
 }
 
+/// Any other request could take effect twice, so it waits at a silent node
+/// until its timeout.
+static bool is_repeatable(const http::request& request) {
+  if (request.method == "GET")
+    return request.target.find("autoAck=true") == std::string::npos;
+  constexpr std::array prefixes = {
+    "/api/v1/steps", "/api/v1/lease/",   "/api/v1/configure",
+    "/api/v1/fetch", "/api/v1/kv/watch", "/api/v1/resources/kv/list"};
+  return request.headers.contains("Idempotency-Key") ||
+         std::any_of(prefixes.begin(), prefixes.end(), [&](const char* prefix) {
+           return request.target.starts_with(prefix);
+         });
+}
+
 channel::channel(const client_options& options, node_selector& nodes,
                  token_source& tokens)
   : options_(options), nodes_(nodes), tokens_(tokens) {
@@ -60,7 +75,7 @@ http::response channel::send_once(http::request request) {
   std::string caller;
   steady::time_point sent_at;
   bool was_silent = false;
-  if (connections_.size() > 1)
+  if (connections_.size() > 1 && is_repeatable(request))
     request.is_superseded = [&] {
       if (stopped())
         return false;

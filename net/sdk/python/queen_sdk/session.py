@@ -154,10 +154,10 @@ class Session:
         )
 
     async def write(self, path: str, body: Any = None, method: str = "POST") -> Any:
-        """Sends a write that is safe to repeat."""
+        """Sends a write that has no idempotency key."""
         reject_inside_handler()
         encoded = None if body is None else codec.encode(body)
-        return await self.request(Request(method, path, encoded))
+        return await self.request(Request(method, path, encoded, unrepeatable=True))
 
     async def write_once(self, path: str, body: bytes) -> Any:
         """Sends a write that applies once, however often it is retried."""
@@ -171,7 +171,8 @@ class Session:
         except HttpError as error:
             if error.code != "cluster_version":
                 raise
-        return await self.request(dataclasses.replace(request, headers={}), policy)
+        unkeyed = dataclasses.replace(request, headers={}, unrepeatable=True)
+        return await self.request(unkeyed, policy)
 
     async def ensure_queue(self, queue: Queue[Any], send: Send | None = None) -> None:
         """Creates a missing queue as defined. Writes that begin meanwhile keep their order."""

@@ -277,3 +277,21 @@ test('options in a second argument of the constructor cause a warning', async (t
   await new Queen('http://127.0.0.1:1', { tls: {} }).close()
   assert.match(mock.calls[0].arguments[0], /ignores its second argument/)
 })
+
+test('a node that misses one probe keeps its requests', async (t) => {
+  let probes = 0
+  const secondProbe = gate()
+  const suspect = await scriptedServer(t, async ({ url }) => {
+    if (url === '/health' && ++probes === 2) secondProbe.open()
+    await secondProbe
+    return [200, { status: 'healthy', value: 'suspect' }]
+  })
+  const other = await scriptedServer(t, () => [200, { status: 'healthy', value: 'other' }])
+  const queen = client(t, { urls: [suspect.url, other.url], loadBalancingStrategy: 'round-robin' })
+  // Only the first probe may time out, however busy the machine is.
+  const { setTimeout } = globalThis
+  t.mock.method(globalThis, 'setTimeout', (callback, millis, ...rest) =>
+    setTimeout(callback, probes > 0 ? Math.max(millis, 60_000) : millis, ...rest).unref(),
+  )
+  assert.equal((await queen.kv.get('ns', 'k')).value, 'suspect')
+})

@@ -17,7 +17,8 @@ async def send_retry(session: Session, queue: str, group: str | None, **selectio
     """Retries the selected jobs now, and returns their number."""
     reject_inside_handler()
     body = codec.encode(codec.present({**selection, "consumerGroup": group}))
-    request = Request("POST", wire.path("jobs", queue, "retry"), body, expects=b'"retried"')
+    path = wire.path("jobs", queue, "retry")
+    request = Request("POST", path, body, expects=b'"retried"', unrepeatable=True)
     return int((await session.request(request))["retried"])
 
 
@@ -27,7 +28,8 @@ async def cancel_matching(session: Session, queue: str, **filters: str | None) -
     total, after, path = 0, None, wire.path("jobs", queue, "cancel")
     while True:
         body = codec.encode(codec.present({**filters, "all": True, "after": after}))
-        page = await session.request(Request("POST", path, body, expects=b'"cancelled"'))
+        request = Request("POST", path, body, expects=b'"cancelled"', unrepeatable=True)
+        page = await session.request(request)
         total += int(page["cancelled"])
         if not (after := page["nextAfter"]):
             return total
@@ -45,7 +47,8 @@ class Job(SessionBound[M]):
             raise ValueError("a job's name must not be empty")
 
     async def _request(self, method: str) -> codec.JsonObject | None:
-        request = Request(method, wire.path("jobs", self._queue, self._name), expects=b'"groups"')
+        path = wire.path("jobs", self._queue, self._name)
+        request = Request(method, path, expects=b'"groups"', unrepeatable=method != "GET")
         try:
             return dict(await self._session.request(request))
         except HttpError as error:

@@ -89,6 +89,7 @@ def pop_request(
         long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
         expects=b'"partitions"' if parameters.get("explain") else b'"messages"',
         follows_leader=of_worker,
+        unrepeatable=bool(parameters.get("autoAck")),
     )
 
 

@@ -50,6 +50,8 @@ class Request:
     attempts: Attempts = field(default_factory=Attempts)
     # For a named long poll: it is repeated at a new leader.
     follows_leader: bool = False
+    # It could take effect twice, so it waits at a silent node until its timeout.
+    unrepeatable: bool = False
 
 
 class _MovedToLeader(Exception):
@@ -211,7 +213,7 @@ class Transport:
         caller = self._caller(token)
         if signal and request.follows_leader and self.endpoints.follows_leader:
             response = await self._send_movable(attempt, caller, signal)
-        elif self.endpoints.fails_over:
+        elif self.endpoints.fails_over and not request.unrepeatable:
             response = await self._send_watched(attempt, signal)
         else:
             response = await self.runtime.send(attempt, signal)

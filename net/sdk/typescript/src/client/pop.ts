@@ -95,6 +95,7 @@ export async function pop<T>(
     drainOnAbort: true,
     // Without a lease there is no batch to return again.
     headers: query.autoAck ? undefined : name,
+    unrepeatable: query.autoAck ?? false,
   })
   const messages = (response?.messages ?? []).map((message) =>
     withTrace(transport, message as Message<T>),

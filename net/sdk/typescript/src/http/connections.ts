@@ -29,6 +29,8 @@ export interface Exchange {
   superseded?: AbortSignal
   /** The request does not keep the process alive. */
   background?: boolean
+  /** `expireRequests` leaves it open. */
+  unrepeatable?: boolean
 }
 
 export interface RawResponse {
@@ -83,6 +85,7 @@ export class Connections {
     drainOnAbort,
     superseded,
     background,
+    unrepeatable,
   }: Exchange): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
       const request = this.#module.request({
@@ -98,7 +101,7 @@ export class Connections {
         if (request.socket) reset(request.socket)
         request.destroy()
       }
-      this.#open.set(expire, expire)
+      if (!unrepeatable) this.#open.set(expire, expire)
       let timer = setTimeout(expire, timeoutMillis)
       const expireIn = (millis: number) => {
         clearTimeout(timer)

@@ -66,9 +66,12 @@ export interface Request {
   onRetry?: (error: Error) => void
   /** For a named long poll: it is repeated at a new leader. */
   followsLeader?: boolean
+  /** It could take effect twice, so it waits at a silent node until its timeout. */
+  unrepeatable?: boolean
 }
 
 const probeTimeoutMillis = 2000
+const secondProbeMillis = 500
 const movedToLeader = Symbol('moved to the leader')
 
 /** Sends requests with authentication, retries and failover. */
@@ -135,7 +138,7 @@ export class Transport {
   /** Sends a request on behalf of application code that changes the broker's state. */
   async write<T>(request: Request): Promise<T> {
     assertOutsideHandler()
-    return this.send(request)
+    return this.send({ unrepeatable: true, ...request })
   }
 
   /** Like `write`, under an idempotency key. */
@@ -150,7 +153,7 @@ export class Transport {
       return await this.send({ ...request, headers: { 'idempotency-key': key } })
     } catch (error) {
       if (!hasCode(error, 'cluster_version') || request.needsKey) throw error
-      return this.send(request)
+      return this.send({ ...request, unrepeatable: true })
     }
   }
 
@@ -216,18 +219,23 @@ export class Transport {
   async #isSilent(node: number): Promise<boolean> {
     if ((await this.#health(node)) !== 'silent') return false
     for (const other of this.#nodes.keys())
-      if (other !== node && (await this.#health(other)) === 'healthy') return true
+      if (other !== node && (await this.#health(other)) === 'healthy')
+        // The first probe also times out if this process stalls before it reads the response.
+        return (await this.#health(node, secondProbeMillis)) === 'silent'
     return false
   }
 
-  async #health(node: number): Promise<'healthy' | 'unhealthy' | 'silent'> {
+  async #health(
+    node: number,
+    timeoutMillis = probeTimeoutMillis,
+  ): Promise<'healthy' | 'unhealthy' | 'silent'> {
     try {
       this.assertOpen()
       const exchange = {
         method: 'GET',
         path: '/health',
         headers: this.#headers(this.token),
-        timeoutMillis: Math.min(this.settings.timeoutMillis, probeTimeoutMillis),
+        timeoutMillis: Math.min(this.settings.timeoutMillis, timeoutMillis),
         background: true,
       }
       const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
@@ -278,6 +286,7 @@ export class Transport {
         (request.timeoutMillis ?? this.settings.timeoutMillis) + (request.waitMillis ?? 0),
       signal: request.signal,
       drainOnAbort: request.drainOnAbort,
+      unrepeatable: request.unrepeatable,
       superseded: waiting?.moved.signal,
     }
     let response: RawResponse | undefined
