@@ -60,9 +60,12 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
 
     store, shippers = ObjectStore(processes), []
 
-    def restart_shippers():
+    def stop_shippers():
         while shippers:
             shippers.pop().close()
+
+    def restart_shippers():
+        stop_shippers()
         for script, spool in zip([service_script(), sidecar_script()], spools):
             shippers.append(store.ship(script, spool.path))
 
@@ -85,6 +88,8 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
         # The deadline applies to each advance, so that it does not measure speed.
         while (seen := balances()) != [sum(amounts) for amounts in paid.values()]:
             eventually(lambda: balances() != seen, f"the balances change from {seen}")
+    stop_shippers()
+    first.configure("unshipped")  # At full size, all earlier entries may be shipped already.
     targets = [group["applied"] for node in site.nodes for group in node.health()["raft"]["groups"]]
 
     def is_shipped(node, spool):
@@ -93,9 +98,9 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
         is_empty = not any(files for _, _, files in os.walk(spool.path))
         return is_current and is_empty and node.metric("queen_archive_delay_seconds") == 0
 
-    waiting = spools[0].files()[:1]  # At full size, all may be shipped already.
+    waiting = eventually(lambda: [file for group in range(3) for file in spools[0].files(group)])[0]
     restart_shippers()
-    eventually(lambda: not any(map(os.path.exists, waiting)), "shipping has begun")
+    eventually(lambda: not waiting.exists(), "shipping has begun")
     restart_shippers()
     eventually(lambda: all(map(is_shipped, site.nodes, spools)), "all is shipped")
     for process in *shippers, *(node.process for node in site.nodes):

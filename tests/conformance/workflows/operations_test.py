@@ -49,7 +49,7 @@ def test_functions_beyond_the_limits_of_one_turn_run_in_the_next(deploy, queue):
 
 
 @pytest.mark.parametrize("form", ["race", "first"])
-def test_a_race_has_one_winner_on_every_replay_in_every_order(deploy, form):
+def test_a_race_has_one_winner_on_every_replay_in_every_order(deploy, form, pytestconfig):
     def winner(step):
         return step.seen[0]
 
@@ -76,7 +76,12 @@ def test_a_race_has_one_winner_on_every_replay_in_every_order(deploy, form):
         loses = form == "race" and order[0] != 2
         assert child.record(child_id)["status"] == ("cancelled" if loses else "completed")
     timers = flow.broker.api(f"timers/{flow.queue}")["rows"]
-    assert all(timer["timerKey"].endswith(":purge") for timer in timers)
+    # A run whose abandoned receive was passed over is extended, and so has one purge timer.
+    # The TypeScript driver races derived promises, which abandons nothing.
+    abandons = form == "first" and pytestconfig.getoption("driver") != "typescript"
+    extended = [order for order in itertools.permutations(range(3)) if abandons and order[0]]
+    purges = [f"{flow.record(str(order))['uid']}:purge" for order in extended]
+    assert sorted(timer["timerKey"] for timer in timers) == sorted(purges)
 
 
 def test_racing_functions_keep_their_winner_on_replay(deploy, new_gate):

@@ -10,12 +10,13 @@ def lock_of(outbox):
 
 
 def test_the_lock_is_extended_while_a_statement_waits(outbox, database):
-    outbox.start("--lock-ttl=6s").wait_for_log("publishing")
+    # The renewal is due after 10 seconds, so a busy machine may delay it by 20.
+    outbox.start("--lock-ttl=30s").wait_for_log("publishing")
     with database.connect() as migration:
         migration.execute("LOCK queen.outbox")
         eventually(lambda: database.execute("SELECT 1 FROM pg_locks WHERE NOT granted"))
-        expiry = eventually(lambda: lock_of(outbox).get("expiresAt"))
-        eventually(lambda: (lock_of(outbox).get("expiresAt") or expiry) > expiry)
+        expiry = lock_of(outbox)["expiresAt"]
+        eventually(lambda: lock_of(outbox)["expiresAt"] > expiry)
 
 
 def test_the_lock_expires_if_a_statement_hangs(outbox, database):
