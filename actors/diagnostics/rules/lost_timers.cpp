@@ -42,13 +42,12 @@ std::vector<std::string> expected_timers(const kv_row& record,
 } // namespace
 
 bool has_lost_timer(const persistence::store& store, const queue_record& queue,
-                    const std::string& run) {
+                    const std::string& run, const kv_row& stored) {
   const auto record_key = key::kv(queue.tenant, queue.name, run);
-  const auto stored = read_row<kv_row>(store, record_key);
   auto record = stored;
-  if (!record || !decrypt_value(record->value, store.payload_key))
+  if (!decrypt_value(record.value, store.payload_key))
     return false;
-  for (const auto& name : expected_timers(*record, run)) {
+  for (const auto& name : expected_timers(record, run)) {
     const auto timer_key = key::timer(queue.tenant, queue.name, name);
     // These reads share no snapshot, so they follow a timer's life: it becomes
     // a message, whose turn changes the record or sets the timer again.

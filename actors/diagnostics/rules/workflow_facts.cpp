@@ -77,13 +77,18 @@ private:
     return {};
   }
 
+  std::optional<kv_row> read_record(const std::string& id) const {
+    auto record =
+      read_row<kv_row>(store_, key::kv(queue_.tenant, queue_.name, id));
+    if (record && !is_live(*record, now_))
+      return std::nullopt;
+    return record;
+  }
+
   template <class... Names>
   std::string record_field(const std::string& id, Names... path) {
-    const auto record =
-      read_row<kv_row>(store_, key::kv(queue_.tenant, queue_.name, id));
-    return record && is_live(*record, now_)
-             ? decrypted_field(*record, {std::string{path}...})
-             : "";
+    const auto record = read_record(id);
+    return record ? decrypted_field(*record, {std::string{path}...}) : "";
   }
 
   bool is_retryable(const std::string& id) {
@@ -171,11 +176,14 @@ private:
     for (size_t visited = 0; marks->valid() && is_within(visited++, rows_max);
          marks->next())
       ids.emplace(marks->key().substr(prefix.size()));
-    for (const auto& id : ids)
-      if (!stalled_.contains(id) && !record_field(id, "uid").empty() &&
-          has_lost_timer(store_, queue_, id) &&
+    for (const auto& id : ids) {
+      const auto record = read_record(id);
+      if (record && !stalled_.contains(id) &&
+          !decrypted_field(*record, {"uid"}).empty() &&
+          has_lost_timer(store_, queue_, id, *record) &&
           count_run(out_.lost_timer, id, 0))
-        out_.lost_timer_uid = record_field(id, "uid");
+        out_.lost_timer_uid = decrypted_field(*record, {"uid"});
+    }
   }
 
   void read_waiting(const queries::queue_view& view) {
