@@ -263,6 +263,11 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
       alert.explanation +=
         " Their leases expired deliveryLimit times without an ack: the "
         "messages crash or hang their consumer, or need a longer lease.";
+    if (letters.queue.starts_with("wf.") &&
+        letters.error.find("unknown signal ") != std::string::npos)
+      alert.explanation +=
+        " A replay helps only once the code declares the signal. If its name "
+        "was a mistake, delete the dead letter.";
     alert.actions = dead_letter_actions(letters);
     out.push_back(std::move(alert));
   }

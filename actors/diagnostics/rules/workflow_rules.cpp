@@ -93,6 +93,17 @@ void find_blocked_runs(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
     if (workflow.blocked.count == 0)
       continue;
+    // Neither new code nor a resume ends this block, which needs a person's
+    // check.
+    if (workflow.blocked.error.find("the broker was restored") !=
+        std::string::npos) {
+      add_listing_hint(out.emplace_back(run_finding(
+                         workflow, workflow.blocked, "blocked",
+                         "Check its calls in the other system, and then send "
+                         "it the signal queen:accept-keys.")),
+                       "blocked");
+      continue;
+    }
     auto& alert = out.emplace_back(
       run_finding(workflow, workflow.blocked, "blocked",
                   "Deploy corrected code. A blocked run continues at its next "

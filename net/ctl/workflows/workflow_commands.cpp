@@ -249,11 +249,23 @@ void print_run(output& out, const json_value& run) {
                            client::text_at(run, "id")}));
 }
 
+void warn_of_unknown_signals(command_context& ctx, const json& dead_letters) {
+  for (const auto& letter :
+       client::list_at(dead_letters, "messages").GetArray())
+    if (const auto reason = client::text_at(letter, "errorMessage");
+        reason.find("unknown signal \"") != std::string::npos)
+      ctx.out.warn(fmt::format(
+        "{}. It will be rejected again unless the code now declares it; "
+        "\"queenctl needs\" then shows how to delete it",
+        reason));
+}
+
 int show_run(command_context& ctx) {
   auto workflow = selected_workflow(ctx);
   const auto id = selected_run(ctx);
   auto record = workflow.record(id);
   const auto dead = workflow.dead_letters(id);
+  warn_of_unknown_signals(ctx, dead);
   const auto& letters = client::list_at(dead, "messages");
   if (record.IsNull() && letters.Empty())
     throw run_not_found(ctx);
@@ -416,17 +428,6 @@ int retry_run(command_context& ctx) {
     return ctx.nothing_to_do(fmt::format("run {} cannot be retried: {}",
                                          client::quoted(id), obstacle));
   return report_request(ctx, "retry requested");
-}
-
-void warn_of_unknown_signals(command_context& ctx, const json& dead_letters) {
-  for (const auto& letter :
-       client::list_at(dead_letters, "messages").GetArray())
-    if (const auto reason = client::text_at(letter, "errorMessage");
-        reason.find("unknown signal \"") != std::string::npos)
-      ctx.out.warn(fmt::format(
-        "{}. It will be rejected again unless the code now declares it; "
-        "\"queenctl needs\" then shows how to delete it",
-        reason));
 }
 
 int resume_run(command_context& ctx) {
