@@ -146,7 +146,7 @@ def delete_the_unknown_signal(lab):
     run.work(waits, lambda: run.node.api("dlq")["messages"], signals={"approve": str})
     findings = yield run.node
     assert "workflow-stalled" not in findings
-    assert "delete the dead letter" in findings["dead-letters"]["explanation"]
+    assert "delete the dead letter" in findings["dead-letters"]["why"]
     run.follow(findings["workflow-signal"], "--yes")
 
 

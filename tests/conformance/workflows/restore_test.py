@@ -79,7 +79,7 @@ def test_branches_that_could_swap_their_keys_block_before_the_call(broker, conne
     [alert] = eventually(
         lambda: [each for each in broker.api("needs")["needs"] if "run blocked" in each["title"]]
     )
-    assert "queen:accept-keys" in alert["explanation"] and "resume" not in str(alert)
+    assert "queen:accept-keys" in alert["why"] and "resume" not in str(alert)
     flow.signal("queen:accept-keys")
     assert flow.result() == flow.execute("started after the restore") == [[True, None]] * 2
 
