@@ -22,7 +22,11 @@ class TemporaryCluster:
             f"{number}=127.0.0.1:{free_port(processes)}/127.0.0.1:{port}"
             for number, port in enumerate([first.port, *system.spare_ports], 1)
         )
-        shared = {"QUEEN_RAFT_PEERS": peers, "LOG_LEVEL": "info", **peer_tls(*processes.certificate)}
+        shared = {
+            "QUEEN_RAFT_PEERS": peers,
+            "LOG_LEVEL": "info",
+            **peer_tls(*processes.certificate),
+        }
         shared |= {name: first.settings[name] for name in ("JWT_SECRET", "QUEEN_CORES")}
         first.settings = first.settings | shared | {"QUEEN_RAFT_NODE_ID": "1"}
         del first.settings["QUEEN_CLOCK"]
