@@ -86,7 +86,7 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 		Changed bool
 		Groups  []JobProgress
 	}
-	result, err := fetch(ctx, client, &request{method: "DELETE", path: route("jobs", q.def.name, name), writes: true},
+	result, err := fetch(ctx, client, &request{method: "DELETE", path: route("jobs", q.def.name, name), writes: true, pinned: true},
 		func(c *cancellation) bool { return c.Groups != nil })
 	return result.Status, result.Changed, err
 }
@@ -104,7 +104,7 @@ func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilt
 		NextAfter string
 	}
 	for total, after := 0, ""; ; {
-		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, body: parameters{
+		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, pinned: true, body: parameters{
 			"all": true, "partition": filter.Partition, "status": string(filter.Status), "after": after,
 		}.withoutZeros()}, func(p *progress) bool { return p.Cancelled != nil })
 		if err != nil {

@@ -34,6 +34,7 @@ type request struct {
 	writes        bool
 	persistent    bool // retry until the context ends
 	unrepeatable  bool
+	pinned        bool // waits at a silent node, where it may still take effect
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
@@ -190,7 +191,7 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 	if len(r.query) > 0 {
 		target += "?" + strings.ReplaceAll(r.query.values().Encode(), "+", "%20")
 	}
-	if len(c.nodes) > 1 && !r.unrepeatable {
+	if len(c.nodes) > 1 && !r.unrepeatable && !r.pinned {
 		var unwatch func()
 		ctx, unwatch = c.router.watch(ctx, r, node)
 		defer unwatch()

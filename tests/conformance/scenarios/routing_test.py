@@ -161,15 +161,13 @@ def test_requests_that_could_take_effect_twice_wait_at_a_silent_node(
     connect, broker, nodes, queue, out, gate, pytestconfig
 ):
     driver, seen = pytestconfig.getoption("driver"), []
-    if driver == "go":
-        pytest.skip("Go has no autoAck pop, and resends a cancellation")
     broker.configure(out, unordered=True)
     client = connect(*nodes, timeoutMs=3600_000)
     settle_on(nodes[0], client, out)
     broker.push(queue, ["only"])
     nodes[0].rule = lambda request: gate.hold(request.route)
     calls = {"jobs": client.start("jobs.cancel", queue=out)}
-    if driver != "cpp":
+    if driver not in ("cpp", "go"):
         calls["pop"] = client.consume(
             queue, lambda message, call: seen.append(message.data), commitOnDelivery=True, limit=1
         ).run
