@@ -20,6 +20,12 @@ std::string format_age(domain::time_us from, domain::time_us now) {
   return pluralize(static_cast<uint64_t>(minutes / 1440), "day");
 }
 
+std::string format_time(domain::time_us time) {
+  auto text = domain::to_iso(time).substr(0, 19);
+  text[10] = ' ';
+  return text + " UTC";
+}
+
 std::string path_segment(std::string_view name) {
   std::string out;
   for (unsigned char c : name)

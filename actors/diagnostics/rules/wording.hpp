@@ -1,4 +1,4 @@
-// Formats the ages and names that appear in findings.
+// Formats the times and names that appear in findings.
 
 #pragma once
 
@@ -7,6 +7,12 @@
 #include <string>
 
 namespace queen::actors::diagnostics {
+
+inline constexpr domain::time_us second = 1'000'000, minute = 60 * second,
+                                 day = 1440 * minute;
+
+/// `2026-07-30 11:02:44 UTC`
+std::string format_time(domain::time_us time);
 
 /// `90 minutes`, `3 hours` or `2 days`
 std::string format_age(domain::time_us from, domain::time_us now);

@@ -1,0 +1,383 @@
+#include "actors/diagnostics/rules/queue_rules.hpp"
+
+#include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/wording.hpp"
+#include "actors/diagnostics/rules/workflow_rules.hpp"
+#include "actors/protocol/events.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace queen::actors::diagnostics {
+
+using namespace domain;
+
+namespace {
+
+using events::pluralize;
+
+action view_group(const group_facts& group) {
+  return {"View the consumer group", "GET",
+          "/api/v1/consumer-groups/" + path_segment(group.group) +
+            (group.partitions > 1000 ? "?limit=1000" : "")};
+}
+
+finding group_finding(const group_facts& group, std::string title) {
+  finding out;
+  out.id = group.queue + "/" + group.group;
+  out.queue = group.queue;
+  out.group = group.group;
+  out.count = group.pending;
+  out.since = group.oldest;
+  out.title = group.queue + ": " + std::move(title);
+  out.actions = {view_group(group)};
+  return out;
+}
+
+uint64_t held_by(const group_facts& group, hold_reason reason) {
+  auto found = group.held.find(reason);
+  return found == group.held.end() ? 0 : found->second;
+}
+
+uint64_t examined(const group_facts& group) {
+  uint64_t out = 0;
+  for (auto& [reason, count] : group.held)
+    out += count;
+  return out;
+}
+
+/// Whether queue options or the group's filter explain every examined delay.
+bool held_by_options(const group_facts& group) {
+  auto held = held_by(group, hold_reason::delayed) +
+              held_by(group, hold_reason::window) +
+              held_by(group, hold_reason::filtered);
+  return held > 0 && held == examined(group);
+}
+
+/// Returns the most frequent error signature.
+std::string_view most_common(const std::map<std::string, uint64_t>& errors) {
+  auto top =
+    std::max_element(errors.begin(), errors.end(),
+                     [](auto& a, auto& b) { return a.second < b.second; });
+  return top == errors.end() ? std::string_view{} : top->first;
+}
+
+enum class group_state : uint8_t {
+  healthy,
+  stalled,
+  abandoned,
+  partly_stalled,
+  behind
+};
+
+/// A consumer group has exactly one state, so it gets at most one finding.
+group_state state_of(const group_facts& group, time_us now) {
+  if (group.paused || group.late == 0 || held_by_options(group))
+    return group_state::healthy;
+  const auto by_age = now - group.oldest > 15 * minute ? group_state::behind
+                                                       : group_state::healthy;
+  if (group.limit)
+    return by_age;
+  // Any pop would have received these messages.
+  bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
+                   held_by(group, hold_reason::ready) == examined(group);
+  if (unclaimed && now - group.oldest >= 7 * day)
+    return group_state::abandoned;
+  // In an unordered queue, each new message is a partition that is not late.
+  bool all_late = group.unordered || group.late == group.behind;
+  if (group.recent ? all_late && group.recent->acked == 0 : unclaimed)
+    return group_state::stalled;
+  if (group.unordered)
+    return by_age;
+  if (group.late * 2 <= group.partitions)
+    return group_state::partly_stalled;
+  // No consumer is making progress on any of these partitions.
+  auto stuck = held_by(group, hold_reason::ready) +
+               held_by(group, hold_reason::retry_delay);
+  if (!group.recent && group.late == group.behind &&
+      (stuck == examined(group) || group.redelivered == examined(group)))
+    return group_state::stalled;
+  return by_age;
+}
+
+std::string explain_limit(const group_facts& group, const limit_facts& limit) {
+  auto out = fmt::format(
+    "The {} limit of {} holds messages back.",
+    limit.reason == hold_reason::rate_limit ? "rate" : "concurrency",
+    limit.key ? "key \"" + *limit.key + "\"" : "the group's flow policy");
+  if (group.recent && group.recent->acked == 0)
+    out += " No message was acked in the last 5 minutes.";
+  return out;
+}
+
+template <group_state State>
+void find_groups(const facts& input, std::vector<finding>& out) {
+  if (input.is_leaderless())
+    return;
+  for (auto& consumer : input.groups) {
+    if (state_of(consumer, input.now) != State)
+      continue;
+    auto title = group_label(consumer.group);
+    if (State == group_state::stalled)
+      title += " is stalled";
+    else if (State == group_state::behind)
+      title +=
+        fmt::format(" is {} behind", format_age(consumer.oldest, input.now));
+    else
+      title = fmt::format("{} of {} {} stalled",
+                          pluralize(consumer.late, "partition"), title,
+                          consumer.late == 1 ? "is" : "are");
+    auto alert = group_finding(consumer, std::move(title));
+    alert.explanation = explain_lag(consumer);
+    if (consumer.recent && consumer.recent->last_ack != 0 &&
+        State == group_state::stalled)
+      alert.since = consumer.recent->last_ack;
+    if (consumer.limit)
+      alert.actions.push_back({"View the flow policy", "GET",
+                               "/api/v1/consumer-groups/" +
+                                 path_segment(consumer.group) + "/queues/" +
+                                 path_segment(consumer.queue) + "/flow"});
+    if (State == group_state::partly_stalled) {
+      alert.partition = consumer.oldest_partition;
+      alert.actions = {{"List lagging partitions", "GET",
+                        "/api/v1/consumer-groups/lagging?minLagSeconds=300"}};
+    }
+    out.push_back(std::move(alert));
+  }
+}
+
+/// Other groups have processed these messages, and must not get them again.
+std::vector<action> dead_letter_actions(const dead_letter_facts& letters) {
+  return {{"View the dead letters", "GET",
+           "/api/v1/dlq?queue=" + path_segment(letters.queue) +
+             "&consumerGroup=" + path_segment(letters.group)},
+          {"Preview a replay", "POST", "/api/v1/dlq/replay",
+           fmt::format(R"({{"queue":{},"consumerGroup":{},"signature":{},)"
+                       R"("deliverTo":"group","dryRun":true}})",
+                       json_string(letters.queue), json_string(letters.group),
+                       json_string(letters.error))}};
+}
+
+template <bool IsOld>
+void find_dead_letters(const facts& input, std::vector<finding>& out) {
+  for (auto& letters : IsOld ? input.old_dead_letters : input.dead_letters) {
+    finding alert;
+    alert.id = letters.queue + "/" + letters.group + "/" + letters.error;
+    alert.queue = letters.queue;
+    alert.group = letters.group;
+    alert.count = letters.count;
+    alert.since = letters.first;
+    alert.title =
+      letters.queue + (IsOld ? ": at least " : ": ") +
+      pluralize(letters.count, IsOld ? "old dead letter" : "new dead letter") +
+      " from " + group_label(letters.group);
+    alert.explanation =
+      fmt::format("{} Last failure: {}.",
+                  letters.error.empty() ? "The acks had no error text."
+                                        : "Error: \"" + letters.error + "\".",
+                  input.now - letters.last < minute
+                    ? "just now"
+                    : format_age(letters.last, input.now) + " ago");
+    // A signature hides numbers, such as an HTTP status.
+    if (!letters.last_error.empty() && letters.last_error != letters.error)
+      alert.explanation +=
+        " Its error was " + json_string(letters.last_error) + ".";
+    if (letters.error == "delivery limit")
+      alert.explanation +=
+        " Their leases expired deliveryLimit times without an ack: the "
+        "messages crash or hang their consumer, or need a longer lease.";
+    if (letters.queue.starts_with("wf.") &&
+        letters.error.find("unknown signal ") != std::string::npos)
+      alert.explanation +=
+        " A replay helps only once the code declares the signal. If its name "
+        "was a mistake, delete the dead letter.";
+    alert.actions = dead_letter_actions(letters);
+    out.push_back(std::move(alert));
+  }
+}
+
+finding unread_finding(const unread_facts& queue, time_us now,
+                       const char* title) {
+  finding alert;
+  alert.id = queue.queue;
+  alert.queue = queue.queue;
+  alert.count = queue.messages;
+  alert.since = queue.oldest;
+  alert.title = queue.queue + ": " + title;
+  alert.explanation = pluralize(queue.messages, "message") +
+                      "; the oldest is " + format_age(queue.oldest, now) +
+                      " old.";
+  alert.actions = {{"View the queue", "GET",
+                    "/api/v1/resources/queues/" + path_segment(queue.queue)}};
+  return alert;
+}
+
+} // namespace
+
+void find_paused(const facts& input, std::vector<finding>& out) {
+  for (auto& consumer : input.groups) {
+    if (!consumer.paused || consumer.late == 0)
+      continue;
+    auto alert =
+      group_finding(consumer, group_label(consumer.group) + " is paused");
+    alert.explanation = pluralize(consumer.pending, "message") +
+                        (consumer.pending == 1 ? " is" : " are") +
+                        " waiting for it to be resumed.";
+    alert.actions = {{"Resume", "POST",
+                      "/api/v1/consumer-groups/" +
+                        path_segment(consumer.group) + "/queues/" +
+                        path_segment(consumer.queue) + "/pause",
+                      R"({"paused":false})"}};
+    out.push_back(std::move(alert));
+  }
+}
+
+void find_abandoned(const facts& input, std::vector<finding>& out) {
+  for (auto& consumer : input.groups) {
+    if (state_of(consumer, input.now) != group_state::abandoned)
+      continue;
+    auto alert = group_finding(consumer, group_label(consumer.group) +
+                                           " appears to be unused");
+    alert.explanation =
+      "The oldest unconsumed message is " +
+      format_age(consumer.oldest, input.now) + " old" +
+      (consumer.blocks_retention ? ", and the group blocks retention"
+                                 : std::string{}) +
+      ". Delete the group if it is no longer needed. Otherwise start its "
+      "workers: after a deletion they could process old messages again.";
+    // Without its cursors, a workflow would handle old messages again.
+    if (consumer.group != "workflow" || !consumer.queue.starts_with("wf."))
+      alert.actions.push_back({"Delete the consumer group", "DELETE",
+                               "/api/v1/consumer-groups/" +
+                                 path_segment(consumer.group) + "/queues/" +
+                                 path_segment(consumer.queue)});
+    out.push_back(std::move(alert));
+  }
+}
+
+/// Skips workflows whose consumer group has a finding with the same cause.
+void find_unreported_overdue_runs(const facts& input,
+                                  std::vector<finding>& out) {
+  if (input.is_leaderless())
+    return;
+  std::vector<finding> overdue;
+  find_overdue_runs(input, overdue);
+  for (auto& alert : overdue) {
+    const auto is_reported = [&](const group_facts& group) {
+      const auto state = state_of(group, input.now);
+      return group.queue == alert.queue && group.group == "workflow" &&
+             state != group_state::healthy && state != group_state::abandoned;
+    };
+    if (std::none_of(input.groups.begin(), input.groups.end(), is_reported))
+      out.push_back(std::move(alert));
+  }
+}
+
+bool has_old_dead_letters(const facts& input) {
+  return !input.old_dead_letters.empty();
+}
+
+void find_unread(const facts& input, std::vector<finding>& out) {
+  for (auto& queue : input.unread)
+    if (!queue.fetched)
+      out.push_back(unread_finding(
+        queue, input.now, "the queue is growing and has no consumers"));
+}
+
+bool has_unread_jobs(const facts& input) {
+  return !input.unread_jobs.empty();
+}
+
+void find_unread_jobs(const facts& input, std::vector<finding>& out) {
+  for (auto& queue : input.unread_jobs) {
+    auto alert =
+      unread_finding(queue, input.now, "jobs are waiting for a first worker");
+    alert.explanation += " Start a worker on this queue, or cancel the jobs.";
+    out.push_back(std::move(alert));
+  }
+}
+
+void find_timers(const facts& input, std::vector<finding>& out) {
+  for (auto& timers : input.timers) {
+    if (is_reported_full(input, timers.queue))
+      continue; // that finding includes the timers
+    finding alert;
+    alert.id = timers.queue;
+    alert.queue = timers.queue;
+    alert.count = std::max(timers.overdue, timers.rejected);
+    alert.since = timers.due;
+    alert.title = timers.queue + ": " + pluralize(alert.count, "timer") +
+                  (alert.count == 1 ? " is not firing" : " are not firing");
+    alert.explanation = timers.error.empty()
+                          ? "Overdue since " + format_time(timers.due) + "."
+                          : "Last error: \"" + timers.error + "\".";
+    alert.actions = {{"View the timers", "GET",
+                      "/api/v1/timers/" + path_segment(timers.queue)}};
+    out.push_back(std::move(alert));
+  }
+}
+
+std::string explain_lag(const group_facts& group) {
+  if (group.limit)
+    return explain_limit(group, *group.limit);
+  auto leased = held_by(group, hold_reason::leased);
+  auto error = most_common(group.errors);
+  auto& recent = group.recent;
+  bool polling = recent ? recent->pops > 0 : leased + group.redelivered > 0;
+  if (!polling)
+    return recent && recent->last_pop != 0
+             ? "No consumer has popped since " + format_time(recent->last_pop) +
+                 "."
+             : "No consumer is popping messages.";
+  // One partition can fail again and again while all others are acked.
+  const bool in_retry_loop =
+    !error.empty() && 2 * group.redelivered > examined(group);
+  bool failing =
+    in_retry_loop || (recent ? recent->failed > recent->acked : !error.empty());
+  if (failing)
+    return error.empty()
+             ? "Consumers are failing messages without an error text."
+             : "Consumers are failing messages: \"" + std::string{error} +
+                 "\".";
+  if (recent ? recent->acked == 0 : group.redelivered > 0)
+    return "Consumers pop messages but do not ack them" +
+           (leased > 0
+              ? "; the last lease expires at " + format_time(group.held_until)
+              : std::string{}) +
+           ".";
+  if (held_by_options(group))
+    return "A queue option delays the messages until " +
+           format_time(group.held_until) + ".";
+  std::string deficit;
+  if (recent && recent->pushed_per_s >= recent->acked_per_s + 0.05)
+    deficit =
+      fmt::format(" by {:.1f}/s", recent->pushed_per_s - recent->acked_per_s);
+  return "Consumers are too slow" + deficit + ". " +
+         (group.behind > 1
+            ? "Up to " + std::to_string(group.behind) + " can work in parallel."
+            : "One partition holds the whole backlog, so more consumers will "
+              "not help.");
+}
+
+void find_stalled_groups(const facts& input, std::vector<finding>& out) {
+  find_groups<group_state::stalled>(input, out);
+}
+
+void find_lagging_groups(const facts& input, std::vector<finding>& out) {
+  find_groups<group_state::behind>(input, out);
+}
+
+void find_partly_stalled_groups(const facts& input, std::vector<finding>& out) {
+  find_groups<group_state::partly_stalled>(input, out);
+}
+
+void find_new_dead_letters(const facts& input, std::vector<finding>& out) {
+  find_dead_letters<false>(input, out);
+}
+
+void find_old_dead_letters(const facts& input, std::vector<finding>& out) {
+  find_dead_letters<true>(input, out);
+}
+
+} // namespace queen::actors::diagnostics
