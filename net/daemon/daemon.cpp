@@ -9,6 +9,7 @@
 #include "net/daemon/failure_policy.hpp"
 #include "net/daemon/frontend.hpp"
 #include "net/daemon/logging.hpp"
+#include "net/daemon/misplaced_tenants.hpp"
 #include "net/daemon/open_files.hpp"
 #include "net/daemon/platform.hpp"
 #include "net/daemon/repair_wait.hpp"
@@ -206,6 +207,7 @@ daemon::node_stopper::~node_stopper() {
 
 result<uint16_t> daemon::start() {
   TRY(boot_node());
+  TRY(warn_of_misplaced_tenants(*node_, config_.gateway.pinned_tenants));
   if (is_clustered())
     TRY(connect_peers());
   start_monitors();

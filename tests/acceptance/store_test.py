@@ -113,6 +113,22 @@ def test_many_raft_groups_share_the_limit_of_open_files(processes):
     assert "raise the hard limit to at least 1280" in broker.process.output.read_text()
 
 
+@pytest.mark.parametrize("stored", ["queue", "key"])
+def test_a_node_names_a_tenant_whose_data_is_in_another_raft_group(processes, stored):
+    tenant = "00000000-0000-0000-0000-000000000001"
+    settings = {"QUEEN_RAFT_GROUPS": "2", "QUEEN_TENANT_GROUPS": f"{tenant}=0"}
+    broker = Broker(processes, quiet=True, LOG_LEVEL="warn", **settings)
+    if stored == "queue":
+        broker.push("q", ["a"])
+    else:
+        operate(broker, "kv", [put("k", 1)])
+    restart(broker)
+    assert "QUEEN_TENANT_GROUPS" not in broker.process.output.read_text()
+    broker.settings["QUEEN_TENANT_GROUPS"] = f"{tenant}=1"
+    restart(broker)
+    assert f"{tenant}=0 in QUEEN_TENANT_GROUPS" in broker.process.output.read_text()
+
+
 @pytest.mark.parametrize("flushed", [15_000, 40_000])
 def test_estimated_counts_allow_for_compression(processes, flushed):
     broker, count = Broker(processes), 40_000
