@@ -83,6 +83,36 @@ TEST_CASE("a push counts for its queue, excluding duplicates") {
   CHECK(row[metric::transactions] == 0);
 }
 
+TEST_CASE("transaction facts merge consecutive pushes, and skip a repeat") {
+  auto command = pushes("a", 4);
+  command.pushes[2].queue = "b";
+  auto reply = successful_reply(4);
+  const auto facts = facts_of(command, reply).value();
+  REQUIRE(facts.runs() == 3);
+  CHECK(facts.pushes[0].stored == 2);
+  CHECK(facts.pushes[1].queue == "b");
+  reply.first_request_id.bytes[0] = 1;
+  CHECK_FALSE(facts_of(command, reply));
+}
+
+TEST_CASE("the cache of queue names is bounded") {
+  const auto store = new_store();
+  partition_queue_cache cache;
+  const auto queue_of = [&](domain::partition_id id) {
+    transaction_facts facts;
+    facts.acks.emplace_back().partition = id;
+    REQUIRE(cache.name_queues(facts, *store));
+    return facts.acks[0].queue;
+  };
+  constexpr auto capacity = partition_queue_cache::capacity;
+  for (domain::partition_id id = 1; id <= capacity; ++id)
+    cache.insert(id, "a");
+  CHECK(queue_of(1) == "a");
+  cache.insert(capacity + 1, "b");
+  CHECK(queue_of(capacity + 1) == "b");
+  CHECK(queue_of(1).empty());
+}
+
 TEST_CASE("an aborted transaction is not counted") {
   auto store = new_store();
   request_counters counter;
