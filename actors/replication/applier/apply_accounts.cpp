@@ -115,17 +115,15 @@ result<void> survey_partitions(apply_context& context, queue_id queue,
   return {};
 }
 
-constexpr format_level keeps_dead_jobs = feature::relists_dead_jobs;
-
 } // namespace
 
 void open_accounts(apply_context& context, const queue_record& queue,
                    bool is_new) {
   const bool counts_bytes = queue.options.max_stored_bytes != 0;
   // Only with that index does a partition count its dead letters.
-  const bool lists_idle =
-    queue.options.idle_partition_seconds != 0 ||
-    (queue.options.unordered && context.batch.level >= keeps_dead_jobs);
+  const bool lists_idle = queue.options.idle_partition_seconds != 0 ||
+                          (queue.options.unordered &&
+                           context.batch.level >= feature::relists_dead_jobs);
   if (!counts_bytes && !lists_idle)
     return;
   auto& accounts = context.batch.accounts.modify(queue.id);
