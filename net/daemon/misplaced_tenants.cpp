@@ -22,6 +22,7 @@ std::set<domain::uuid> stored_tenants(const persistence::store& store) {
     const auto end = prefix_end(from);
     while (from < end) {
       const auto rows = store.scan(from, end);
+      rows->seek(from);
       if (!rows->valid())
         break;
       domain::uuid tenant;
