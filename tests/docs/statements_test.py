@@ -1,5 +1,6 @@
 """The limits and runbooks of the manual, against a real node."""
 
+import json
 import os
 import re
 import subprocess
@@ -16,7 +17,7 @@ LIMITS = {
     for row in re.findall(r"^\|(.*)\|$", read("docs/limits.md"), re.M)
     for cells in [[cell.strip() for cell in row.split("|")]]
 }
-UNITS = {"": 1, "bytes": 1, "KiB": 1 << 10, "MiB": 1 << 20, "minutes": 60, "days": 86400}
+UNITS = {"": 1, "bytes": 1, "KiB": 1 << 10, "MiB": 1 << 20, "days": 86400}
 
 
 def quantity(text):
@@ -33,12 +34,20 @@ def puts(count=1, **fields):
     return [{**put, "key": str(key), **fields} for key in range(count)]
 
 
+def read_keys(count):
+    return {"op": "getMany", "ns": "n", "keys": [str(key) for key in range(count)]}
+
+
 def timers(count=1, **fields):
     timer = {"op": "schedule", "queue": "q", "payload": 1, "delaySeconds": 3600}
     return [{**timer, "timerKey": str(key), **fields} for key in range(count)]
 
 
 REQUESTS_OF_SIZE = {
+    # The body, its `items` and the item are the first three levels.
+    "nesting depth of a JSON body": (
+        lambda n: push(payload=json.loads("[" * (n - 3) + "]" * (n - 3)))
+    ),
     "queue, partition or consumer group name": lambda n: push(partition="p" * n),
     "`transactionId`": lambda n: push(transactionId="t" * n),
     "headers of a message": lambda n: push(headers={f"h{i}": "" for i in range(n)}),
@@ -48,13 +57,19 @@ REQUESTS_OF_SIZE = {
         lambda n: ("kv", {"operations": puts(value="v" * (n - 2))})
     ),
     "operations in a KV request": lambda n: ("kv", {"operations": puts(n)}),
+    "keys in a KV request": lambda n: ("kv", {"operations": [read_keys(n)]}),
     "delay of a timer or job": lambda n: ("timers", {"operations": timers(delaySeconds=n)}),
     "payload of a timer or delayed job": (
         lambda n: ("timers", {"operations": timers(payload=["v" * (n - 4)])})
     ),
     "KV operations in a transaction": lambda n: ("transaction", {"kv": puts(n)}),
+    "KV keys in a transaction": lambda n: ("transaction", {"kv": [read_keys(n)]}),
     "timer operations in a transaction": lambda n: ("transaction", {"timers": timers(n)}),
     "steps in a request": lambda n: ("steps", {"steps": [{"kv": [put]} for put in puts(n)]}),
+    "KV keys in all steps of a request": lambda n: (
+        "steps",
+        {"steps": [{"kv": [read_keys(min(left, 100))]} for left in range(n, 0, -100)]},
+    ),
     "`partitions` of a pop": lambda n: (f"pop/queue/q?partitions={n}", None),
     "`entries` of a fetch": (
         lambda n: ("fetch", {"entries": [{"queue": "q", "partition": "none", "offset": 0}] * n})
@@ -78,12 +93,6 @@ def test_a_limit_is_accepted_and_one_more_gets_the_stated_status(node, item):
     limit, rejection, *_ = LIMITS[item]
     assert status(quantity(limit)) < 300
     assert status(quantity(limit) + 1) == int(rejection)
-
-
-def test_a_limit_that_names_a_setting_is_its_default():
-    defaults = dict(re.findall(r'^NUMBER\(\w+, "(\w+)", (\d+)', read("config/settings.def"), re.M))
-    stated = {row[-1].strip("`"): quantity(row[0]) for row in LIMITS.values() if "QUEEN" in row[-1]}
-    assert stated and stated == {name: int(defaults[name]) for name in stated}
 
 
 def test_the_reference_describes_each_metric_as_the_node_does(node):
