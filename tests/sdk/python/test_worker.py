@@ -14,6 +14,7 @@ from queen_sdk import HttpError, NonRetryable, QueenError, Queue, State, codec
 from queen_sdk.runtime.base import HttpResponse
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Request, Transport
+from queen_sdk.worker.partition import PartitionRun
 from queen_sdk.worker.suspects import suspect_gate
 
 NO_RETRIES = Queue("in", retry_limit=0)
@@ -388,3 +389,36 @@ def test_a_read_uses_the_token_of_its_handler(broker, connect):
     app.start(handler)
     broker.settle()
     assert {"a", "b"} <= set(callers)
+
+
+def test_only_a_partition_that_fails_gets_a_second_task(app, broker, monkeypatch):
+    run, continued = PartitionRun.run, []
+
+    def record(self, decode_again):
+        continued.append(decode_again()[0].partition)
+        return run(self, decode_again)
+
+    monkeypatch.setattr(PartitionRun, "run", record)
+    for partition, amount in [("a", 1), ("bad", "text"), ("b", 2)]:
+        app.push(amount, NO_RETRIES, partition)
+    worker = app.start(add, NO_RETRIES, state=TOTAL, on_event=None)
+    wait_until(lambda: worker.health().committed == 2 and broker.dead_letters("in"))
+    assert continued == ["bad"]
+
+
+@pytest.mark.parametrize("kind", ["blocking"])
+def test_a_blocked_event_callback_delays_no_other_partition_of_its_batch(app):
+    reported = []
+
+    async def handler(message, step):
+        await app.until(lambda: message.partition == "first" or reported)
+
+    def on_event(event):
+        if event.kind == "committed":
+            reported.append(event.message.partition)
+            wait_until(lambda: len(reported) == 2, seconds=120)
+
+    for partition in ("first", "second"):
+        app.push(1, partition=partition)
+    app.start(handler, on_event=on_event)
+    wait_until(lambda: reported == ["first", "second"])

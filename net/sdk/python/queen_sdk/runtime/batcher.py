@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 
 from ..abort import AbortSignal
 from ..errors import QueenError
-from .base import Event, Runtime
+from .base import Runtime
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -30,9 +30,11 @@ class Pacing:
 
 
 @dataclass(eq=False)
-class _Call(Generic[Item, Result]):
+class Call(Generic[Item, Result]):
+    """A queued item. `wake` asks its caller to poll it."""
+
     item: Item
-    wake: Event
+    wake: Callable[[], None]
     outcome: tuple[Result | Exception] | None = None
 
 
@@ -57,7 +59,7 @@ class Batcher(Generic[Item, Result]):
         self._send = send
         self._expected = expected
         self._mutex = threading.Lock()
-        self._queued: list[_Call[Item, Result]] = []
+        self._queued: list[Call[Item, Result]] = []
         self._in_flight = 0
         self._dispatching = False
         self._changed = runtime.event()
@@ -75,22 +77,37 @@ class Batcher(Generic[Item, Result]):
     def _saturated(self) -> bool:
         return self._in_flight >= self._pacing.in_flight
 
-    async def _queue(self, item: Item, signal: AbortSignal | None) -> tuple[Result | Exception]:
-        call: _Call[Item, Result] = _Call(item, self._runtime.event())
+    def enqueue(self, item: Item, wake: Callable[[], None]) -> Call[Item, Result]:
+        """Like `submit`, without waiting. The caller must `poll` now and after each `wake`."""
+        call: Call[Item, Result] = Call(item, wake)
         with self._mutex:
             self._queued.append(call)
         if len(self._queued) == self._expected():
             self._changed.set()
+        return call
+
+    def poll(self, call: Call[Item, Result]) -> tuple[Result | Exception] | None:
+        """Returns the call's outcome, or else ensures that a task will send it."""
+        if call.outcome is None:
+            self._start_dispatcher()
+        return call.outcome
+
+    def withdraw(self, call: Call[Item, Result]) -> None:
+        """Removes a call unless it has been sent."""
+        with self._mutex:
+            if call.outcome is None and call in self._queued:
+                self._queued.remove(call)
+
+    async def _queue(self, item: Item, signal: AbortSignal | None) -> tuple[Result | Exception]:
+        woken = self._runtime.event()
+        call = self.enqueue(item, woken.set)
         try:
-            with signal.listening(call.wake.set) if signal else nullcontext():
-                while call.outcome is None and not (signal and signal.aborted):
-                    self._start_dispatcher()
-                    await call.wake.wait()
-                    call.wake.clear()
+            with signal.listening(woken.set) if signal else nullcontext():
+                while not (signal and signal.aborted) and not self.poll(call):
+                    await woken.wait()
+                    woken.clear()
         finally:
-            with self._mutex:
-                if call.outcome is None and call in self._queued:
-                    self._queued.remove(call)
+            self.withdraw(call)
         if call.outcome is None and signal:
             signal.raise_if_aborted()
         assert call.outcome is not None
@@ -127,7 +144,7 @@ class Batcher(Generic[Item, Result]):
             with self._mutex:
                 self._dispatching = False
                 for call in self._queued:
-                    call.wake.set()
+                    call.wake()
             raise
         with self._mutex:
             count = self._count([call.item for call in self._queued]) if self._queued else 0
@@ -142,7 +159,7 @@ class Batcher(Generic[Item, Result]):
         finally:
             for call in calls:
                 call.outcome = call.outcome or (QueenError("the shared request was interrupted"),)
-                call.wake.set()
+                call.wake()
 
     async def _send_counted(self, items: Sequence[Item]) -> Sequence[Result | Exception]:
         try:

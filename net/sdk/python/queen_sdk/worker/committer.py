@@ -10,7 +10,7 @@ from .. import codec, wire
 from ..codec import JsonObject
 from ..errors import HttpError, QueenError
 from ..runtime.base import Event, HttpResponse
-from ..runtime.batcher import Batcher, Pacing
+from ..runtime.batcher import Batcher, Call, Pacing
 from ..session import keyed_write
 from ..transport.retry import COMMIT, is_queue_full, is_refused
 from ..transport.transport import Attempts, Request
@@ -108,6 +108,9 @@ def _pack(entries: Sequence[_Entry]) -> list[_Step]:
     return steps
 
 
+QueuedCommit: TypeAlias = Call[_Entry, _Verdict]
+
+
 class Committer:
     """Group commit: one request carries the plans that have queued up, and leases the next batch.
 
@@ -132,12 +135,34 @@ class Committer:
     ) -> Committed | Rejection:
         """Returns the commit or the broker's rejection. Raises if the outcome is unknown."""
         shares = plan.completes and not likely_rejected
-        verdict = await self._batcher.submit(_Entry(plan, run_ended, shares))
+        return await self._resolve(
+            plan, await self._batcher.submit(_Entry(plan, run_ended, shares))
+        )
+
+    def enqueue(self, plan: Plan, run_ended: Event, wake: Callable[[], None]) -> QueuedCommit:
+        """Begins to commit a plan that completes its run. See `Batcher.enqueue`."""
+        return self._batcher.enqueue(_Entry(plan, run_ended, shares=True), wake)
+
+    def poll(self, commit: QueuedCommit) -> _Verdict | Exception | None:
+        """The result of the first attempt, or None while it is in progress."""
+        outcome = self._batcher.poll(commit)
+        return outcome[0] if outcome else None
+
+    def withdraw(self, commit: QueuedCommit) -> None:
+        """Drops a commit unless it has been sent."""
+        self._batcher.withdraw(commit)
+
+    async def resume(self, commit: QueuedCommit) -> Committed | Rejection:
+        """Continues like `commit` after the first attempt."""
+        assert commit.outcome
+        return await self._resolve(commit.item.plan, commit.outcome[0])
+
+    async def _resolve(self, plan: Plan, verdict: _Verdict | Exception) -> Committed | Rejection:
         if verdict is _Resend.IN_OWN_TRANSACTION:
             verdict = await self._batcher.submit(_Entry(plan))
         while isinstance(verdict, _Resend):
             [verdict] = await self._send([_Entry(plan)])
-        if isinstance(verdict, QueenError):
+        if isinstance(verdict, Exception):
             raise verdict
         return verdict
 

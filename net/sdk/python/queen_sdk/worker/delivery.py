@@ -1,25 +1,26 @@
 """The partitions of one pop, which share a lease."""
 
-import functools
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from ..codec import JsonObject
 from ..errors import QueenError
 from ..keeper import Lease
 from ..message import Message
-from ..runtime.base import Event
 from .context import WorkerContext
 from .effects import Key
 from .ledger import Row
 from .next_pop import Handover, batch_of
-from .outcomes import HANDED_BACK, Outcome
+from .outcomes import HANDED_BACK
 from .partition import PartitionRun
 from .read_ahead import MarkerHints
 from .services import Services
 from .slots import Slots
+from .supervisor import supervise
 from .suspects import Suspect, suspect_gate
 
 
@@ -42,20 +43,8 @@ class LeasedBatch:
     handover: Handover | None = None
 
 
-@dataclass(slots=True)
-class _Admission:
-    """A partition's run, and the conditions under which it starts."""
-
-    run: PartitionRun
-    release_slot: Callable[[], None]
-    # The run whose slot this one takes over. It continues because its commit rolled back.
-    predecessor: Event | None = None
-    refusal: Outcome | None = None
-    rows: dict[Key, Row] = field(default_factory=dict)
-
-
 class Delivery:
-    """Keeps the lease, loads the state and runs each partition as a task."""
+    """Keeps the lease, loads the state and supervises the partitions' runs."""
 
     def __init__(
         self,
@@ -74,56 +63,59 @@ class Delivery:
         seconds = context.options.lease_seconds
         self._lease = Lease(lease_id, seconds, seconds / 3, batch.requested_at, self._should_renew)
         self._hints = MarkerHints(context.options.group, batch.decoded, time.monotonic())
-        self._admissions = {
+        self._runs = {
             name: self._admit(index, name, slots) for index, name in enumerate(batch.partitions)
         }
         context.session.keeper.hold(self._lease)
 
-    def _admit(self, index: int, name: str, slots: Slots) -> _Admission:
+    def _admit(self, index: int, name: str, slots: Slots) -> PartitionRun:
         context, handover, slot = self._context, self._batch.handover, slots.take(name)
-        run = PartitionRun(context, self._services, self._lease, slot, self._hints)
-        self._lease.partitions_lost[self._batch.partitions[name][0].partition_id] = run.lost
-        admission = _Admission(run, slot.hold())
+        messages = self._batch.partitions[name]
+        run = PartitionRun(context, self._services, self._lease, slot, self._hints, messages)
+        self._lease.partitions_lost[messages[0].partition_id] = run.lost
         if handover and (beyond := index - len(handover.committed)) >= 0:
             if beyond < len(handover.rolled_back):
-                admission.predecessor = handover.rolled_back[beyond]
+                run.predecessor = handover.rolled_back[beyond]
             else:
-                admission.refusal = HANDED_BACK
-        first = self._batch.partitions[name][0]
-        is_suspect = context.expiries.is_suspect(first, context.traits.delivery_limit)
-        if is_suspect and not admission.refusal:
+                run.refusal = HANDED_BACK
+        is_suspect = context.expiries.is_suspect(messages[0], context.traits.delivery_limit)
+        if is_suspect and not run.refusal:
             run.suspect = Suspect(context.runtime)
             # A predecessor may go on to wait for a full queue, whose consumer needs the gate.
-            if admission.predecessor or not run.suspect.admit():
-                admission.refusal = suspect_gate.refusal
-        return admission
+            if run.predecessor or not run.suspect.admit():
+                run.refusal = suspect_gate.refusal
+        return run
 
     def _should_renew(self) -> bool:
         self._check_event_loop()
         now = time.monotonic()
-        return not any(each.run.overdue(now) for each in self._admissions.values())
+        return not any(each.overdue(now) for each in self._runs.values())
 
     async def run(self) -> None:
         """Returns when every partition has made its last commit."""
         context, handover = self._context, self._batch.handover
         try:
             await self._lease.await_confirmation(context.runtime, context.stopping)
-            await context.confirm_traits(self._admissions)
+            await context.confirm_traits(self._runs)
             for key, row in (await self._load_state()).items():
-                if key[1] in self._admissions:
-                    self._admissions[key[1]].rows[key] = row
+                if key[1] in self._runs:
+                    self._runs[key[1]].rows[key] = row
             for ended in handover.committed if handover else ():
                 await ended.wait()
-            first, *others = self._admissions
-            for name in others:
-                context.runtime.spawn(self._run_partition(name))
-            await self._run_partition(first)
-            for admission in self._admissions.values():
-                await admission.run.ended.wait()
+            with context.grace_over.listening(self._shut_down), ExitStack() as listeners:
+                for run in self._runs.values():
+                    listeners.enter_context(
+                        run.lost.listening(partial(run.interrupt, "lease_lost"))
+                    )
+                await supervise(context, self._runs, self._decode_again)
         finally:
             context.session.keeper.drop(self._lease)
-            for admission in self._admissions.values():
-                admission.run.leave_gate()
+            for run in self._runs.values():
+                run.leave_gate()
+
+    def _shut_down(self) -> None:
+        for run in self._runs.values():
+            run.interrupt("shutdown")
 
     async def _load_state(self) -> dict[Key, Row]:
         state, included = self._context.options.state, self._batch.decoded.get("state")
@@ -132,7 +124,7 @@ class Delivery:
         if included is not None:
             return {(state.ns, row["key"]): _row_of(row) for row in included}
         try:
-            keys = [(state.ns, name) for name in self._admissions]
+            keys = [(state.ns, name) for name in self._runs]
             return await self._services.reader.read(keys, self._context.stopping)
         except QueenError:
             return {}  # Each partition then reads its own row, so the error affects only its cause.
@@ -141,21 +133,6 @@ class Delivery:
         batch = batch_of(self._context.session.decode(self._batch.body))
         queue = self._context.options.queue
         return [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
-
-    async def _run_partition(self, name: str) -> None:
-        admission = self._admissions[name]
-        try:
-            if admission.predecessor and not admission.refusal:
-                await admission.predecessor.wait()
-            decode_again = functools.partial(self._decode_again, name)
-            messages = self._batch.partitions[name]
-            await admission.run.run(messages, admission.rows, decode_again, admission.refusal)
-        except Exception as error:
-            self._context.fail(error)
-        finally:
-            admission.run.leave_gate()
-            admission.release_slot()
-            admission.run.ended.set()
 
 
 def _row_of(state: JsonObject) -> Row:

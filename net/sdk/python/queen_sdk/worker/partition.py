@@ -1,5 +1,6 @@
 """Commits the steps of one leased partition, and supervises its handler."""
 
+import math
 import random
 import time
 from collections.abc import Callable, Sequence
@@ -11,16 +12,17 @@ from ..abort import AbortSignal
 from ..errors import HttpError, QueenError
 from ..keeper import Lease
 from ..message import Message
-from ..runtime.base import HttpResponse
+from ..runtime.base import Event, HttpResponse
+from ..tracing import NO_SPAN
 from ..transport.retry import COMMIT, is_misconfiguration, is_refused
 from ..transport.transport import Request
-from .committer import CLAIMS_DENIED
+from .committer import CLAIMS_DENIED, QueuedCommit
 from .contention import Contention
 from .context import WorkerContext
 from .effects import Effects, Key
 from .ledger import Batch, FinishedStep, Row
 from .outcomes import HANDED_BACK, NO_ROOM, Outcome, Reaction, react
-from .plan import Committed, Rejection, plan_commit
+from .plan import Committed, Plan, Rejection, plan_commit
 from .read_ahead import MarkerHints
 from .runner import Pass, Runner
 from .services import Services
@@ -55,7 +57,11 @@ class _Compensate:
 
 
 class PartitionRun:
-    """Takes one partition's messages from their pop to their last commit."""
+    """Takes one partition's messages from their pop to their last commit.
+
+    An ordinary run has one task, for its handler, and one commit. Its delivery drives it through
+    `start` and `advance`, which never wait. Any other run continues in `run`, as a second task.
+    """
 
     def __init__(
         self,
@@ -64,13 +70,22 @@ class PartitionRun:
         lease: Lease,
         slot: Slot,
         hints: MarkerHints,
+        messages: Sequence[Message[Any]],
     ) -> None:
         self._context = context
         self._services = services
         self._lease = lease
         self.lost = AbortSignal()
         self._slot = slot
+        self._release_slot = slot.hold()
         self._hints = hints
+        self._messages = messages
+        # The keys that were loaded for the whole batch.
+        self.rows: dict[Key, Row] = {}
+        # The run whose slot this one takes over. It continues because its commit rolled back.
+        self.predecessor: Event | None = None
+        # Set if the messages are only handed back.
+        self.refusal: Outcome | None = None
         self._contention = Contention(context, services.claims)
         self._wake = context.runtime.event()
         self.ended = context.runtime.event()
@@ -78,12 +93,13 @@ class PartitionRun:
         self.suspect: Suspect | None = None
         self._may_pop_next = True
         self._runner: Runner | None = None
+        self._queued: QueuedCommit | None = None
         self._committed = 0
         self._singly_until = 0
 
     def overdue(self, now: float) -> bool:
         """Whether a handler has passed its timeout and nothing has been able to fail it."""
-        deadline = self._runner.deadline if self._runner else None
+        deadline = runner.deadline if (runner := self._runner) else None
         return deadline is not None and deadline < now
 
     def leave_gate(self) -> None:
@@ -101,45 +117,88 @@ class PartitionRun:
         await self._ack_alone(FinishedStep(message, self._committed, suspect_gate.refusal))
         return False
 
-    def _interrupt(self, reason: str) -> None:
-        if self._runner:
-            self._runner.interrupt(reason)
+    def interrupt(self, reason: str) -> None:
+        """Aborts the running handler. Any thread may call this."""
+        if runner := self._runner:
+            runner.interrupt(reason)
 
-    async def run(
-        self,
-        messages: Sequence[Message[Any]],
-        rows: dict[Key, Row],
-        decode_again: Callable[[], Sequence[Message[Any]]],
-        refusal: Outcome | None,
-    ) -> None:
-        """Runs the messages, or with `refusal` only hands them back.
+    def start(self, wake: Callable[[], None]) -> None:
+        """Starts the handler if nothing must precede it. `wake` asks for a call of `advance`."""
+        if not (self.refusal or self.predecessor or self.suspect) and self._has_lease():
+            self._start_pass(Pass(self._messages, 0, len(self._messages), self.rows), wake)
 
-        `decode_again` gives fresh messages for a rerun, since handlers may modify theirs.
-        """
-        lease_lost = self.lost.listening(lambda: self._interrupt("lease_lost"))
-        grace_over = self._context.grace_over.listening(lambda: self._interrupt("shutdown"))
+    def advance(self, now: float) -> float | None:
+        """Returns when to call it again, or None if the run has ended or must continue in `run`."""
+        runner, committer = self._runner, self._services.committer
+        if runner is None:
+            return None
+        if self._queued is None:
+            if not self._has_lease():
+                return None
+            batch, wake_at = self._due(runner, now)
+            if batch is None:
+                return wake_at if wake_at > now else None
+            if not self._is_ordinary(batch):
+                return None
+            try:
+                plan = self._plan(runner, batch, batch.effects)
+            except QueenError:
+                return None  # `run` gets the same error, and reports it.
+            self._may_pop_next = False
+            self._queued = committer.enqueue(plan, self.ended, runner.wake_supervisor)
+        if (result := committer.poll(self._queued)) is None:
+            return math.inf
+        steps = runner.ledger.batches[0].steps
+        if isinstance(result, Committed) and not self._report_may_block(steps[0]):
+            with runner.mutex:
+                runner.ledger.committed(result.versions)
+            runner.notify_progress()
+            for step in steps:
+                self._report_completed(step)
+            self._end()
+        return None
+
+    def _is_ordinary(self, batch: Batch) -> bool:
+        """Whether the batch completes the run, and no request or wait must precede its commit."""
+        effects = batch.effects
+        return self._completes_run(batch) and not (
+            effects.queues
+            or any(timer.op == "ensure" for timer in effects.timers.values())
+            or self._contention.local_conflict(effects)
+        )
+
+    def _completes_run(self, batch: Batch) -> bool:
+        last = batch.steps[-1]
+        return last.outcome.status == "completed" and last.position + 1 == len(self._messages)
+
+    def _report_may_block(self, step: FinishedStep) -> bool:
+        """With threads, a slow callback or span exporter must delay only its own partition."""
+        observed = self._context.options.on_event is not None or step.span is not NO_SPAN
+        return observed and not self._context.runtime.awaits
+
+    async def run(self, decode_again: Callable[[], Sequence[Message[Any]]]) -> None:
+        """`decode_again` gives fresh messages for a rerun, since handlers may modify theirs."""
         try:
-            with lease_lost, grace_over:
-                if refusal is None:
-                    await self._run_passes(messages, rows, decode_again)
-                else:
-                    await self._ack_alone(FinishedStep(messages[0], 0, refusal))
+            if self.refusal:
+                await self._ack_alone(FinishedStep(self._messages[0], 0, self.refusal))
+            else:
+                await self._run_passes(decode_again)
+            self._end()
         except (_LeaseLost, QueenError) as error:
             if isinstance(error, QueenError) and is_misconfiguration(error):
                 self._context.fail(error)
-            lost = messages[self._committed :]
+            lost = self._messages[self._committed :]
             self._context.emit("lease_lost", lost[0], len(lost), error=str(error))
-            self._abandon("lease_lost")
-        except BaseException:
-            self._abandon("shutdown")
-            raise
+            self.abandon("lease_lost")
+        except Exception as error:
+            self._context.fail(error)
+        finally:
+            self.abandon("shutdown")
 
-    async def _run_passes(
-        self,
-        messages: Sequence[Message[Any]],
-        rows: dict[Key, Row],
-        decode_again: Callable[[], Sequence[Message[Any]]],
-    ) -> None:
+    async def _run_passes(self, decode_again: Callable[[], Sequence[Message[Any]]]) -> None:
+        if self.predecessor:
+            await self.predecessor.wait()
+        messages, rows, started = self._messages, self.rows, self._runner
         while True:
             try:
                 if self._contention.wanted:
@@ -147,7 +206,8 @@ class PartitionRun:
                 await self._contention.enter(self.lost)
                 start = self._committed
                 end = start + 1 if self._contention.wanted else len(messages)
-                result = await self._run_pass(Pass(messages, start, end, rows, self._singly_until))
+                work = Pass(messages, start, end, rows, self._singly_until)
+                result = await (self._supervise(started) if started else self._run_pass(work))
                 if isinstance(result, _Compensate):
                     result.failure.span.end("compensating", result.failure.outcome.error)
                     start = self._committed
@@ -157,12 +217,30 @@ class PartitionRun:
                 await self._contention.leave()
             if result is _Next.END:
                 return
-            messages, rows = decode_again() if result is _Next.RERUN else messages, {}
+            messages, rows, started = (
+                decode_again() if result is _Next.RERUN else messages,
+                {},
+                None,
+            )
 
-    def _abandon(self, reason: str) -> None:
-        self._interrupt(reason)
-        if self._runner:
-            self._discard(self._runner, reason)
+    def abandon(self, reason: str) -> None:
+        """Ends the run without another commit, unless it has ended."""
+        if self.ended.is_set():
+            return
+        try:
+            self.interrupt(reason)
+            if self._queued:
+                self._services.committer.withdraw(self._queued)
+            if self._runner:
+                self._discard(self._runner, reason)
+        finally:
+            self._end()
+
+    def _end(self) -> None:
+        self._runner = self._queued = None
+        self.leave_gate()
+        self._release_slot()
+        self.ended.set()
 
     def _discard(self, runner: Runner, why: str) -> list[FinishedStep]:
         runner.close()
@@ -172,32 +250,46 @@ class PartitionRun:
             step.span.end(why)
         return steps
 
+    def _has_lease(self) -> bool:
+        return not self.lost.aborted and time.monotonic() < self._lease.expires_at
+
     def _check_lease(self) -> None:
-        if self.lost.aborted or time.monotonic() >= self._lease.expires_at:
+        if not self._has_lease():
             raise _LeaseLost("the lease expired or could not be renewed")
 
-    async def _wait(self, runner: Runner, *times: float) -> None:
-        now = time.monotonic()
-        deadline = runner.deadline or now + self._context.options.timeout_seconds
-        await self._wake.wait(max(0, min(deadline, self._lease.expires_at, *times) - now))
+    def _due(self, runner: Runner, now: float) -> tuple[Batch | None, float]:
+        """The batch to commit now, and when a batch, the timeout or the lease is next due."""
+        with runner.mutex:
+            deadline = runner.deadline or now + self._context.options.timeout_seconds
+            due_at = runner.ledger.batches[0].due_at if runner.ledger.batches else math.inf
+            return runner.ledger.due(now), min(deadline, due_at, self._lease.expires_at)
+
+    async def _wait(self, runner: Runner, until: float) -> None:
+        await self._wake.wait(max(0, until - time.monotonic()))
         runner.interrupt("timeout")
 
     async def _run_pass(self, work: Pass) -> _Next | _Compensate:
         if not await self._pass_gate(work.messages[work.start]):
             return _Next.END
         self._check_lease()
+        return await self._supervise(self._start_pass(work, self._wake.set))
+
+    def _start_pass(self, work: Pass, wake: Callable[[], None]) -> Runner:
         runner = self._runner = Runner(
-            self._context, self._services.reader, self._hints, work, self._wake
+            self._context, self._services.reader, self._hints, work, wake
         )
         self._context.runtime.spawn(runner.run(self._slot.hold()), cancel_on=runner.signal)
+        return runner
+
+    async def _supervise(self, runner: Runner) -> _Next | _Compensate:
+        work, runner.wake_supervisor = runner.work, self._wake.set
         while True:
             self._wake.clear()
-            self._check_lease()
-            with runner.mutex:
-                batch = runner.ledger.due(time.monotonic())
-                due_times = [each.due_at for each in runner.ledger.batches]
+            if not self._queued:  # A commit that was sent may be what ended the lease.
+                self._check_lease()
+            batch, wake_at = self._due(runner, time.monotonic())
             if batch is None:
-                await self._wait(runner, *due_times)
+                await self._wait(runner, wake_at)
                 continue
             last = batch.steps[-1]
             if dead_letter := await self._dead_letter_to_compensate(last):
@@ -259,21 +351,24 @@ class PartitionRun:
     async def _attempt(
         self, runner: Runner, batch: Batch, effects: Effects, waits_for_room: bool
     ) -> Committed | Rejection:
+        if queued := self._queued:
+            self._queued = None
+            return await self._services.committer.resume(queued)
         if effects.queues and (rejection := await self._create_queues(effects)):
             return rejection
         if rejection := self._contention.local_conflict(effects):
             return rejection
-        unclaimed = self._contention.unclaimed(effects)
-        plan = plan_commit(batch.steps, effects, runner.ledger.versions, unclaimed)
-        completes_batch = plan.completes and batch.steps[-1].position + 1 == len(
-            runner.work.messages
-        )
+        plan = self._plan(runner, batch, effects)
         # The slot can be promised to the next batch only once, even if the commit rolls back.
-        offers_slot = completes_batch and self._may_pop_next
+        offers_slot = self._completes_run(batch) and self._may_pop_next
         self._may_pop_next &= not offers_slot
         likely_rejected = waits_for_room or bool(self._contention.wanted)
         run_ended = self.ended if offers_slot else None
         return await self._services.committer.commit(plan, run_ended, likely_rejected)
+
+    def _plan(self, runner: Runner, batch: Batch, effects: Effects) -> Plan:
+        unclaimed = self._contention.unclaimed(effects)
+        return plan_commit(batch.steps, effects, runner.ledger.versions, unclaimed)
 
     async def _create_queues(self, effects: Effects) -> Rejection | None:
         context = self._context
@@ -350,15 +445,18 @@ class PartitionRun:
             self._check_lease()
             if runner.exited or runner.signal.aborted:
                 return
-            await self._wait(runner)
+            await self._wait(runner, self._due(runner, time.monotonic())[1])
+
+    def _report_completed(self, step: FinishedStep) -> None:
+        step.span.end("committed")
+        self._context.emit("committed", step.message)
 
     async def _report(self, steps: Sequence[FinishedStep], result: Committed) -> None:
         for step in steps:
             outcome = step.outcome
             details: dict[str, Any] = {"error": outcome.error, "exception": outcome.exception}
             if outcome.status == "completed":
-                step.span.end("committed")
-                self._context.emit("committed", step.message)
+                self._report_completed(step)
             elif outcome.status == "retry" and outcome.error is None:
                 step.span.end("handed_back")
             elif outcome.status == "dlq" or result.dead_lettered:

@@ -12,7 +12,6 @@ from ..inbox_scope import dead_letter_steps
 from ..message import Message
 from ..queues import Queue
 from ..round_trip import encode_state
-from ..runtime.base import Event
 from ..session import handler_running
 from ..tracing import NO_SPAN
 from ..transport.retry import is_misconfiguration, is_refused
@@ -44,7 +43,7 @@ class Pass:
 class Runner:
     """One pass over the uncommitted messages of a partition.
 
-    It records finished steps in its ledger, and a separate task commits them, so commits and
+    It records finished steps in its ledger, and its supervisor commits them, so commits and
     timeouts happen even while a handler hangs. `mutex` guards the ledger and the position.
     """
 
@@ -54,7 +53,7 @@ class Runner:
         reader: Reader,
         hints: MarkerHints,
         work: Pass,
-        wake_committer: Event,
+        wake_supervisor: Callable[[], None],
     ) -> None:
         self.mutex = threading.Lock()
         self.work = work
@@ -67,7 +66,7 @@ class Runner:
         self._context = context
         self._reader = reader
         self._position = work.start
-        self._wake_committer = wake_committer
+        self.wake_supervisor = wake_supervisor
         self._progress = context.runtime.event()
         self._closed = False
         self._span = NO_SPAN
@@ -125,7 +124,7 @@ class Runner:
             self._closed, self.deadline = True, None
         self.signal.abort(reason)
         self._progress.set()
-        self._wake_committer.set()
+        self.wake_supervisor()
 
     async def run(self, on_exit: Callable[[], None]) -> None:
         """Runs until the messages end, one does not complete, or the runner is closed."""
@@ -138,9 +137,9 @@ class Runner:
             self._context.fail(error)
         finally:
             if not self._closed:
-                self.interrupt("shutdown")  # Every way out must give the committer an outcome.
+                self.interrupt("shutdown")  # Every way out must give the supervisor an outcome.
             self.exited, self.deadline = True, None
-            self._wake_committer.set()
+            self.wake_supervisor()
             on_exit()
 
     def _timed_out(self) -> Outcome:
@@ -161,7 +160,7 @@ class Runner:
         seal = self._closed or self._position <= work.singly_until
         self.ledger.add(step, time.monotonic(), seal)
         if was_empty or self.ledger.batches[0].sealed:
-            self._wake_committer.set()
+            self.wake_supervisor()
 
     async def _begin_step(self) -> Staging | None:
         while True:
@@ -177,7 +176,7 @@ class Runner:
                     return Staging(self.signal, self)
                 self._progress.clear()
             # Waiting also lets the commit run when an async handler never suspends.
-            self._wake_committer.set()
+            self.wake_supervisor()
             await self._progress.wait()
 
     def _end_step(self, outcome: Outcome, staging: Staging) -> None:
@@ -277,7 +276,7 @@ class Runner:
                 # An earlier step incremented the key, so its value is known only after a commit.
                 self.ledger.seal()
                 self._progress.clear()
-            self._wake_committer.set()
+            self.wake_supervisor()
             await self._progress.wait()
         try:
             rows = await self._reader.read([key], self.signal, guessed)
