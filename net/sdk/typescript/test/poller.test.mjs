@@ -35,6 +35,16 @@ test('a batch that commits at once fills the idle slots without a long poll', as
   next.deliver(undefined)
 })
 
+test('a refill yields to one commit, even if the next is due at once', async () => {
+  const { pops, poller } = chainingWorker()
+  poller.fillSoon()
+  await setImmediate()
+  assert.equal(pops.length, 0)
+  poller.onCommitsDispatched()
+  await setImmediate()
+  assert.equal(pops[0].slots, 8)
+})
+
 test('a commit that gets no response gives back the idle slots', async () => {
   const { pops, worker, poller } = chainingWorker()
   const next = poller.reserveNext(2)

@@ -86,6 +86,7 @@ export class Committer {
       sendsSteps(): boolean
       /** Reserves the slots that a commit frees, if a pop can travel with it. */
       reserveNext(slotsFreed: number): NextPop | undefined
+      onDispatched(): void
     },
     private readonly policy: RefillPolicy,
   ) {}
@@ -95,10 +96,9 @@ export class Committer {
   }
 
   commit({ part, freesSlot }: Commit): Promise<CommitResult> {
-    const { gatherMillis } = this.policy
-    const fillsRequest = this.#ready.length + 1 >= maxPartitionsPerPop
-    if (gatherMillis === 0 || this.#inFlight === 0 || fillsRequest) this.#dispatchSoon()
-    else this.#gathering ??= setTimeout(() => this.#dispatchSoon(), gatherMillis)
+    const gatherMillis = this.policy.gatherMillis(this.#ready.length + 1, this.#inFlight)
+    if (gatherMillis === 0) this.#dispatchSoon()
+    else if (!this.#gathering) this.#gather(gatherMillis)
     return new Promise((resolve) => this.#ready.push({ part, freesSlot, resolve }))
   }
 
@@ -110,6 +110,7 @@ export class Committer {
       this.#gathering = undefined
       this.#scheduled = false
       this.#dispatch(this.#ready.splice(0))
+      this.worker.onDispatched()
     })
   }
 
@@ -141,17 +142,14 @@ export class Committer {
       clearTimeout(timer)
       unlink()
       this.#inFlight--
-      if (this.#gathering) this.#awaitNextBatch(performance.now() - sentAt)
+      if (this.#gathering)
+        this.#gather(this.policy.gatherAfterResponseMillis(performance.now() - sentAt))
     }
   }
 
-  /** The messages that a commit has pushed arrive about one round trip after its response. */
-  #awaitNextBatch(roundTripMillis: number): void {
+  #gather(millis: number): void {
     clearTimeout(this.#gathering)
-    this.#gathering = setTimeout(
-      () => this.#dispatchSoon(),
-      Math.min(this.policy.gatherMillis, 2 * roundTripMillis),
-    )
+    this.#gathering = setTimeout(() => this.#dispatchSoon(), millis)
   }
 
   async #attempt(

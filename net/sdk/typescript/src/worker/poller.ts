@@ -44,7 +44,7 @@ export class Poller {
   readonly #work = new Set<Promise<void>>()
   #reservedSlots = 0
   #openPops = 0
-  #refillScheduled = false
+  #refill?: 'scheduled' | 'afterCommit'
   #singlePopsUntil = 0
   #sawRetryCount = false
   #noStepsUntil = 0
@@ -75,24 +75,27 @@ export class Poller {
 
   /** Slots that one commit frees are refilled by one pop. */
   readonly fillSoon = (): void => {
-    if (this.#refillScheduled) return
-    this.#refillScheduled = true
-    const refill = () => {
-      this.#refillScheduled = false
-      this.fill()
-    }
+    if (!this.#refill) this.#scheduleRefill(this.policy.commitsPopFirst)
+  }
+
+  /** The commits that were due reserve their slots in this tick. A refill yields to them only once. */
+  onCommitsDispatched(): void {
+    if (this.#refill === 'afterCommit') this.#scheduleRefill(false)
+  }
+
+  #scheduleRefill(yieldsToCommit: boolean): void {
+    this.#refill = 'scheduled'
     setImmediate(() => {
-      // The commit's own pop gets the idle slots first.
-      if (this.policy.lendsIdleSlots && this.worker.commitIsDue()) setImmediate(refill)
-      else refill()
+      this.#refill = yieldsToCommit && this.worker.commitIsDue() ? 'afterCommit' : undefined
+      if (!this.#refill) this.fill()
     })
   }
 
   /** Reserves slots that a commit frees, for a pop that travels with it. */
   reserveNext(slotsFreed: number): NextPop | undefined {
     if (slotsFreed <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
-    const idle = this.policy.lendsIdleSlots ? this.#freeSlots() : 0
-    const slots = Math.min(slotsFreed + idle, this.#slotsPerPop())
+    const wanted = this.policy.slotsForCommit(slotsFreed, this.#freeSlots())
+    const slots = Math.min(wanted, this.#slotsPerPop())
     let deliver!: NextPop['deliver']
     const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
     const reservation = this.#reserve(slots)
@@ -195,7 +198,7 @@ export class Poller {
     if (first) this.#sawRetryCount = supportsSteps(first)
     const processing = first && this.worker.process(batch, sentAt)
     this.#reservedSlots -= reservation.slots
-    if (first && this.policy.lendsIdleSlots) this.fillSoon()
+    if (first && this.policy.commitsPopFirst) this.fillSoon()
     else this.fill()
     await processing
   }

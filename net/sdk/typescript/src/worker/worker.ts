@@ -155,6 +155,7 @@ export class Worker {
           sendsSteps: () =>
             this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
           reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
+          onDispatched: () => this.#poller.onCommitsDispatched(),
         },
         refill,
       ),
