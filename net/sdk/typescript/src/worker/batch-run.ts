@@ -2,14 +2,16 @@ import type { Message } from '../client/message.js'
 import { PartitionRun, type RunContext } from './partition-run.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
 import type { MarkerHints } from './read-ahead.js'
+import { StepRunner } from './step-runner.js'
 import type { StoredKey } from './stored-key.js'
 
-/** What the partitions of one pop share: the lease, the markers, and their admission to slots. */
+/** What the partitions of one pop share: the lease, the markers, the runner and the slots. */
 export class BatchRun {
   /** The partitions that occupy a slot or wait for one. */
   readonly runs: PartitionRun[]
   /** Shared with the lease keeper; see `KeeperCommand`. */
   readonly deadlines: BigInt64Array
+  readonly runner: StepRunner
 
   constructor(
     readonly context: RunContext,
@@ -19,6 +21,7 @@ export class BatchRun {
     private readonly onRemoved: () => void,
   ) {
     this.deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
+    this.runner = new StepRunner(context)
     this.runs = partitions.map((messages, index) => new PartitionRun(this, index, messages))
   }
 

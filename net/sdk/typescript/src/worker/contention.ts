@@ -43,8 +43,12 @@ export class Contention {
     return covers(this.#claim, id)
   }
 
-  recordRun(millis: number): void {
-    this.#longestRunMillis = Math.max(this.#longestRunMillis, millis)
+  /** Runs a handler, whose duration decides how long the next claim lasts. */
+  async timed<T>(handle: () => Promise<T>): Promise<T> {
+    const startedAt = performance.now()
+    const step = await handle()
+    this.#longestRunMillis = Math.max(this.#longestRunMillis, performance.now() - startedAt)
+    return step
   }
 
   /** `claimed` means that another step has claimed the key, so only a claim can wait for it. */

@@ -17,14 +17,16 @@ import {
 } from './commit-plan.js'
 import type { CommitResult, Committer } from './committer.js'
 import { Contention } from './contention.js'
-import { applyWrite, isMarker, type KeyId, noEffects } from './effects.js'
+import { applyWrite, isMarker, type KeyId, keyId, noEffects } from './effects.js'
 import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
 import type { ExpiryHistory } from './expiry-history.js'
 import { ReadAhead } from './read-ahead.js'
 import type { Reader } from './reader.js'
 import type { Slots } from './slots.js'
-import { type RunnerContext, StepRunner } from './step-runner.js'
+import type { StepHost } from './step-host.js'
+import type { RunnerContext } from './step-runner.js'
+import type { KeySource } from './step.js'
 import { StoredKey } from './stored-key.js'
 import type { Turns } from './turns.js'
 
@@ -44,6 +46,8 @@ export interface RunContext extends RunnerContext {
 }
 
 const lingerMillis = 50
+const noExecutions: readonly Execution[] = []
+const isRunning = ({ running }: Execution) => running
 
 /**
  * Runs one partition's leased messages in order and commits their steps.
@@ -52,7 +56,9 @@ const lingerMillis = 50
  * touches such a key is conditional on its version. Reads and commits exclude each other, so
  * `#stored` with the writes of `#pending` applied is always what the next step must see.
  */
-export class PartitionRun {
+export class PartitionRun implements StepHost {
+  readonly worker: RunContext
+  readonly stateId: KeyId | undefined
   /** Set if this run is in quarantine. Once it has left, it starts no handler. */
   leaveQuarantine?: () => void
   #leftQuarantine = false
@@ -60,11 +66,12 @@ export class PartitionRun {
   readonly #stored = new Map<KeyId, StoredKey>()
   /** Each fails a read in progress. */
   #loads?: Set<() => void>
-  readonly #runner: StepRunner
+  /** The current call, after any earlier ones that outlive their cancellation. */
+  #executions = noExecutions
   /** Created by the first conflict. */
   #contention?: Contention
   /** Aborts when the run may start nothing more, and ends its waits. */
-  readonly #cancelled = new LazyAbort()
+  readonly cancelled = new LazyAbort()
   #readAhead?: ReadAhead
   #pending: FinishedStep[] = []
   #committed = 0
@@ -86,22 +93,35 @@ export class PartitionRun {
     readonly index: number,
     readonly messages: Message[],
   ) {
-    this.#runner = new StepRunner(batch.context, this, this.#cancelled)
-  }
-
-  private get context(): RunContext {
-    return this.batch.context
+    this.worker = batch.context
+    const { state } = this.worker.settings
+    this.stateId = state && keyId(state.ns, messages[0]!.partition)
   }
 
   /** The handlers that have not returned. A cancelled one can outlive the run. */
   get running(): readonly Execution[] {
-    return this.#runner.running
+    return this.#executions.some(isRunning) ? this.#executions.filter(isRunning) : noExecutions
+  }
+
+  /** Makes a call the one that a cancellation or an extension reaches, until `untrack`. */
+  track(execution: Execution): void {
+    this.#executions = [...this.#executions, execution]
+  }
+
+  untrack(): void {
+    this.batch.setDeadline(this.index, undefined)
+    this.#executions = this.running
+  }
+
+  extendTimeout(millis: number): void {
+    this.#executions.at(-1)?.extend(millis)
+    this.batch.setDeadline(this.index, this.worker.settings.timeoutMillis + millis)
   }
 
   /** Needs a slot, and frees it. `state` is the partition's state if it came with the batch. */
   async run(state: StoredKey | undefined): Promise<void> {
     this.#hasSlot = true
-    if (state && this.#runner.stateId) this.#stored.set(this.#runner.stateId, state)
+    if (state && this.stateId) this.#stored.set(this.stateId, state)
     while (!this.#ended) {
       if (this.#contention?.wantsKeys) await this.#acquireKeys(this.#contention)
       const message = this.messages[this.#committed + this.#pending.length]!
@@ -151,27 +171,29 @@ export class PartitionRun {
   #produce(message: Message): Promise<FinishedStep> | FinishedStep {
     const rejection = this.#rejection
     this.#rejection = undefined
-    if (this.context.stopping.aborted || this.#cancelled.aborted) return handBack(message)
+    if (this.worker.stopping.aborted || this.cancelled.aborted) return handBack(message)
     if (this.#leftQuarantine) return handBack(message)
-    if (rejection) return this.#runner.fail(message, rejection, false)
-    if (!this.#contention?.holdsKeys) return this.#runner.handle(message)
-    const startedAt = performance.now()
-    return this.#runner
-      .handle(message)
-      .finally(() => this.#contention?.recordRun(performance.now() - startedAt))
+    if (rejection) return this.batch.runner.fail(this, message, rejection, false)
+    const handle = () => this.batch.runner.handle(this, message)
+    return this.#contention?.holdsKeys ? this.#contention.timed(handle) : handle()
   }
 
   async #acquireKeys(contention: Contention): Promise<void> {
-    if (this.context.stopping.aborted || this.#cancelled.aborted) return
+    if (this.worker.stopping.aborted || this.cancelled.aborted) return
     this.#waitForKeys = new AbortController()
     await contention.acquire(this.#waitForKeys.signal)
     this.#forgetKeys()
   }
 
+  readonly read: KeySource = (id) => {
+    const stored = this.readStored(id)
+    return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
+  }
+
   /** The key as the pending steps leave it. */
-  read(id: KeyId): StoredKey | Promise<StoredKey> {
+  readStored(id: KeyId): StoredKey | Promise<StoredKey> {
     let stored = this.#stored.get(id) ?? this.#readAhead?.take(id) ?? this.batch.hints?.take(id)
-    if (!stored) return this.#load(id).then(() => this.read(id))
+    if (!stored) return this.#load(id).then(() => this.readStored(id))
     this.#stored.set(id, stored)
     for (const { effects } of this.#pending) {
       const write = effects.keys.get(id)
@@ -180,7 +202,6 @@ export class PartitionRun {
     return stored
   }
 
-  /** See `StepHost`. */
   adopt(id: KeyId, stored: StoredKey): boolean {
     if (!this.#stored.has(id)) this.#stored.set(id, stored)
     return this.#stored.get(id)!.version === stored.version
@@ -189,7 +210,7 @@ export class PartitionRun {
   #load(id: KeyId): Promise<void> {
     const loaded = this.#mutex.acquire('shared')?.then(() => this.#fetch(id)) ?? this.#fetch(id)
     if (isMarker(id) && this.messages.length > 1 && !this.#singly) {
-      this.#readAhead ??= new ReadAhead(this.context.reader, this.messages)
+      this.#readAhead ??= new ReadAhead(this.worker.reader, this.messages)
       this.#readAhead.request(id, this.#committed + this.#pending.length)
     }
     return loaded
@@ -208,8 +229,8 @@ export class PartitionRun {
       }
       const cancel = () => finish(undefined, new QueenError('this step has ended', 'STEP_ENDED'))
       loads.add(cancel)
-      if (this.#cancelled.aborted) return cancel()
-      this.context.reader.read({ id, resolve: finish, reject: (error) => finish(undefined, error) })
+      if (this.cancelled.aborted) return cancel()
+      this.worker.reader.read({ id, resolve: finish, reject: (error) => finish(undefined, error) })
     })
   }
 
@@ -243,11 +264,11 @@ export class PartitionRun {
         const part = planPart(
           this.#singly ? this.#pending.slice(0, 1) : [...this.#pending],
           (id) => this.#stored.get(id)?.version,
-          (id) => this.context.claims.needsCheck(id) && !this.#contention?.hasClaimed(id),
+          (id) => this.worker.claims.needsCheck(id) && !this.#contention?.hasClaimed(id),
         )
         const result = await this.#commit(part)
         this.#apply(part, result)
-        full = result.kind === 'full' && part.steps.length === 1 && !this.#cancelled.aborted
+        full = result.kind === 'full' && part.steps.length === 1 && !this.cancelled.aborted
       }
       // The wait is outside the mutex, so that a handler that is still running can read.
       this.#mutex.release()
@@ -258,14 +279,14 @@ export class PartitionRun {
 
   /** Holds nothing that another handler may need, because that handler may be what makes room. */
   async #waitForRoom(): Promise<void> {
-    this.context.onStalled()
+    this.worker.onStalled()
     // A running handler can still crash the process. This is called again after every attempt.
     if (this.leaveQuarantine && this.running.length === 0) {
       this.#leftQuarantine = true
       this.leaveQuarantine()
     }
     await this.#contention?.release()
-    await sleep(fullQueueMillis(Math.random()), this.#cancelled.signal)
+    await sleep(fullQueueMillis(Math.random()), this.cancelled.signal)
   }
 
   #commit(part: Part): Promise<CommitResult> | CommitResult {
@@ -274,13 +295,13 @@ export class PartitionRun {
       return { kind: 'rejected', error: new NonRetryable(`step too large: ${exceeded}`) }
     const taken = part.kv.find(
       ({ id, op }) =>
-        op !== 'check' && this.context.turns.isTaken(id) && !this.#contention?.hasTurn(id),
+        op !== 'check' && this.worker.turns.isTaken(id) && !this.#contention?.hasTurn(id),
     )
     if (taken) return { kind: 'conflict', id: taken.id, claimed: false }
     const stalled = this.#reportedFull === part.steps[0]!.message
     const freesSlot =
       this.#hasSlot && this.#endsRun(part.steps) && !stalled && this.running.length === 0
-    return this.context.committer.commit({ part, freesSlot })
+    return this.worker.committer.commit({ part, freesSlot })
   }
 
   #apply(part: Part, result: CommitResult): void {
@@ -300,7 +321,7 @@ export class PartitionRun {
         return this.#onRejected(part, result.error)
       case 'conflict':
         this.#singly = true
-        this.#contention ??= new Contention(this.context.turns, this.context.claims)
+        this.#contention ??= new Contention(this.worker.turns, this.worker.claims)
         this.#contention.recordConflict(result.id, result.claimed)
         this.#discard('conflict')
         this.#forgetKeys()
@@ -318,8 +339,8 @@ export class PartitionRun {
     this.#singly = true
     if (part.steps.length > 1) return
     const { message, compensates } = part.steps[0]!
-    const { failures, settings } = this.context
-    if (compensates) return this.#replace(this.#runner.failCompensation(message, error))
+    const { failures, settings } = this.worker
+    if (compensates) return this.#replace(this.batch.runner.failCompensation(message, error))
     if (!settings.onDeadLetter) {
       const outcome = failures.outcomeOf(message, error, false, settings)
       return this.#replace({ message, outcome, effects: noEffects() })
@@ -335,10 +356,9 @@ export class PartitionRun {
     // Steps before the one that pushes there can commit, and no later handler starts.
     this.#singly = true
     if (steps.length > 1) return
-    const abandons =
-      this.#reportedFull === message && this.context.abandonsWait?.(message.partition)
-    if (this.#cancelled.aborted || abandons) return this.#replace(handBack(message))
-    if (this.#reportedFull !== message) this.context.emit({ type: 'queueFull', message, queue })
+    const abandons = this.#reportedFull === message && this.worker.abandonsWait?.(message.partition)
+    if (this.cancelled.aborted || abandons) return this.#replace(handBack(message))
+    if (this.#reportedFull !== message) this.worker.emit({ type: 'queueFull', message, queue })
     this.#reportedFull = message
   }
 
@@ -371,15 +391,15 @@ export class PartitionRun {
     const completed = steps
       .filter(({ outcome }) => outcome.status === 'completed')
       .map(({ message }) => message)
-    for (const message of completed) this.#runner.endSpan(message, 'committed')
-    if (completed.length > 0) this.context.emit({ type: 'committed', messages: completed })
+    for (const message of completed) this.batch.runner.endSpan(message, 'committed')
+    if (completed.length > 0) this.worker.emit({ type: 'committed', messages: completed })
     const { message, outcome } = steps.at(-1)!
     if (outcome.status === 'completed') return
     const { error, delayMs = outcome.queueDelayMs ?? 0 } = outcome
-    if (!error) return this.#runner.endSpan(message, 'handed_back')
+    if (!error) return this.batch.runner.endSpan(message, 'handed_back')
     const dead = deadLettered || outcome.status === 'dlq'
-    this.#runner.endSpan(message, dead ? 'dead_lettered' : 'retried', error)
-    this.context.emit(
+    this.batch.runner.endSpan(message, dead ? 'dead_lettered' : 'retried', error)
+    this.worker.emit(
       dead
         ? { type: 'deadLettered', message, error }
         : { type: 'retried', message, error, delayMillis: delayMs },
@@ -396,7 +416,8 @@ export class PartitionRun {
     this.#generation++
     this.#pending = []
     this.#stopLingering()
-    this.#runner.endSpans(outcome, keepSpanOf)
+    for (const message of this.messages)
+      if (message !== keepSpanOf) this.batch.runner.endSpan(message, outcome)
   }
 
   #stopLingering(): void {
@@ -407,7 +428,7 @@ export class PartitionRun {
   #lose(reason: string): void {
     if (this.#ended) return
     this.#end()
-    this.context.emit({ type: 'leaseLost', messages: this.messages.slice(this.#committed), reason })
+    this.worker.emit({ type: 'leaseLost', messages: this.messages.slice(this.#committed), reason })
   }
 
   #end(): void {
@@ -416,8 +437,8 @@ export class PartitionRun {
   }
 
   #cancel(reason: 'lease_lost' | 'shutdown'): void {
-    this.#runner.cancel(reason)
-    this.#cancelled.abort()
+    this.#executions.at(-1)?.cancel(reason)
+    this.cancelled.abort()
     this.#waitForKeys?.abort()
     this.#cancelLoads()
   }

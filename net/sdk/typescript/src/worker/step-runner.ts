@@ -10,19 +10,18 @@ import {
 } from '../errors.js'
 import { deadLetterSteps } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
-import { abortable, type LazyAbort, sleep } from '../support/async.js'
+import { abortable, sleep } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
-import { type Effects, type KeyId, keyId, noEffects, readsOnly } from './effects.js'
+import { type Effects, noEffects, readsOnly } from './effects.js'
 import { Execution, type ExecutionResult } from './execution.js'
 import type { FailurePolicy } from './failures.js'
 import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
 import { describeMissingMembers } from './state-migration.js'
-import type { PartitionRun, RunContext } from './partition-run.js'
-import type { StepHost } from './step-host.js'
-import { type CancelReason, type Handler, type KeySource, StagedStep } from './step.js'
+import type { PartitionRun } from './partition-run.js'
+import { type Handler, StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
 import type { TimeoutStarter } from './timeout-starter.js'
 
@@ -42,43 +41,14 @@ export interface RunnerContext {
 
 const outageMillis = 1000
 
-/** Turns one partition's messages into finished steps by calling the handler and `onDeadLetter`. */
-export class StepRunner implements StepHost {
-  readonly stateId: KeyId | undefined
+/** Turns the messages of one batch into finished steps by calling the handler and `onDeadLetter`. */
+export class StepRunner {
   /** The spans of steps that have not committed yet. */
   #spans?: Map<Message, StepSpan>
-  /** The current call, after any earlier ones that outlive their cancellation. */
-  #executions: Execution[] = []
 
-  constructor(
-    readonly worker: RunContext,
-    private readonly run: PartitionRun,
-    readonly cancelled: LazyAbort,
-  ) {
-    const { state } = worker.settings
-    this.stateId = state && keyId(state.ns, run.messages[0]!.partition)
-  }
+  constructor(private readonly worker: RunnerContext) {}
 
-  /** The calls that have not returned. */
-  get running(): Execution[] {
-    return this.#executions.filter(({ running }) => running)
-  }
-
-  readonly read: KeySource = (id) => {
-    const stored = this.run.read(id)
-    return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
-  }
-
-  adopt(id: KeyId, stored: StoredKey): boolean {
-    return this.run.adopt(id, stored)
-  }
-
-  extendTimeout(millis: number): void {
-    this.#executions.at(-1)?.extend(millis)
-    this.run.batch.setDeadline(this.run.index, this.worker.settings.timeoutMillis + millis)
-  }
-
-  handle(message: Message): Promise<FinishedStep> {
+  handle(run: PartitionRun, message: Message): Promise<FinishedStep> {
     const { queue, handler } = this.worker
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
@@ -86,21 +56,21 @@ export class StepRunner implements StepHost {
     let staged: StagedStep | undefined
     const code = (step: StagedStep) => {
       staged = step
-      const call = (data: unknown) => {
-        const run = () => handler({ ...message, data }, step)
-        return span ? span.run(run) : run()
-      }
+      const call = (data: unknown) =>
+        span
+          ? span.run(() => handler({ ...message, data }, step))
+          : handler({ ...message, data }, step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
     }
-    return this.#execute(message, code, ({ effects, failure, cancelled }) => {
+    return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {
       if (cancelled) return handBack(message)
       if (!failure && staged?.redeliver) return { ...handBack(message), effects }
       if (!failure) return { message, effects, outcome: { status: 'completed' } }
       const error = toError(failure.error)
       this.#hintAtOldState(error, staged?.storedState)
-      return this.fail(message, error, error instanceof NonRetryable, effects)
+      return this.fail(run, message, error, error instanceof NonRetryable, effects)
     })
   }
 
@@ -114,6 +84,7 @@ export class StepRunner implements StepHost {
 
   /** `thrown` is true for a `NonRetryable` of the application. `reads` are what the failure depends on. */
   async fail(
+    run: PartitionRun,
     message: Message,
     error: Error,
     thrown: boolean,
@@ -131,7 +102,7 @@ export class StepRunner implements StepHost {
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
     }
-    return this.#execute(message, code, ({ effects, failure, cancelled }) => {
+    return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {
       if (cancelled) return handBack(message)
       if (failure && !(failure.error instanceof NonRetryable))
         return this.failCompensation(message, toError(failure.error))
@@ -149,77 +120,67 @@ export class StepRunner implements StepHost {
     return { message, outcome: failures.wait(message, error, settings), effects: noEffects() }
   }
 
-  cancel(reason: CancelReason): void {
-    this.#executions.at(-1)?.cancel(reason)
-  }
-
   endSpan(message: Message, outcome: string, error?: Error): void {
     this.#spans?.get(message)?.end(outcome, error)
     this.#spans?.delete(message)
   }
 
-  endSpans(outcome: string, except?: Message): void {
-    for (const message of this.#spans?.keys() ?? [])
-      if (message !== except) this.endSpan(message, outcome)
-  }
-
   /** Takes a continuation instead of awaiting, because each promise costs every message time. */
   #execute(
+    run: PartitionRun,
     message: Message,
     code: (step: StagedStep) => unknown,
     conclude: (result: ExecutionResult) => FinishedStep | Promise<FinishedStep>,
   ): Promise<FinishedStep> {
     const fail = (error: unknown, effects = noEffects()) =>
       conclude(
-        this.cancelled.aborted
+        run.cancelled.aborted
           ? { effects, cancelled: 'shutdown' }
           : { effects, failure: { error } },
       )
-    return this.#start(message, code).then((result) => {
-      this.run.batch.setDeadline(this.run.index, undefined)
-      this.#executions = this.running
+    return this.#start(run, message, code).then((result) => {
+      run.untrack()
       if (result.effects.targets.length === 0) return conclude(result)
-      return this.#createQueues(result.effects).then(
+      return this.#createQueues(run, result.effects).then(
         () => conclude(result),
         (error: unknown) => fail(error, readsOnly(result.effects)),
       )
     }, fail)
   }
 
-  #start(message: Message, code: (step: StagedStep) => unknown): Promise<ExecutionResult> {
+  #start(
+    run: PartitionRun,
+    message: Message,
+    code: (step: StagedStep) => unknown,
+  ): Promise<ExecutionResult> {
     const { settings, owners, hadOutageSince } = this.worker
     let state
     try {
-      state = this.stateId ? this.run.read(this.stateId) : undefined
+      state = run.stateId ? run.readStored(run.stateId) : undefined
     } catch (error) {
       return Promise.reject(toError(error))
     }
-    if (state instanceof Promise) return state.then(() => this.#start(message, code))
-    if (this.cancelled.aborted)
+    if (state instanceof Promise) return state.then(() => this.#start(run, message, code))
+    if (run.cancelled.aborted)
       return Promise.resolve({ effects: noEffects(), cancelled: 'shutdown' })
-    const { read, metOutage } = new OutageWatch(this.read, hadOutageSince)
-    const step = new StagedStep(message, settings, state, read, this)
-    this.run.batch.setDeadline(this.run.index, settings.timeoutMillis)
-    const execution = new Execution(
-      () => code(step),
-      step,
-      settings.timeoutMillis,
-      owners,
-      metOutage,
-    )
-    this.#executions.push(execution)
+    const { read, metOutage } = new OutageWatch(run.read, hadOutageSince)
+    const step = new StagedStep(message, settings, state, read, run)
+    const { timeoutMillis } = settings
+    run.batch.setDeadline(run.index, timeoutMillis)
+    const execution = new Execution(() => code(step), step, timeoutMillis, owners, metOutage)
+    run.track(execution)
     return execution.result
   }
 
   /** Creates the queues that a step writes to as they are defined, and waits out an outage. */
-  async #createQueues(effects: Effects): Promise<unknown> {
+  async #createQueues(run: PartitionRun, effects: Effects): Promise<unknown> {
     const creations = effects.targets.flatMap((queue) => this.worker.queues.ensure(queue) ?? [])
     if (creations.length === 0) return undefined
-    const { signal } = this.cancelled
+    const { signal } = run.cancelled
     return abortable(Promise.all(creations), signal).catch(async (error: unknown) => {
       if (!isTransient(error)) throw error
       await sleep(outageMillis, signal)
-      return this.#createQueues(effects)
+      return this.#createQueues(run, effects)
     })
   }
 }
