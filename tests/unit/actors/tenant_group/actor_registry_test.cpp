@@ -53,4 +53,24 @@ TEST_CASE_METHOD(slow_node, "registry: a declined claim keeps nothing loaded") {
   CHECK(running_actors(*this) == at_rest);
 }
 
+TEST_CASE_METHOD(slow_node, "registry: a group stays until the lease of a "
+                            "cancelled pop is released") {
+  push("q", {"a"});
+  REQUIRE(consume("g").size() == 1);
+  push("q", {"a"});
+  auto request = pop_of_group("g");
+  request.auto_ack = false;
+  request.lease_seconds = 3600;
+  const auto popping = begin(request);
+  const auto released = std::make_shared<port>();
+  caf::anon_send(
+    node().tenant_group_of(0),
+    cancel_request{std::make_shared<const command>(request), {released, 1}});
+  pass_idle_time(*this);
+  CHECK(!popping->reply); // a group that leaves drops it, which replies `retry`
+  CHECK(!released->reply);
+  resume_disk();
+  CHECK(consume("g").size() == 1);
+}
+
 } // namespace actor_registry_test
