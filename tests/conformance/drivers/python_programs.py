@@ -105,15 +105,24 @@ class Interpreter:
         return min(map(rivals.index, done))
 
     async def either(self, *operations):
-        rivals = [self.evaluate(each) for each in operations]
+        rivals = [asyncio.ensure_future(self.evaluate(each)) for each in operations]
         done, _ = await asyncio.wait(rivals, return_when=asyncio.FIRST_COMPLETED)
         return done.pop().result()
 
     async def keep(self, operation, rival, meanwhile):
-        future = self.evaluate(operation)
+        future = asyncio.ensure_future(self.evaluate(operation))
         await asyncio.wait([future, self.evaluate(rival)], return_when=asyncio.FIRST_COMPLETED)
         await self.evaluate(meanwhile)
         return await future
+
+    async def then(self, operation):
+        return await self.evaluate(operation)
+
+    async def poll(self, operation, rival, meanwhile):
+        future = self.evaluate(operation)
+        await asyncio.wait([future, self.evaluate(rival)], return_when=asyncio.FIRST_COMPLETED)
+        await self.evaluate(meanwhile)
+        return future.result() if future.done() else "open"
 
     async def seq(self, *programs):
         values = []

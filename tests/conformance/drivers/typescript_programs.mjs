@@ -74,6 +74,13 @@ export function interpret(
       await evaluate(meanwhile)
       return await promise
     },
+    then: (operation) => start(operation).then((value) => value),
+    async poll(operation, rival, meanwhile) {
+      const promise = start(operation)
+      await Promise.race([promise, evaluate(rival)])
+      await evaluate(meanwhile)
+      return Promise.race([promise, 'open'])
+    },
     async seq(...programs) {
       const values = []
       for (const program of programs) {

@@ -215,3 +215,35 @@ test('an abandoned receive wins a later ctx.race if its signal came first', asyn
       first,
     )
 })
+
+const askOnce = async (ctx) => (await ctx.receive('ok')).value
+for (const [form, branch] of Object.entries({
+  'a chain': (ctx) =>
+    ctx
+      .receive('ok')
+      .then(({ value }) => value)
+      .finally(Boolean),
+  'a constructor': (ctx) => new Promise((resolve) => void askOnce(ctx).then(resolve)),
+  'a callback that returns a promise': (ctx) => Promise.resolve(ctx).then(askOnce),
+  'an await of a value': async (ctx) => await askOnce(await ctx),
+}))
+  test(`a loser within ${form} leaves the signal to the current round`, async () => {
+    async function code(ctx) {
+      await Promise.race([branch(ctx), ctx.sleep('s', '1s')])
+      return Promise.race([branch(ctx), ctx.sleep('s', '1s')])
+    }
+    assert.equal(await liveValueOf(code, [{ op: 'sleep:s#1' }, { signal: 'ok', value: 7 }]), 7)
+  })
+
+test('a signal that a losing branch took between two rounds is reported', async () => {
+  const live = await replay(async (ctx) => {
+    await Promise.race([askOnce(ctx), null])
+    await ctx.receive('next')
+    await askOnce(ctx)
+  }, [])
+  await live.deliver([
+    { at: 1, signal: 'ok' },
+    { at: 2, signal: 'next' },
+  ])
+  assert.deepEqual(live.operations.signals.missed, { name: 'ok', position: 2 })
+})

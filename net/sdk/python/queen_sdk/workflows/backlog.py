@@ -2,12 +2,15 @@
 
 They wait as keys outside the journal, so that no sender can fill it, and enter it when a `receive`
 waits for their name.
+
+The code can poll an abandoned `receive` at any time, so its signal enters the journal early. The
+key stays as a placeholder, because for any other `receive` the signal must not overtake older ones.
 """
 
-from typing import cast
+from typing import NamedTuple, cast
 
 from ..errors import NonRetryable, QueenError
-from .formats import BacklogRange, Entry, byte_size
+from .formats import IN_ORDER_SIGNAL, BacklogRange, Entry, byte_size
 from .operations import OperationTable
 from .reads import ReadValues
 from .run import Run
@@ -29,7 +32,28 @@ def _chunk_owner(run: Run, arrival: int) -> str:
     return f"{run.first_uid}+{arrival}"
 
 
-def awaited_ranges(run: Run, operations: OperationTable) -> list[BacklogRange]:
+class Demand(NamedTuple):
+    """The ranges that hold the next signal for the journal."""
+
+    ranges: list[BacklogRange]
+    is_early: bool
+
+
+def _first_unseen(signals: BacklogRange) -> int:
+    return signals["first"] + signals.get("early", 0)
+
+
+def find_demand(run: Run, operations: OperationTable) -> Demand | None:
+    """None if the code has no use for a waiting signal."""
+    if ranges := _awaited_ranges(run, operations):
+        return Demand(ranges, is_early=False)
+    pollable = operations.signals.pollable
+    unseen = (each for each in run.backlog if _first_unseen(each) < each["end"])
+    ranges = [each for each in unseen if each["name"] in pollable]
+    return Demand(ranges, is_early=True) if ranges else None
+
+
+def _awaited_ranges(run: Run, operations: OperationTable) -> list[BacklogRange]:
     """The waiting signals that a `receive` would take."""
     awaited = operations.signals.awaited if run.backlog else set()
     return [each for each in run.backlog if each["name"] in awaited]
@@ -40,7 +64,7 @@ def must_wait(run: Run, name: str, operations: OperationTable, is_running: bool)
     if run.journal.is_full:
         return True
     if is_running and name in operations.signals.awaited:
-        return bool(awaited_ranges(run, operations))
+        return bool(_awaited_ranges(run, operations))
     signals = operations.signals.unconsumed
     return (
         bool(run.backlog)
@@ -68,18 +92,27 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     run.budget.spend(1)
 
 
-async def take_from_backlog(
-    run: Run, ranges: list[BacklogRange], read: ReadValues, decimals: bool
-) -> Entry:
-    """Removes the oldest signal of these ranges. It must have been added in an earlier turn."""
-    keys = [_row_key(run, each["name"], each["first"]) for each in ranges]
+async def take_from_backlog(run: Run, demand: Demand, read: ReadValues, decimals: bool) -> Entry:
+    """The entry for the oldest signal in demand. It must have been added in an earlier turn."""
+    ranges, is_early = demand
+    keys = [
+        _row_key(run, each["name"], _first_unseen(each) if is_early else each["first"])
+        for each in ranges
+    ]
     if None in (rows := await read(run.resources.values, keys)):
         raise QueenError(f"waiting signal {keys[rows.index(None)]!r} is missing", "journal_missing")
     row, key, own = min(zip(rows, keys, ranges), key=lambda head: int(head[0]["arrival"]))
-    run.step.kv.delete(run.resources.values, key)
-    own["first"] += 1
-    if own["first"] == own["end"]:
-        run.backlog.remove(own)
+    if is_early:
+        own["early"] = own.get("early", 0) + 1
+        row["early"], run.record["extended"] = row["arrival"], True
+    else:
+        run.step.kv.delete(run.resources.values, key)
+        own["first"] += 1
+        if own["first"] == own["end"]:
+            run.backlog.remove(own)
+        if own.get("early"):
+            own["early"] -= 1
+            return Entry(at=row["at"], signal=IN_ORDER_SIGNAL, value=row["arrival"])
     owner = _chunk_owner(run, row.pop("arrival"))
     if "stored" in row:
         run.send({"type": "purge", "uid": owner, "pages": 0, "values": f"{owner}/"})

@@ -15,6 +15,8 @@ RECORD_FORMAT = 2
 GROUP = "workflow"
 # Continues a run that is blocked with `ambiguous_key`. The code never receives it.
 ACCEPT_KEYS_SIGNAL = "queen:accept-keys"
+# The entry that marks the proper place of an `early` signal. The code never receives it.
+IN_ORDER_SIGNAL = "queen:in-order"
 # From this patch on, an abandoned `receive` takes no signal.
 ABANDONMENT_PATCH = "queen:abandoned-receive"
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
@@ -90,6 +92,8 @@ class BacklogRange(TypedDict):
     name: str
     first: int
     end: int
+    # How many of the first ones are in the journal already.
+    early: NotRequired[int]
 
 
 class Backlog(TypedDict):
@@ -146,6 +150,8 @@ class Entry(TypedDict, total=False):
     shouldRestart: bool
     stored: StoredValue
     replyTo: str
+    # The arrival number of a signal that has left the backlog early, for an abandoned `receive`.
+    early: int
     # The first 128 of the functions whose failures no longer count, and the position of the first.
     retry: list[str]
     retryFrom: int

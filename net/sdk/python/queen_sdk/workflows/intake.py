@@ -13,6 +13,7 @@ from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
 from .formats import ACCEPT_KEYS_SIGNAL, awaits_retry, byte_size, check_value, has_ended, is_open
 from .outcomes import Ending
+from .restore_guard import assign_uid
 from .run import Run
 
 
@@ -47,8 +48,7 @@ def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object)
     if hint == "terminate" and record["status"] != "unstarted":
         return _terminate(run)
     if kind == "start":
-        original = envelope.replay_of
-        return _start(run, message, original["messageId"] if original else envelope.id)
+        return _start(run, message, assign_uid(run, message.get("checkedAt"), envelope))
     if kind == "signal":
         return _accept_keys(run) if message["name"] == ACCEPT_KEYS_SIGNAL else _signal(run, message)
     if kind in ("cancel", "terminate"):
@@ -100,7 +100,7 @@ def _start_if_due(run: Run) -> Intake:
 
 
 def _accept_keys(run: Run) -> Intake:
-    if not (error := run.record["error"]) or error["code"] != "ambiguous_key":
+    if not is_open(run.record):
         return Next.NOTHING
     run.record["checkedAt"] = run.now()
     return Next.REPLAY

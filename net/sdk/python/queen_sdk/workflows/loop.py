@@ -34,7 +34,38 @@ class OrderedFuture(asyncio.Future[Any]):
         return self._number
 
 
-class _OrderedTask(asyncio.Task[Any]):
+class Observed(asyncio.Future[Any]):
+    """Knows who waits for it, directly or through a helper such as `gather`."""
+
+    # `asyncio.wait` has stopped waiting for it.
+    was_released = False
+    # Each callback, with the task or future that it helps to complete.
+    waiters: tuple[tuple[object, object], ...] = ()
+
+    @property
+    def is_in_losing_branch(self) -> bool:
+        """Whether everything that waits for it leads to a task that `asyncio.wait` left pending."""
+        unvisited: list[object] = [self]
+        seen = set(unvisited)
+        while unvisited:
+            future = unvisited.pop()
+            if not (isinstance(future, Observed) and (future.waiters or future.was_released)):
+                return False
+            unvisited += (found := {waiter for _, waiter in future.waiters} - seen)
+            seen |= found
+        return True
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self.waiters += ((callback, asyncio.current_task(self.get_loop())),)
+        super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self.was_released = True
+        self.waiters = tuple(each for each in self.waiters if each[0] != callback)
+        return super().remove_done_callback(callback)
+
+
+class _OrderedTask(Observed, asyncio.Task[Any]):
     def __init__(self, coroutine: Any, loop: "ReplayLoop", **options: Any) -> None:
         self._number = next(loop.numbers)
         super().__init__(coroutine, loop=loop.as_asyncio, **options)
@@ -43,10 +74,13 @@ class _OrderedTask(asyncio.Task[Any]):
         return self._number
 
 
-class Abandonable(OrderedFuture):
+class RaceFuture(OrderedFuture, Observed):
+    """The result of a `ctx.race`."""
+
+
+class Abandonable(OrderedFuture, Observed):
     """Knows whether `asyncio.wait` has stopped waiting for it, and nothing else does."""
 
-    was_released = False
     # It would have ended, had it not been abandoned. `done` then catches up.
     was_passed_over = False
     # The task that `create_task` has made of it, which only passes its result on.
@@ -59,10 +93,6 @@ class Abandonable(OrderedFuture):
         if self.task:
             waiters += len(self.task._callbacks or ()) - 1
         return self.was_released and waiters == 0
-
-    def remove_done_callback(self, callback: Any, /) -> int:
-        self.was_released = True
-        return super().remove_done_callback(callback)
 
 
 class _AbandonableTask(_OrderedTask):

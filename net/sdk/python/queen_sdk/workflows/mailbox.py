@@ -7,7 +7,7 @@ from .. import codec
 from ..codec import JsonObject
 from ..queues import Queue
 from .formats import MAX_NAME_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, QUEUE_OPTIONS
-from .formats import ACCEPT_KEYS_SIGNAL, check_value, is_signal_name, quoted
+from .formats import ACCEPT_KEYS_SIGNAL, IN_ORDER_SIGNAL, check_value, is_signal_name, quoted
 
 Schema: TypeAlias = Callable[..., Any] | None
 
@@ -30,6 +30,8 @@ class Mailbox(Queue[JsonObject]):
             raise ValueError(
                 f'a signal name must be text of 1 to {MAX_NAME_BYTES} bytes without "|"'
             )
+        if name == IN_ORDER_SIGNAL:
+            raise ValueError(f"the signal name {quoted(name)} is reserved")
         if not (self._accepts_any_signal or name in self._signals or name == ACCEPT_KEYS_SIGNAL):
             declared = ", ".join(self._signals) or "none"
             raise ValueError(f"unknown signal {quoted(name)}; the workflow declares {declared}")

@@ -52,7 +52,11 @@ _is_parent = _object(
 _is_error = _object(code=is_text, message=lambda text: isinstance(text, str))
 
 _FIELDS: dict[str, dict[str, _Check]] = {
-    "start": {"parent": _optional(_is_parent), "at": _optional(_is_count)},
+    "start": {
+        "parent": _optional(_is_parent),
+        "at": _optional(_is_count),
+        "checkedAt": _optional(_is_count),
+    },
     "schedule": {"name": lambda name: is_text(name, MAX_NAME_BYTES)},
     "signal": {"name": is_signal_name, "value": _fits, "replyTo": _optional(_is_reply_key)},
     "cancel": {},

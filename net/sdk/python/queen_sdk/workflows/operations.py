@@ -1,16 +1,15 @@
 """The operations that one replay has requested."""
 
 import asyncio
-import itertools
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
 from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
-from .loop import ReplayLoop
+from .loop import RaceFuture, ReplayLoop
 from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep
 from .signal_router import Receiver, SignalRouter
 
@@ -46,9 +45,20 @@ class OperationTable:
         self._occurrences: dict[str, int] = {}
 
     @property
-    def active(self) -> Iterator[tuple[str, OperationRequest]]:
+    def active(self) -> Iterable[tuple[str, OperationRequest]]:
         """The open operations that may begin. Later ones wait until these have ended."""
-        return itertools.islice(self.open.items(), MAX_PENDING)
+        if len(self.open) <= MAX_PENDING:
+            return self.open.items()
+        # A `receive` without a timeout works without beginning, and a loop can leave one per round.
+        active: list[tuple[str, OperationRequest]] = []
+        working = 0
+        for op, request in self.open.items():
+            only_listens = isinstance(request, Receive) and request.until is None
+            if not only_listens or len(active) < MAX_PENDING:
+                active.append((op, request))
+            if not only_listens and (working := working + 1) == MAX_PENDING:
+                break
+        return active
 
     @property
     def order_dependent(self) -> Iterator[str]:
@@ -134,7 +144,7 @@ class OperationTable:
         for request in requests:
             if sleeps and isinstance(request, Function) and not request.deadline:
                 request.deadline = min(sleeps, key=lambda sleep: sleep.until)
-        result: asyncio.Future[RaceResult] = self._loop.create_future()
+        result = RaceFuture(self._loop)
 
         def decide() -> None:
             winner = min(rivals, key=lambda rival: rival.end_order)
@@ -155,7 +165,10 @@ class OperationTable:
             each.done()  # A receiver that was passed over takes its signal.
         for each in rivals:
             each.on_end += (decide,)
+            if isinstance(each, Receiver):
+                each.waiters += ((decide, result),)
         result.add_done_callback(pass_on_cancellation)
+        result.waiters = ()  # That callback is not the code's.
         decide()
         return result
 

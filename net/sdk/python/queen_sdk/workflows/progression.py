@@ -3,10 +3,10 @@
 import asyncio
 from dataclasses import dataclass
 
-from .backlog import add_to_backlog, awaited_ranges, must_wait, take_from_backlog
+from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_backlog
 from .engine import Engine
 from .errors import run_error
-from .formats import ABANDONMENT_PATCH, MAX_PENDING, BacklogRange, Entry
+from .formats import ABANDONMENT_PATCH, MAX_PENDING, Entry, quoted
 from .function_batch import FunctionBatch, Ready
 from .hints import stops_functions
 from .journal import Journal, load_entries, load_latest
@@ -70,11 +70,11 @@ class Progression:
         return outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
 
     @property
-    def _awaited_backlog(self) -> list[BacklogRange]:
+    def _awaited_backlog(self) -> Demand | None:
         """The waiting signals that the code can take now."""
         if not self._run.backlog or self._outcome or "cancelling" in self._run.record:
-            return []
-        return awaited_ranges(self._run, self._replay.operations)
+            return None
+        return find_demand(self._run, self._replay.operations)
 
     async def advance(self, plan: TurnPlan, entry: Entry | None) -> None:
         """Stages the record, and then caches or unwinds the code."""
@@ -204,7 +204,9 @@ class Progression:
             await self._drain_backlog()
         if replay.operations.has_branches:
             await self._check_keys()
-        ready = self._ready_functions() if plan.may_execute else []
+        # The code may poll for the deferred signal after its next function.
+        may_execute = plan.may_execute and not (defers and self._awaited_backlog)
+        ready = self._ready_functions() if may_execute else []
         if ready and await engine.pool.await_capacity(run.id):
             window, reader = engine.window, engine.services.reader
             start_by = window.current(run) or await window.renew(run, reader, self._send)
@@ -219,8 +221,8 @@ class Progression:
     async def _drain_backlog(self) -> None:
         run = self._run
         # Each signal deletes its key, and may need a page.
-        while (ranges := self._awaited_backlog) and run.budget.try_spend(2):
-            entry = await take_from_backlog(run, ranges, self._read, self._decimals)
+        while (demand := self._awaited_backlog) and run.budget.try_spend(2):
+            entry = await take_from_backlog(run, demand, self._read, self._decimals)
             self._expire_before(entry["at"])
             self._replay.deliver([run.append(entry)])
 
@@ -290,6 +292,11 @@ class Progression:
             self._reporter.report_run("blocked", outcome.error, replay.exception)
             run.block(outcome.error, plan.is_retry)
             return True
+        if (missed := replay.operations.signals.missed) and missed[1] >= replay.first_new:
+            self._reporter.warn(
+                f"a losing branch took the signal {quoted(missed[0])} before the code waited for "
+                "it again; race the receive itself, or keep one branch across rounds"
+            )
         if replay.progress:
             [run.record["progress"]] = replay.progress
         if isinstance(outcome, Restart):

@@ -10,7 +10,7 @@ from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
 from .errors import StepFailed, Suspended, run_error
-from .formats import ABANDONMENT_PATCH, Entry, Record, quoted
+from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Record, quoted
 from .loop import ReplayLoop
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
@@ -174,7 +174,7 @@ class Replay:
         value = entry.get("value")
         if isinstance(value, (dict, list)):  # The code must not be able to change its journal.
             value = codec.decode(codec.encode(value), self.decimals)
-        if "signal" in entry:
+        if "signal" in entry and entry["signal"] != IN_ORDER_SIGNAL:
             return self.workflow._mailbox.signal(entry["signal"]).parse(value)
         return self.workflow._mailbox.input.parse(value) if "start" in entry else value
 
@@ -189,6 +189,8 @@ class Replay:
                 self.latest_failures.append(op)
                 active = self.operations.active
                 self._failed_beside_child |= any(isinstance(each, Call) for _, each in active)
+        elif entry.get("signal") == IN_ORDER_SIGNAL:
+            self.operations.signals.put_in_order(value)
         elif "signal" in entry:
             self.operations.signals.add_signal(entry, self.requests.to_signal(entry, value))
         elif "cancel" in entry and self._outcome:

@@ -80,8 +80,9 @@ class Requests:
 
     def abandon_except(self, carried: Sequence[Entry]) -> None:
         """After a restart, the code can only answer the requests that are carried over."""
+        kept = {entry.get("replyTo") for entry in carried}
         for entry in list(self._unanswered.values()):
-            if entry not in carried:
+            if entry["replyTo"] not in kept:
                 self.answer(entry, {"ended": True})
 
 

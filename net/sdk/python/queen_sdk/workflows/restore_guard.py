@@ -5,10 +5,29 @@ that order follows from the journal. If a restore has lost part of it, a branch 
 another one has used. No naming scheme prevents that in every program, so such a run blocks first.
 """
 
+import hashlib
+from typing import Any
+
+from ..message import Message
 from .errors import run_error
 from .formats import ACCEPT_KEYS_SIGNAL, Resources, RunError
 from .reads import Send, kv_request, watch_request
 from .run import Run
+
+
+def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
+    """A parent or a schedule repeats its start after a restore, under a new message id.
+
+    Such a run gets a uid that the repeat reproduces, and so the same keys. It inherits the time
+    from which history may be lost.
+    """
+    record = run.record
+    source = record["parent"]["uid"] if record["parent"] else record.get("origin")
+    if not (checked_at and source) or "again" in record:
+        return str(envelope.replay_of["messageId"]) if envelope.replay_of else envelope.id
+    record["checkedAt"] = checked_at
+    digits = hashlib.sha256(f"{envelope.queue}\0{run.id}\0{source}".encode()).hexdigest()
+    return f"{digits[:8]}-{digits[8:12]}-8{digits[12:15]}-8{digits[15:18]}-{digits[18:30]}"
 
 
 async def _read_latest_version(resources: Resources, send: Send) -> int:

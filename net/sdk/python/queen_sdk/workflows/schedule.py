@@ -1,11 +1,13 @@
 """A schedule is a recurring timer whose turn starts a run."""
 
 import re
+from datetime import datetime
 from typing import Any
 
 from ..message import Message
 from ..worker.step import AsyncStep
 from .formats import MAX_NAME_BYTES, Resources, byte_size, has_ended, is_text, queued_record, quoted
+from .formats import to_epoch_ms
 from .reads import ReadValues
 
 
@@ -37,5 +39,6 @@ async def start_scheduled(
     record = queued_record(byte_size(input), None, existing)
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
-    step.push(resources.queue, {"type": "start", "input": input}, partition=run_id)
+    start = {"type": "start", "input": input, "checkedAt": to_epoch_ms(datetime.fromisoformat(due))}
+    step.push(resources.queue, start, partition=run_id)
     return None

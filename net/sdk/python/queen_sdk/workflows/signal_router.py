@@ -1,7 +1,8 @@
 """Gives signals to `receive` operations.
 
 One that `asyncio.wait` has left pending, and that nothing else awaits, is abandoned: it takes no
-signal until the code awaits it again, or asks whether it is done.
+signal until the code awaits it again, or asks whether it is done. One within a losing branch comes
+after all others, but still gets a signal, because the branch may act on it.
 """
 
 import bisect
@@ -11,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from .formats import MAX_PENDING, Entry
+from .formats import Entry
 from .loop import Abandonable
 from .operation import Operation, Receive
 
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 @dataclass(slots=True)
 class _Arrival:
     number: int
+    # Its rank among the signals. It differs from `number` if it has left the backlog early.
+    place: int
     entry: Entry
     # What `receive` returns.
     value: Any
@@ -54,13 +57,17 @@ class SignalRouter:
     _table: "OperationTable"
 
     def __init__(self) -> None:
-        # Abandoned receivers that have left the open operations.
+        # Abandoned receivers whose timeout has passed.
         self.parked: list[Receiver] = []
         self._signals: list[_Arrival] = []
         # In the order of their requests.
         self._receivers: list[Receiver] = []
         # Orders the arrivals of signals and the ends of operations.
         self.clock = itertools.count()
+        # The name of the signal that a losing branch took last.
+        self._taken_by_loser: str | None = None
+        # Such a name, and the position at which other code began to wait for it.
+        self.missed: tuple[str, int] | None = None
 
     @property
     def unconsumed(self) -> list[Entry]:
@@ -73,6 +80,13 @@ class SignalRouter:
         waiting = (each for each in self._receivers if not (each.has_ended or each.is_abandoned))
         return {name for each in waiting for name in each.request.signals}
 
+    @property
+    def pollable(self) -> set[str]:
+        """The names for which an abandoned receiver would find no signal if the code polled it."""
+        abandoned = (each for each in self._receivers if each.is_abandoned)
+        names = {name for each in abandoned for name in each.request.signals}
+        return names - {each.entry["signal"] for each in self._signals}
+
     def add_receiver(self, receiver: Receiver, table: "OperationTable") -> None:
         """It gets a signal only in `match`."""
         self._table, receiver.router = table, self
@@ -80,26 +94,29 @@ class SignalRouter:
 
     def add_signal(self, entry: Entry, value: Any) -> None:
         """Keeps a signal until `match` finds a receiver."""
-        self._signals.append(_Arrival(next(self.clock), entry, value))
+        number = next(self.clock)
+        self._signals.append(_Arrival(number, number, entry, value))
+
+    def put_in_order(self, early: object) -> None:
+        """Puts a signal that left the backlog early into its place, unless it has been consumed."""
+        for arrival in [each for each in self._signals if each.entry.get("early", -1) == early]:
+            self._signals.remove(arrival)
+            self._signals.append(arrival)
+            arrival.entry, arrival.place = arrival.entry.copy(), next(self.clock)
+            del arrival.entry["early"]
 
     def match(self, skips_abandoned: Callable[[], bool]) -> bool:
         """Gives the oldest awaited signal to its earliest `receive`. True if one has ended."""
         if not (self._receivers or self.parked):
             return False
         self._unpark()
-        # A loop that abandons a receiver in every round must not use up the active operations.
-        for receiver in self._receivers if len(self._table.open) > MAX_PENDING else ():
-            if receiver.request.until is None and receiver.is_abandoned and skips_abandoned():
-                self._park(receiver)
         self._receivers = [each for each in self._receivers if each.id in self._table.open]
         for arrival in self._signals:
-            for receiver in self._receivers:
-                if not _accepts(receiver, arrival):
-                    continue
-                if not (receiver.is_abandoned and skips_abandoned()):
-                    self._consume(receiver, arrival)
-                    return True
-                receiver.was_passed_over = True
+            if receiver := self._choose_receiver(arrival, skips_abandoned):
+                self._consume(receiver, arrival)
+                return True
+        if self._taken_by_loser:
+            self._note_missed(self._taken_by_loser)
         if expired := next((each for each in self._receivers if each.expiry < math.inf), None):
             self._table.finish(expired)
         return expired is not None
@@ -118,12 +135,13 @@ class SignalRouter:
         if not (receiver.was_passed_over and receiver.is_abandoned):
             return self._table.finish(receiver)
         receiver.expiry = next(self.clock)
-        self._park(receiver)
+        del self._table.open[receiver.id]
+        self.parked.append(receiver)
 
     def return_signal(self, receiver: Receiver) -> None:
         """For the loser of a `ctx.race`."""
         if receiver.consumed:
-            bisect.insort(self._signals, receiver.consumed, key=lambda arrival: arrival.number)
+            bisect.insort(self._signals, receiver.consumed, key=lambda arrival: arrival.place)
             receiver.consumed = None
 
     def _consume(self, receiver: Receiver, arrival: _Arrival) -> None:
@@ -131,10 +149,29 @@ class SignalRouter:
         receiver.consumed = arrival
         self._table.finish(receiver, arrival.value)
 
-    def _park(self, receiver: Receiver) -> None:
-        if self._table.open.pop(receiver.id, None):
-            receiver.was_passed_over = True
-            self.parked.append(receiver)
+    def _choose_receiver(
+        self, arrival: _Arrival, skips_abandoned: Callable[[], bool]
+    ) -> Receiver | None:
+        loser: Receiver | None = None
+        for receiver in self._receivers:
+            if not _accepts(receiver, arrival):
+                continue
+            if receiver.is_abandoned and skips_abandoned():
+                receiver.was_passed_over = True
+            elif "early" in arrival.entry and not receiver.was_passed_over:
+                continue
+            elif receiver.is_in_losing_branch:
+                loser = loser or receiver
+            else:
+                return loser if loser and not skips_abandoned() else receiver
+        if loser:
+            self._taken_by_loser = arrival.entry["signal"]
+        return loser
+
+    def _note_missed(self, name: str) -> None:
+        waiting = [each for each in self._receivers if name in each.request.signals]
+        if waiting and not waiting[-1].is_in_losing_branch:
+            self.missed, self._taken_by_loser = (name, self._table.position), None
 
     def _unpark(self) -> None:
         awaited = [each for each in self.parked if not (each.has_ended or each.is_abandoned)]

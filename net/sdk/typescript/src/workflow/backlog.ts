@@ -1,7 +1,10 @@
 // Signals that the code is not ready for. They wait as keys outside the journal, so that no sender
 // can fill it, and enter it when a `receive` waits for their name.
+//
+// The code can poll an abandoned `receive` at any time, so its signal enters the journal early. The
+// key stays as a placeholder, because for any other `receive` the signal must not overtake older ones.
 import { NonRetryable, QueenError } from '../errors.js'
-import { type BacklogRange, type Entry, forever, isLarger } from './formats.js'
+import { type BacklogRange, type Entry, forever, inOrderSignal, isLarger } from './formats.js'
 import type { OperationTable } from './operations.js'
 import type { ReadValue } from './reads.js'
 import type { Run } from './run.js'
@@ -52,32 +55,54 @@ export function addToBacklog(run: Run, entry: Entry): void {
   run.budget.spend(1)
 }
 
-export function awaitedRanges({ record }: Run, operations: OperationTable): BacklogRange[] {
-  if (!record.backlog?.ranges.length) return []
-  const awaited = operations.signals.awaited
-  return record.backlog.ranges.filter(({ name }) => awaited.has(name))
+/** The ranges that hold the next signal for the journal. */
+export interface Demand {
+  ranges: BacklogRange[]
+  isEarly: boolean
 }
 
-/** Removes the oldest signal of these ranges. It must have been added in an earlier turn. */
+export function findDemand({ record }: Run, { signals }: OperationTable): Demand | undefined {
+  const all = record.backlog?.ranges
+  if (!all?.length) return undefined
+  const { awaited, pollable } = signals
+  let ranges = all.filter(({ name }) => awaited.has(name))
+  if (ranges.length > 0) return { ranges, isEarly: false }
+  ranges = all.filter(
+    ({ name, first, end, early = 0 }) => pollable.has(name) && first + early < end,
+  )
+  return ranges.length > 0 ? { ranges, isEarly: true } : undefined
+}
+
+/** Returns the entry for the oldest signal in demand. It must have been added in an earlier turn. */
 export async function takeFromBacklog(
   run: Run,
-  ranges: BacklogRange[],
+  { ranges, isEarly }: Demand,
   read: ReadValue,
 ): Promise<Entry> {
   const { resources, record } = run
   const load = async (range: BacklogRange) => {
-    const key = rowKey(run, range.name, range.first)
+    const key = rowKey(run, range.name, range.first + (isEarly ? (range.early ?? 0) : 0))
     const row = (await read(resources.values, key)) as Row | undefined
     if (row) return { range, key, row }
     throw new QueenError(`waiting signal ${JSON.stringify(key)} is missing`, 'JOURNAL_MISSING')
   }
   const heads = await Promise.all(ranges.map(load))
   const { range, key, row } = heads.sort((a, b) => a.row.arrival - b.row.arrival)[0]!
-  run.step.kv.delete(resources.values, key)
-  range.first++
-  record.backlog!.ranges = record.backlog!.ranges.filter(({ first, end }) => first < end)
+  if (isEarly) {
+    range.early = (range.early ?? 0) + 1
+    record.extended = true
+  } else {
+    run.step.kv.delete(resources.values, key)
+    range.first++
+    record.backlog!.ranges = record.backlog!.ranges.filter(({ first, end }) => first < end)
+    if (range.early) {
+      range.early--
+      return { at: row.at, signal: inOrderSignal, value: row.arrival }
+    }
+  }
   const owner = chunkOwner(run, row.arrival)
   if (row.stored) run.send({ type: 'purge', uid: owner, pages: 0, values: `${owner}/` })
   const value = await loadValue(read, resources, owner, row)
-  return { at: row.at, signal: row.signal, replyTo: row.replyTo, value }
+  const early = isEarly ? row.arrival : undefined
+  return { at: row.at, signal: row.signal, replyTo: row.replyTo, value, early }
 }

@@ -9,6 +9,7 @@ import type { WorkflowContext } from './context.js'
 import {
   acceptKeysSignal,
   forever,
+  inOrderSignal,
   isId,
   isSignalName,
   isWorkflowName,
@@ -160,6 +161,7 @@ export class Workflow<
       throw new TypeError(
         `a signal name must be text of 1 to ${limits.nameBytes} bytes without "|"`,
       )
+    if (name === inOrderSignal) throw new TypeError(`the signal name "${name}" is reserved`)
     if (this.#signals && !this.#signals.has(name) && name !== acceptKeysSignal)
       throw new TypeError(
         `unknown signal ${JSON.stringify(name)}; workflow "${this.name}" declares ${[...this.#signals.keys()].join(', ') || 'none'}`,

@@ -32,6 +32,8 @@ export const recordFormat = 2
 export const workflowGroup = 'workflow'
 /** Continues a run that is blocked with `ambiguous_key`. The code never receives it. */
 export const acceptKeysSignal = 'queen:accept-keys'
+/** The entry that marks the proper place of an `early` signal. The code never receives it. */
+export const inOrderSignal = 'queen:in-order'
 /** From this patch on, an abandoned `receive` takes no signal. */
 export const abandonmentPatch = 'queen:abandoned-receive'
 export const forever = { forever: true } as const
@@ -114,6 +116,8 @@ export interface Entry extends ValueHolder {
   carried?: number
   signal?: string
   replyTo?: string
+  /** The arrival number of a signal that has left the backlog early, for an abandoned `receive`. */
+  early?: number
   cancel?: true
   /** The first 128 of the functions whose failures no longer count. */
   retry?: string[]
@@ -133,6 +137,8 @@ export interface BacklogRange {
   name: string
   first: number
   end: number
+  /** How many of the first ones are in the journal already. */
+  early?: number
 }
 
 export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
@@ -197,7 +203,7 @@ export interface Verdict {
 export type Hint = 'cancel' | 'terminate'
 
 export type RunMessage =
-  | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number }
+  | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number; checkedAt?: number }
   | { type: 'schedule'; name: string; input?: unknown; overlap?: boolean }
   | { type: 'signal'; name: string; value?: unknown; replyTo?: string }
   | { type: 'cancel' }
@@ -395,6 +401,7 @@ const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
       }),
     ),
     at: optional(isCount),
+    checkedAt: optional(isCount),
   },
   schedule: { name: isOperationName },
   signal: { name: isSignalName, value: fits, replyTo: optional(isReplyKey) },

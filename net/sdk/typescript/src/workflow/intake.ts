@@ -16,6 +16,7 @@ import {
   type RunMessage,
   toStored,
 } from './formats.js'
+import { assignUid } from './restore-guard.js'
 import type { Run } from './run.js'
 
 export type Intake =
@@ -56,7 +57,7 @@ export function takeIn(
   const isStale = record.status === 'unstarted' || ((record.again ?? record.hadStaleHint) && !hint)
   switch (message.type) {
     case 'start':
-      return start(run, message, envelope.replayOf?.messageId ?? envelope.id)
+      return start(run, message, assignUid(run, message, envelope))
     case 'signal': {
       const { name, value, replyTo } = message
       if (name === acceptKeysSignal) return acceptKeys(run)
@@ -114,7 +115,7 @@ function startIfDue(run: Run): Intake {
 }
 
 function acceptKeys(run: Run): Intake {
-  if (run.record.error?.code !== 'ambiguous_key') return nothing
+  if (!isOpen(run.record)) return nothing
   run.record.checkedAt = run.now()
   return replay()
 }

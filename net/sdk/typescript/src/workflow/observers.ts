@@ -3,6 +3,7 @@
 // wrapped while workflow code runs. For all other code the wrappers only call the originals.
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
+import { noteCombinator, untraced } from './branches.js'
 
 type Combinator = (this: unknown, members: Iterable<unknown>) => Promise<unknown>
 
@@ -51,9 +52,9 @@ const wrap = (name: keyof typeof originals): Combinator =>
         yield member
       }
     }
-    const result = originals[name].call(this, members())
+    const result = noteCombinator(originals[name].call(this, members()), true)
     const release = () => watched.forEach((observers) => observers.released++)
-    if (watched.length > 0) result.then(release, release)
+    if (watched.length > 0) untraced(() => result.then(release, release))
     return result
   }
 

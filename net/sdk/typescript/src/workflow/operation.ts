@@ -1,3 +1,4 @@
+import { noteOperation } from './branches.js'
 import type { AttemptPolicy, WorkflowStep } from './context.js'
 
 export interface FunctionRequest {
@@ -49,7 +50,9 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   constructor(
     readonly id: string,
     readonly request: Request,
-  ) {}
+  ) {
+    noteOperation(this.promise)
+  }
 
   get hasEnded(): boolean {
     return this.endOrder < Infinity

@@ -1,3 +1,4 @@
+import { noteOperation, untraced } from './branches.js'
 import type { WorkflowStep } from './context.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
@@ -35,8 +36,15 @@ export class OperationTable {
   /** The open operations that may begin. Later ones wait until these have ended. */
   get active(): Iterable<Operation> {
     if (this.open.size <= limits.pending) return this.open.values()
-    const operations = this.open.values()
-    return Array.from({ length: limits.pending }, () => operations.next().value!)
+    // A `receive` without a timeout works without beginning, and a loop can leave one in every round.
+    const active: Operation[] = []
+    let working = 0
+    for (const operation of this.open.values()) {
+      const onlyListens = operation instanceof Receiver && operation.request.until === undefined
+      if (!onlyListens || active.length < limits.pending) active.push(operation)
+      if (!onlyListens && ++working === limits.pending) break
+    }
+    return active
   }
 
   /** Orders the ends of operations and the arrivals of signals. */
@@ -79,7 +87,7 @@ export class OperationTable {
     operation.endOrder = this.tick()
     if (error) {
       // The code may await it in a later turn, or never.
-      operation.promise.catch(ignore)
+      untraced(() => operation.promise.catch(ignore))
       operation.reject(error)
     } else operation.resolve(value)
     operation.onEnd?.forEach((listener) => listener(value, error))
@@ -124,15 +132,15 @@ export class OperationTable {
         if (decided || winner.endOrder === Infinity) return
         decided = true
         for (const rival of rivals) if (rival !== winner) this.#lose(rival)
-        winner.promise.then(
-          (value) => resolve({ index: rivals.indexOf(winner), value: value as T }),
-          reject,
-        )
+        const win = (value: unknown) =>
+          resolve({ index: rivals.indexOf(winner), value: value as T })
+        untraced(() => winner.promise.then(win, reject))
       }
       for (const rival of rivals) (rival.onEnd ??= []).push(decide)
       decide()
     })
-    result.catch(ignore)
+    noteOperation(result, promises)
+    untraced(() => result.catch(ignore))
     return result
   }
 

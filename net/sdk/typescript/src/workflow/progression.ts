@@ -1,5 +1,5 @@
 import type { Message } from '../client/message.js'
-import { addToBacklog, awaitedRanges, mustWait, takeFromBacklog } from './backlog.js'
+import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
 import { toRunError } from './errors.js'
 import { abandonmentPatch, type Entry, limits } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
@@ -42,6 +42,7 @@ const maxExpiries = 40
 export class Progression {
   #replay!: Replay
   #hasExecuted = false
+  #bringsSignals = false
   #expiries = 0
   #hasCheckedKeys = false
   #ambiguity?: Outcome
@@ -62,9 +63,9 @@ export class Progression {
 
   /** The waiting signals that the code can take now. */
   get #awaitedBacklog() {
-    const ranges = awaitedRanges(this.run, this.#replay.operations)
-    return ranges.length > 0 && this.#outcome.status === 'running' && !this.run.record.cancelling
-      ? ranges
+    const demand = this.run.record.backlog && findDemand(this.run, this.#replay.operations)
+    return demand && this.#outcome.status === 'running' && !this.run.record.cancelling
+      ? demand
       : undefined
   }
 
@@ -72,7 +73,9 @@ export class Progression {
     const { run } = this
     const { record } = run
     const suspended = this.context.replays.take(run.uid)
-    if (suspended && suspended.journal.last!.mark === record.tail.at(-1)?.mark) {
+    this.#bringsSignals = Boolean(plan.entry?.signal ?? record.backlog)
+    const isUsable = suspended && (suspended.replay.takesSignals || !this.#bringsSignals)
+    if (isUsable && suspended.journal.last!.mark === record.tail.at(-1)?.mark) {
       run.journal = suspended.journal
       this.#replay = suspended.replay
       this.#replay.resume(record)
@@ -98,7 +101,8 @@ export class Progression {
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     if (replay.operations.hasBranches) await this.#checkKeys()
-    const ready = plan.mayExecute ? this.#readyFunctions() : []
+    // The code may poll for the deferred signal after its next function.
+    const ready = plan.mayExecute && !(defers && this.#awaitedBacklog) ? this.#readyFunctions() : []
     if (ready.length > 0 && !this.context.pool.mustPark(run.id)) {
       const { pool, hints, window } = this.context
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
@@ -133,12 +137,14 @@ export class Progression {
     const { run, read } = this
     const { record, resources } = run
     let entries: Entry[] = record.tail
+    const hasSignals = () => this.#bringsSignals || entries.some(({ signal }) => signal)
     if (suspended) {
       const { page, journal } = suspended
       if (page < record.pages) entries = await loadEntries(read, resources, record, page)
       const seen = 1 + entries.findLastIndex(({ mark }) => mark === journal.last!.mark)
       entries = entries.slice(seen)
-      if (seen === 0 || entries.some(({ retry }) => retry)) {
+      const lacksTrace = !suspended.replay.takesSignals && hasSignals()
+      if (seen === 0 || lacksTrace || entries.some(({ retry }) => retry)) {
         suspended.replay.close()
         suspended = undefined
       }
@@ -151,7 +157,8 @@ export class Progression {
       await run.values.flush(this.send)
       entries = await withValues(read, resources, run.uid, entries)
     }
-    this.#replay = suspended?.replay ?? new Replay(this.context.workflow, run.id, record.version!)
+    this.#replay =
+      suspended?.replay ?? new Replay(this.context.workflow, run.id, record.version!, hasSignals())
     await this.#replay.restore(entries, record)
   }
 
@@ -211,8 +218,8 @@ export class Progression {
   async #drainBacklog(): Promise<void> {
     const { run } = this
     // Each signal deletes its key, and may need a page.
-    for (let ranges; (ranges = this.#awaitedBacklog) && run.budget.trySpend(2);) {
-      const entry = await takeFromBacklog(run, ranges, this.read)
+    for (let demand; (demand = this.#awaitedBacklog) && run.budget.trySpend(2);) {
+      const entry = await takeFromBacklog(run, demand, this.read)
       await this.#expireBefore(entry.at)
       await this.#replay.deliver([run.append(entry)])
     }
@@ -289,6 +296,11 @@ export class Progression {
     if (branchError)
       reporter.warn('a concurrent branch threw', toRunError('error', branchError), branchError)
     replay.branchError = undefined
+    const { missed } = replay.operations.signals
+    if (missed && missed.position >= replay.firstNew)
+      reporter.warn(
+        `a losing branch took the signal ${JSON.stringify(missed.name)} before the code waited for it again; race the receive itself, or keep one branch across rounds`,
+      )
     if (replay.progress !== undefined) record.progress = replay.progress
     if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
     const hasReplied = run.reply(replay.requests.replies)

@@ -2,6 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
+import { traceBranches } from './branches.js'
 import { Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
 import {
@@ -15,6 +16,7 @@ import {
 import {
   abandonmentPatch,
   type Entry,
+  inOrderSignal,
   limits,
   type RunError,
   type RunRecord,
@@ -125,6 +127,8 @@ export class Replay {
     readonly workflow: Workflow,
     private readonly id: string,
     private readonly version: number,
+    /** Routing a signal needs a trace of the code's promises, which other runs need not pay for. */
+    readonly takesSignals = true,
   ) {}
 
   get outcome(): Outcome {
@@ -250,7 +254,8 @@ export class Replay {
     try {
       while (values.length < entries.length) {
         const { start, signal, value } = entries[values.length]!
-        const parsed = start || signal ? this.workflow.parse(value, signal) : copyDecoded(value)
+        const hasSchema = start || (signal && signal !== inOrderSignal)
+        const parsed = hasSchema ? this.workflow.parse(value, signal) : copyDecoded(value)
         if (parsed instanceof Promise)
           return parsed.then((output) => {
             values.push(output)
@@ -299,7 +304,13 @@ export class Replay {
 
   #guard(): () => void {
     if (this.operations.signals.hasReceivers) countObservers()
-    return guardRejections((error) => this.#noteRejection(error))
+    const release = guardRejections((error) => this.#noteRejection(error))
+    if (!this.takesSignals) return release
+    const stopTracing = traceBranches()
+    return () => {
+      stopTracing()
+      release()
+    }
   }
 
   #noteRejection(error: unknown): void {
@@ -313,7 +324,9 @@ export class Replay {
     this.operations.position++
     if (op) this.#expectRequested(op)
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
-    if (entry.signal) this.operations.signals.addSignal(entry, this.requests.toSignal(entry, value))
+    if (entry.signal === inOrderSignal) this.operations.signals.putInOrder(value)
+    else if (entry.signal)
+      this.operations.signals.addSignal(entry, this.requests.toSignal(entry, value))
     if (entry.cancel && this.#outcome) this.#missedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at

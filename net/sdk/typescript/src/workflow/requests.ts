@@ -49,7 +49,8 @@ export class Requests {
   /** After a restart, the code can only answer the requests that are `carried` over. */
   abandonExcept(carried: Entry[]): void {
     for (const entry of this.#unanswered ?? [])
-      if (!carried.includes(entry)) this.#answer(entry, { ended: true })
+      if (!carried.some(({ replyTo }) => replyTo === entry.replyTo))
+        this.#answer(entry, { ended: true })
   }
 
   #answer(entry: Entry, reply: Reply): void {

@@ -2,11 +2,29 @@
 // that order follows from the journal. If a restore has lost part of it, a branch could get a
 // `step.key` that another one has used. No naming scheme prevents that in every program, so such a
 // run blocks before the call.
+import { createHash } from 'node:crypto'
+import type { Message } from '../client/message.js'
 import { route } from '../http/path.js'
 import { toRunError } from './errors.js'
-import { acceptKeysSignal, type Resources, type RunError } from './formats.js'
+import { acceptKeysSignal, type MessageOf, type Resources, type RunError } from './formats.js'
 import { type Changes, type Send, watchRequest } from './reads.js'
 import type { Run } from './run.js'
+
+/**
+ * A parent or a schedule repeats its start after a restore, under a new message id. Such a run gets a
+ * uid that the repeat reproduces, and so the same keys. It inherits the time from which history may be lost.
+ */
+export function assignUid(
+  { id, record }: Run,
+  { checkedAt }: MessageOf<'start'>,
+  envelope: Message,
+): string {
+  const source = record.parent?.uid ?? record.origin
+  if (!checkedAt || !source || record.again) return envelope.replayOf?.messageId ?? envelope.id
+  record.checkedAt = checkedAt
+  const digits = createHash('sha256').update(`${envelope.queue}\0${id}\0${source}`).digest('hex')
+  return digits.replace(/(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-8$3-8$4-$5')
+}
 
 /** A watch that matches no key returns the latest version. */
 async function readLatestVersion({ probe }: Resources, send: Send): Promise<number> {

@@ -52,7 +52,7 @@ export async function startScheduled(
   const existing = await step.kv.get<RunRecord>(records, id)
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`
-  const start = { type: 'start', input } as const
+  const start = { type: 'start', input, checkedAt: Date.parse(due) } as const
   step.kv.put(records, id, queuedRecord(start, existing), forever)
   step.kv.put(schedules, name, id, forever)
   step.push(queue.name, start, { partition: id })

@@ -1,4 +1,5 @@
-import { type Entry, limits } from './formats.js'
+import { isInLosingBranch } from './branches.js'
+import type { Entry } from './formats.js'
 import { Observers } from './observers.js'
 import { Operation, type ReceiveRequest } from './operation.js'
 import type { OperationTable } from './operations.js'
@@ -8,6 +9,8 @@ interface ArrivedSignal {
   /** What `receive` resolves with. */
   value: unknown
   arrival: number
+  /** Its rank among the signals. It differs from `arrival` if it has left the backlog early. */
+  place: number
 }
 
 export class Receiver extends Operation<ReceiveRequest> {
@@ -21,14 +24,19 @@ export class Receiver extends Operation<ReceiveRequest> {
 
 /**
  * Gives signals to `receive` operations. One that has lost a native race, and that nothing else
- * awaits, is abandoned: it takes no signal until the code awaits it again.
+ * awaits, is abandoned: it takes no signal until the code awaits it again. One within a losing
+ * branch comes after all others, but still gets a signal, because the branch may act on it.
  */
 export class SignalRouter {
   readonly #signals: ArrivedSignal[] = []
   /** In the order of their requests. */
   #receivers: Receiver[] = []
-  /** Abandoned receivers that have left the open operations. */
+  /** Abandoned receivers whose timeout has passed. */
   parked: Receiver[] = []
+  /** The name of the signal that a losing branch took last. */
+  #takenByLoser?: string
+  /** At that position, other code began to wait for such a signal. */
+  missed?: { name: string; position: number }
 
   constructor(
     private readonly table: OperationTable,
@@ -45,6 +53,14 @@ export class SignalRouter {
     return new Set(waiting.flatMap(({ request }) => request.signals))
   }
 
+  /** The names for which an abandoned receiver would find no signal if the code polled it. */
+  get pollable(): Set<string> {
+    const abandoned = this.#receivers.filter((each) => !each.hasEnded && each.observers.areGone)
+    const names = new Set(abandoned.flatMap(({ request }) => request.signals))
+    for (const { entry } of this.#signals) names.delete(entry.signal!)
+    return names
+  }
+
   get hasReceivers(): boolean {
     return this.#receivers.length + this.parked.length > 0
   }
@@ -56,7 +72,17 @@ export class SignalRouter {
   }
 
   addSignal(entry: Entry, value: unknown): void {
-    this.#signals.push({ entry, value, arrival: this.table.tick() })
+    const arrival = this.table.tick()
+    this.#signals.push({ entry, value, arrival, place: arrival })
+  }
+
+  /** Puts a signal that left the backlog early into its place, unless it has been consumed. */
+  putInOrder(early: unknown): void {
+    const index = this.#signals.findIndex(({ entry }) => entry.early === early)
+    if (index < 0) return
+    const signal = this.#signals.splice(index, 1)[0]!
+    const entry = { ...signal.entry, early: undefined }
+    this.#signals.push({ ...signal, entry, place: this.table.tick() })
   }
 
   /** Gives the oldest awaited signal to its earliest `receive`. Returns whether one has ended. */
@@ -64,21 +90,15 @@ export class SignalRouter {
     if (!this.hasReceivers) return false
     const { open } = this.table
     if (this.parked.length > 0) this.#unpark()
-    // A loop that abandons a receiver in every round must not use up the active operations.
-    if (open.size > limits.pending)
-      for (const receiver of this.#receivers)
-        if (receiver.request.until === undefined && this.#skips(receiver)) this.#park(receiver)
     this.#receivers = this.#receivers.filter(({ id }) => open.has(id))
-    for (const [index, signal] of this.#signals.entries())
-      for (const receiver of this.#receivers) {
-        if (!receiver.request.signals.includes(signal.entry.signal!)) continue
-        if (this.#skips(receiver)) receiver.wasPassedOver = true
-        else if (signal.arrival < receiver.expiry) {
-          receiver.consumed = this.#signals.splice(index, 1)[0]
-          this.table.finish(receiver, signal.value)
-          return true
-        }
-      }
+    for (const [index, signal] of this.#signals.entries()) {
+      const receiver = this.#chooseReceiver(signal)
+      if (!receiver) continue
+      receiver.consumed = this.#signals.splice(index, 1)[0]
+      this.table.finish(receiver, signal.value)
+      return true
+    }
+    if (this.#takenByLoser) this.#noteMissed(this.#takenByLoser)
     const expired = this.#receivers.find(({ expiry }) => expiry < Infinity)
     if (expired) this.table.finish(expired, undefined)
     return expired !== undefined
@@ -106,14 +126,15 @@ export class SignalRouter {
     if (!receiver.wasPassedOver || !this.#skips(receiver))
       return this.table.finish(receiver, undefined)
     receiver.expiry = this.table.tick()
-    this.#park(receiver)
+    this.table.open.delete(receiver.id)
+    this.parked.push(receiver)
   }
 
   /** For the loser of a `ctx.race`. */
   returnSignal(receiver: Receiver): void {
     if (!receiver.consumed) return
     this.#signals.push(receiver.consumed)
-    this.#signals.sort((a, b) => a.arrival - b.arrival)
+    this.#signals.sort((a, b) => a.place - b.place)
     receiver.consumed = undefined
   }
 
@@ -121,10 +142,25 @@ export class SignalRouter {
     return !hasEnded && observers.areGone && this.skipsAbandoned()
   }
 
-  #park(receiver: Receiver): void {
-    if (!this.table.open.delete(receiver.id)) return
-    receiver.wasPassedOver = true
-    this.parked.push(receiver)
+  #chooseReceiver({ entry, arrival }: ArrivedSignal): Receiver | undefined {
+    let loser: Receiver | undefined
+    for (const receiver of this.#receivers) {
+      if (!receiver.request.signals.includes(entry.signal!)) continue
+      const isInOrder = entry.early === undefined || receiver.wasPassedOver
+      if (this.#skips(receiver)) receiver.wasPassedOver = true
+      else if (arrival >= receiver.expiry || !isInOrder) continue
+      else if (isInLosingBranch(receiver.promise)) loser ??= receiver
+      else return loser && !this.skipsAbandoned() ? loser : receiver
+    }
+    if (loser) this.#takenByLoser = entry.signal
+    return loser
+  }
+
+  #noteMissed(name: string): void {
+    const latest = this.#receivers.findLast(({ request }) => request.signals.includes(name))
+    if (!latest || isInLosingBranch(latest.promise)) return
+    this.missed = { name, position: this.table.position }
+    this.#takenByLoser = undefined
   }
 
   #unpark(): void {

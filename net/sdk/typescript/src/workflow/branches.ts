@@ -1,0 +1,148 @@
+// Tells whether only the losers of native races wait for a promise, through `then` callbacks and
+// async functions. Promise hooks report what each `await` waits for, but not which function it
+// suspends. That follows from the order of creation: the promise of an async function and its first
+// `await` nest like brackets, and each later `await` happens in the continuation of the previous one.
+import { promiseHooks } from 'node:v8'
+import { handlerScope } from '../handler-scope.js'
+
+/** One synchronous stretch of code. */
+interface Continuation {
+  /** The promise that it works to settle. */
+  owner?: PromiseNode
+  latest?: PromiseNode
+}
+
+class PromiseNode {
+  readonly reactions: PromiseNode[] = []
+  readonly previous?: PromiseNode
+  /** It is known to be neither an `await` nor the promise of a suspended function. */
+  isPlain = false
+  /** The combinator that has attached it to a member. */
+  combinator?: PromiseNode
+  isDecidedRace = false
+
+  constructor(
+    readonly continuation: Continuation,
+    readonly parent?: PromiseNode,
+  ) {
+    this.previous = continuation.latest
+    continuation.latest = this
+    parent?.reactions.push(this)
+  }
+
+  /** Nothing can attach to the promise that an `await` creates. */
+  get isAwait(): boolean {
+    return this.parent !== undefined && !this.isPlain && this.reactions.length === 0
+  }
+
+  /** The promise that this reaction helps to settle. */
+  get owner(): PromiseNode | undefined {
+    if (!this.isAwait) return this.combinator ?? this
+    for (let node = this.previous, depth = 0; node; node = node.previous)
+      if (node.isAwait) depth++
+      else if (!node.parent && !node.isPlain && depth-- === 0) return node
+    return this.continuation.owner
+  }
+}
+
+const nodes = new WeakMap<object, PromiseNode>()
+const tracedScopes = new Set<unknown>()
+let continuation: Continuation = {}
+let isPaused = false
+let stopTracing: (() => void) | undefined
+
+const isTracing = () =>
+  tracedScopes.size > 0 && !isPaused && tracedScopes.has(handlerScope.getStore())
+
+const hooks = {
+  init(promise: object, parent?: object) {
+    if (isTracing() && (!parent || nodes.has(parent)))
+      nodes.set(promise, new PromiseNode(continuation, parent && nodes.get(parent)))
+  },
+  before(promise: object) {
+    continuation = { owner: nodes.get(promise)?.owner }
+  },
+  after() {
+    continuation = {}
+  },
+  settled(promise: object) {
+    const node = nodes.get(promise)
+    if (node?.continuation !== continuation) return
+    node.isPlain = true
+    // An `await` wraps a plain value in a promise whose parent is that of its own function.
+    if (node.parent?.reactions.at(-1) === node) node.parent.reactions.pop()
+  },
+}
+
+function startTracing(): () => void {
+  const stopHooks = promiseHooks.createHook(hooks) as () => void
+  if (Object.isFrozen(Promise)) return stopHooks
+  const combinators = Promise as unknown as Record<string, (members: unknown) => Promise<unknown>>
+  const originals = { all: combinators.all!, allSettled: combinators.allSettled! }
+  for (const [name, original] of Object.entries(originals))
+    combinators[name] = function (members) {
+      return noteCombinator(original.call(this, members))
+    }
+  return () => {
+    stopHooks()
+    Object.assign(combinators, originals)
+  }
+}
+
+/** Follows the promises of the caller's handler scope, until the returned function is called. */
+export function traceBranches(): () => void {
+  const scope = handlerScope.getStore()
+  if (!scope) return () => undefined
+  tracedScopes.add(scope)
+  continuation = {}
+  stopTracing ??= startTracing()
+  return () => {
+    tracedScopes.delete(scope)
+    if (tracedScopes.size > 0) return
+    stopTracing?.()
+    stopTracing = undefined
+  }
+}
+
+/** For the SDK's own reactions, which do not mean that the code waits. */
+export function untraced(attach: () => unknown): void {
+  isPaused = true
+  try {
+    attach()
+  } finally {
+    isPaused = false
+  }
+}
+
+/** Call it with a promise that the SDK has created for the code, and with those that decide it. */
+export function noteOperation(promise: Promise<unknown>, members?: readonly object[]): void {
+  const node = stopTracing && nodes.get(promise)
+  if (!node) return
+  node.isPlain = true
+  members?.forEach((member) => nodes.get(member)?.reactions.push(node))
+}
+
+/** Call it as soon as a native combinator has returned. */
+export function noteCombinator(result: Promise<unknown>, isRace = false): Promise<unknown> {
+  const combinator = nodes.get(result)
+  if (!combinator) return result
+  combinator.isPlain = true
+  for (let node = continuation.latest; node && node !== combinator; node = node.previous) {
+    if (node.isAwait) node.combinator = combinator
+    node.isPlain = true
+  }
+  const decide = () => (combinator.isDecidedRace = true)
+  if (isRace) untraced(() => result.then(decide, decide))
+  return result
+}
+
+/** Whether everything that waits for the promise leads to a race that is decided. */
+export function isInLosingBranch(promise: Promise<unknown>): boolean {
+  const reached = new Set([nodes.get(promise)])
+  let hasLost = false
+  for (const node of reached)
+    if (node?.isDecidedRace) hasLost = true
+    else if (!node?.reactions.length) return false
+    else for (const { owner } of node.reactions) reached.add(owner)
+  return hasLost
+}
