@@ -65,3 +65,12 @@ def test_a_run_that_replaces_another_has_its_own_request_keys(deploy):
     for value in "abc":
         assert flow.call("start", "r", 0, again=True)["started"]
         assert request(flow, "ask", value, key=key) == request(flow, "ask", key=key) == [value, 1]
+
+
+def test_callers_that_wait_together_get_their_own_results(deploy):
+    flow = deploy(receive("go"))
+    ids = [*map(str, range(10)), "0"]
+    results = [flow.begin("result", run_id, timeout="100s") for run_id in ids]
+    for run_id in ids[:-1]:
+        flow.push({"type": "start"}, signal_message("go", run_id), run_id=run_id)
+    assert [each.wait()["value"] for each in results] == ids

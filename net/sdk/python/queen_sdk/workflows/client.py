@@ -28,6 +28,7 @@ from .repair import Repairer, RepairReport
 from .requests import await_reply
 from .result import ResultWaiter
 from .schedule import schedule_key
+from .shared_polls import SharedPolls
 from .start_window import await_termination
 from .timeouts import to_timeout_ms
 from .turn import Turn
@@ -70,6 +71,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         self._workflow = workflow
         self._resources = workflow._resources
         self._repairer = Repairer(session, workflow._resources)
+        self._polls = SharedPolls(session, workflow._resources.records)
 
     def worker(
         self,
@@ -282,7 +284,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         return False
 
     async def _result(self, run_id: str, timeout_ms: int) -> Out:
-        waiter = ResultWaiter(self._session, self._resources.records, run_id, timeout_ms)
+        waiter = ResultWaiter(self._session, self._polls, run_id, timeout_ms)
         return cast(Out, await self._result_in(await waiter.wait()))
 
     async def _result_in(self, record: Record) -> Any:

@@ -1,5 +1,6 @@
 """Waits for the end of a run."""
 
+import math
 import time
 from dataclasses import replace
 from typing import Any
@@ -11,11 +12,14 @@ from ..transport.transport import Request
 from .errors import Cancelled, ResultTimeout, RunFailed
 from .formats import Record, has_ended, quoted
 from .reads import LONG_POLL_SECONDS, get_request, watch_request
+from .shared_polls import TIMEOUT_SECONDS, SharedPolls
 
 # How long a request may outlast the timeout, so that even a timeout of 0 reads the record.
 _GRACE_SECONDS = 2
 _MAX_PAUSE_SECONDS = 0.25
 _OUTAGE_PAUSE_SECONDS = 0.5
+# A run whose record stays the same in so many shared polls is watched instead.
+_QUIET_POLLS = 8
 
 
 def _describe(record: Record | None) -> str:
@@ -38,21 +42,35 @@ def _completed(run_id: str, record: Record) -> Record:
 class ResultWaiter:
     """Follows one record, and outlasts outages until the timeout."""
 
-    def __init__(self, session: Session, ns: str, run_id: str, timeout_ms: int) -> None:
+    def __init__(self, session: Session, polls: SharedPolls, run_id: str, timeout_ms: int) -> None:
         self._session = session
-        self._ns = ns
+        self._polls = polls
+        self._ns = polls.ns
         self._run_id = run_id
         self._timeout_ms = timeout_ms
         self._started_at = time.monotonic()
         self._record: Record | None = None
         self._after = 0
+        self._unchanged_polls = 0
 
     @property
     def _seconds_left(self) -> float:
         return max(0, self._started_at + self._timeout_ms / 1000 - time.monotonic())
 
+    @property
+    def _shares_polls(self) -> bool:
+        is_busy = self._record is None or self._unchanged_polls < _QUIET_POLLS
+        return is_busy and self._polls.is_worthwhile and self._seconds_left > TIMEOUT_SECONDS
+
     async def wait(self) -> Record:
         """Returns the completed record, or raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
+        self._polls.waiters.add(self)
+        try:
+            return await self._follow()
+        finally:
+            self._polls.waiters.remove(self)
+
+    async def _follow(self) -> Record:
         while True:
             try:
                 await self._refresh()
@@ -72,11 +90,21 @@ class ResultWaiter:
 
     def _pause_seconds(self) -> float:
         """Every turn changes the record, so a busy run would otherwise cost a request per turn."""
-        if self._record and self._record["status"] == "queued":
-            return 0
-        return min(_MAX_PAUSE_SECONDS, 0.005 + (time.monotonic() - self._started_at) / 2)
+        now = time.monotonic()
+        pause = min(_MAX_PAUSE_SECONDS, 0.005 + (now - self._started_at) / 2)
+        if self._shares_polls:
+            # Callers that wake at the same moment share a request.
+            pause = min(_MAX_PAUSE_SECONDS, max(pause, len(self._polls.waiters) / 1000))
+            period = 2.0 ** math.ceil(math.log2(pause))
+            return period - now % period
+        return 0 if self._record and self._record["status"] == "queued" else pause
 
     async def _refresh(self) -> None:
+        if self._shares_polls and (row := await self._polls.read(self._run_id)):
+            version = row.get("version", 0)
+            self._unchanged_polls = self._unchanged_polls + 1 if version == self._after else 0
+            self._record, self._after = row.get("value"), version
+            return
         # A watch on an absent key would scan the changes of the whole namespace.
         if self._record is None:
             [row] = (await self._send(get_request(self._ns, self._run_id)))["results"]
@@ -87,6 +115,7 @@ class ResultWaiter:
         changes = await self._send(watch_request(self._ns, self._after, seconds, key=self._run_id))
         if changes["rows"] or changes.get("reset"):
             self._record = changes["rows"][-1].get("value") if changes["rows"] else None
+            self._unchanged_polls = 0
         self._after = changes["next"]
 
     async def _send(self, request: Request) -> Any:

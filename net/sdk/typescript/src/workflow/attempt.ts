@@ -11,7 +11,7 @@ import {
 } from '../worker/effects.js'
 import { Execution, type ExecutionResult } from '../worker/execution.js'
 import { OutageWatch } from '../worker/outage-watch.js'
-import type { AbortReason, StagedStep } from '../worker/step.js'
+import type { AbortReason, KeySource, StagedStep } from '../worker/step.js'
 import type { StoredKey } from '../worker/stored-key.js'
 import type { AttemptPolicy } from './context.js'
 import { findRejection } from './dry-run.js'
@@ -55,8 +55,6 @@ function verdictOfError(thrown: unknown, failures: number, policy: AttemptPolicy
 
 /** One execution of a function. It starts at once, and can outlive its turn. */
 export class Attempt {
-  /** What the function has read, for the commit's version checks. */
-  readonly reads = new Map<KeyId, StoredKey>()
   result?: AttemptResult
   /** Called once `result` is set, and never before the constructor has returned. */
   onEnd?: (attempt: Attempt) => void
@@ -65,6 +63,8 @@ export class Attempt {
   readonly #span?: StepSpan
   readonly #failures: number
   readonly #compensates: boolean
+  #reads?: Map<KeyId, StoredKey>
+  #outages?: OutageWatch
   #returned: Verdict = {}
   #grace?: NodeJS.Timeout
 
@@ -78,8 +78,7 @@ export class Attempt {
     this.#failures = run.record.pending[op]?.failures ?? 0
     this.#compensates = run.record.cancelled
     const { host } = run.step
-    const { read, metOutage } = new OutageWatch((id) => this.#read(id), host.worker.hadOutageSince)
-    const step = run.step.nest(`${run.uid}:${op}`, read)
+    const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id))
     const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)
     this.#execution = new Execution(
@@ -87,10 +86,15 @@ export class Attempt {
       step,
       request.policy.timeoutMillis,
       host.worker.owners,
-      metOutage,
+      () => this.#outages?.metOutage() ?? false,
       (result) => this.#keep(result),
     )
     void this.#execution.result.then((result) => this.#onSettled(result))
+  }
+
+  /** What the function has read, for the commit's version checks. */
+  get reads(): Map<KeyId, StoredKey> {
+    return (this.#reads ??= new Map<KeyId, StoredKey>())
   }
 
   isStoppedBy(hint: unknown): boolean {
@@ -115,6 +119,12 @@ export class Attempt {
     if (!error) return
     this.reporter.warn(`${this.op} failed`, error)
     this.result = { verdict: { error, ms: verdict.ms }, effects: readsOnly(effects) }
+  }
+
+  #watchedRead(id: KeyId): ReturnType<KeySource> {
+    const { hadOutageSince } = this.#parent.host.worker
+    this.#outages ??= new OutageWatch((key) => this.#read(key), hadOutageSince)
+    return this.#outages.read(id)
   }
 
   async #read(id: KeyId): Promise<string | undefined> {

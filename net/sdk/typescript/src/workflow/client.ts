@@ -218,9 +218,9 @@ export class WorkflowClient<
 
   /** `start`, then `result`. If the run exists, this is the result of that run. */
   async execute(id: Name, input: Input, options: ResultOptions = {}): Promise<Output> {
-    toTimeout(options, 'execute()')
-    await this.start(id, input)
-    return this.result(id, options)
+    const timeoutMillis = toTimeout(options, 'execute()')
+    const { started } = await this.start(id, input)
+    return (await this.#results.result(toRunId(id), timeoutMillis, started)) as Output
   }
 
   /** Sends a signal, also before the start. A `key` that was used in the last hour makes it a duplicate. */

@@ -109,10 +109,12 @@ export class FunctionBatch {
     const { run } = this
     const entries: Entry[] = []
     for (const attempt of this.#attempts) if (!ended.includes(attempt)) this.#detach(attempt)
-    for (const [index, attempt] of ended.entries()) {
+    let later = ended.length
+    for (const attempt of ended) {
+      later--
       const { verdict } = attempt.result!
       if (verdict.discarded || this.#conflicts(attempt)) continue
-      if (this.#absorb(attempt, this.#holds ? 0 : ended.length - index - 1)) {
+      if (this.#absorb(attempt, this.#holds ? 0 : later)) {
         const entry = run.settle(attempt.op, verdict, run.now())
         if (entry) entries.push(run.append(entry))
       } else if (!this.#holds) this.#detach(attempt)
@@ -125,20 +127,22 @@ export class FunctionBatch {
   }
 
   /** A function that has read an outdated value stays ready. */
-  #conflicts({ result, reads }: Attempt): boolean {
-    if (isEmpty(result!.effects)) return false
+  #conflicts(attempt: Attempt): boolean {
+    if (isEmpty(attempt.result!.effects)) return false
+    const { result, reads } = attempt
     if (this.#shared?.conflictsWith(result!.effects, reads)) return true
     return [...reads].some(([id, stored]) => !this.run.step.host.adopt(id, stored))
   }
 
   /** Returns false if the result would not leave `reservedKv` operations for the later functions. */
-  #absorb({ op, result, reads }: Attempt, reservedKv: number): boolean {
+  #absorb(attempt: Attempt, reservedKv: number): boolean {
+    const { op, result } = attempt
     const { budget, record } = this.run
     const { verdict, effects } = result!
     const pages = record.pending[op]?.attempts || isLarger(verdict, limits.tailBytes) ? 1 : 0
     const maxKv = budget.kv - reservedKv - pages
     if (!isEmpty(effects)) this.#shared ??= new SharedEffects()
-    if (this.#shared && !this.#shared.add(effects, reads, maxKv)) return false
+    if (this.#shared && !this.#shared.add(effects, attempt.reads, maxKv)) return false
     budget.spend(pages)
     return true
   }

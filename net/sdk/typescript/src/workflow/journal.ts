@@ -1,4 +1,5 @@
 import { QueenError } from '../errors.js'
+import { encode, encodeAccepted, quote } from '../support/json.js'
 import { byteSize, type Entry, limits, type Resources, type RunRecord } from './formats.js'
 import type { ReadValue } from './reads.js'
 
@@ -66,6 +67,8 @@ export class Journal {
   last?: Entry
   /** What a restart began with. It must not call for the next restart. */
   readonly #carried = { entries: 0, bytes: 0 }
+  /** While the entries fit the record: their JSON, without marks and without the last brace. */
+  #encoded? = ''
   #advisedRestart = false
   #cancelledAt = -Infinity
 
@@ -77,11 +80,30 @@ export class Journal {
     return this.#reaches(limits.formatOneJournal)
   }
 
+  /**
+   * Reuses the JSON of a short journal, which keeps only its last mark: it is cheaper for another
+   * worker to replay than to store with every mark.
+   */
+  encodeRecord(record: Partial<RunRecord>): string {
+    const { pages, tail } = record
+    if (pages || !this.#encoded) return encodeAccepted(record)
+    // A copy without the tail would cost as much as this saves.
+    record.tail = undefined
+    const fields = encodeAccepted(record).slice(0, -1)
+    record.tail = tail
+    const { mark } = this.last!
+    return `${fields},"tail":[${this.#encoded}${mark ? `,"mark":${quote(mark)}` : ''}}]}`
+  }
+
   /** Counts an entry that is stored. */
   count(entry: Entry): void {
     this.last = entry
     this.length++
-    this.bytes += byteSize(entry) + 1 + (entry.stored?.bytes ?? 0)
+    const json = encode(entry.mark ? { ...entry, mark: undefined } : entry)
+    this.bytes += Buffer.byteLength(json) + 1 + (entry.stored?.bytes ?? 0)
+    if (this.bytes < limits.tailBytes)
+      this.#encoded += this.length > 1 ? `},${json.slice(0, -1)}` : json.slice(0, -1)
+    else this.#encoded = undefined
     if (entry.start && (entry.carried || entry.stored))
       this.#carried.entries = 1 + (entry.carried ?? 0)
     if (this.length <= this.#carried.entries) this.#carried.bytes = this.bytes

@@ -1,10 +1,15 @@
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
-import { InFlight } from '../support/in-flight.js'
 import { stopWatching, watchRaces } from './observers.js'
 
-/** The promises that have settled, by the scope of the replay that is guarded. */
-const guarded = new InFlight<unknown, Promise<unknown>[]>()
+/** A replay's handler scope. While it is guarded, it collects the promises that settle. */
+interface GuardedScope {
+  settled?: Promise<unknown>[]
+}
+
+const currentScope = () => handlerScope.getStore() as GuardedScope | undefined
+const collect = (promise: Promise<unknown>) => void currentScope()?.settled?.push(promise)
+let guards = 0
 let stopHook: (() => void) | undefined
 
 /**
@@ -15,21 +20,21 @@ let stopHook: (() => void) | undefined
  * the tick queue is empty, so the guard must be released before then.
  */
 export function guardRejections(onRejection: (error: unknown) => void): () => void {
-  const scope = handlerScope.getStore()
+  const scope = currentScope()
   // Without a scope, the application's other promises could not be told apart.
   if (!scope) return () => undefined
   const settled: Promise<unknown>[] = []
-  guarded.set(scope, settled)
-  if (!stopHook) watchRaces()
-  stopHook ??= promiseHooks.onSettled((promise) => {
-    guarded.get(handlerScope.getStore())?.push(promise)
-  }) as () => void
+  scope.settled = settled
+  if (guards++ === 0) {
+    watchRaces()
+    stopHook = promiseHooks.onSettled(collect) as () => void
+  }
   return () => {
-    guarded.delete(scope)
-    if (guarded.size === 0) {
+    if (scope.settled !== settled) return
+    scope.settled = undefined
+    if (--guards === 0) {
       stopWatching()
-      stopHook?.()
-      stopHook = undefined
+      stopHook!()
     }
     for (const promise of settled) promise.catch(onRejection)
   }

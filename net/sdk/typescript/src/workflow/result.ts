@@ -6,6 +6,7 @@ import { keyId } from '../worker/effects.js'
 import { Reader } from '../worker/reader.js'
 import { Cancelled, ResultTimeout, RunFailed } from './errors.js'
 import { hasEnded, type Resources, type RunRecord } from './formats.js'
+import { whenIdle } from './idle.js'
 import { type Changes, longPollMillis, readKey, readRow, watchRequest } from './reads.js'
 import { loadValue } from './values.js'
 
@@ -39,8 +40,8 @@ export class ResultWaiter {
     this.#reader = new Reader(transport)
   }
 
-  /** Outlasts outages until the timeout. */
-  async result(id: string, timeoutMillis: number): Promise<unknown> {
+  /** Outlasts outages until the timeout. `isNew` means that the caller has just started the run. */
+  async result(id: string, timeoutMillis: number, isNew = false): Promise<unknown> {
     const timedOut = (reason: string) =>
       new ResultTimeout(
         `run ${JSON.stringify(id)} has no result after ${timeoutMillis} ms: ${reason}`,
@@ -53,7 +54,7 @@ export class ResultWaiter {
         () => reject(timedOut('the broker did not respond')),
         timeoutMillis + graceMillis,
       )
-      this.#follow(id, timeoutMillis, abort).then(resolve, reject)
+      this.#follow(id, timeoutMillis, isNew, abort).then(resolve, reject)
     }).finally(() => {
       this.#waiters--
       clearTimeout(timer)
@@ -78,6 +79,7 @@ export class ResultWaiter {
   async #follow(
     key: string,
     timeoutMillis: number,
+    isNew: boolean,
     abort: LazyAbort,
   ): Promise<RunRecord | undefined> {
     const startedAt = performance.now()
@@ -88,6 +90,11 @@ export class ResultWaiter {
     // A watch on an absent key would scan the changes of the whole namespace.
     const shouldWatch = () =>
       record !== undefined && (this.#waiters <= fewWaiters || age() - changedAge > pauseMillis.max)
+    if (isNew) {
+      // The callers whose starts shared a transaction must all be counted, to share a pause too.
+      await new Promise<void>(whenIdle)
+      if (this.#waiters > fewWaiters) await this.#pause(this.#waiters / 2)
+    }
     for (let watches = false; !abort.aborted;) {
       try {
         const { rows, next, reset } = await (watches

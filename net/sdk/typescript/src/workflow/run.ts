@@ -202,13 +202,7 @@ export class Run {
 
   /** Returns whether the last entry has a mark. Only an entry of this turn can still get one. */
   markJournal(): boolean {
-    if (this.#appended) {
-      const { pages, tail } = this.record
-      const previous = tail.at(-2)
-      // A short journal is cheaper for another worker to replay than to store with every mark.
-      if (pages === 0 && previous?.mark) tail[tail.length - 2] = { ...previous, mark: undefined }
-      this.journal!.last!.mark = markPrefix + (marks++).toString(36)
-    }
+    if (this.#appended) this.journal!.last!.mark = markPrefix + (marks++).toString(36)
     return this.journal!.last!.mark !== undefined
   }
 
@@ -418,7 +412,7 @@ export class Run {
 
   /** Drops the details of failed attempts if the record has no room for them. */
   #encodeRecord(): string {
-    const json = encodeAccepted(this.record)
+    const json = this.journal?.encodeRecord(this.record) ?? encodeAccepted(this.record)
     if (3 * json.length <= limits.recordBytes) return json
     let excess = Buffer.byteLength(json) - limits.recordBytes
     if (excess <= 0) return json

@@ -1,0 +1,50 @@
+"""Lets the callers that wait for results read their records together."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..errors import QueenError
+from ..runtime.batcher import Batcher, Pacing
+from ..session import Session
+from ..transport.retry import SINGLE_ATTEMPT
+from .reads import kv_request
+
+# Up to this many callers watch at once, which gives them the lowest latency.
+_FEW_WAITERS = 4
+_MAX_KEYS = 256
+_PACING = Pacing(in_flight=4, patience_seconds=0.1, quiet_seconds=0.001)
+TIMEOUT_SECONDS = 2
+
+
+class SharedPolls:
+    """A watch costs a request for every change of its run. Any thread may use this class."""
+
+    def __init__(self, session: Session, ns: str) -> None:
+        self.ns = ns
+        self.waiters: set[object] = set()
+        self._session = session
+        self._batcher: Batcher[str, Any] = Batcher(
+            session.runtime, _PACING, lambda keys: min(len(keys), _MAX_KEYS), self._send
+        )
+
+    @property
+    def is_worthwhile(self) -> bool:
+        """False for a few callers, and if each may have its own token."""
+        return len(self.waiters) > _FEW_WAITERS and self._session.transport.tokens.shared
+
+    async def read(self, run_id: str) -> Any:
+        """The row as a `get` returns it. After None, the caller must send its own request."""
+        try:
+            return await self._batcher.submit(run_id)
+        except QueenError:
+            return None
+
+    async def _send(self, keys: Sequence[str]) -> list[Any]:
+        request = kv_request({"op": "getMany", "ns": self.ns, "keys": list(set(keys))})
+        request = replace(request, timeout_seconds=TIMEOUT_SECONDS)
+        [result] = (await self._session.request(request, SINGLE_ATTEMPT))["results"]
+        rows = {row["key"]: {**row, "found": True} for row in result["rows"]}
+        rows.update({key: {"found": False} for key in result["missing"]})
+        # Two callers must not get the same mutable value.
+        return [rows.pop(key, None) for key in keys]
