@@ -79,10 +79,12 @@ function startTracing(): () => void {
   if (Object.isFrozen(Promise)) return stopHooks
   const combinators = Promise as unknown as Record<string, (members: unknown) => Promise<unknown>>
   const originals = { all: combinators.all!, allSettled: combinators.allSettled! }
-  for (const [name, original] of Object.entries(originals))
-    combinators[name] = function (members) {
+  for (const [name, original] of Object.entries(originals)) {
+    const wrapper = function (this: unknown, members: unknown) {
       return noteCombinator(original.call(this, members))
     }
+    combinators[name] = wrapper
+  }
   return () => {
     stopHooks()
     Object.assign(combinators, originals)
