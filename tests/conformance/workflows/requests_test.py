@@ -2,6 +2,7 @@
 
 import pytest
 from harness.driver import SdkError
+from harness.proxy import DROP
 from harness.workflows import HOUR_MS, receive, seq, signal_message
 
 
@@ -74,3 +75,10 @@ def test_callers_that_wait_together_get_their_own_results(deploy):
     for run_id in ids[:-1]:
         flow.push({"type": "start"}, signal_message("go", run_id), run_id=run_id)
     assert [each.wait()["value"] for each in results] == ids
+
+
+def test_execute_outlasts_an_outage_that_exhausts_the_retries_of_its_start(deploy, proxy):
+    flow, failures = deploy(["input"]), iter([DROP] * 7)
+    proxy.rule = lambda request: next(failures, None) if b'"queued"' in request.body else None
+    assert flow.call("execute", "r", 7, timeout="100s") == 7
+    assert not list(failures)

@@ -114,41 +114,16 @@ def test_only_a_number_that_depends_on_lost_history_blocks_a_run(broker, connect
     assert (flows[0].state()[0], flows[0].record()["pending"]) == ("cancelled", {})
 
 
-def test_a_child_or_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):
-    def pay_twice():
-        parent.signal("go")
-        parent.advance(61_000)
-        eventually(lambda: len(keys) == 2)
-        child.settle()
-        return {keys.pop(), keys.pop()}
-
-    keys, client = [], connect(broker, own_process=True)
-    child = Workflow(client, broker, "pay-child", run("pay", lambda step: keys.append(step.key)))
-    parent = Workflow(client, broker, "pay", seq(receive("go"), ["call", "c", child.name])).work()
-    child.work().call("schedule", "rent", None, every="1m")
-    parent.start()
-    parent.settle()
+def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):
+    steps = []
+    flow = Workflow(connect(broker, own_process=True), broker, "pay", run("pay", steps.append))
+    flow.work().call("schedule", "rent", None, every="1m")
     broker.back_up()
-    before = pay_twice()
+    flow.advance(61_000)
     broker.restore()
-    assert pay_twice() == before and len(before) == 2
-    source = child.queue, parent.child_id("c"), parent.record()["uid"]
+    flow.advance(61_000)
+    run_id = steps[0].run_id
+    source = flow.queue, run_id, flow.record(run_id)["origin"]
     digits = hashlib.sha256("\0".join(source).encode()).hexdigest()
     uid = uuid.UUID(f"{digits[:12]}8{digits[12:15]}8{digits[15:30]}")
-    assert f"{uid}:run:pay#1" in before
-
-
-def test_a_child_checks_its_branches_until_its_parent_has_accepted_the_keys(broker, connect):
-    client, branches = connect(broker, own_process=True), ["all", *[seq(run("a"), run("b"))] * 2]
-    child = Workflow(client, broker, "child", branches).work()
-    parent = Workflow(client, broker, "parent", seq(receive("go"), ["call", "c", "child"])).work()
-    parent.start()
-    parent.start("accepted")
-    parent.settle()
-    broker.back_up()
-    broker.restore()
-    parent.advance(20_000)
-    parent.signal("go")
-    parent.push(signal_message("queen:accept-keys"), signal_message("go"), run_id="accepted")
-    assert child.state(parent.child_id("c")) == AMBIGUOUS
-    assert parent.result("accepted")[1] == [["a", "b"]] * 2
+    assert [step.key for step in steps if step.run_id == run_id] == [f"{uid}:run:pay#1"] * 2

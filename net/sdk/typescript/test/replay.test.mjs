@@ -225,6 +225,15 @@ for (const [form, branch] of Object.entries({
       .finally(Boolean),
   'a constructor': (ctx) => new Promise((resolve) => void askOnce(ctx).then(resolve)),
   'a callback that returns a promise': (ctx) => Promise.resolve(ctx).then(askOnce),
+  'a function with a dropped catch': async (ctx) => {
+    void ctx.sleep('other', '1d').catch(Boolean)
+    return (await ctx.receive('ok')).value
+  },
+  'a function with other pending promises': async (ctx) => {
+    void new Promise(Boolean)
+    void (async () => ctx.sleep('other', '1d'))()
+    return (await ctx.receive('ok')).value
+  },
   'an await of a value': async (ctx) => await askOnce(await ctx),
 }))
   test(`a loser within ${form} leaves the signal to the current round`, async () => {

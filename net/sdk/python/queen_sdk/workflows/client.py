@@ -26,7 +26,7 @@ from .formats import is_text, queued_record, to_epoch_ms
 from .reads import get_request, value_reader
 from .repair import Repairer, RepairReport
 from .requests import await_reply
-from .result import ResultWaiter
+from .result import ResultWaiter, despite_outage
 from .schedule import schedule_key
 from .shared_polls import SharedPolls
 from .start_window import await_termination
@@ -180,7 +180,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     async def execute(self, id: wire.Partition, input: In, *, timeout: Duration = "30s") -> Out:
         """`start`, then `result`. If the run exists, this is the result of that run."""
         run_id, timeout_ms = to_run_id(id), to_timeout_ms(timeout)
-        await self._start(run_id, input)
+        await despite_outage(self._session, lambda: self._start(run_id, input), timeout_ms)
         return await self._result(run_id, timeout_ms)
 
     @operation

@@ -100,9 +100,9 @@ def _start_if_due(run: Run) -> Intake:
 
 
 def _accept_keys(run: Run) -> Intake:
-    if not is_open(run.record):
+    if not (error := run.record["error"]) or error["code"] != "ambiguous_key":
         return Next.NOTHING
-    run.record["checkedAt"] = run.now()
+    run.record["checkedAt"] = run.at
     return Next.REPLAY
 
 

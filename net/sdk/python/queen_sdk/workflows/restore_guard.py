@@ -16,17 +16,17 @@ from .run import Run
 
 
 def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
-    """A parent or a schedule repeats its start after a restore, under a new message id.
+    """A schedule repeats its start after a restore, under a new message id.
 
-    Such a run gets a uid that the repeat reproduces, and so the same keys. It inherits the time
-    from which history may be lost.
+    Its run gets a uid that the repeat reproduces, and so the same keys. Any other start can also be
+    delivered to an SDK of format 1, which executes the first function under the message id.
     """
     record = run.record
-    source = record["parent"]["uid"] if record["parent"] else record.get("origin")
-    if not (checked_at and source) or "again" in record:
+    origin = record.get("origin")
+    if not (checked_at and origin) or "again" in record:
         return str(envelope.replay_of["messageId"]) if envelope.replay_of else envelope.id
     record["checkedAt"] = checked_at
-    digits = hashlib.sha256(f"{envelope.queue}\0{run.id}\0{source}".encode()).hexdigest()
+    digits = hashlib.sha256(f"{envelope.queue}\0{run.id}\0{origin}".encode()).hexdigest()
     return f"{digits[:8]}-{digits[8:12]}-8{digits[12:15]}-8{digits[15:18]}-{digits[18:30]}"
 
 

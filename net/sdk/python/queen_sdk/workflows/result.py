@@ -2,12 +2,13 @@
 
 import math
 import time
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
 from ..errors import HttpError, NetworkError
 from ..session import Session
-from ..transport.retry import SINGLE_ATTEMPT, is_transient
+from ..transport.retry import SINGLE_ATTEMPT, is_queue_full, is_transient
 from ..transport.transport import Request
 from .errors import Cancelled, ResultTimeout, RunFailed
 from .formats import Record, has_ended, quoted
@@ -39,6 +40,23 @@ def _completed(run_id: str, record: Record) -> Record:
     raise RunFailed(run_id, record["error"])
 
 
+async def despite_outage(
+    session: Session, start: Callable[[], Awaitable[bool]], timeout_ms: int
+) -> bool:
+    """An election can outlast the retries of one request. Its id makes a start safe to repeat."""
+    last_failure_at = time.monotonic() + timeout_ms / 1000 - _OUTAGE_PAUSE_SECONDS
+    while True:
+        try:
+            return await start()
+        except (HttpError, NetworkError) as error:
+            is_refused = (
+                is_queue_full(error) or isinstance(error, HttpError) and error.status == 429
+            )
+            if is_refused or not is_transient(error) or time.monotonic() > last_failure_at:
+                raise
+        await session.runtime.sleep(_OUTAGE_PAUSE_SECONDS)
+
+
 class ResultWaiter:
     """Follows one record, and outlasts outages until the timeout."""
 
@@ -68,7 +86,7 @@ class ResultWaiter:
         try:
             return await self._follow()
         finally:
-            self._polls.waiters.remove(self)
+            self._polls.waiters.discard(self)
 
     async def _follow(self) -> Record:
         while True:

@@ -443,7 +443,6 @@ class Run:
             if self.headers:
                 parent["traceparent"] = self.headers["traceparent"]
             start = {"type": "start", "input": request.input, "parent": parent}
-            start["checkedAt"] = self.record.get("checkedAt", self.record["startedAt"])
             self.send_to_child(op, request.workflow, start)
             self.pending[op] = {"since": since, "child": request.workflow}
         elif isinstance(request, Function) or request.until is None:

@@ -7,7 +7,7 @@ from typing import Any
 from ..message import Message
 from ..worker.step import AsyncStep
 from .formats import MAX_NAME_BYTES, Resources, byte_size, has_ended, is_text, queued_record, quoted
-from .formats import to_epoch_ms
+from .formats import RECORD_FORMAT, to_epoch_ms
 from .reads import ReadValues
 
 
@@ -37,6 +37,7 @@ async def start_scheduled(
     if existing and existing["status"] != "unstarted":
         return f"skipped {quoted(run_id)}, because it exists"
     record = queued_record(byte_size(input), None, existing)
+    record["format"] = RECORD_FORMAT  # An older SDK would give the run another uid.
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
     start = {"type": "start", "input": input, "checkedAt": to_epoch_ms(datetime.fromisoformat(due))}

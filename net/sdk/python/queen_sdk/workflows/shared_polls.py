@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
+from .. import forks
 from ..errors import QueenError
 from ..runtime.batcher import Batcher, Pacing
 from ..session import Session
@@ -22,10 +23,15 @@ class SharedPolls:
 
     def __init__(self, session: Session, ns: str) -> None:
         self.ns = ns
-        self.waiters: set[object] = set()
         self._session = session
+        self.after_fork()
+        forks.watch(self)
+
+    def after_fork(self) -> None:
+        """Forgets the callers and their requests."""
+        self.waiters: set[object] = set()
         self._batcher: Batcher[str, Any] = Batcher(
-            session.runtime, _PACING, lambda keys: min(len(keys), _MAX_KEYS), self._send
+            self._session.runtime, _PACING, lambda keys: min(len(keys), _MAX_KEYS), self._send
         )
 
     @property

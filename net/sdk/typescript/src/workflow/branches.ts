@@ -20,12 +20,16 @@ class PromiseNode {
   /** The combinator that has attached it to a member. */
   combinator?: PromiseNode
   isDecidedRace = false
+  /** It is the promise of a function that has continued after an `await`. */
+  hasResumed = false
+  readonly index: number
 
   constructor(
     readonly continuation: Continuation,
     readonly parent?: PromiseNode,
   ) {
     this.previous = continuation.latest
+    this.index = (this.previous?.index ?? 0) + 1
     continuation.latest = this
     parent?.reactions.push(this)
   }
@@ -38,10 +42,20 @@ class PromiseNode {
   /** The promise that this reaction helps to settle. */
   get owner(): PromiseNode | undefined {
     if (!this.isAwait) return this.combinator ?? this
-    for (let node = this.previous, depth = 0; node; node = node.previous)
+    let unobserved: PromiseNode | undefined
+    let enclosing: PromiseNode | undefined
+    for (let node = this.previous, depth = 0; node; node = node.previous) {
       if (node.isAwait) depth++
-      else if (!node.parent && !node.isPlain && depth-- === 0) return node
-    return this.continuation.owner
+      if (node.parent || node.isPlain) continue
+      const [first] = node.reactions
+      if (depth === 0 && first) return unobserved ? node : (enclosing ?? node)
+      // It may come from `new Promise`, which no `await` closes.
+      if (depth === 0) unobserved ??= enclosing ?? node
+      else depth--
+      // A `then` whose result is dropped looks like an `await`, and closes its function too soon.
+      if (first?.continuation === this.continuation && first.index > this.index) enclosing ??= node
+    }
+    return unobserved ?? enclosing ?? this.continuation.owner
   }
 }
 
@@ -60,7 +74,13 @@ const hooks = {
       nodes.set(promise, new PromiseNode(continuation, parent && nodes.get(parent)))
   },
   before(promise: object) {
-    continuation = { owner: nodes.get(promise)?.owner }
+    const node = nodes.get(promise)
+    const owner = node?.owner
+    continuation = { owner }
+    if (!owner) return
+    if (owner !== node) owner.hasResumed = true
+    // It adopts a promise that its function has returned without any `await`.
+    else if (!owner.parent && !owner.hasResumed) owner.isPlain = true
   },
   after() {
     continuation = {}

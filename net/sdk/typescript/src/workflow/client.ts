@@ -39,7 +39,7 @@ import { awaitReply } from './requests.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
 import { awaitTermination, StartWindow } from './start-window.js'
-import { Starter } from './starter.js'
+import { despiteOutage, Starter } from './starter.js'
 import { Turn } from './turn.js'
 
 const workerOptionNames = ['concurrency', 'batch', 'lease', 'grace', 'onEvent'] as const
@@ -219,7 +219,7 @@ export class WorkflowClient<
   /** `start`, then `result`. If the run exists, this is the result of that run. */
   async execute(id: Name, input: Input, options: ResultOptions = {}): Promise<Output> {
     const timeoutMillis = toTimeout(options, 'execute()')
-    const { started } = await this.start(id, input)
+    const { started } = await despiteOutage(() => this.start(id, input), timeoutMillis)
     return (await this.#results.result(toRunId(id), timeoutMillis, started)) as Output
   }
 

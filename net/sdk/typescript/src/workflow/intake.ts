@@ -115,8 +115,8 @@ function startIfDue(run: Run): Intake {
 }
 
 function acceptKeys(run: Run): Intake {
-  if (!isOpen(run.record)) return nothing
-  run.record.checkedAt = run.now()
+  if (run.record.error?.code !== 'ambiguous_key') return nothing
+  run.record.checkedAt = run.at
   return replay()
 }
 

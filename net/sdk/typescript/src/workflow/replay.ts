@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
-import { traceBranches } from './branches.js'
+import { traceBranches, untraced } from './branches.js'
 import { Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
 import {
@@ -351,7 +351,7 @@ export class Replay {
     const fail = (error: unknown) => end(outcomeOfError((this.exception = error)))
     try {
       const returned = this.workflow.code(new WorkflowContext(this, this.id, this.version), input)
-      Promise.resolve(returned).then((value) => end(outcomeOfValue(value)), fail)
+      untraced(() => Promise.resolve(returned).then((value) => end(outcomeOfValue(value)), fail))
     } catch (error) {
       fail(error)
     }

@@ -11,18 +11,21 @@ import { type Changes, type Send, watchRequest } from './reads.js'
 import type { Run } from './run.js'
 
 /**
- * A parent or a schedule repeats its start after a restore, under a new message id. Such a run gets a
- * uid that the repeat reproduces, and so the same keys. It inherits the time from which history may be lost.
+ * A schedule repeats its start after a restore, under a new message id. Its run gets a uid that the
+ * repeat reproduces, and so the same keys. Any other start can also be delivered to an SDK of
+ * format 1, which executes the first function under the message id.
  */
 export function assignUid(
   { id, record }: Run,
   { checkedAt }: MessageOf<'start'>,
   envelope: Message,
 ): string {
-  const source = record.parent?.uid ?? record.origin
-  if (!checkedAt || !source || record.again) return envelope.replayOf?.messageId ?? envelope.id
+  if (!checkedAt || !record.origin || record.again)
+    return envelope.replayOf?.messageId ?? envelope.id
   record.checkedAt = checkedAt
-  const digits = createHash('sha256').update(`${envelope.queue}\0${id}\0${source}`).digest('hex')
+  const digits = createHash('sha256')
+    .update(`${envelope.queue}\0${id}\0${record.origin}`)
+    .digest('hex')
   return digits.replace(/(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-8$3-8$4-$5')
 }
 

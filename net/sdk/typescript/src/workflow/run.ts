@@ -448,12 +448,7 @@ export class Run {
       pending[op] = { since, child: request.workflow }
       const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
       const parent = { workflow: this.workflow.name, id, uid, op, origin, ...this.headers }
-      const checkedAt = this.record.checkedAt ?? this.record.startedAt!
-      this.send(
-        { type: 'start', input: request.input, parent, checkedAt },
-        request.workflow,
-        `${uid}:${op}`,
-      )
+      this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
     } else if (request.kind !== 'run' && request.until !== undefined) {
       if (!this.budget.trySpend(0, 0, 1)) return false
       pending[op] = { since, until: request.until }

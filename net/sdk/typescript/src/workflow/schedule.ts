@@ -9,6 +9,7 @@ import {
   limits,
   type MessageOf,
   queuedRecord,
+  recordFormat,
   type Resources,
   type RunRecord,
 } from './formats.js'
@@ -53,7 +54,8 @@ export async function startScheduled(
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`
   const start = { type: 'start', input, checkedAt: Date.parse(due) } as const
-  step.kv.put(records, id, queuedRecord(start, existing), forever)
+  // An older SDK would give the run another uid.
+  step.kv.put(records, id, { ...queuedRecord(start, existing), format: recordFormat }, forever)
   step.kv.put(schedules, name, id, forever)
   step.push(queue.name, start, { partition: id })
   return undefined

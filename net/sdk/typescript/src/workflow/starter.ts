@@ -2,7 +2,8 @@ import { setImmediate } from 'node:timers/promises'
 import type { ClientContext } from '../client/context.js'
 import type { KvRow } from '../client/kv.js'
 import { Transaction } from '../client/transaction.js'
-import { isRejection, TransactionError } from '../errors.js'
+import { hasCode, HttpError, isRejection, isTransient, TransactionError } from '../errors.js'
+import { sleep } from '../support/async.js'
 import {
   hasEnded,
   isLarger,
@@ -25,6 +26,22 @@ interface SharedStart {
 
 /** The KV operations of one transaction. */
 const maxStarts = 64
+const outagePauseMillis = 500
+
+/** An election can outlast the retries of one request. The run's id makes a start safe to repeat. */
+export async function despiteOutage<T>(start: () => Promise<T>, timeoutMillis: number): Promise<T> {
+  const lastFailureAt = performance.now() + timeoutMillis - outagePauseMillis
+  for (;;) {
+    try {
+      return await start()
+    } catch (error) {
+      const isRefused =
+        error instanceof HttpError && (error.status === 429 || hasCode(error, 'queue_full'))
+      if (isRefused || !isTransient(error) || performance.now() > lastFailureAt) throw error
+      await sleep(outagePauseMillis)
+    }
+  }
+}
 
 /** Starts runs. The starts of one tick share a transaction, and each gets the result it would get alone. */
 export class Starter {
