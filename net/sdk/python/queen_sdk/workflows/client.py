@@ -72,6 +72,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         self._resources = workflow._resources
         self._repairer = Repairer(session, workflow._resources)
         self._polls = SharedPolls(session, workflow._resources.records)
+        self._reply_polls = SharedPolls(session, workflow._resources.replies)
 
     def worker(
         self,
@@ -214,7 +215,9 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             key = f"{record['generation']}~{key}"
         message = {"type": "signal", "name": name, "value": value, "replyTo": key}
         await self._signal(id, message, key)
-        return await await_reply(self._session, self._resources, to_run_id(id), key, timeout_ms)
+        return await await_reply(
+            self._session, self._polls, self._reply_polls, to_run_id(id), key, timeout_ms
+        )
 
     @operation
     async def cancel(self, id: wire.Partition) -> None:

@@ -12,9 +12,10 @@ from ..session import Session, replaying
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_transient
 from ..transport.transport import Request
 from .errors import RequestRejected, ResultTimeout, RunEnded
-from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, Resources, has_ended, quoted
+from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, has_ended, quoted
 from .formats import to_stored, truncated
 from .reads import value_reader
+from .shared_polls import TIMEOUT_SECONDS, SharedPolls
 
 # How long a read may outlast the timeout.
 _GRACE_SECONDS = 2
@@ -87,7 +88,12 @@ class Requests:
 
 
 async def await_reply(
-    session: Session, resources: Resources, run_id: str, reply_to: str, timeout_ms: int
+    session: Session,
+    records: SharedPolls,
+    replies: SharedPolls,
+    run_id: str,
+    reply_to: str,
+    timeout_ms: int,
 ) -> Any:
     """Polls, because a watch on an absent key would scan the changes of its namespace."""
     deadline = time.monotonic() + timeout_ms / 1000
@@ -97,22 +103,29 @@ async def await_reply(
         seconds = min(allowed, session.transport.timeout_seconds)
         return await session.request(replace(request, timeout_seconds=seconds), SINGLE_ATTEMPT)
 
-    read = value_reader(send)
-    for polls in itertools.count(1):
-        try:
-            # A run stores its replies before it ends, so the record must be read first.
-            [record] = await read(resources.records, [run_id])
-            [reply] = await read(resources.replies, [reply_key(run_id, reply_to)])
-        except (HttpError, NetworkError) as error:
-            if not is_transient(error):
-                raise
-            record = reply = None
-        if reply and "rejected" in reply:
-            raise RequestRejected(reply["rejected"])
-        if reply is not None and "ended" not in reply:
-            return reply.get("value")
-        if reply or (record and has_ended(record)):
-            raise RunEnded(run_id)
-        if time.monotonic() >= deadline:
-            raise ResultTimeout(f"run {quoted(run_id)} has not replied after {timeout_ms} ms")
-        await session.runtime.sleep(backoff_ms(4, 250, polls, 0) / 1000)
+    async def read(shared: SharedPolls, key: str) -> Any:
+        shares = replies.is_worthwhile and deadline - time.monotonic() > TIMEOUT_SECONDS
+        if shares and (row := await shared.read(key, is_exclusive=shared is replies)):
+            return row.get("value")
+        [value] = await value_reader(send)(shared.ns, [key])
+        return value
+
+    with replies.waiting():
+        for polls in itertools.count(1):
+            try:
+                # A run stores its replies before it ends, so the record must be read first.
+                record = await read(records, run_id)
+                reply = await read(replies, reply_key(run_id, reply_to))
+            except (HttpError, NetworkError) as error:
+                if not is_transient(error):
+                    raise
+                record = reply = None
+            if reply and "rejected" in reply:
+                raise RequestRejected(reply["rejected"])
+            if reply is not None and "ended" not in reply:
+                return reply.get("value")
+            if reply or (record and has_ended(record)):
+                raise RunEnded(run_id)
+            if time.monotonic() >= deadline:
+                raise ResultTimeout(f"run {quoted(run_id)} has not replied after {timeout_ms} ms")
+            await session.runtime.sleep(backoff_ms(4, 250, polls, 0) / 1000)

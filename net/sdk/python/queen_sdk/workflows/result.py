@@ -82,11 +82,8 @@ class ResultWaiter:
 
     async def wait(self) -> Record:
         """Returns the completed record, or raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
-        self._polls.waiters.add(self)
-        try:
+        with self._polls.waiting():
             return await self._follow()
-        finally:
-            self._polls.waiters.discard(self)
 
     async def _follow(self) -> Record:
         while True:
