@@ -83,13 +83,6 @@ cipher_ptr make_cipher(const char* algorithm) {
   return out;
 }
 
-// Setting up a context costs more than encrypting a small payload, so each
-// thread keeps its own.
-EVP_CIPHER_CTX* gcm_context() {
-  thread_local const auto gcm = make_cipher("AES-256-GCM");
-  return gcm.get();
-}
-
 constexpr size_t aes_block_size = 16;
 
 struct cmac_context {
@@ -137,16 +130,40 @@ aes_key derive_key(const aes_key& key, const uint8_t* nonce) {
   return derived;
 }
 
+/// `salt` is the first half of an XAES nonce, or empty to use `key` itself.
+/// Setting up a context and its key costs more than encrypting a small payload,
+/// so each thread keeps its last.
+EVP_CIPHER_CTX* gcm_context(const aes_key& key, std::string_view salt) {
+  struct keyed_context {
+    cipher_ptr gcm = make_cipher("AES-256-GCM");
+    std::optional<aes_key> key;
+    std::string salt;
+  };
+  thread_local keyed_context last;
+  if (!last.key || last.salt != salt ||
+      CRYPTO_memcmp(last.key->data(), key.data(), key.size()) != 0) {
+    last.salt = salt;
+    last.key = key;
+    const auto used = salt.empty() ? key : derive_key(key, bytes_of(salt));
+    ENSURE(EVP_EncryptInit_ex(last.gcm.get(), nullptr, nullptr, used.data(),
+                              nullptr) == 1);
+  }
+  return last.gcm.get();
+}
+
+std::string_view salt_of(std::string_view named) {
+  return named.substr(1 + key_id_size, gcm_nonce_size);
+}
+
 /// Appends the ciphertext and its tag.
-void gcm_encrypt(std::string& out, const aes_key& key, const uint8_t* nonce,
+void gcm_encrypt(std::string& out, EVP_CIPHER_CTX* gcm, const uint8_t* nonce,
                  std::string_view plain) {
   const auto start = out.size();
   out.resize(start + plain.size() + tag_size);
   auto* tag = bytes_of(out, start + plain.size());
-  auto* gcm = gcm_context();
   int size = 0;
   // These fail only for lack of memory.
-  ENSURE(EVP_EncryptInit_ex(gcm, nullptr, nullptr, key.data(), nonce) == 1 &&
+  ENSURE(EVP_EncryptInit_ex(gcm, nullptr, nullptr, nullptr, nonce) == 1 &&
          EVP_EncryptUpdate(gcm, bytes_of(out, start), &size, bytes_of(plain),
                            static_cast<int>(plain.size())) == 1 &&
          EVP_EncryptFinal_ex(gcm, tag, &size) == 1 &&
@@ -154,7 +171,7 @@ void gcm_encrypt(std::string& out, const aes_key& key, const uint8_t* nonce,
 }
 
 /// `input` is the nonce, the ciphertext and the tag.
-std::optional<std::string> gcm_decrypt(const aes_key& key,
+std::optional<std::string> gcm_decrypt(EVP_CIPHER_CTX* gcm,
                                        std::string_view input) {
   if (input.size() < gcm_nonce_size + tag_size)
     return std::nullopt;
@@ -163,11 +180,9 @@ std::optional<std::string> gcm_decrypt(const aes_key& key,
   std::array<char, tag_size> tag{};
   input.copy(tag.data(), tag_size, input.size() - tag_size);
   std::string out(text.size(), '\0');
-  auto* gcm = gcm_context();
   int size = 0;
   const bool authentic =
-    EVP_DecryptInit_ex(gcm, nullptr, nullptr, key.data(), bytes_of(input)) ==
-      1 &&
+    EVP_DecryptInit_ex(gcm, nullptr, nullptr, nullptr, bytes_of(input)) == 1 &&
     EVP_DecryptUpdate(gcm, bytes_of(out, 0), &size, bytes_of(text),
                       static_cast<int>(text.size())) == 1 &&
     EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_SET_TAG, tag_size, tag.data()) == 1 &&
@@ -230,14 +245,14 @@ std::string payload_key::encrypt(std::string_view plain, const nonce& unique,
   if (!with.named) {
     out += unnamed_mark;
     out.append(unique.begin(), unique.begin() + gcm_nonce_size);
-    gcm_encrypt(out, key->bytes, unique.data(), plain);
+    gcm_encrypt(out, gcm_context(key->bytes, {}), unique.data(), plain);
     return out;
   }
   out += named_mark;
   for (size_t i = key_id_size; i-- > 0;)
     out += static_cast<char>(key->id >> (8 * i));
   out.append(unique.begin(), unique.end());
-  gcm_encrypt(out, derive_key(key->bytes, unique.data()),
+  gcm_encrypt(out, gcm_context(key->bytes, salt_of(out)),
               unique.data() + gcm_nonce_size, plain);
   return out;
 }
@@ -246,16 +261,16 @@ std::optional<std::string>
 payload_key::decrypt(std::string_view encrypted) const {
   if (encrypted.starts_with(unnamed_mark))
     for (const auto& key : keys_)
-      if (auto plain = gcm_decrypt(key.bytes, encrypted.substr(1)))
+      if (auto plain =
+            gcm_decrypt(gcm_context(key.bytes, {}), encrypted.substr(1)))
         return plain;
   if (!is_named(encrypted) || encrypted.size() < named_header_size)
     return std::nullopt;
   const auto* key = find(read_key_id(bytes_of(encrypted) + 1));
   if (!key)
     return std::nullopt;
-  return gcm_decrypt(
-    derive_key(key->bytes, bytes_of(encrypted) + 1 + key_id_size),
-    encrypted.substr(named_header_size - gcm_nonce_size));
+  return gcm_decrypt(gcm_context(key->bytes, salt_of(encrypted)),
+                     encrypted.substr(named_header_size - gcm_nonce_size));
 }
 
 std::optional<payload_key::key_id>
@@ -276,7 +291,7 @@ payload_key::key_of(std::string_view encrypted) const {
     return named;
   if (encrypted.starts_with(unnamed_mark))
     for (const auto& key : keys_)
-      if (gcm_decrypt(key.bytes, encrypted.substr(1)))
+      if (gcm_decrypt(gcm_context(key.bytes, {}), encrypted.substr(1)))
         return key.id;
   return std::nullopt;
 }

@@ -64,6 +64,10 @@ void for_each_outdated_field(domain::log_entry& entry,
 
 void encrypt_fields(domain::log_entry& entry, const payload_key& keys,
                     payload_key::key_id active, environment& env) {
+  // The fields of an entry share the half of the nonce from which the key is
+  // derived. The other half is random for each, which is safe for 2^32 fields.
+  payload_key::nonce unique{};
+  std::span<uint8_t> fresh{unique};
   for_each_outdated_field(entry, active, [&](const covered_field& field) {
     std::optional<std::string> decrypted;
     if (const auto old = field.ciphertext(); !old.empty()) {
@@ -72,8 +76,8 @@ void encrypt_fields(domain::log_entry& entry, const payload_key& keys,
       if (!decrypted)
         return;
     }
-    payload_key::nonce unique{};
-    env.secure_random(unique);
+    env.secure_random(fresh);
+    fresh = fresh.last(unique.size() / 2);
     auto encrypted =
       keys.encrypt(decrypted ? std::string_view{*decrypted} : field.bytes.view,
                    unique, {active, true});

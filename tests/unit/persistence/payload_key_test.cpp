@@ -3,6 +3,8 @@
 #include <absl/strings/escaping.h>
 #include <catch2/catch.hpp>
 
+#include <future>
+
 namespace payload_key_test {
 
 using namespace queen::persistence;
@@ -85,6 +87,30 @@ TEST_CASE("payload key: an accepted key decrypts, and the own key encrypts") {
   CHECK(key(new_text)->key_of(encrypted).has_value() == named);
   CHECK(key(new_text)->decrypt(both->encrypt("text", {2})) == "text");
   CHECK_FALSE(payload_key::parse(hex, {"short"}));
+}
+
+TEST_CASE("a ciphertext does not depend on the thread's earlier work") {
+  const auto first = *payload_key::parse(std::string(64, '1'), {});
+  const auto second = *payload_key::parse(std::string(64, '2'), {});
+  // The bits choose the key, the format and the two halves of the nonce.
+  const auto key_of = [&](unsigned bits) { return bits & 1U ? first : second; };
+  const auto encrypt = [&](unsigned bits) {
+    payload_key::nonce unique{};
+    unique.front() = bits & 4U;
+    unique.back() = bits & 8U;
+    return key_of(bits)->encrypt("text", unique,
+                                 {key_of(bits)->id(), (bits & 2U) != 0});
+  };
+  for (unsigned bits = 0; bits < 16; ++bits) {
+    const auto expected = std::async(std::launch::async, encrypt, bits).get();
+    for (unsigned earlier = 0; earlier < 16; ++earlier) {
+      auto corrupt = encrypt(earlier);
+      CHECK(encrypt(bits) == expected);
+      ++corrupt.back();
+      CHECK_FALSE(key_of(earlier)->decrypt(corrupt));
+      CHECK(key_of(bits)->decrypt(expected) == "text");
+    }
+  }
 }
 
 } // namespace payload_key_test
