@@ -11,13 +11,12 @@ namespace queen::net {
 
 namespace {
 
-/// The tenants that have queues or have written keys, with one seek for each.
+/// The tenants that have queues or keys, with one seek for each.
 std::set<domain::uuid> stored_tenants(const persistence::store& store) {
   using namespace domain::key;
   std::set<domain::uuid> tenants;
   // These keys begin with one byte for the table, and then the tenant.
-  for (const auto& sample :
-       {queues_of({}), std::string{std::string_view{kv_version({})}}}) {
+  for (const auto& sample : {queues_of({}), kv_of({}, {})}) {
     auto from = sample.substr(0, 1);
     const auto end = prefix_end(from);
     while (from < end) {
