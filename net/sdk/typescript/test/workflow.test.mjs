@@ -90,6 +90,22 @@ test('concurrent calls share requests, and each gets its own result', async (t) 
   assert.deepEqual(await Promise.all(range(72).map((id) => runs.result(id))), range(72))
 })
 
+test("the time of a synchronous function excludes that of its turn's other functions", async (t) => {
+  const times = {}
+  const runs = deploy(t, (ctx) => {
+    times.requested ??= performance.now()
+    const block = () => {
+      times.blocked = performance.now()
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    }
+    return Promise.all([ctx.run('fast', () => 1), ctx.run('blocking', block)])
+  })
+  await runs.execute('a')
+  const [, fast, blocking] = (await broker.state(runs.ns, 'a')).tail
+  assert.ok((fast.ms ?? 0) <= times.blocked - times.requested)
+  assert.ok(blocking.ms >= 99)
+})
+
 test('no function sees a result that is not committed, also within one batch', async (t) => {
   const seen = []
   const runs = define(async (ctx) => {

@@ -9,6 +9,11 @@ export interface ExecutionResult {
   cancelled?: AbortReason
 }
 
+const resolved = Promise.resolve()
+
+const isThenable = (value: unknown): boolean =>
+  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+
 /** One call of application code that stages a step, with its timeout and cancellation. */
 export class Execution implements HandlerCall {
   /** Resolves when the code ends or is cancelled. */
@@ -19,6 +24,8 @@ export class Execution implements HandlerCall {
   startedAt = performance.now()
   /** Whether the code has not returned yet. */
   running = true
+  /** From `startedAt` until the code returned. */
+  elapsedMillis?: number
   #settled = false
   #resolve!: (result: ExecutionResult) => void
   #timer?: NodeJS.Timeout
@@ -70,7 +77,13 @@ export class Execution implements HandlerCall {
 
   #run(code: () => unknown): Promise<void> {
     try {
-      return Promise.resolve(handlerScope.run({ call: this, allowsWrites: false }, code)).then(
+      const returned = handlerScope.run({ call: this, allowsWrites: false }, code)
+      if (!isThenable(returned)) {
+        // The other calls of the batch run before the next microtask, and their time must not count.
+        this.elapsedMillis = performance.now() - this.startedAt
+        return resolved.then(() => this.#finish(undefined, returned))
+      }
+      return Promise.resolve(returned).then(
         (value) => this.#finish(undefined, value),
         (error: unknown) => this.#finish({ error }),
       )
@@ -82,8 +95,9 @@ export class Execution implements HandlerCall {
   #finish(failure: ExecutionResult['failure'], value?: unknown): Promise<void> | void {
     if (!failure) this.onReturn?.(value)
     this.running = false
+    this.elapsedMillis ??= performance.now() - this.startedAt
     // Code that blocked the event loop returns before its timer can fire.
-    if (performance.now() - this.startedAt > this.timeoutMillis) this.cancel('timeout')
+    if (this.elapsedMillis > this.timeoutMillis) this.cancel('timeout')
     const result = this.step.finish(failure)
     return result instanceof Promise
       ? result.then((late) => this.#settle(late))

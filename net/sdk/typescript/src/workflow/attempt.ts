@@ -151,7 +151,8 @@ export class Attempt {
     const verdict = failure
       ? verdictOfError(failure.error, this.#failures, this.request.policy)
       : this.#returned
-    verdict.ms = Math.floor(performance.now() - this.#execution.startedAt) || undefined
+    const { startedAt, elapsedMillis = performance.now() - startedAt } = this.#execution
+    verdict.ms = Math.floor(elapsedMillis) || undefined
     this.#end({ verdict, effects: verdict.error ? readsOnly(effects) : effects }, failure?.error)
   }
 
