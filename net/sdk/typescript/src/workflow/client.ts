@@ -127,6 +127,7 @@ export class WorkflowClient<
       workflow,
       transport,
       pool,
+      results: this.#results,
       hints: new HintWatcher(hints, (id, hint) => pool.onHint(id, hint)),
       // Under the test broker every turn replays, which exposes code that is not deterministic.
       replays: new ReplayCache(transport.probe ? 0 : undefined),

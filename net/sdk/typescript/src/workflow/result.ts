@@ -1,6 +1,7 @@
 import { isTransient } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { LazyAbort, sleep } from '../support/async.js'
+import { InFlight } from '../support/in-flight.js'
 import { copyDecoded } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
 import { Reader } from '../worker/reader.js'
@@ -15,6 +16,25 @@ const graceMillis = 2000
 const pauseMillis = { min: 4, max: 256 }
 /** Up to this many callers watch at once, which gives them the lowest latency. */
 const fewWaiters = 4
+
+/** A turn of a worker in this process. */
+interface LocalTurn {
+  startedAt: number
+  /** The turn changes it in place. */
+  record: RunRecord
+  /** Aborted once the worker no longer holds the run's lease. */
+  lease: { readonly aborted: boolean }
+}
+
+interface Waiter {
+  abort: LazyAbort
+  /** The latest one. */
+  turn?: LocalTurn
+}
+
+/** A turn that takes long may have lost its lease without noticing. */
+const keepsRunOpen = ({ startedAt, record, lease }: LocalTurn): boolean =>
+  !lease.aborted && !hasEnded(record) && performance.now() - startedAt < pauseMillis.max
 
 function describe(record: RunRecord | undefined): string {
   if (!record) return 'it has no record'
@@ -31,6 +51,8 @@ export class ResultWaiter {
   readonly #reader: Reader
   /** By their length. Callers that share a pause also share the read after it. */
   readonly #pauses = new Map<number, Promise<unknown>>()
+  /** By run. Further callers for the same run always poll. */
+  readonly #firstWaiters = new InFlight<string, Waiter>()
   #waiters = 0
 
   constructor(
@@ -46,7 +68,10 @@ export class ResultWaiter {
       new ResultTimeout(
         `run ${JSON.stringify(id)} has no result after ${timeoutMillis} ms: ${reason}`,
       )
-    const abort = new LazyAbort()
+    const waiter: Waiter = { abort: new LazyAbort(), turn: undefined }
+    // The worker's run with this id could belong to another tenant.
+    const seesTurns = !this.transport.tokenVariesByCaller && !this.#firstWaiters.get(id)
+    if (seesTurns) this.#firstWaiters.set(id, waiter)
     let timer: NodeJS.Timeout
     this.#waiters++
     const record = await new Promise<RunRecord | undefined>((resolve, reject) => {
@@ -54,16 +79,23 @@ export class ResultWaiter {
         () => reject(timedOut('the broker did not respond')),
         timeoutMillis + graceMillis,
       )
-      this.#follow(id, timeoutMillis, isNew, abort).then(resolve, reject)
+      this.#follow(id, timeoutMillis, isNew, waiter).then(resolve, reject)
     }).finally(() => {
       this.#waiters--
       clearTimeout(timer)
-      abort.abort()
+      waiter.abort.abort()
+      if (seesTurns) this.#firstWaiters.delete(id)
     })
     if (record?.status === 'completed') return this.resultIn(record)
     if (record?.status === 'failed') throw new RunFailed(id, record.error!)
     if (record?.status === 'cancelled') throw new Cancelled(record.error!.message)
     throw timedOut(describe(record))
+  }
+
+  /** Saves the polls that would find the run open. A result always comes from the broker. */
+  noteTurn(id: string, record: RunRecord, lease: LocalTurn['lease']): void {
+    const waiter = this.#firstWaiters.get(id)
+    if (waiter) waiter.turn = { startedAt: performance.now(), record, lease }
   }
 
   /** The result in a record, or a promise of it. */
@@ -80,8 +112,9 @@ export class ResultWaiter {
     key: string,
     timeoutMillis: number,
     isNew: boolean,
-    abort: LazyAbort,
+    waiter: Waiter,
   ): Promise<RunRecord | undefined> {
+    const { abort } = waiter
     const startedAt = performance.now()
     const age = () => performance.now() - startedAt
     let record: RunRecord | undefined
@@ -95,7 +128,14 @@ export class ResultWaiter {
       await new Promise<void>(whenIdle)
       if (this.#waiters > fewWaiters) await this.#pause(this.#waiters / 2)
     }
+    const maySkipPoll = () =>
+      waiter.turn &&
+      keepsRunOpen(waiter.turn) &&
+      this.#waiters > fewWaiters &&
+      age() < timeoutMillis
+    const pause = () => this.#pause(Math.max(age(), this.#waiters) / 2)
     for (let watches = false; !abort.aborted;) {
+      while (!watches && maySkipPoll()) await pause()
       try {
         const { rows, next, reset } = await (watches
           ? this.#watch(key, after, timeoutMillis - age(), abort.signal)
@@ -109,7 +149,7 @@ export class ResultWaiter {
         if (!isTransient(error)) throw error
         watches = false
       }
-      if (!watches) await this.#pause(Math.max(age(), this.#waiters) / 2)
+      if (!watches) await pause()
     }
     return record
   }

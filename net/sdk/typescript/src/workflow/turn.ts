@@ -29,6 +29,7 @@ import { purge } from './purge.js'
 import { readKey, type ReadValue, type Send, sendUntilAborted } from './reads.js'
 import type { ReplayCache } from './replay-cache.js'
 import { Reporter } from './reporter.js'
+import type { ResultWaiter } from './result.js'
 import { Run } from './run.js'
 import { startScheduled } from './schedule.js'
 import type { StartWindow } from './start-window.js'
@@ -39,6 +40,7 @@ export interface TurnContext {
   workflow: Workflow
   hints: HintWatcher
   replays: ReplayCache
+  results: ResultWaiter
   pool: FunctionPool
   clock: BrokerClock
   window: StartWindow
@@ -78,10 +80,11 @@ export class Turn {
   }
 
   take(): Promise<void> | void {
-    const { clock, hints, workflow } = this.context
+    const { clock, hints, results, workflow } = this.context
     const run = this.#run
     const payload = parseMessage(this.message.data)
     this.step.identifiesOutputs = payload.type === 'schedule'
+    results.noteTurn(run.id, run.record, this.step.host.cancelled)
     run.clock = clock.recent
     // Most turns need no read, and promises are a large part of their cost.
     const needsRead = !run.clock || run.record.cancelling || hints.mayHave(run.id)
