@@ -5,6 +5,6 @@ export type PopName = Record<string, string>
 
 /** A name lasts until its pop gets a response. */
 export const newPopName = (headers?: Record<string, string>): PopName => ({
-  ...headers,
   'queen-pop-id': randomUUID(),
+  ...headers,
 })

@@ -247,7 +247,7 @@ export class Transport {
   }
 
   #headers(token: string | undefined, own?: Record<string, string>): Record<string, string> {
-    const headers = { ...this.settings.headers, ...own }
+    const headers = Object.assign({}, this.settings.headers, own)
     if (token !== undefined) headers.authorization = `Bearer ${token}`
     if (this.settings.hostHeader) headers.host = this.settings.hostHeader
     return headers

@@ -101,6 +101,13 @@ export const quote = (text: string): string =>
  */
 export const concat = (...pieces: string[]): string => pieces.join('')
 
+/** Joins with commas, for text that becomes part of a larger one. `join` would copy it at every level. */
+export function joinLazily(items: readonly string[]): string {
+  let text = items[0] ?? ''
+  for (let index = 1; index < items.length; index++) text += `,${items[index]!}`
+  return text
+}
+
 /** A cheap upper bound of the bytes that a decoded value has as JSON. Infinite if `encode` would throw. */
 export function maxEncodedBytes(value: unknown): number {
   if (typeof value === 'string') return 6 * value.length + 2

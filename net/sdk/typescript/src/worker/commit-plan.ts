@@ -4,7 +4,7 @@ import type { Message } from '../client/message.js'
 import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
 import { describeError } from '../errors.js'
-import { concat, encode, quote } from '../support/json.js'
+import { concat, encode, joinLazily, quote } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
   absorbEffects,
@@ -284,8 +284,8 @@ export function encodeTransaction(
     for (const push of part.pushes) pushes.push(push)
     for (const { json } of part.kv) kv.push(json)
   }
-  if (pushes.length > 0) operations.push(`{"type":"push","items":[${pushes.join()}]}`)
+  if (pushes.length > 0) operations.push(`{"type":"push","items":[${joinLazily(pushes)}]}`)
   for (const guard of guards) kv.push(encode(guard))
   for (const part of parts) for (const id of part.claimChecks) kv.push(encodeClaimCheck(id))
-  return `"operations":[${operations.join()}],"kv":[${kv.join()}],"timers":[${timers.map(encodeTimer).join()}]`
+  return `"operations":[${joinLazily(operations)}],"kv":[${joinLazily(kv)}],"timers":[${timers.map(encodeTimer).join()}]`
 }

@@ -7,7 +7,7 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import { forwardAbort, sharedController } from '../support/async.js'
-import { encode } from '../support/json.js'
+import { encode, joinLazily } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
 import type { Claims } from './claims.js'
@@ -268,7 +268,7 @@ export class Committer {
       path: route`/steps`,
       expects: 'results',
       headers: next?.name,
-      body: `"steps":[${steps.join()}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
+      body: `"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
       onRetry: () => {
         for (const attempt of attempts) attempt.repeated = true
@@ -319,9 +319,9 @@ export class Committer {
     if (performance.now() >= this.#lenientUntil) {
       try {
         return await this.session.send({
+          optionalField: 'strict',
           ...request,
           body: `{"strict":true,${request.body}}`,
-          optionalField: 'strict',
         })
       } catch (error) {
         if (!hasCode(error, 'cluster_version')) throw error

@@ -83,7 +83,7 @@ port.on('message', (command: KeeperCommand) => {
   if (command.type === 'token') token = command.token
   else {
     command.forget.forEach(drop)
-    const lease = { ...command, expiresAt: performance.now() + command.seconds * 1000 }
+    const lease = { expiresAt: performance.now() + command.seconds * 1000, ...command }
     leases.set(lease.leaseId, lease)
     renewAfter(lease, (command.seconds * 1000) / 3)
   }

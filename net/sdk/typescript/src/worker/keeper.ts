@@ -57,7 +57,7 @@ export class LeaseKeeper {
   keep(leaseId: string, seconds: number, deadlines: BigInt64Array, holder: LeaseHolder): void {
     if (this.#failure) return holder.failed(this.#failure)
     const dropped = new Int32Array(new SharedArrayBuffer(4))
-    this.#holders.set(leaseId, { ...holder, dropped })
+    this.#holders.set(leaseId, { dropped, ...holder })
     this.#shareToken()
     this.#post({
       type: 'keep',

@@ -157,7 +157,7 @@ export class Poller {
       ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
       : { batch }
     const ns = this.brokerHasSteps ? state?.ns : undefined
-    return { ...subscription, ...size, partitions: slots, leaseSeconds, state: ns, onceField }
+    return { partitions: slots, leaseSeconds, state: ns, onceField, ...subscription, ...size }
   }
 
   async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {

@@ -27,16 +27,15 @@ export class Session {
       if (this.#connected) this.emit({ type: 'connection', state: 'lost', error })
       this.#connected = false
     }
-    const result = await this.caller(() =>
-      this.transport.send<T>({
-        ...request,
-        affinity: this.queue,
-        retry: persistent,
-        bigints: true,
-        untraced: true,
-        onRetry,
-      }),
-    )
+    // In Node 20, a spread with further members would give every request a new hidden class.
+    const persistentRequest = Object.assign({}, request, {
+      affinity: this.queue,
+      retry: persistent,
+      bigints: true,
+      untraced: true,
+      onRetry,
+    })
+    const result = await this.caller(() => this.transport.send<T>(persistentRequest))
     if (!this.#connected) {
       this.#connected = true
       this.#restoredAt = performance.now()

@@ -271,7 +271,8 @@ export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
 
 /** The record that accompanies a start. `previous` holds early signals, or a run that has ended. */
 export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRecord): RunRecord {
-  const record = { ...newRecord('queued'), startAt: at }
+  const record = newRecord('queued')
+  if (at !== undefined) record.startAt = at
   if (previous && hasEnded(previous))
     Object.assign(record, { again: true, generation: (previous.generation ?? 0) + 1 })
   else if (previous) Object.assign(record, previous, { status: 'queued' })
@@ -280,11 +281,31 @@ export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRe
   return record
 }
 
-/** A copy that a turn may change. It shares the entries, which never change. */
+/**
+ * A copy that a turn may change. It shares the entries, which never change. In Node 20, a spread
+ * copy gets a new hidden class whenever it gains a member, which slows all code that reads records.
+ */
 export function copyRecord(record: RunRecord): RunRecord {
-  const copy = { ...record }
-  copy.pending = copyDecoded(record.pending) as RunRecord['pending']
-  copy.tail = record.tail.slice()
+  const copy: RunRecord & Fields = {
+    format: record.format,
+    uid: record.uid,
+    status: record.status,
+    version: record.version,
+    parent: record.parent,
+    pending: {},
+    pages: record.pages,
+    tail: record.tail.slice(),
+    resultLease: record.resultLease,
+    cancelled: record.cancelled,
+    error: record.error,
+    startedAt: record.startedAt,
+    endedAt: record.endedAt,
+    origin: record.origin,
+    value: record.value,
+  }
+  for (const name in record) if (!(name in copy)) copy[name] = record[name as keyof RunRecord]
+  for (const op of Object.keys(record.pending))
+    copy.pending[op] = copyDecoded(record.pending[op]) as PendingOperation
   if (record.backlog) copy.backlog = copyDecoded(record.backlog) as RunRecord['backlog']
   return copy
 }

@@ -15,6 +15,10 @@ export interface MapRequest extends Pick<FunctionRequest, 'policy'> {
 
 const ignore = () => undefined
 
+/** Only its promise refers to an operation that has ended, so both are freed once the code drops it. */
+const source = Symbol('operation')
+type Issued = Promise<unknown> & { [source]?: { table: OperationTable; operation: Operation } }
+
 /** The operations that one replay has requested. */
 export class OperationTable {
   /** In the order of their requests. */
@@ -24,7 +28,7 @@ export class OperationTable {
   position = -1
   /** Whether any operation has been `isOrderDependent`. */
   hasBranches = false
-  readonly #all: Operation[] = []
+  readonly #requestedIds: string[] = []
   /** By name. */
   readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
   #clock = 0
@@ -53,7 +57,7 @@ export class OperationTable {
   }
 
   wasRequested(id: string): boolean {
-    return this.open.has(id) || this.#all.findLast((operation) => operation.id === id) !== undefined
+    return this.open.has(id) || this.#requestedIds.lastIndexOf(id) >= 0
   }
 
   add(name: string, request: OperationRequest | MapRequest): Promise<unknown> {
@@ -64,12 +68,12 @@ export class OperationTable {
     if (operation instanceof Receiver) this.signals.addReceiver(operation)
     else if (request.kind !== 'sleep') this.#noteBranches(operation)
     this.begin(operation)
-    return operation.promise
+    return this.#issue(operation)
   }
 
   begin(operation: Operation): void {
     operation.position = this.position
-    this.#all.push(operation)
+    this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)
   }
 
@@ -107,8 +111,8 @@ export class OperationTable {
   }
 
   race<T>(promises: readonly Promise<unknown>[]): Promise<{ index: number; value: T }> {
-    const rivals = promises.flatMap(
-      (promise) => this.#all.findLast((operation) => operation.promise === promise) ?? [],
+    const rivals = promises.flatMap((promise?: Issued) =>
+      promise?.[source]?.table === this ? promise[source].operation : [],
     )
     if (rivals.length === 0 || rivals.length < promises.length)
       throw new TypeError(
@@ -144,6 +148,12 @@ export class OperationTable {
     return result
   }
 
+  #issue(operation: Operation): Promise<unknown> {
+    const promise: Issued = operation.promise
+    promise[source] = { table: this, operation }
+    return promise
+  }
+
   #lose(operation: Operation): void {
     this.finish(operation, undefined, new LostRace(operation.id))
     if (operation instanceof Receiver) this.signals.returnSignal(operation)
@@ -163,9 +173,8 @@ export class OperationTable {
         },
       })
     this.#noteBranches(whole)
-    this.#all.push(whole)
     fanOut(this, whole, count, concurrency, itemAt)
-    return whole.promise
+    return this.#issue(whole)
   }
 
   #countsOf(name: string, call: string): Record<OperationRequest['kind'], number> {

@@ -464,7 +464,8 @@ export class Run {
       this.record.parked = undefined
       this.#cancelTimer('continue')
     }
-    for (const [op, { child, task, until }] of Object.entries(this.record.pending)) {
+    for (const op of Object.keys(this.record.pending)) {
+      const { child, task, until } = this.record.pending[op]!
       if (open && (open.has(op) || task)) continue
       if (!this.budget.trySpend(task ? 1 : 0, 0, 1)) return false
       if (task) this.#revokePermit(op)
