@@ -53,7 +53,7 @@ inline constexpr std::string_view list_parameters_doc = R"({
   q?: text "only names that contain this text, ignoring case"
   sort?: text "a field of the response"
   order?: text "asc or desc"
-  limit?: int "at most 1000"
+  limit?: int "the maximum number of results, at most 1000"
   after?: text "nextAfter from the previous page"
   fields?: text "comma-separated fields to include"})";
 

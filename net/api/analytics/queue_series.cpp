@@ -436,7 +436,7 @@ QueueOps = {
     partitionsCreated: int | null
     partitionsDeleted: int | null
     partitionCount: int | null
-    avgLagMs: number | null "from push to pop"
+    avgLagMs: number | null "the mean milliseconds from push to pop"
     maxLagMs: number | null
     parkedCount: int | null "pops that waited"
     pushPerSecond: number | null

@@ -409,7 +409,7 @@ constexpr route status_pages_routes[] = {
      queue?: text "selects only this queue"
      namespace?: text "selects queues with this namespace label"
      task?: text "selects queues with this task label"
-     limit?: int "default 100"
+     limit?: int "the maximum number of queues; default 100"
      offset?: int "the number of results to skip"})",
     .responses = "200: {queues: [StatusQueue], pagination: Page}"}},
   {"GET",

@@ -370,7 +370,7 @@ constexpr route topology_routes[] = {
     .summary = "Lists the workers of each consumer group",
     .query = R"({
          queue?: text "selects only this queue", group?: text,
-         limit?: 1..1000 "default 200"})",
+         limit?: 1..1000 "the maximum number of results; default 200"})",
     .responses = R"(200: {
      capturedAt: time
      windowSeconds: int

@@ -186,7 +186,7 @@ constexpr route backups_routes[] = {
    handler<&parse_backup>,
    {.id = "makeBackup",
     .summary = "Writes a backup of all Raft groups",
-    .body = R"({to: text "/backup/monday"})",
+    .body = R"({to: text "an absolute path on the node"})",
     .responses = R"(200: {
      success: bool
      to: text "the backup's directory"

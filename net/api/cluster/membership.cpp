@@ -312,7 +312,7 @@ Members = {
       http: text
       heard: bool
       match: int
-      behind: int "entries"
+      behind: int "log entries that the member lacks"
     }]
   }]
   membership?: {
@@ -365,8 +365,8 @@ constexpr route membership_routes[] = {
     .summary = "Adds a learner, which replicates the log but does not vote",
     .query = membership_query,
     .body = R"({
-         id: 1..65535 "the node's id", raft: text "host:port",
-         http: text "host:port"})",
+         id: 1..65535 "the node's id", raft: text "host:port for peers",
+         http: text "host:port for clients"})",
     .responses = "200: Members",
     .error_body = "MembersError"}},
   {"POST",

@@ -110,7 +110,7 @@ Health = {
 }
 RaftRole = 'leader' | 'follower' | 'learner' | 'candidate' | 'stopped'
 Rate = {total: int "the count since the node started",
-  rate: number "per second"}
+  rate: number "the count per second"}
 )";
 
 constexpr route service_routes[] = {
@@ -146,11 +146,11 @@ constexpr route service_routes[] = {
    {.id = "metrics",
     .summary = "Returns this node's totals and rates",
     .responses = R"(200: {
-     uptime: int "seconds"
+     uptime: int "seconds since the node started"
      requests: Rate
      messages: Rate "messages pushed"
-     memory: {rss: int "bytes"}
-     cpu: {user: number "percent", system: number}
+     memory: {rss: int "resident memory in bytes"}
+     cpu: {user: number "CPU use in percent", system: number}
      raft: {
        role: RaftRole
        leader: bool "whether a leader is known"

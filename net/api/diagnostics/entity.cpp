@@ -163,7 +163,7 @@ Entity = {
     pending: int
     state: 'leased' | 'retry delay' | 'paused' | 'delayed' | 'window' | 'ready'
     until: time | null
-    deliveries: int "of the next message"
+    deliveries: int "how often the next message was delivered"
     retryCount: int
     worker: text | null
     lastError: text | null

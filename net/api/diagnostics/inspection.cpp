@@ -476,7 +476,7 @@ InspectedGroup = {
   durableIndex?: int
   committedIndex?: int
   appliedIndex?: int
-  logEntries?: int "in memory"
+  logEntries?: int "log entries held in memory"
   logBytes?: int
   members?: [{
     id: int "the node's id"
@@ -485,7 +485,7 @@ InspectedGroup = {
     http: text
     heard: bool | null
     match: int | null
-    behind: int | null "entries"
+    behind: int | null "log entries that the member lacks"
   }]
   tenants: [uuid]
 }

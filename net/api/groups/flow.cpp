@@ -250,7 +250,7 @@ http_response render_flow(const Command& command,
 constexpr std::string_view flow_schemas = R"(
 FlowRate = {
   messages: 1..1000000 "deliveries allowed per period"
-  perMs?: 1..3600000 | null "default 1000"
+  perMs?: 1..3600000 | null "the period in milliseconds; default 1000"
   burst?: 1..1000000 | null "by default what accrues in 100 ms, at least 1"
 }
 FlowPolicy = {
@@ -258,12 +258,12 @@ FlowPolicy = {
   rate?: FlowRate | null
   keySeparator?: text | null "a partition's key is its name up to this text"
   perKey?: {concurrency?: 1..100000 | null, rate?: FlowRate | null} | null
-  keys?: {*: FlowKey} | null "at most 1000"
+  keys?: {*: FlowKey} | null "settings of single keys, at most 1000"
 }
 FlowKey = {
   concurrency?: 1..100000 | null "by default that of perKey"
   rate?: FlowRate | null "by default that of perKey"
-  weight?: 1..1000 | null "default 1"
+  weight?: 1..1000 | null "the key's share of deliveries; default 1"
   priority?: int | null "-9 to 9, default 0; higher goes first"
 }
 FlowSet = {
@@ -284,7 +284,7 @@ FlowView = {
   keys: [{
     key: text "the partition name up to keySeparator"
     leased: int
-    waiting: int "partitions"
+    waiting: int "partitions that wait for a worker"
     heldBy: 'rate limit' | 'concurrency limit' | null
     until: time | null
     approximate?: bool "waiting is an estimate"

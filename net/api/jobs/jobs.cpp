@@ -408,7 +408,7 @@ constexpr route jobs_routes[] = {
     .summary = "Ends the backoff of jobs, or runs dead jobs again",
     .body =
       R"({
-         names?: [text] "at most 1000",
+         names?: [text] "the jobs to select, at most 1000",
          all?: bool "selects all matching jobs instead of names",
          consumerGroup?: text,
      dead?: bool "selects dead jobs instead of retrying ones"})",
@@ -422,7 +422,7 @@ constexpr route jobs_routes[] = {
    {.id = "cancelJobs",
     .summary = "Cancels jobs by name, or one page of those that match",
     .body = R"({
-     names?: [text] "at most 1000"
+     names?: [text] "the jobs to select, at most 1000"
      all?: bool "selects all matching jobs instead of names"
      status?: 'scheduled' | 'waiting' | 'running' | 'retrying' "selects jobs
        with this status"

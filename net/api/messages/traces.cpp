@@ -233,7 +233,7 @@ Traces = {traces: [Trace] "the traces, oldest first",
 
 constexpr std::string_view trace_page_query =
   R"({
-         limit?: int "at most 1000",
+         limit?: int "the maximum number of results, at most 1000",
          offset?: int "the number of results to skip"})";
 
 constexpr route traces_routes[] = {

@@ -331,7 +331,7 @@ Transaction = {
   operations?: [Step] | null "pushes and acks"
   requiredLeases?: [text] | null "the transaction rolls back unless all of these leases are live"
   kv?: [KvOperation] | null "at most 64 operations and 256 keys"
-  timers?: [TimerOperation] | null "at most 256"
+  timers?: [TimerOperation] | null "timers to set or cancel, at most 256"
   strict?: bool | null "rolls back with rejected_ack if an ack has no effect, such as a repeated one"
   answer?: text | null "short: counts instead of the results of acks and pushes, and no echo of written values"
 }

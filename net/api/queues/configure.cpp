@@ -298,16 +298,17 @@ http_response render_configure(const domain::configure_queue& command,
 
 constexpr std::string_view configure_schemas = R"(
 QueueOptions = {
-  leaseTime: int "seconds"
+  leaseTime: int "the lease duration in seconds"
   retryLimit: int
-  retryDelay: int "milliseconds"
+  retryDelay: int "milliseconds before a failed message is redelivered"
   deliveryLimit: int
   deadLetterQueue: bool "stores dead letters; they are skipped only if
     dlqAfterMaxRetries is also false"
   dlqAfterMaxRetries: bool
   dedupWindowSeconds: int
-  delayedProcessing: int "seconds"
-  windowBuffer: int "seconds"
+  delayedProcessing: int "seconds before a message can be delivered"
+  windowBuffer: int "seconds for which the oldest message waits, so that later
+    ones join its batch"
   retentionEnabled: bool
   retentionSeconds: int
   completedRetentionSeconds: int
@@ -325,7 +326,7 @@ QueueOptions = {
   unordered: bool "every message gets its own partition"
   idlePartitionSeconds: int "removes empty partitions after this time; 0: never"
   retryBackoff: number "the factor between successive retry delays"
-  retryDelayMax: int "milliseconds"
+  retryDelayMax: int "the longest retry delay in milliseconds"
   retryJitter: number "the share of a retry delay that may be taken off"
   maxStoredBytes: int "pushes are rejected at this size; 0: no limit"
 }

@@ -330,7 +330,7 @@ Timer = {
   deliverAt: time
   txn: text
   messageId: uuid
-  payload: text "base64"
+  payload: text "the message's payload in base64"
   payloadZstd: bool
   encrypted: bool "always false"
   headers: Headers | null
