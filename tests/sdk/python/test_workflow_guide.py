@@ -1,8 +1,9 @@
-"""Runs the Python snippet of docs/guides/workflows.md."""
+"""Runs the Python snippets of the workflow guides."""
 
 import ast
 import asyncio
 import re
+from contextlib import asynccontextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -10,7 +11,13 @@ import pytest
 
 from queen_sdk import NonRetryable, RunFailed, workflow
 
-GUIDE = Path(__file__).parents[3] / "docs/guides/workflows.md"
+GUIDES = Path(__file__).parents[3] / "docs/guides"
+
+
+def snippet_of(guide):
+    path = GUIDES / guide
+    [snippet] = re.findall(r"```python\n(.*?)```", path.read_text(), re.DOTALL)
+    return compile(snippet, path, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
 
 
 @workflow("shipping")
@@ -18,17 +25,19 @@ async def shipping(ctx, hold):
     return f"parcel for {hold}"
 
 
-def charge(cart, key):
-    if cart == "yacht":
-        raise NonRetryable("declined")
-    return "receipt"
+class Cards:
+    def __init__(self):
+        self.charges = set()
+
+    def charge(self, cart, key):
+        if cart == "yacht":
+            raise NonRetryable("declined")
+        self.charges.add(key)
+        return "receipt"
 
 
-@pytest.mark.asyncio
-async def test_the_order_ships_or_releases_its_stock(broker):
-    [snippet] = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    code = compile(snippet, GUIDE, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-    released = []
+@asynccontextmanager
+async def running_orders(broker, cards, released):
     async with broker.async_client() as queen:
         scope = {
             "workflow": workflow,
@@ -36,19 +45,51 @@ async def test_the_order_ships_or_releases_its_stock(broker):
             "queen": queen,
             "shipping": shipping,
             "receipts": "receipts",
-            "cards": SimpleNamespace(charge=charge),
+            "cards": cards,
             "stock": SimpleNamespace(
                 reserve=lambda cart, key: cart, release=lambda hold, key: released.append(hold)
             ),
         }
-        worker = asyncio.create_task(eval(code, scope))
+        worker = asyncio.create_task(eval(snippet_of("workflows.md"), scope))
         await queen.workflow(shipping).worker().start()
-        orders = queen.workflow(scope["order"])
+        yield queen.workflow(scope["order"])
+    await worker
+
+
+@pytest.mark.asyncio
+async def test_the_order_ships_or_releases_its_stock(broker):
+    released = []
+    async with running_orders(broker, Cards(), released) as orders:
         for cart in "book", "yacht":
             await orders.start(cart, cart)
             await orders.signal(cart, "approve")
         assert await orders.result("book") == "parcel for book"
         with pytest.raises(RunFailed, match="declined"):
             await orders.result("yacht")
-    await worker
     assert released == ["yacht"]
+
+
+@pytest.mark.asyncio
+async def test_no_crash_charges_a_card_twice(broker):
+    cards = Cards()
+    async with running_orders(broker, cards, []) as orders:
+        scope = {"broker": broker, "orders": orders, "cards": cards, "cart": "book"}
+        await eval(snippet_of("workflow-testing.md"), scope)
+    assert len(cards.charges) > 1  # one per repeat of the scenario
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("version, expected", [(1, []), (2, ["book"])])
+async def test_only_the_new_version_screens_a_cart(broker, version, expected):
+    snippet = snippet_of("workflow-versions.md")
+    screened = []
+    fraud = SimpleNamespace(screen=screened.append)
+
+    @workflow("screening", version=version)
+    async def screening(ctx, cart):
+        await eval(snippet, {"ctx": ctx, "cart": cart, "fraud": fraud})
+
+    async with broker.async_client() as queen:
+        await queen.workflow(screening).worker().start()
+        await queen.workflow(screening).execute("order-7", "book")
+    assert screened == expected
