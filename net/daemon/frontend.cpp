@@ -9,6 +9,7 @@
 #include <spdlog/spdlog.h>
 
 #include <csignal>
+#include <utility>
 
 namespace queen::net {
 
@@ -172,8 +173,21 @@ void frontend::poll_external_state() {
   disk_used_percent_ = services_.metrics.maintenance().storage.used_percent;
   services_.metrics.tick();
   events_.poll();
+  log_disk_speed();
   if (auth_)
     auth_->keys->tick(std::chrono::steady_clock::now());
+}
+
+/// A stalled node cannot tell its peers, to which it looks unreachable.
+void frontend::log_disk_speed() {
+  const bool is_slow =
+    services_.node.log_stats().monitor.is_slow(services_.env.steady_us());
+  if (std::exchange(disk_was_slow_, is_slow) == is_slow)
+    return;
+  if (is_slow)
+    spdlog::warn("the disk is slow or stalled: syncs of the log take too long");
+  else
+    spdlog::info("the disk is fast again");
 }
 
 void frontend::tick() {

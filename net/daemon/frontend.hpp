@@ -50,6 +50,7 @@ private:
   void join();
   void transfer_leadership(std::function<void()> done);
   void poll_external_state();
+  void log_disk_speed();
   void tick();
 
   asio::io_context& io_;
@@ -63,6 +64,7 @@ private:
   condition_poller transfer_poller_;
   asio::signal_set stop_signals_, hangup_signal_;
   unsigned disk_used_percent_ = 0;
+  bool disk_was_slow_ = false;
   int ticks_ = 0;
   size_t workers_stopping_ = 0;
   node_events events_;

@@ -245,10 +245,14 @@ void gateway::admit(const route& target, const request_context& context,
              context.principal ? context.principal->subject : std::string{},
              node_, request->group);
   limit_pop_hints(*command, node_.status(request->group).level);
-  if (disk_full_ && domain::grows(*command))
-    return client.send(
+  if (disk_full_ && domain::grows(*command)) {
+    auto response =
       reject(target, {errc::storage_full,
-                      "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"}));
+                      "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"});
+    // A full node hands over its leadership, and its clients must follow.
+    add_node_ids(response, node_.self(), node_.status(request->group));
+    return client.send(std::move(response));
+  }
   if (node_.fork() && uses_outbox_checkpoint(*command))
     return client.send(reject(
       target, {errc::bad_request, std::string{config::fork_rejects_relay}}));

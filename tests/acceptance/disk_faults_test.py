@@ -32,6 +32,7 @@ def test_a_stalled_sync_stops_neither_probes_nor_timeouts(processes, cores, secu
         assert broker.request("GET", "/livez")[0] == 200
         assert broker.health()
         eventually(lambda: broker.metric("queen_raft_disk_slow"))
+        broker.wait_for_log("the disk is slow or stalled")
         broker.set("syncs_stalled", 0)
     broker.stop()
 
@@ -77,6 +78,22 @@ def test_a_node_with_a_full_disk_stops_cleanly_and_replays_its_log(processes):
     broker.set("disk_full", 0)
     broker.start()
     assert broker.wait_until_healthy().payloads("q", "q") == list(range(10))
+
+
+def test_a_full_node_names_the_new_leader_when_it_rejects_a_push(deploy):
+    cluster = deploy(3, create=FaultyBroker)
+    full = cluster.leader()
+    full.set("disk_used_percent", 99)
+
+    def names_another_leader():
+        connection = full.connect()
+        connection.send("push", PUSH)
+        response = connection.http.getresponse()
+        leader = response.headers["Queen-Leader"]
+        connection.http.close()
+        return response.status == 507 and leader not in (None, str(full.number))
+
+    eventually(names_another_leader)
 
 
 def test_the_disk_limit_counts_inodes(processes):
