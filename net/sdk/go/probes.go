@@ -36,7 +36,7 @@ func (c *Client) watchSilence(ctx context.Context, node int) {
 }
 
 // checkHealth does not count a refused connection as silence, because a node that is shutting down
-// still responds to its open requests.
+// still responds to its open requests. A 503 counts: a node whose disk has stalled responds to little else.
 func (c *Client) checkHealth(ctx context.Context, node int) (healthy, silent bool) {
 	ctx, end, err := c.requests.begin(ctx)
 	if err != nil {
@@ -45,5 +45,6 @@ func (c *Client) checkHealth(ctx context.Context, node int) (healthy, silent boo
 	defer end()
 	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: c.config.header, Timeout: probeInterval})
 	var network net.Error
-	return response.Status == 200, errors.As(err, &network) && network.Timeout() && ctx.Err() == nil
+	timedOut := errors.As(err, &network) && network.Timeout() && ctx.Err() == nil
+	return response.Status == 200, timedOut || response.Status == 503
 }

@@ -1,8 +1,10 @@
 """Finding the leader. Proxies of one broker play the nodes of a cluster."""
 
+import contextlib
 import itertools
 
 import pytest
+from harness.driver import SdkError
 from harness.proxy import DROP, Response, foreign, is_pop
 from harness.waiting import eventually
 
@@ -139,10 +141,26 @@ def test_a_worker_leaves_a_stopping_node_without_waiting(connect, broker, nodes,
     assert nodes[0].count("pop") > 0
 
 
+def test_a_producer_leaves_a_full_node_for_the_new_leader(connect, broker, nodes, queue, out):
+    body = b'{"error":"the disk is full","code":"storage_full"}'
+    head = b"HTTP/1.1 507 Full\r\nQueen-Node: 1\r\nQueen-Leader: 2\r\nContent-Length: %d"
+    client = connect(*nodes)
+    for nodes.leader in nodes[1], nodes[0]:
+        settle_on(nodes.leader, client, out)
+    nodes[0].rule = lambda request: Response(head % len(body) + b"\r\n\r\n" + body)
+    nodes.leader = nodes[1]
+    with contextlib.suppress(SdkError):  # Not every SDK retries a 507.
+        client.push(out, [0])
+    assert share_of(nodes[1], client, queue) == 5
+
+
+@pytest.mark.parametrize("fault", ["frozen", "stalled disk"])
 def test_requests_leave_a_silent_node_before_their_timeout(
-    connect, broker, nodes, queue, out, gate
+    connect, broker, nodes, queue, out, gate, fault
 ):
     def freeze(request):
+        if fault == "stalled disk" and request.route == "health":
+            return foreign(503)
         gate.hold()
         return DROP
 

@@ -144,11 +144,13 @@ http::response node_selector::probe(size_t node,
 void node_selector::check_suspect(size_t node,
                                   std::unique_lock<std::mutex>& lock) {
   const auto started = steady::now();
-  // A node that refuses connections may still be finishing its requests.
-  const bool timed_out =
-    probe(node, lock).status == 0 && steady::now() - started >= probe_patience;
+  const auto status = probe(node, lock).status;
+  // A node that refuses connections may still be finishing its requests. One
+  // whose disk has stalled responds to probes, but to little else.
+  const bool is_stuck =
+    status == 503 || (status == 0 && steady::now() - started >= probe_patience);
   bool has_alternative = false;
-  for (size_t i = 1; timed_out && !has_alternative && i < size(); ++i)
+  for (size_t i = 1; is_stuck && !has_alternative && i < size(); ++i)
     has_alternative = reports_health(probe((node + i) % size(), lock));
   auto& state = liveness_[node];
   if (has_alternative && state.checked_at < started) {

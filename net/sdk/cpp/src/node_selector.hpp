@@ -32,7 +32,7 @@ public:
                const http::request& request, const http::response& response);
   /// Whether a named pop that waits at `node` should move to the leader.
   bool should_move(size_t node, const std::string& caller);
-  /// Polled while a request waits at `node`. True once the node has ignored a
+  /// Polled while a request waits at `node`. True once the node has failed a
   /// probe while another one is healthy: a frozen or dead machine closes no
   /// connection.
   bool is_silent(size_t node, steady::time_point sent_at);

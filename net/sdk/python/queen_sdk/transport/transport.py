@@ -149,6 +149,8 @@ class Transport:
             response = await self.background.send(probe, None)
         except NetworkError as error:
             return "silent" if isinstance(error.__cause__, TimeoutError) else "unhealthy"
+        if response.status == 503:  # A node whose disk has stalled responds to little else.
+            return "silent"
         healthy = response.status == 200 and response.body.startswith(b"{")
         return "healthy" if healthy else "unhealthy"
 

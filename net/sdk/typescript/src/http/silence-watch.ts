@@ -2,7 +2,7 @@ const quietMillis = 2000
 
 /** The node of a `SilenceWatch`. */
 export interface WatchedNode {
-  /** Resolves with whether it ignores a probe while another node is healthy. Never rejects. */
+  /** Resolves with whether it fails a probe while another node is healthy. Never rejects. */
   isSilent(): Promise<boolean>
   failRequests(): void
 }

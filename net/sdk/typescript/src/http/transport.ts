@@ -242,6 +242,8 @@ export class Transport {
       parseResponse(response, false, { method: 'GET', expects: 'status' })
       return 'healthy'
     } catch (error) {
+      // A node whose disk has stalled responds to probes, but to little else.
+      if (error instanceof HttpError && error.status === 503) return 'silent'
       return error instanceof NetworkError && error.code === 'ETIMEDOUT' ? 'silent' : 'unhealthy'
     }
   }
