@@ -14,7 +14,7 @@ from queen_testing.node import Node
 from support import App, done, payloads, wait_until
 
 from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
-from queen_sdk import Queue, TransactionError
+from queen_sdk import AsyncQueen, Queue, TransactionError
 from queen_sdk.runtime.batcher import Pacing
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Transport
@@ -375,3 +375,24 @@ def test_callers_with_different_tokens_share_no_request(kind, buffered, queen_br
     app.close()
     first = [("a", [0, 1])] if buffered else [("a", [0]), ("a", [1])]
     assert requests == [("a", "create"), *first, ("b", "create"), ("b", [2])]
+
+
+def test_a_burst_of_requests_starts_few_tls_handshakes_at_once(node, monkeypatch):
+    url, options = node
+    create_connection, connecting, counts = asyncio.BaseEventLoop.create_connection, set(), []
+
+    async def counted(*arguments, **keywords):
+        connecting.add(asyncio.current_task())
+        counts.append(len(connecting))
+        try:
+            return await create_connection(*arguments, **keywords)
+        finally:
+            connecting.remove(asyncio.current_task())
+
+    async def read_together():
+        async with AsyncQueen(url, **options) as queen:
+            await asyncio.gather(*(queen.kv.get("burst", str(key)) for key in range(40)))
+
+    monkeypatch.setattr(asyncio.BaseEventLoop, "create_connection", counted)
+    asyncio.run(read_together())
+    assert max(counts) == (16 if url.startswith("https") else 40)

@@ -5,8 +5,9 @@ import contextvars
 import inspect
 import socket
 import ssl
+from collections import defaultdict
 from collections.abc import Callable
-from contextlib import nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import partial
 from typing import Any
 
@@ -30,10 +31,24 @@ _inherited: list[object] = []
 # A program that cancels all tasks usually closes its loop next, and then needs no replacements.
 _RESTART_SECONDS = 0.25
 
+# Per node. A thousand at once can make it miss a health probe, which moves them all to the next.
+_MAX_HANDSHAKES = 16
+
 
 class _Connector(aiohttp.TCPConnector):
-    async def connect(self, *arguments: Any, **options: Any) -> Any:
-        connection = await super().connect(*arguments, **options)
+    def __init__(self) -> None:
+        super().__init__(limit=0)
+        self._handshakes: dict[object, asyncio.Semaphore] = defaultdict(
+            lambda: asyncio.Semaphore(_MAX_HANDSHAKES)
+        )
+
+    async def connect(self, req: aiohttp.ClientRequest, *arguments: Any, **options: Any) -> Any:
+        permit: AbstractAsyncContextManager[None] = nullcontext()
+        if req.is_ssl() and not getattr(self, "_conns", {}).get(req.connection_key):
+            permit = self._handshakes[req.connection_key]
+        # A request that has waited takes a connection that has become idle, if there is one.
+        async with permit:
+            connection = await super().connect(req, *arguments, **options)
         if (sockets := _poll_sockets.get()) is not None and connection.transport is not None:
             if own := _duplicate_socket(connection.transport):
                 sockets.append(own)
@@ -152,7 +167,7 @@ class AsyncioRuntime(Runtime):
         self._loop = loop = asyncio.get_running_loop()
         if self._session is None:
             self._session = aiohttp.ClientSession(
-                connector=_Connector(limit=0),
+                connector=_Connector(),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(total=None),
             )
