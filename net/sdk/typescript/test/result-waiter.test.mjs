@@ -1,4 +1,4 @@
-// When callers that wait for results poll, while a worker of the same client takes their runs' turns.
+// When the callers that wait for results poll, and when they watch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ResultWaiter } from '../dist/workflow/result.js'
@@ -43,3 +43,17 @@ for (const [reason, options] of Object.entries({
   test(`a run is polled during a local turn if ${reason}`, async (t) => {
     assert.match(await firstPoll(t, options), /^a/)
   })
+
+test('the callers of runs that go quiet together begin to watch a few at a time', async (t) => {
+  let [now, watches] = [0, 0]
+  t.mock.method(performance, 'now', () => now)
+  const toRow = (key) => ({ key, version: 1, value: { status: watches ? 'completed' : 'running' } })
+  async function send({ path, body }) {
+    if (path.endsWith('/watch')) return { next: ++watches, rows: [toRow(body.key)] }
+    now += 300
+    return { results: [{ rows: JSON.parse(body).operations[0].keys.map(toRow), missing: [] }] }
+  }
+  const waiter = new ResultWaiter({ send }, { records: 'wf.test' })
+  await Promise.all(Array.from({ length: 100 }, (_, id) => waiter.result(`${id}`, 60_000)))
+  assert.equal(watches, 8)
+})

@@ -15,7 +15,7 @@ from .errors import RequestRejected, ResultTimeout, RunEnded
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, has_ended, quoted
 from .formats import to_stored, truncated
 from .reads import value_reader
-from .shared_polls import TIMEOUT_SECONDS, SharedPolls
+from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 
 # How long a read may outlast the timeout.
 _GRACE_SECONDS = 2
@@ -104,8 +104,9 @@ async def await_reply(
         return await session.request(replace(request, timeout_seconds=seconds), SINGLE_ATTEMPT)
 
     async def read(shared: SharedPolls, key: str) -> Any:
-        shares = replies.is_worthwhile and deadline - time.monotonic() > TIMEOUT_SECONDS
-        if shares and (row := await shared.read(key, is_exclusive=shared is replies)):
+        seconds_left = deadline - time.monotonic()
+        shares = replies.is_worthwhile and seconds_left > MIN_SECONDS_LEFT
+        if shares and (row := await shared.read(key, seconds_left, is_exclusive=shared is replies)):
             return row.get("value")
         [value] = await value_reader(send)(shared.ns, [key])
         return value

@@ -13,7 +13,7 @@ from ..transport.transport import Request
 from .errors import Cancelled, ResultTimeout, RunFailed
 from .formats import Record, has_ended, quoted
 from .reads import LONG_POLL_SECONDS, get_request, watch_request
-from .shared_polls import TIMEOUT_SECONDS, SharedPolls
+from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 
 # How long a request may outlast the timeout, so that even a timeout of 0 reads the record.
 _GRACE_SECONDS = 2
@@ -70,6 +70,7 @@ class ResultWaiter:
         self._record: Record | None = None
         self._after = 0
         self._unchanged_polls = 0
+        self._watches = False
 
     @property
     def _seconds_left(self) -> float:
@@ -77,8 +78,8 @@ class ResultWaiter:
 
     @property
     def _shares_polls(self) -> bool:
-        is_busy = self._record is None or self._unchanged_polls < _QUIET_POLLS
-        return is_busy and self._polls.is_worthwhile and self._seconds_left > TIMEOUT_SECONDS
+        has_time = self._seconds_left > MIN_SECONDS_LEFT
+        return not self._watches and self._polls.is_worthwhile and has_time
 
     async def wait(self) -> Record:
         """Returns the completed record, or raises `RunFailed`, `Cancelled` or `ResultTimeout`."""
@@ -93,6 +94,7 @@ class ResultWaiter:
             except (HttpError, NetworkError) as error:
                 if not is_transient(error):
                     raise
+                self._watches = False
                 state, pause = f"the broker did not respond: {error}", _OUTAGE_PAUSE_SECONDS
             if self._record and has_ended(self._record):
                 return _completed(self._run_id, self._record)
@@ -115,10 +117,12 @@ class ResultWaiter:
         return 0 if self._record and self._record["status"] == "queued" else pause
 
     async def _refresh(self) -> None:
-        if self._shares_polls and (row := await self._polls.read(self._run_id)):
+        if self._shares_polls and (row := await self._polls.read(self._run_id, self._seconds_left)):
             version = row.get("version", 0)
             self._unchanged_polls = self._unchanged_polls + 1 if version == self._after else 0
             self._record, self._after = row.get("value"), version
+            is_quiet = self._record is not None and self._unchanged_polls >= _QUIET_POLLS
+            self._watches = is_quiet and self._polls.admit_watch()
             return
         # A watch on an absent key would scan the changes of the whole namespace.
         if self._record is None:
@@ -130,7 +134,7 @@ class ResultWaiter:
         changes = await self._send(watch_request(self._ns, self._after, seconds, key=self._run_id))
         if changes["rows"] or changes.get("reset"):
             self._record = changes["rows"][-1].get("value") if changes["rows"] else None
-            self._unchanged_polls = 0
+            self._unchanged_polls, self._watches = 0, False
         self._after = changes["next"]
 
     async def _send(self, request: Request) -> Any:

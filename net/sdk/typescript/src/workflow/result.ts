@@ -16,6 +16,8 @@ const graceMillis = 2000
 const pauseMillis = { min: 4, max: 256 }
 /** Up to this many callers watch at once, which gives them the lowest latency. */
 const fewWaiters = 4
+/** An outage makes all runs quiet at once. A connection for each would then overload the broker. */
+const newWatchesPerPause = 8
 
 /** A turn of a worker in this process. */
 interface LocalTurn {
@@ -54,6 +56,7 @@ export class ResultWaiter {
   /** By run. Further callers for the same run always poll. */
   readonly #firstWaiters = new InFlight<string, Waiter>()
   #waiters = 0
+  #newWatches = 0
 
   constructor(
     private readonly transport: Transport,
@@ -121,8 +124,12 @@ export class ResultWaiter {
     let after = 0
     let changedAge = 0
     // A watch on an absent key would scan the changes of the whole namespace.
-    const shouldWatch = () =>
-      record !== undefined && (this.#waiters <= fewWaiters || age() - changedAge > pauseMillis.max)
+    const shouldWatch = (watches: boolean) => {
+      if (!record) return false
+      if (this.#waiters <= fewWaiters) return true
+      const isQuiet = age() - changedAge > pauseMillis.max
+      return isQuiet && (watches || this.#newWatches++ < newWatchesPerPause)
+    }
     if (isNew) {
       // The callers whose starts shared a transaction must all be counted, to share a pause too.
       await new Promise<void>(whenIdle)
@@ -144,7 +151,7 @@ export class ResultWaiter {
         if (rows.length > 0 && next !== after) changedAge = age()
         after = next
         if ((record && hasEnded(record)) || age() >= timeoutMillis) break
-        watches = shouldWatch()
+        watches = shouldWatch(watches)
       } catch (error) {
         if (!isTransient(error)) throw error
         watches = false
@@ -179,7 +186,10 @@ export class ResultWaiter {
     if (!this.#pauses.has(millis))
       this.#pauses.set(
         millis,
-        sleep(millis).then(() => this.#pauses.delete(millis)),
+        sleep(millis).then(() => {
+          this.#pauses.delete(millis)
+          this.#newWatches = 0
+        }),
       )
     return this.#pauses.get(millis)!
   }
