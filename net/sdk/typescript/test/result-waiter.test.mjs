@@ -44,16 +44,29 @@ for (const [reason, options] of Object.entries({
     assert.match(await firstPoll(t, options), /^a/)
   })
 
-test('the callers of runs that go quiet together begin to watch a few at a time', async (t) => {
+/** How many of 100 callers begin to watch as soon as their runs have gone quiet. */
+async function firstWatches(t, tokenVariesByCaller) {
   let [now, watches] = [0, 0]
   t.mock.method(performance, 'now', () => now)
-  const toRow = (key) => ({ key, version: 1, value: { status: watches ? 'completed' : 'running' } })
+  const polls = {}
+  function toRow(key) {
+    polls[key] = (polls[key] ?? 0) + 1
+    return { key, version: 1, value: { status: polls[key] > 2 ? 'completed' : 'running' } }
+  }
   async function send({ path, body }) {
     if (path.endsWith('/watch')) return { next: ++watches, rows: [toRow(body.key)] }
     now += 300
     return { results: [{ rows: JSON.parse(body).operations[0].keys.map(toRow), missing: [] }] }
   }
-  const waiter = new ResultWaiter({ send }, { records: 'wf.test' })
-  await Promise.all(Array.from({ length: 100 }, (_, id) => waiter.result(`${id}`, 60_000)))
-  assert.equal(watches, 8)
+  const waiter = new ResultWaiter({ send, tokenVariesByCaller }, { records: 'wf.test' })
+  await Promise.all(Array.from({ length: 100 }, (_, id) => waiter.result(`${id}`, 600_000)))
+  return watches
+}
+
+test('callers that poll together begin to watch a few at a time', async (t) => {
+  assert.equal(await firstWatches(t, false), 8)
+})
+
+test('callers that poll alone watch as soon as their runs are quiet', async (t) => {
+  assert.equal(await firstWatches(t, true), 100)
 })

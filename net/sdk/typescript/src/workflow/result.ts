@@ -128,7 +128,9 @@ export class ResultWaiter {
       if (!record) return false
       if (this.#waiters <= fewWaiters) return true
       const isQuiet = age() - changedAge > pauseMillis.max
-      return isQuiet && (watches || this.#newWatches++ < newWatchesPerPause)
+      // A caller that polls alone has its own connection already.
+      const hasConnection = watches || this.transport.tokenVariesByCaller
+      return isQuiet && (hasConnection || this.#newWatches++ < newWatchesPerPause)
     }
     if (isNew) {
       // The callers whose starts shared a transaction must all be counted, to share a pause too.
