@@ -114,7 +114,7 @@ function(queen_test_run name)
   add_test(NAME ${name} COMMAND ${T_COMMAND})
   set(seconds_max 1500) # four suites share two cores
   if(QUEEN_SANITIZE)
-    set(seconds_max 3600) # `sim` can exceed 1,800 on shared cores
+    set(seconds_max 3600) # the simulator runs more than ten times slower
   endif()
   set_tests_properties(${name} PROPERTIES LABELS "${T_LABELS}"
     ENVIRONMENT "${T_ENVIRONMENT}" TIMEOUT ${seconds_max})

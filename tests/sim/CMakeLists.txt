@@ -34,8 +34,13 @@ if(NOT QUEEN_SANITIZE)
 endif()
 queen_test_program(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp disaster_test.cpp
   hops_test.cpp proportion_test.cpp LIBS sim_world)
-queen_test_run(sim COMMAND sim "-#" "~[#disaster_test]~[#proportion_test]~[seeds]~[.]" LABELS sim)
-queen_test_run(sim_seeds COMMAND sim "[seeds]" LABELS sim)
+# With sanitizers, these together would exceed the time limit of one run.
+set(remaining "~[#disaster_test]~[#proportion_test]~[.]")
+foreach(tag seeds storage jobs conflicts)
+  queen_test_run(sim_${tag} COMMAND sim "[${tag}]" LABELS sim)
+  string(APPEND remaining "~[${tag}]")
+endforeach()
+queen_test_run(sim COMMAND sim "-#" ${remaining} LABELS sim)
 queen_test_run(sim_disasters COMMAND sim "-#" "[#disaster_test]~[.]" LABELS sim)
 queen_test_run(sim_proportion COMMAND sim "-#" "[#proportion_test]~[.]" LABELS sim)
 

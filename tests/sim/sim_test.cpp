@@ -1,6 +1,5 @@
-// Seeds that every build runs, most of them fresh each time. A failure prints
-// how to repeat it alone with queen_sim; QUEEN_TEST_SEEDS=N tries N instead of
-// 500.
+// Seeds that every build runs. A failure prints how to repeat it alone with
+// queen_sim. Each tag is a ctest entry of its own.
 
 #include "tests/sim/run.hpp"
 
@@ -124,7 +123,8 @@ TEST_CASE("the checks accept correct runs at the edge of the fault model") {
 }
 
 TEST_CASE("a backup has all that was answered before it, and nothing by "
-          "halves") {
+          "halves",
+          "[storage]") {
   auto from = everything();
   from.workloads = {"backups"};
   // A disk that is replaced takes its backups along.
@@ -133,7 +133,8 @@ TEST_CASE("a backup has all that was answered before it, and nothing by "
     try_it(draw_plan(seed, from));
 }
 
-TEST_CASE("an archive restores every entry that it has, and no other") {
+TEST_CASE("an archive restores every entry that it has, and no other",
+          "[storage]") {
   auto from = everything();
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     from.workloads = {"archive", seed % 2 ? "pipeline" : "dead-letters"};
@@ -142,7 +143,8 @@ TEST_CASE("an archive restores every entry that it has, and no other") {
   }
 }
 
-TEST_CASE("job queues and flow policies keep their guarantees under faults") {
+TEST_CASE("job queues and flow policies keep their guarantees under faults",
+          "[jobs]") {
   for (auto name : {"jobs", "flow", "cancels"}) {
     auto from = everything();
     from.workloads = {name};
@@ -151,7 +153,8 @@ TEST_CASE("job queues and flow policies keep their guarantees under faults") {
   }
 }
 
-TEST_CASE("encryption and key rotation leak nothing and change nothing") {
+TEST_CASE("encryption and key rotation leak nothing and change nothing",
+          "[storage]") {
   const std::vector<std::string> others{"pipeline", "steps", "watches",
                                         "timers",   "keyed", "locks"};
   for (uint64_t seed = 1; seed <= 12; ++seed) {
@@ -161,7 +164,8 @@ TEST_CASE("encryption and key rotation leak nothing and change nothing") {
   }
 }
 
-TEST_CASE("conflicting requests keep every effect true under any schedule") {
+TEST_CASE("conflicting requests keep every effect true under any schedule",
+          "[conflicts]") {
   for (auto name : {"deletions", "trims", "sweeps", "hot-keys", "hot-leases",
                     "busy-leases", "named-pops"}) {
     auto from = everything();
