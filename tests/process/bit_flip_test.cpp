@@ -4,6 +4,7 @@
 
 #include "tests/process/histories.hpp"
 #include "tests/process/load.hpp"
+#include "tests/support/file_contents.hpp"
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
@@ -60,12 +61,11 @@ public:
       names, {}, [&](const std::string& name) { return turns[name]; });
     const auto& path = kinds.at(kind).at(random_() % kinds.at(kind).size());
     std::fstream file{path, std::ios::in | std::ios::out | std::ios::binary};
-    const std::string bytes{std::istreambuf_iterator<char>{file}, {}};
+    const auto bytes = file_contents(path);
     if (bytes.empty())
       return std::nullopt;
     // Log segments are preallocated, and a flip in their zeros tests little.
-    const auto last_used =
-      std::min(bytes.find_last_not_of('\0'), bytes.size() - 1);
+    const auto last_used = std::min(last_nonzero_byte(bytes), bytes.size() - 1);
     const auto position = random_() % (last_used + 1);
     const auto bit = random_() % 8;
     file.seekp(static_cast<std::streamoff>(position))

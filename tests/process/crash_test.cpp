@@ -4,6 +4,8 @@
 
 #include "tests/process/steps.hpp"
 
+#include "tests/support/file_contents.hpp"
+
 #include <catch2/catch.hpp>
 
 #include <atomic>
@@ -109,11 +111,9 @@ void tear_log(const std::string& directory) {
       newest = entry.path();
   }
   std::fstream file{newest, std::ios::in | std::ios::out | std::ios::binary};
-  std::string bytes{std::istreambuf_iterator<char>{file}, {}};
-  auto last = bytes.find_last_not_of('\0');
+  auto last = last_nonzero_byte(file_contents(newest));
   REQUIRE(last != std::string::npos);
   auto at = (last / 8 + 2) * 8;
-  file.clear();
   file.seekp(static_cast<std::streamoff>(at));
   file << "the head of a record that was never written to its end";
 }

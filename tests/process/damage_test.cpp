@@ -3,6 +3,7 @@
 
 #include "tests/support/broker.hpp"
 #include "tests/support/cluster.hpp"
+#include "tests/support/file_contents.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -24,11 +25,6 @@ std::vector<fs::path> files_of(const fs::path& directory,
       out.push_back(entry.path());
   std::sort(out.begin(), out.end());
   return out;
-}
-
-std::string read(const fs::path& path) {
-  std::ifstream in{path, std::ios::binary};
-  return {std::istreambuf_iterator<char>{in}, {}};
 }
 
 void write(const fs::path& path, const std::string& bytes) {
@@ -67,8 +63,8 @@ TEST_CASE("a flipped byte anywhere in the middle of the log") {
   fill(node);
   node.kill();
   auto path = segment_of(node);
-  auto good = read(path);
-  auto end = good.find_last_not_of('\0');
+  auto good = file_contents(path);
+  auto end = last_nonzero_byte(good);
   for (auto part : {0.0, 0.2, 0.5, 0.8}) {
     auto at = part == 0.0 ? 20 : static_cast<size_t>(part * double(end));
     auto bad = good;
@@ -116,7 +112,7 @@ TEST_CASE("a flipped byte in a file of the store") {
   REQUIRE(node.terminate() == 0); // writes the memtables out
   auto tables = files_of(node.directory() + "/data/group-0", ".sst");
   REQUIRE_FALSE(tables.empty());
-  auto good = read(tables[0]);
+  auto good = file_contents(tables[0]);
   for (auto part : {0.1, 0.5, 0.9}) {
     auto bad = good;
     auto at = static_cast<size_t>(part * double(bad.size()));

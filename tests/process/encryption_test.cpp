@@ -3,6 +3,8 @@
 
 #include "tests/support/broker.hpp"
 
+#include "tests/support/file_contents.hpp"
+
 #include <catch2/catch.hpp>
 
 #include <filesystem>
@@ -23,9 +25,7 @@ size_t files_with(const std::string& directory, const std::string& text) {
   for (auto& entry : std::filesystem::recursive_directory_iterator{directory}) {
     if (!entry.is_regular_file())
       continue;
-    std::ifstream in{entry.path(), std::ios::binary};
-    std::string content{std::istreambuf_iterator<char>{in}, {}};
-    out += content.find(text) != std::string::npos;
+    out += file_contents(entry.path()).find(text) != std::string::npos;
   }
   return out;
 }
