@@ -1,8 +1,6 @@
 queen_library(queen_actors LIBS queen_raft CAF::core absl::time)
-queen_unit(queen_actors node COLD node)
-queen_unit(queen_actors archive COLD node/archive node/history)
-queen_unit(queen_actors domain domain protocol runtime flow node/admission)
-queen_unit(queen_actors delivery consumer_group lease partition)
-queen_unit(queen_actors transactions transaction kv timer_wheel janitor dead_letter)
+queen_unit(queen_actors node COLD node query diagnostics)
+queen_unit(queen_actors domain domain protocol runtime flow kv node/admission)
+queen_unit(queen_actors participants consumer_group lease partition transaction
+  timer_wheel janitor dead_letter)
 queen_unit(queen_actors replication replication)
-queen_unit(queen_actors queries COLD query diagnostics)

@@ -4,13 +4,13 @@ queen_library(queen_net
   EXCLUDE daemon/allocator.cpp daemon/queend.cpp daemon/queen_docs.cpp
   LIBS queen_actors Boost::url OpenSSL::SSL spdlog::spdlog ZLIB::ZLIB
     ${PROMETHEUS_LIBRARY} ${ZSTD_LIBRARY})
-queen_unit(queen_net api api)
+queen_unit(queen_net api api gateway metrics scheduler)
 queen_unit(queen_net api_admin COLD api/cluster api/dead_letters api/groups api/queues
-  api/jobs api/openapi)
-queen_unit(queen_net api_reports COLD api/analytics api/diagnostics)
-queen_unit(queen_net gateway gateway metrics scheduler)
+  api/jobs api/openapi api/analytics api/diagnostics)
+# It shares a file-local name with api/analytics.
+queen_unit(queen_net api api/queues/depth.cpp)
 queen_unit(queen_net daemon COLD daemon)
-queen_unit(queen_net peer peer auth)
+queen_unit(queen_net connections http peer auth)
 
 add_executable(queend daemon/queend.cpp daemon/allocator.cpp)
 target_link_libraries(queend PRIVATE queen_net)

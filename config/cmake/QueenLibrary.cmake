@@ -62,8 +62,8 @@ function(queen_unity_build target)
 endfunction()
 
 # queen_unit(<target> <name> [COLD] <path>...): compiles the given folders and files
-# as one unit, whatever an earlier call said about them. Each unit spends about eight
-# seconds on headers, and should stay under a minute so that an edit rebuilds quickly.
+# as one unit, whatever an earlier call said about them. Each unit spends over ten seconds
+# on headers and their templates, and should stay under two minutes so that an edit rebuilds soon.
 # COLD marks code off the request path, which a Quick build optimizes less.
 function(queen_unit target name)
   cmake_parse_arguments(UNIT COLD "" "" ${ARGN})

@@ -2,6 +2,7 @@ find_package(yaml-cpp REQUIRED)
 add_compile_options($<$<CONFIG:Quick>:-Og>)
 queen_library(queen_ctl EXCLUDE queenctl.cpp
   LIBS queen_client queen_config queen_persistence yaml-cpp absl::time absl::strings Boost::url)
+queen_unit(queen_ctl ctl .)
 
 # The outbox commands embed their SQL script, and load libpq at run time.
 file(READ outbox/schema.sql schema_sql)

@@ -1,6 +1,7 @@
 # The client library, which queenctl uses too. It links no library of the broker,
 # so that it can be installed by itself, and compiles its own copy of the JSON scanner.
 queen_library(queen_client)
+queen_unit(queen_client client .)
 target_sources(queen_client PRIVATE ${QUEEN_JSON_SCANNER})
 queen_unit(queen_client json_scanner ${QUEEN_JSON_SCANNER})
 target_compile_options(queen_client PRIVATE $<$<CONFIG:Quick>:-Og>)
