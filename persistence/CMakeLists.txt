@@ -14,8 +14,3 @@ endif()
 queen_unit(queen_persistence persistence .)
 # A unit of its own, or queenctl would contain RocksDB.
 queen_unit(queen_persistence store store)
-# Each boot scans the unused part of a segment. Below -O3, TSan checks every byte separately.
-if(QUEEN_SANITIZE MATCHES thread)
-  set_source_files_properties(log/segment.cpp PROPERTIES
-    SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O3)
-endif()
