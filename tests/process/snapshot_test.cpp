@@ -149,6 +149,8 @@ private:
 class load : public domain::reply_port {
 public:
   load(cluster& on, raft::node_id door) : on_(on), door_(door) {
+    while (digits_.size() < 64 * payload_bytes)
+      digits_ += fmt::format("{:016x}", environment_.random());
     for (size_t i = 0; i < clients; ++i)
       next(i);
   }
@@ -202,11 +204,9 @@ public:
 
 private:
   void next(size_t client) {
-    // Not to be packed by RocksDB.
-    std::string text(payload_bytes, '"');
-    for (size_t i = 1; i + 9 < text.size(); i += 8)
-      fmt::format_to(text.data() + i, "{:08x}",
-                     static_cast<uint32_t>(environment_.random()));
+    auto text = digits_.substr(
+      environment_.random() % (digits_.size() - payload_bytes), payload_bytes);
+    text.front() = text.back() = '"';
     domain::transaction push;
     push.request_id = environment_.new_uuid();
     push.tenant = domain::default_tenant();
@@ -234,6 +234,8 @@ private:
   cluster& on_;
   const raft::node_id door_;
   net::system_environment environment_;
+  // Payloads are cut from this random text, so that they compress poorly.
+  std::string digits_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::map<size_t, steady::time_point> sent_;
