@@ -7,9 +7,12 @@ if(CCACHE)
     GLIBC_TUNABLES=glibc.malloc.hugetlb=1 CCACHE_NOHASHDIR=1
     CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
 endif()
-# A merged unit takes over 1 GiB to compile, so many cores could exhaust the memory.
+# A merged unit takes over 2 GiB to compile, so many cores could exhaust the memory.
 cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
-math(EXPR compilers_max "(${memory_mib} + 2047) / 2048")
+math(EXPR compilers_max "${memory_mib} / 2560")
+if(compilers_max EQUAL 0)
+  set(compilers_max 1)
+endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers_max})
 set(CMAKE_JOB_POOL_COMPILE compilers)
 find_program(MOLD mold)
