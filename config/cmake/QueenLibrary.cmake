@@ -112,7 +112,7 @@ endfunction()
 function(queen_test_run name)
   cmake_parse_arguments(T "" "" "COMMAND;LABELS;ENVIRONMENT" ${ARGN})
   add_test(NAME ${name} COMMAND ${T_COMMAND})
-  set(seconds_max 1500) # four suites share two cores
+  set(seconds_max 1500) # six suites share two cores
   if(QUEEN_SANITIZE)
     set(seconds_max 3600) # the simulator runs more than ten times slower
   endif()

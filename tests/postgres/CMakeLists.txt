@@ -19,6 +19,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   set_tests_properties(postgres_sdk postgres_sdk_crashes PROPERTIES LABELS sdk
     TIMEOUT 3600 FIXTURES_REQUIRED sdk_typescript_tree ENVIRONMENT
     "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${tree}")
+  set_tests_properties(postgres_sdk PROPERTIES COST 100) # too long to start last
   add_test(NAME postgres_sdk_lint COMMAND ${suite}/lint ${tree}/net/sdk/typescript)
   set_tests_properties(postgres_sdk_lint PROPERTIES LABELS lint
     FIXTURES_REQUIRED sdk_typescript_tree)
