@@ -34,7 +34,7 @@ public:
 
   // -- consumer side ----------------------------------------------------------
 
-  /// A connection is established. Frames put before this were dropped.
+  /// A connection is being established. Frames put before this were dropped.
   void open();
   void close();
   /// Takes about `bytes` of frames, and at least one if any are queued.

@@ -108,6 +108,8 @@ asio::awaitable<result<peer_hello>> peer_connection::meet(raft::node_id whom) {
   if (other->from != whom)
     co_return error{errc::damaged,
                     "the peer is node " + std::to_string(other->from)};
+  if (before_proof_)
+    before_proof_();
   auto known = prove(options_.token, side::dialer, mine, *theirs);
   auto proof = co_await ask(frame_kind::proof, known, frame_kind::proof);
   if (!proof)

@@ -62,6 +62,11 @@ public:
   /// Who the other side is, once it has proved that it knows the token. A
   /// dialer says whom it means.
   asio::awaitable<result<peer_hello>> introduce(side as, raft::node_id to);
+  /// A dialer calls this before it sends its proof. From then on, the other
+  /// side may consider the connection established.
+  void before_proof(std::function<void()> call) {
+    before_proof_ = std::move(call);
+  }
 
   /// What to send next; empty for nothing yet.
   using source = std::function<std::vector<std::string>()>;
@@ -103,6 +108,7 @@ private:
   std::vector<char> buffer_;
   std::string_view unread_; // in buffer_
   std::string why_;
+  std::function<void()> before_proof_;
   int silent_beats_ = 0;
   bool introduced_ = false;
   bool met_itself_ = false;

@@ -336,6 +336,9 @@ asio::awaitable<void> peer_network::keep_calling(std::shared_ptr<way> to) {
     auto since = steady_clock::now();
     auto why = co_await call(to);
     to->connection = nullptr;
+    if (auto messages = to->messages.lock())
+      messages->close();
+    lost(*to);
     if (!to->wanted())
       break;
     if (!why.empty() && to->complaint.now())
@@ -363,11 +366,15 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
   auto reached = co_await connection->reach(address, to->names);
   if (!reached)
     co_return address + ": " + reached.reason().detail;
+  // The peer repeats its open requests as soon as it has the proof, and does so
+  // on its own connection. Their responses wait here until it is authenticated.
+  connection->before_proof([queue = to->messages] {
+    if (auto messages = queue.lock())
+      messages->open();
+  });
   auto who = co_await connection->introduce(side::dialer, to->to);
   if (!who)
     co_return address + ": " + who.reason().detail;
-  if (auto messages = to->messages.lock())
-    messages->open();
   to->complaint.reset();
   spdlog::info("connected to node {} at {}", to->to, address);
   to->told = true;
@@ -385,9 +392,6 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
     tell_.alive(id, told);
   };
   auto why = co_await connection->carry(next, refuse, alive);
-  if (auto messages = to->messages.lock())
-    messages->close();
-  lost(*to);
   co_return address + ": " + why;
 }
 

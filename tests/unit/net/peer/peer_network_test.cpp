@@ -145,6 +145,50 @@ struct stranger {
   }
 };
 
+/// Node 2, which node 1 dials. It reads and writes only when told to.
+class scripted_peer {
+public:
+  raft::member member() const {
+    const auto port = acceptor_.local_endpoint().port();
+    return {true, "127.0.0.1:" + std::to_string(port), ""};
+  }
+  /// Performs the handshake, except for its last frame.
+  void accept() {
+    connection_.emplace(acceptor_);
+    const auto theirs = next_body(), mine = encode(make_hello(2, 1, ""));
+    connection_->send(frame_of(frame_kind::hello, mine));
+    REQUIRE(next_body() == prove("the token", side::dialer, theirs, mine));
+    proof_ = prove("the token", side::acceptor, theirs, mine);
+  }
+  void send_proof() { connection_->send(frame_of(frame_kind::proof, proof_)); }
+  actors::peer_message next_message() {
+    auto message = actors::decode_peer_message(
+      std::make_shared<const std::string>(next_body()));
+    REQUIRE(message);
+    return std::move(*message);
+  }
+
+private:
+  std::string next_body() {
+    for (;;) {
+      while (auto frame = frames_.take(unread_))
+        if (frame->kind != frame_kind::alive)
+          return std::move(frame->body);
+      REQUIRE_FALSE(frames_.broken());
+      unread_ = {buffer_.data(),
+                 connection_->socket.read_some(asio::buffer(buffer_))};
+    }
+  }
+
+  asio::io_context io_;
+  tcp::acceptor acceptor_{io_, {asio::ip::address_v4::loopback(), 0}};
+  std::optional<stranger> connection_;
+  frame_reader frames_{1 << 20};
+  std::string buffer_ = std::string(1 << 20, '\0');
+  std::string_view unread_;
+  std::string proof_;
+};
+
 } // namespace
 
 TEST_CASE("messages arrive once and in order, both ways") {
@@ -259,36 +303,34 @@ TEST_CASE("strangers are thrown out, and the others notice nothing") {
   CHECK(one.wait_calls(1) == numbers(1));
 }
 
+TEST_CASE("no message is dropped once the peer has accepted the connection") {
+  station one{options_of(1)};
+  scripted_peer two;
+  caf::actor_system_config config;
+  caf::actor_system system{config};
+  auto link = one.network.link_to(system, 2, two.member());
+  two.accept();
+  // The peer's repeated request has overtaken its proof; this is the response.
+  caf::scoped_actor self{system};
+  self->request(link, caf::infinite, call(1))
+    .receive([] {}, [](caf::error&) { FAIL("the link is gone"); });
+  two.send_proof();
+  one.wait_connected(2, 1);
+  caf::anon_send(link, call(2));
+  const auto first = two.next_message();
+  CHECK(std::get<actors::forwarded_cancel>(first.body).request_id == 1);
+}
+
 TEST_CASE("a node that does not read costs raft's messages, and no others") {
   auto options = options_of(1);
   options.waiting.raft_bytes = 1 << 20;
   station one{options};
-  asio::io_context io;
-  tcp::acceptor at{io, {asio::ip::address_v4::loopback(), 0}};
+  scripted_peer two;
   caf::actor_system_config config;
   caf::actor_system system{config};
-  auto link = one.network.link_to(
-    system, 2,
-    {true, "127.0.0.1:" + std::to_string(at.local_endpoint().port()), ""});
-
-  // Node 2, by hand: it introduces itself and then does not read.
-  stranger two{at};
-  frame_reader frames{1 << 20};
-  std::string buffer(1 << 20, '\0');
-  std::string_view unread;
-  auto next = [&] {
-    for (;;) {
-      if (auto frame = frames.take(unread))
-        return *frame;
-      REQUIRE_FALSE(frames.broken());
-      unread = {buffer.data(), two.socket.read_some(asio::buffer(buffer))};
-    }
-  };
-  auto theirs = next().body, mine = encode(make_hello(2, 1, ""));
-  two.send(frame_of(frame_kind::hello, mine));
-  REQUIRE(next().body == prove("the token", side::dialer, theirs, mine));
-  two.send(frame_of(frame_kind::proof,
-                    prove("the token", side::acceptor, theirs, mine)));
+  auto link = one.network.link_to(system, 2, two.member());
+  two.accept();
+  two.send_proof();
   one.wait_connected(2, 1);
 
   // Far more than the kernel's buffers take.
@@ -308,19 +350,14 @@ TEST_CASE("a node that does not read costs raft's messages, and no others") {
   std::vector<uint64_t> calls;
   uint64_t appends = 0, last_append = 0;
   while (calls.size() < rounds || last_append + 1 < rounds) {
-    auto frame = next();
-    if (frame.kind == frame_kind::alive)
-      continue;
-    auto peer_message = actors::decode_peer_message(
-      std::make_shared<const std::string>(std::move(frame.body)));
-    REQUIRE(peer_message);
+    auto peer_message = two.next_message();
     if (auto forget =
-          std::get_if<actors::forwarded_cancel>(&peer_message->body)) {
+          std::get_if<actors::forwarded_cancel>(&peer_message.body)) {
       calls.push_back(forget->request_id);
       continue;
     }
     auto& append = std::get<raft::append_request>(
-      std::get<actors::raft_message>(peer_message->body).body.body);
+      std::get<actors::raft_message>(peer_message.body).body.body);
     ++appends;
     last_append = append.commit;
   }
