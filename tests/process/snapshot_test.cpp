@@ -314,6 +314,9 @@ TEST_CASE("a node that was away over several checkpoints needs no snapshot") {
       all.node(leader).transfer_leaderships();
     return all.leader() == 1;
   });
+  // A node that missed the first election is silent for a while, and the log on
+  // disk cannot serve a member that has no entry.
+  wait_for("the first entry", [&] { return all.applied(3) > 0; });
   load writers{all, 1};
   wait_for("some entries", [&] { return all.applied(3) > 10; });
   all.stop(3);
