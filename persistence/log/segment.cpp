@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstring>
 
+#include <boost/endian/conversion.hpp>
 #include <fmt/format.h>
 #include <xxhash.h>
 
@@ -36,8 +37,14 @@ error damaged(const std::string& name, uint64_t position,
 // Whether a good record of this incarnation lies anywhere behind the end:
 // told apart by its incarnation first, since that is cheap to look for.
 void look_behind(std::string_view bytes, uint64_t from, segment_scan& scan) {
-  for (auto at = from; at + record_header_bytes <= bytes.size(); at += 8) {
-    if (get_field(bytes, at + 8, 8) != scan.header.incarnation)
+  // Every boot searches up to a whole segment, so this compares whole words.
+  const auto wanted = boost::endian::native_to_little(scan.header.incarnation);
+  const auto* const data = bytes.data();
+  const auto size = bytes.size();
+  for (auto at = from; at + record_header_bytes <= size; at += 8) {
+    uint64_t incarnation = 0;
+    std::memcpy(&incarnation, data + at + 8, sizeof incarnation);
+    if (incarnation != wanted)
       continue;
     auto record = parse_record(bytes.substr(at), scan.header.incarnation);
     if (record.state != record_state::good)
