@@ -17,7 +17,7 @@ direct_receiver* direct_dispatch_table::find_idle(caf::actor_id id) const {
   auto receiver = find(id);
   if (!receiver && all_lanes_->single_threaded)
     for (auto& lane : all_lanes_->lanes)
-      if ((receiver = lane.find(id)))
+      if (&lane != this && (receiver = lane.find(id)))
         break;
   if (!receiver || direct_receiver::depth_ == direct_receiver::depth_max)
     return nullptr;

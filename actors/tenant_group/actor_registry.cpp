@@ -52,7 +52,7 @@ actor_registry::find_or_spawn(Table& table, const std::string& key, Spawn spawn,
     directory_.partitions_by_id[entry.id] = &entry;
   entities_.enforce_budget(
     [this](auto* victim) { evict_participant(*victim); });
-  __builtin_prefetch(entities_.next_victim());
+  prefetch_bytes(entities_.next_victim(), sizeof(actor_binding));
   return entry;
 }
 
