@@ -7,8 +7,6 @@ queen_library(queen_net
 queen_unit(queen_net api api gateway metrics scheduler)
 queen_unit(queen_net api_admin COLD api/cluster api/dead_letters api/groups api/queues
   api/jobs api/openapi api/analytics api/diagnostics)
-# It shares a file-local name with api/analytics.
-queen_unit(queen_net api api/queues/depth.cpp)
 queen_unit(queen_net daemon COLD daemon)
 queen_unit(queen_net connections http peer auth)
 

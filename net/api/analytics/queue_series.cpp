@@ -4,6 +4,7 @@
 #include "actors/node/node.hpp"
 #include "actors/query/positions.hpp"
 #include "net/api/analytics/gather_history.hpp"
+#include "net/api/queue_not_found.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/commit_latency.hpp"
 
@@ -24,10 +25,6 @@ bool queue_exists(const node_services& services, const domain::uuid& tenant,
   return queries::queue_named(services.node.store(services.group_of(tenant)),
                               tenant, queue)
     .has_value();
-}
-
-http_response queue_not_found(const std::string& name) {
-  return error_response(errc::not_found, "no queue is named " + name);
 }
 
 /// Renders a route's response from the gathered history.

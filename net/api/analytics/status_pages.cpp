@@ -7,6 +7,7 @@
 #include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
+#include "net/api/queue_not_found.hpp"
 #include "net/api/queues/configure.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/backlog_scan.hpp"
@@ -146,7 +147,7 @@ parsed<local_query> show_queue_status(const request_context& request,
                                       domain::time_us now) {
     auto queue = queries::queue_named(store, tenant, name);
     if (!queue)
-      return error_response(errc::not_found, "no queue is named " + name);
+      return queue_not_found(name);
     const auto depths = queries::depth_of(store, now, *queue, std::nullopt,
                                           {0, partitions ? partitions_max : 0});
     const auto sum = queries::queue_view{store, now, *queue}.totals();

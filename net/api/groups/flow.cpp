@@ -5,6 +5,7 @@
 #include "net/api/approximate.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/messages/pop.hpp"
+#include "net/api/queue_not_found.hpp"
 #include "net/api/route.hpp"
 
 #include <algorithm>
@@ -228,8 +229,7 @@ template <class Command>
 http_response render_flow(const Command& command,
                           const domain::flow_reply& reply) {
   if (!reply.queue_exists)
-    return error_response(errc::not_found,
-                          "no queue is named " + command.queue);
+    return queue_not_found(command.queue);
   json_writer out;
   out.begin_object()
     .boolean("success", true)

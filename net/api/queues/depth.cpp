@@ -7,6 +7,7 @@
 #include "net/api/analytics/gather_history.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/list_page.hpp"
+#include "net/api/queue_not_found.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"
 
@@ -23,10 +24,6 @@ namespace queries = actors::queries;
 using domain::queue_record;
 
 constexpr size_t listed_max = 1000;
-
-http_response queue_not_found(const std::string& name) {
-  return error_response(errc::not_found, "no queue is named " + name);
-}
 
 http_response
 write_depth(const queue_record& queue, const std::optional<std::string>& group,

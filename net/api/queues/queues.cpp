@@ -8,6 +8,7 @@
 #include "actors/runtime/environment.hpp"
 #include "net/api/approximate.hpp"
 #include "net/api/list_page.hpp"
+#include "net/api/queue_not_found.hpp"
 #include "net/api/queues/configure.hpp"
 #include "net/api/response_cache.hpp"
 #include "net/api/route.hpp"
@@ -189,7 +190,7 @@ http_response render_queue(const persistence::store& store, domain::time_us now,
                            const domain::describe_queue_reply& reply,
                            uint64_t default_retry_delay_ms) {
   if (!reply.queue)
-    return error_response(errc::not_found, "no queue is named " + name);
+    return queue_not_found(name);
   auto summary = *reply.queue;
   auto local = read_local_counts(store, now, summary);
   json_writer out{1024 + summary.detail.size() * 320};
