@@ -8,6 +8,15 @@ target_link_libraries(catch_main PUBLIC Catch2::Catch2WithMain queen_options)
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
   target_include_directories(catch_main PUBLIC support/catch2_v3)
 endif()
+add_library(optimized_string STATIC support/optimized_string.cpp)
+target_link_libraries(optimized_string PRIVATE queen_options)
+target_compile_options(optimized_string PRIVATE -O2)
+if(CMAKE_BUILD_TYPE STREQUAL Quick)
+  target_link_libraries(catch_main INTERFACE optimized_string)
+  target_compile_options(optimized_string INTERFACE
+    "SHELL:-include ${CMAKE_CURRENT_SOURCE_DIR}/support/optimized_string.hpp"
+    $<$<CXX_COMPILER_ID:GNU>:-ffold-simple-inlines>)
+endif()
 add_subdirectory(support)
 # A command prefix for suites that start many nodes and do not test the disk.
 set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)

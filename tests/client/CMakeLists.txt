@@ -13,8 +13,6 @@ queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   81fff62/api_test.cpp
   9f6035b/api_test.cpp
   LIBS queen_ctl LABELS unit client)
-queen_test(client_calls SOURCES failover_test.cpp
-  LIBS client_parts queen_client LABELS client)
 queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp resource_commands_test.cpp
   tls_test.cpp cluster_test.cpp admin_commands_test.cpp
   token_commands_test.cpp
@@ -22,7 +20,7 @@ queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp r
 queen_test_run(client_tool_production COMMAND client_tool LABELS client process
   ENVIRONMENT QUEEN_TEST_PROFILE=production)
 queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
-  terminal_test.cpp interrupt_test.cpp
+  terminal_test.cpp interrupt_test.cpp failover_test.cpp
   LIBS client_parts queen_ctl LABELS client)
 
 # Whole processes, driven from Python.

@@ -11,17 +11,12 @@ queen_unity_build(sim_checkers)
 queen_test(sim_checkers_test SOURCES ${checker_tests} LIBS sim_checkers
   LABELS sim)
 
-file(GLOB workloads CONFIGURE_DEPENDS workloads/*.cpp)
-add_library(sim_workloads STATIC ${workloads})
-queen_unity_build(sim_workloads)
-target_link_libraries(sim_workloads PUBLIC sim_checkers queen_options CAF::core)
-
-file(GLOB world CONFIGURE_DEPENDS *.cpp)
+file(GLOB world CONFIGURE_DEPENDS *.cpp workloads/*.cpp)
 list(FILTER world EXCLUDE REGEX "(_test|queen_sim)\\.cpp$")
 add_library(sim_world STATIC ${world})
 queen_unity_build(sim_world)
-target_link_libraries(sim_world PUBLIC sim_workloads queen_actors test_storage)
-target_link_libraries(sim_workloads PUBLIC sim_world)
+queen_unit(sim_world world ${world})
+target_link_libraries(sim_world PUBLIC sim_checkers queen_actors test_storage)
 # See held_mutexes.hpp.
 target_link_options(sim_world PUBLIC
   LINKER:--wrap=pthread_mutex_lock,--wrap=pthread_mutex_trylock,--wrap=pthread_mutex_unlock)

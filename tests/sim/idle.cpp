@@ -7,7 +7,7 @@ namespace queen::sim {
 namespace {
 
 constexpr int pops = 20;
-constexpr uint32_t waits_ms = 10'000;
+constexpr uint32_t idle_poll_ms = 10'000;
 constexpr int64_t settled_us = 2 * second, watched_us = 5 * second;
 // Per node and second: heartbeats and periodic checks.
 constexpr uint64_t activations_max = 300;
@@ -18,7 +18,7 @@ client pop_empty_queue(world& cluster, int number) {
   request.tenant = domain::default_tenant();
   request.queue = "nothing." + std::to_string(number);
   request.wait = true;
-  request.timeout_ms = waits_ms;
+  request.timeout_ms = idle_poll_ms;
   co_await cluster.ask(std::move(request));
 }
 
@@ -32,7 +32,7 @@ complaints check_idle(world& cluster) {
   cluster.run_until(cluster.now_us() + watched_us);
   auto per_second = (cluster.turns() - before) / cluster.nodes() /
                     static_cast<uint64_t>(watched_us / second);
-  cluster.run_until(cluster.now_us() + int64_t{waits_ms} * 1000);
+  cluster.run_until(cluster.now_us() + int64_t{idle_poll_ms} * 1000);
   if (per_second <= activations_max)
     return {};
   return {"a node takes " + std::to_string(per_second) +

@@ -45,8 +45,8 @@ void each_key(const persistence::store& store, const std::string& prefix,
     visit(rows->key());
 }
 
-std::vector<domain::command> deletions(world& cluster,
-                                       const persistence::store& store) {
+std::vector<domain::command>
+deletion_commands(world& cluster, const persistence::store& store) {
   std::vector<domain::command> out;
   each_key(store, domain::key::all_queues(), [&](std::string_view key) {
     domain::delete_queue request;
@@ -77,7 +77,8 @@ complaints check_leftovers(world& cluster) {
   for (int round = 0; round < 2; ++round) {
     for (uint32_t group = 0; group < cluster.groups(); ++group)
       if (auto leader = cluster.leader_of(group))
-        for (auto& request : deletions(cluster, leader->node()->store(group)))
+        for (auto& request :
+             deletion_commands(cluster, leader->node()->store(group)))
           cluster.insist(request);
     cluster.run_until(cluster.now_us() + 5 * second);
   }

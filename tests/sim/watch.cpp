@@ -93,6 +93,8 @@ complaints watch::ran_twice(group& in, const raft::append_request& m) {
   complaints out;
   auto term = m.before_term;
   auto upto = std::min(m.before_index, m.commit);
+  if (upto <= in.looked_at)
+    return out; // nothing has been committed since the last look
   for (auto at = m.before_index; at > in.looked_at; --at) {
     auto entry = in.entries.find({at, term});
     if (entry == in.entries.end())

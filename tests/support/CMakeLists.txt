@@ -1,7 +1,7 @@
 # What tests of several layers share; catch_main is apart, it holds a main.
 add_library(test_support STATIC binary_body.cpp http_client.cpp tokens.cpp)
 target_link_libraries(test_support PUBLIC queen_options Boost::headers OpenSSL::Crypto
-  ${ZSTD_LIBRARY})
+  ${ZSTD_LIBRARY} optimized_string)
 queen_unity_build(test_support)
 
 # A store and a disk in memory, for unit tests and the simulator.

@@ -4,6 +4,8 @@
 
 #include <catch2/catch.hpp>
 
+namespace frame_fuzz_test {
+
 using namespace queen;
 using namespace queen::net;
 
@@ -45,3 +47,5 @@ TEST_CASE("whatever comes for a hello is read or refused") {
   REQUIRE(read > 10'000);
   REQUIRE(read < 200'000);
 }
+
+} // namespace frame_fuzz_test

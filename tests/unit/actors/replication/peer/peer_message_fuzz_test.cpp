@@ -4,6 +4,8 @@
 
 #include <catch2/catch.hpp>
 
+namespace peer_message_fuzz_test {
+
 using namespace queen;
 
 TEST_CASE("a corrupted peer message is decoded or rejected") {
@@ -22,3 +24,5 @@ TEST_CASE("a corrupted peer message is decoded or rejected") {
   REQUIRE(decoded > tries / 10);
   REQUIRE(decoded < tries);
 }
+
+} // namespace peer_message_fuzz_test

@@ -1,0 +1,3 @@
+#include "tests/support/optimized_string.hpp"
+
+template class std::basic_string<char>;
