@@ -62,8 +62,8 @@ public:
   /// Who the other side is, once it has proved that it knows the token. A
   /// dialer says whom it means.
   asio::awaitable<result<peer_hello>> introduce(side as, raft::node_id to);
-  /// A dialer calls this before it sends its proof. From then on, the other
-  /// side may consider the connection established.
+  /// Sets a callback that runs just before a dialer sends its proof. From then
+  /// on, the other side may consider the connection established.
   void before_proof(std::function<void()> call) {
     before_proof_ = std::move(call);
   }

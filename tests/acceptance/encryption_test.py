@@ -120,7 +120,10 @@ def store_from_snapshot(node):
     eventually(learner.health)
     member = {"id": 2, "raft": raft, "http": http}
     node.wait_until_healthy().api("system/raft/membership/learners", member)
-    eventually(lambda: "has a copy of this node" in node.process.output.read_text())
+    try:
+        eventually(lambda: "has a copy of this node" in node.process.output.read_text())
+    finally:
+        print(node.process.output.read_text())  # pytest shows it only after a failure
     learner.wait_until_healthy().stop()
     return max(pathlib.Path(learner.settings["QUEEN_RAFT_DIR"]).glob("group-0.*"))
 

@@ -161,6 +161,11 @@ public:
     proof_ = prove("the token", side::acceptor, theirs, mine);
   }
   void send_proof() { connection_->send(frame_of(frame_kind::proof, proof_)); }
+  /// Returns what arrives until the dialer closes the connection.
+  std::string send_wrong_proof() {
+    connection_->send(frame_of(frame_kind::proof, "wrong"));
+    return std::string{unread_} + connection_->read_until_closed();
+  }
   actors::peer_message next_message() {
     auto message = actors::decode_peer_message(
       std::make_shared<const std::string>(next_body()));
@@ -303,7 +308,7 @@ TEST_CASE("strangers are thrown out, and the others notice nothing") {
   CHECK(one.wait_calls(1) == numbers(1));
 }
 
-TEST_CASE("no message is dropped once the peer has accepted the connection") {
+TEST_CASE("a message that is posted after the proof awaits the peer's proof") {
   station one{options_of(1)};
   scripted_peer two;
   caf::actor_system_config config;
@@ -314,11 +319,18 @@ TEST_CASE("no message is dropped once the peer has accepted the connection") {
   caf::scoped_actor self{system};
   self->request(link, caf::infinite, call(1))
     .receive([] {}, [](caf::error&) { FAIL("the link is gone"); });
+  uint64_t expected = 1;
+  SECTION("and is sent if that is right") {}
+  SECTION("and is dropped if that is wrong") {
+    CHECK(two.send_wrong_proof().empty());
+    two.accept();
+    expected = 2;
+  }
   two.send_proof();
   one.wait_connected(2, 1);
   caf::anon_send(link, call(2));
   const auto first = two.next_message();
-  CHECK(std::get<actors::forwarded_cancel>(first.body).request_id == 1);
+  CHECK(std::get<actors::forwarded_cancel>(first.body).request_id == expected);
 }
 
 TEST_CASE("a node that does not read costs raft's messages, and no others") {
