@@ -123,7 +123,7 @@ def test_a_snapshot_waits_for_the_space_to_flush(processes):
     learner = member(2, wait=False, QUEEN_RAFT_JOIN="true")
     eventually(learner.health)
     raft, http = (f"127.0.0.1:{port}" for port in addresses[2])
-    leader.api("system/raft/membership/learners", {"id": 2, "raft": raft, "http": http})
+    leader.add_learner({"id": 2, "raft": raft, "http": http})
     leader.wait_for_log("for a flush")
     assert len(leader.pop("q", batch=2, autoAck="true")) == 2
     leader.set("disk_full", 0)

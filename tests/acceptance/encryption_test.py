@@ -119,7 +119,7 @@ def store_from_snapshot(node):
     learner = Broker(node.processes, wait=False, QUEEN_ENCRYPTION_KEY=OLD_KEY, **settings)
     eventually(learner.health)
     member = {"id": 2, "raft": raft, "http": http}
-    node.wait_until_healthy().api("system/raft/membership/learners", member)
+    node.wait_until_healthy().add_learner(member)
     try:
         eventually(lambda: "has a copy of this node" in node.process.output.read_text())
     finally:

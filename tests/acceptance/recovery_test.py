@@ -35,7 +35,7 @@ def test_a_node_that_was_added_later_recovers_with_its_settings(processes):
     added = Broker(processes, wait=False, PORT=ports[1], QUEEN_RAFT_NODE_ID="2", **joining)
     eventually(added.health)
     learner = {"id": 2, "raft": raft[1], "http": f"127.0.0.1:{ports[1]}"}
-    first.api("system/raft/membership/learners", learner)
+    first.add_learner(learner)
     first.push("q", PAYLOADS)
     wait_until_applied([first, added.wait_until_healthy()])
     first.kill()

@@ -62,6 +62,16 @@ class Broker(Node):
         """The partitions that have messages for the group, and what holds each back."""
         return self.api(f"pop/queue/{queue}", consumerGroup=group, explain="true")["partitions"]
 
+    def add_learner(self, member: Json) -> None:
+        """Waits for an earlier membership change, such as that of a forced recovery."""
+
+        def is_added() -> bool:
+            status, response = self.request("POST", "system/raft/membership/learners", member)
+            assert status == 200 or response["code"] == "change_in_progress", response
+            return status == 200
+
+        eventually(is_added, "the learner is added")
+
     def advance(self, millis: int) -> Any:
         """Needs QUEEN_CLOCK=manual."""
         return self.api("admin/clock", {"advanceMs": millis})
