@@ -120,10 +120,7 @@ def store_from_snapshot(node):
     eventually(learner.health)
     member = {"id": 2, "raft": raft, "http": http}
     node.wait_until_healthy().add_learner(member)
-    try:
-        eventually(lambda: "has a copy of this node" in node.process.output.read_text())
-    finally:
-        print(node.process.output.read_text())  # pytest shows it only after a failure
+    node.wait_for_log("has a copy of this node")
     learner.wait_until_healthy().stop()
     return max(pathlib.Path(learner.settings["QUEEN_RAFT_DIR"]).glob("group-0.*"))
 

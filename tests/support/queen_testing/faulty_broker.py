@@ -29,9 +29,6 @@ class FaultyBroker(Broker):
         with open(self.directory / "machine", "r+b") as machine:
             os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * FIELDS.index(field))
 
-    def wait_for_log(self, text: str) -> None:
-        eventually(lambda: text in self.process.output.read_text(), f"the node logs {text!r}")
-
     def wait_for_ticks(self) -> None:
         """Until the work that the node does once a second has run."""
         uptime = self.metric("queen_uptime_seconds")

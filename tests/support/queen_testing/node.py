@@ -104,6 +104,14 @@ class Node:
         self.connection.close()
         return self
 
+    def wait_for_log(self, text: str) -> None:
+        """Needs `quiet`."""
+        try:
+            eventually(lambda: text in self.process.output.read_text(), f"the node logs {text!r}")
+        except AssertionError as timeout:
+            timeout.add_note(self.process.output.read_text()[-4000:])
+            raise
+
     def disk_mib(self, folder: str = ".") -> float:
         """The allocated space of the data directory, or of a folder in it."""
         return sum(file.st_blocks for file in self._files(f"{folder}/**/*")) * 512 / MIB
