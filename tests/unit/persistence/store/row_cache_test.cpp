@@ -54,6 +54,9 @@ TEST_CASE("a range that meets a table of the cache leaves nothing in it") {
 // Against a map, in all sizes: what is found is the newest, and the newest rows
 // that fit are found.
 TEST_CASE("a row cache never gives an old row, whatever makes room", "[long]") {
+  std::vector<std::string> keys(40);
+  for (size_t i = 0; i < keys.size(); ++i)
+    keys[i] = "k" + std::to_string(i);
   for (uint32_t seed = 0; seed < 200; ++seed) {
     CAPTURE(seed);
     std::minstd_rand any{seed};
@@ -61,7 +64,7 @@ TEST_CASE("a row cache never gives an old row, whatever makes room", "[long]") {
     row_cache cache{bytes_max, "k"};
     std::map<std::string, std::string> truth;
     for (int step = 0; step < 2'000; ++step) {
-      auto key = "k" + std::to_string(any() % 40);
+      const auto& key = keys[any() % keys.size()];
       auto what = any() % 20;
       if (what == 0) {
         truth.erase(key);
@@ -77,12 +80,11 @@ TEST_CASE("a row cache never gives an old row, whatever makes room", "[long]") {
         if (4 + key.size() + value.size() <= bytes_max)
           REQUIRE(text(cache.find(key)) == value);
       }
-      for (auto& [k, v] : truth)
+      for (const auto& k : keys)
         if (auto found = cache.find(k))
-          REQUIRE(*found == v);
-      for (int i = 0; i < 40; ++i)
-        if (auto k = "k" + std::to_string(i); !truth.contains(k))
-          REQUIRE_FALSE(cache.find(k));
+          if (auto row = truth.find(k);
+              row == truth.end() || row->second != *found)
+            FAIL(k << " has an old row at step " << step);
     }
     CHECK(cache.size() <= truth.size());
   }
