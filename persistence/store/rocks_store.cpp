@@ -3,6 +3,7 @@
 #include "config/ensure.hpp"
 #include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/read_cancellation.hpp"
+#include "persistence/store/rocks/rocks_checkpoint.hpp"
 #include "persistence/store/rocks/rocks_database.hpp"
 #include "persistence/store/rocks/rocks_keys.hpp"
 #include "persistence/store/rocks/rocks_manifest.hpp"
@@ -13,7 +14,6 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/perf_level.h>
-#include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/write_batch.h>
 
 #include <filesystem>
@@ -273,13 +273,7 @@ public:
   result<void> checkpoint(const std::string& directory) override {
     const auto db = now();
     TRY(db->flush());
-    rocksdb::Checkpoint* made = nullptr;
-    auto status = rocksdb::Checkpoint::Create(db->get(), &made);
-    const std::unique_ptr<rocksdb::Checkpoint> checkpoint{made};
-    // No second flush: the copy has the state of the one above.
-    if (status.ok())
-      status = checkpoint->CreateCheckpoint(directory,
-                                            /*log_size_for_flush=*/UINT64_MAX);
+    const auto status = create_rocks_checkpoint(*db->get(), directory);
     // A target that exists is the caller's directory, not a damaged store.
     if (!status.ok() && status.IsInvalidArgument())
       return error{errc::io_failed, directory + ": " + status.ToString()};

@@ -10,11 +10,12 @@
 
 namespace store_test {
 
-inline std::unique_ptr<rocksdb::DB>
-open_database(const std::string& directory) {
+inline std::unique_ptr<rocksdb::DB> open_database(
+  const std::string& directory,
+  std::vector<std::shared_ptr<rocksdb::EventListener>> listeners = {}) {
   rocksdb::DB* opened = nullptr;
-  const auto options =
-    rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
+  auto options = rocks_options(make_shared_resources(8 << 20, 32 << 20, 300));
+  options.listeners = std::move(listeners);
   REQUIRE(rocksdb::DB::Open(options, directory, &opened).ok());
   return std::unique_ptr<rocksdb::DB>{opened};
 }
