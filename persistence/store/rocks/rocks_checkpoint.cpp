@@ -78,7 +78,7 @@ rocksdb::Status create_rocks_checkpoint(rocksdb::DB& db,
                                         const std::string& directory) {
   database_without_wal source{db};
   rocksdb::Checkpoint* created = nullptr;
-  const auto status = rocksdb::Checkpoint::Create(&source, &created);
+  auto status = rocksdb::Checkpoint::Create(&source, &created);
   const std::unique_ptr<rocksdb::Checkpoint> checkpoint{created};
   if (!status.ok())
     return status;
