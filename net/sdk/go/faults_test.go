@@ -64,6 +64,26 @@ func TestAPushAndAWaitingPopLeaveAFrozenNodeBeforeTheirTimeout(t *testing.T) {
 	equal(t, polls.Load(), 1)
 }
 
+func TestAPopReturnsTheBatchThatCrossedItsCancellation(t *testing.T) {
+	t.Parallel()
+	b := start(t)
+	pushJSON(b, "input", "1")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	client := withFaultyNode(t, b, func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Get("wait") != "true" {
+			return false
+		}
+		httputil.NewSingleHostReverseProxy(must(url.Parse(b.URL))).ServeHTTP(httptest.NewRecorder(), r)
+		cancel()
+		<-r.Context().Done()
+		panic(http.ErrAbortHandler)
+	})
+	messages, err := input.Pop(ctx, client, queen.PopOptions{Wait: time.Minute})
+	is(t, err, nil)
+	is(t, client.Ack(t.Context(), messages[0].Delivery, nil), nil)
+}
+
 func TestAStepLeavesANodeWhoseDiskIsFull(t *testing.T) {
 	t.Parallel()
 	b := start(t)

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const recoveryTimeout = 2 * time.Second
+
 // PopOptions selects the messages of [Queue.Pop]. A zero field leaves the broker's default.
 type PopOptions struct {
 	Group string
@@ -39,6 +41,9 @@ func (o PopOptions) subscription() parameters {
 //
 // The payloads are left for [Queue.Decode], because an ack also completes the earlier messages of
 // its partition: the caller must see a message that does not decode, and decide on it.
+//
+// When the context ends, Pop asks the broker for a batch that was already on its way, and returns
+// it. If the node does not respond, that takes two seconds.
 func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) ([]Message[json.RawMessage], error) {
 	lease, leaseErr := toUnitsOrZero("PopOptions.Lease", options.Lease, time.Second)
 	wait, waitErr := toUnitsOrZero("PopOptions.Wait", options.Wait, time.Millisecond)
@@ -61,6 +66,19 @@ func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) (
 
 func popRequest(queue string, query parameters, wait time.Duration) *request {
 	return &request{method: "GET", path: route("pop", "queue", queue), query: query, wait: wait, popName: newID(), mayBeEmpty: true}
+}
+
+// recoverBatch repeats a cancelled pop without waiting, and reports whether it now has messages.
+// A response that crossed the cancellation would otherwise hold its lease until it expires.
+func (c *Client) recoverBatch(cancelled context.Context, r *request) bool {
+	leased, isPop := r.result.(*batch)
+	if !isPop || c.requests.ctx.Err() != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(cancelled), recoveryTimeout)
+	defer cancel()
+	r.query["wait"], r.wait = false, 0
+	return c.attempt(ctx, r.node, r, nil, false) == nil && len(leased.Messages) > 0
 }
 
 func hasMessages(b *batch) bool { return b.Messages != nil }

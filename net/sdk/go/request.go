@@ -89,6 +89,9 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		refresh = !refresh && response != nil && response.Status == 401 && c.config.token != nil
 		switch {
 		case ctx.Err() != nil:
+			if r.uncertain && c.recoverBatch(ctx, r) {
+				return nil
+			}
 			return contextError(ctx)
 		case err == errMoved:
 			plan.node = c.router.first(time.Now())

@@ -1,7 +1,7 @@
 """Stopping a worker, signals, and the health of a worker."""
 
 import pytest
-from harness.proxy import foreign, is_commit, on_first
+from harness.proxy import DROP, foreign, is_commit, on_first
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, eventually
 
@@ -40,6 +40,23 @@ def test_a_batch_that_arrives_with_a_commit_after_the_stop_is_handed_back(
     gate.open()
     worker.run.wait()
     assert (worker.reported("committed"), pending(broker, queue)) == ([0], [("ready", 1)])
+
+
+def test_a_batch_whose_response_crosses_the_stop_is_handed_back(sdk, broker, proxy, queue, gate):
+    def withhold_response(request):
+        broker.push(queue, ["late"])
+        request.forward()
+        gate.hold()
+        return DROP
+
+    proxy.rule = on_first(lambda request: "wait=true" in request.target, withhold_response)
+    worker = sdk.worker(queue, lambda message, step: None, concurrency=1, graceMs=3600_000)
+    gate.wait_for_arrivals()
+    assert pending(broker, queue) == [("leased", 1)]
+    worker.begin_stop()
+    worker.run.wait()
+    gate.open()
+    assert (worker.reported("committed"), pending(broker, queue)) == ([], [("ready", 1)])
 
 
 def test_after_grace_a_handler_is_aborted_and_spends_no_retry(sdk, broker, queue, counter):

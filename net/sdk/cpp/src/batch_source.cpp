@@ -77,6 +77,9 @@ http::response send_named_pop(worker_context& worker, channel& connection,
   auto first = send(!worker.in_outage());
   if (!is_transient(first))
     return first;
+  // A response that crossed the stop would hold its lease until it expires.
+  if (worker.stopping && first.was_interrupted)
+    return send(false);
   const milliseconds pause{connection.server_count() == 1 ? 100 : 0};
   if (!sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
     return first;

@@ -214,8 +214,7 @@ func (c *connection) isOpen() bool {
 }
 
 // interrupt ends the exchange in progress. After both directions are shut down, Linux still returns
-// the bytes that it has acknowledged, and resets the connection when more arrive. The broker
-// releases the lease of an unacknowledged response, so either side ends up responsible for it.
+// the bytes that it has acknowledged, and resets the connection when more arrive.
 func (c *connection) interrupt(drain bool) {
 	if !drain {
 		c.tcp.SetDeadline(time.Now())

@@ -3,6 +3,8 @@
 import random
 import time
 from collections.abc import Awaitable
+from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from .. import codec, wire
@@ -26,6 +28,7 @@ from .slots import Slots
 from .suspects import suspect_gate
 
 _LONG_POLL_MS = 20_000
+_RECOVERY_SECONDS = 2
 _BLOCKED_SECONDS = 0.5
 
 
@@ -122,6 +125,10 @@ class Poller:
         with suspect_gate.popping():
             try:
                 body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
+            except Aborted:
+                if request.attempts.in_doubt:
+                    await self._recover_batch(parameters, name)
+                raise
             except HttpError as error:
                 if not (error.code == "cluster_version" and needs_steps):
                     raise
@@ -132,6 +139,15 @@ class Poller:
                 await self._dispatch(body, name.requested_at)
         self.subscribed = True
         context.contacted.set()
+
+    async def _recover_batch(self, parameters: codec.JsonObject, name: PopName) -> None:
+        """A response that crossed the stop would hold its lease until it expires."""
+        context = self._context
+        repeat = pop_request(context.options.queue.name, None, parameters | {"wait": False}, name)
+        repeat = replace(repeat, timeout_seconds=_RECOVERY_SECONDS)
+        with suppress(QueenError):  # A stop does not wait for the end of an outage.
+            if body := (await context.send(repeat, SINGLE_ATTEMPT, context.give_up)).body:
+                await self._dispatch(body, name.requested_at)
 
     async def _dispatch(self, body: bytes, requested_at: float) -> None:
         context = self._context

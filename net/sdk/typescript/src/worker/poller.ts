@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { newPopName, type PopName } from '../client/pop-name.js'
 import { hasCode, toError } from '../errors.js'
 import { route } from '../http/path.js'
+import type { Request } from '../http/transport.js'
 import { type Batch, type NextPop, supportsSteps } from './batch.js'
 import { maxPartitionsPerPop, type WorkerSettings } from './options.js'
 import { quarantine } from './quarantine.js'
@@ -26,6 +27,7 @@ interface Reservation {
 }
 
 const longPollMillis = 30_000
+const recoveryMillis = 2000
 /** How long pops take single messages after `popSingly`. */
 const singlePopMillis = 60_000
 /** How long format level 7 is not tried again after a cluster has refused it. */
@@ -163,30 +165,50 @@ export class Poller {
   async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {
     const usesSteps = this.brokerHasSteps
     const query = { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis }
+    const request: Request = {
+      method: 'GET',
+      path: route`/pop/queue/${this.queue}`,
+      query,
+      headers: name,
+      waitMillis: longPollMillis,
+      expects: 'messages',
+      signal: this.stopping,
+      drainOnAbort: true,
+      // A pop that does not wait shows at once that an outage has ended.
+      onRetry: () => (query.wait = false),
+      followsLeader: true,
+    }
     this.#openPops++
     try {
-      const batch = await this.session.send<Batch | undefined>({
-        method: 'GET',
-        path: route`/pop/queue/${this.queue}`,
-        query,
-        headers: name,
-        waitMillis: longPollMillis,
-        expects: 'messages',
-        signal: this.stopping,
-        drainOnAbort: true,
-        // A pop that does not wait shows at once that an outage has ended.
-        onRetry: () => (query.wait = false),
-        followsLeader: true,
-      })
+      const batch = await this.session.send<Batch | undefined>(request)
       this.subscribed = true
       return batch
     } catch (error) {
+      if (this.stopping.aborted && query.wait) return await this.#recoverBatch(request)
       // A node that is held below level 7 can still report `retryCount`.
       if (!usesSteps || !hasCode(error, 'cluster_version')) throw error
       this.#noStepsUntil = performance.now() + noStepsMillis
       return undefined
     } finally {
       this.#openPops--
+    }
+  }
+
+  /** A response that crossed the stop would hold its lease until it expires. */
+  async #recoverBatch(pop: Request): Promise<Batch | undefined> {
+    const attempt = new AbortController()
+    const timer = setTimeout(() => attempt.abort(), recoveryMillis)
+    try {
+      return await this.session.send({
+        ...pop,
+        query: { ...pop.query, wait: false },
+        signal: attempt.signal,
+        drainOnAbort: false,
+        // A stop does not wait for the end of an outage.
+        onRetry: () => attempt.abort(),
+      })
+    } finally {
+      clearTimeout(timer)
     }
   }
 
