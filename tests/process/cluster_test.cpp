@@ -229,11 +229,12 @@ TEST_CASE("clocks that jump by minutes end no lease, no key and no delay") {
     REQUIRE(nodes.node(leader).terminate() == 0);
     auto other = nodes.node(leader % 3 + 1).connect();
     // Whatever is due by now has fired when this one has.
-    REQUIRE(committed(other.post("/api/v1/transaction", R"({
-      "timers":[{"op":"schedule","queue":"soon","timerKey":"t",
-                 "delayMs":1,"payload":"eyJ4IjoxfQ=="}]})")));
-    CHECK(other.get("/api/v1/pop/queue/soon?wait=true&autoAck=true").status ==
-          200);
+    const auto soon = "soon" + std::to_string(ahead);
+    const auto timer = R"({"timers":[{"op":"schedule","timerKey":"t",
+      "delayMs":1,"payload":"eyJ4IjoxfQ==","queue":")" +
+                       soon + "\"}]}";
+    REQUIRE(committed(other.post("/api/v1/transaction", timer)));
+    CHECK(other.get("/api/v1/pop/queue/" + soon + "?wait=true").status == 200);
     CHECK(other.get("/api/v1/pop/queue/later").status == 204);
     CHECK(other.get("/api/v1/pop/queue/q").status == 204);
     CHECK(other.get("/api/v1/kv/n/k").json()["found"].GetBool());

@@ -164,6 +164,9 @@ TEST_CASE("under preemption no wake-up is lost, and no read is stale or torn") {
   // An election would wake every waiter.
   preempted_cluster nodes{GENERATE(1, 3), {{"QUEEN_RAFT_ELECTION_MS", "3000"}}};
   INFO(nodes.size() << " nodes");
+  // So would the transfer to the preferred node, and it can lose the batch of
+  // an autoAck pop.
+  REQUIRE(eventually([&] { return nodes.leader() == 1; }));
   check_wake_ups(nodes);
   check_reads(nodes);
   CHECK(nodes.node(1).machine().preemptions.load() > 0);
