@@ -42,8 +42,8 @@ func (o PopOptions) subscription() parameters {
 // The payloads are left for [Queue.Decode], because an ack also completes the earlier messages of
 // its partition: the caller must see a message that does not decode, and decide on it.
 //
-// When the context ends, Pop asks the broker for a batch that was already on its way, and returns
-// it. If the node does not respond, that takes two seconds.
+// When the context ends, Pop spends up to two seconds on a last request, because a batch may be on
+// its way. It can therefore still return messages, whose acks need a live context.
 func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) ([]Message[json.RawMessage], error) {
 	lease, leaseErr := toUnitsOrZero("PopOptions.Lease", options.Lease, time.Second)
 	wait, waitErr := toUnitsOrZero("PopOptions.Wait", options.Wait, time.Millisecond)
@@ -78,7 +78,12 @@ func (c *Client) recoverBatch(cancelled context.Context, r *request) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(cancelled), recoveryTimeout)
 	defer cancel()
 	r.query["wait"], r.wait = false, 0
-	return c.attempt(ctx, r.node, r, nil, false) == nil && len(leased.Messages) > 0
+	for i := 0; i < len(c.nodes) && ctx.Err() == nil; i++ {
+		if c.attempt(ctx, (r.node+i)%len(c.nodes), r, nil, false) == nil {
+			return len(leased.Messages) > 0
+		}
+	}
+	return false
 }
 
 func hasMessages(b *batch) bool { return b.Messages != nil }

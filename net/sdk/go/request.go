@@ -66,6 +66,9 @@ func (c *Client) send(ctx context.Context, r *request) error {
 		}
 	}
 	err = c.retry(ctx, r, body)
+	if err != nil && r.uncertain && ctx.Err() != nil && c.recoverBatch(ctx, r) {
+		return nil
+	}
 	if err != nil && r.writes && r.uncertain {
 		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
@@ -89,9 +92,6 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		refresh = !refresh && response != nil && response.Status == 401 && c.config.token != nil
 		switch {
 		case ctx.Err() != nil:
-			if r.uncertain && c.recoverBatch(ctx, r) {
-				return nil
-			}
 			return contextError(ctx)
 		case err == errMoved:
 			plan.node = c.router.first(time.Now())

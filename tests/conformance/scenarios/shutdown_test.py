@@ -1,7 +1,7 @@
 """Stopping a worker, signals, and the health of a worker."""
 
 import pytest
-from harness.proxy import DROP, foreign, is_commit, on_first
+from harness.proxy import DROP, foreign, is_commit, is_pop, on_first
 from harness.sdk import defined
 from harness.waiting import DEADLINE_S, eventually
 
@@ -56,6 +56,20 @@ def test_a_batch_whose_response_crosses_the_stop_is_handed_back(sdk, broker, pro
     worker.begin_stop()
     worker.run.wait()
     gate.open()
+    assert (worker.reported("committed"), pending(broker, queue)) == ([], [("ready", 1)])
+
+
+def test_a_stop_between_the_attempts_of_a_pop_hands_back_its_batch(sdk, broker, proxy, queue):
+    def lose_batch(request):
+        request.forward()
+        return foreign(429).with_headers({"Retry-After": 30}) if proxy.count("pop") > 1 else DROP
+
+    broker.push(queue, ["lost"])
+    proxy.rule = on_first(is_pop, lose_batch, count=2)
+    worker = sdk.worker(queue, lambda message, step: None, concurrency=1, graceMs=3600_000)
+    eventually(lambda: proxy.count("pop") == 2 and not proxy.open_pops())
+    worker.begin_stop()
+    worker.run.wait()
     assert (worker.reported("committed"), pending(broker, queue)) == ([], [("ready", 1)])
 
 

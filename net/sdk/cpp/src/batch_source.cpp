@@ -74,16 +74,16 @@ http::response send_named_pop(worker_context& worker, channel& connection,
                        });
   };
   // A long poll could not tell that an outage has ended.
-  auto first = send(!worker.in_outage());
-  if (!is_transient(first))
-    return first;
-  // A response that crossed the stop would hold its lease until it expires.
-  if (worker.stopping && first.was_interrupted)
-    return send(false);
+  auto response = send(!worker.in_outage());
   const milliseconds pause{connection.server_count() == 1 ? 100 : 0};
-  if (!sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
-    return first;
-  return send(false);
+  if (is_transient(response) &&
+      sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
+    response = send(false);
+  // A response that crossed the stop would hold its lease until it expires.
+  for (auto left = connection.server_count();
+       left > 0 && worker.stopping && is_transient(response); --left)
+    response = send(false);
+  return response;
 }
 
 /// Only one batch gets each marker, because its step probably sets it.

@@ -62,6 +62,12 @@ class Poller:
 
     async def run(self) -> None:
         """Survives every outage, and raises only for faults of configuration."""
+        with suppress(Aborted):
+            await self._poll_until_stopped()
+        if self._unanswered_pop:
+            await self._recover_batch(self._unanswered_pop)
+
+    async def _poll_until_stopped(self) -> None:
         context, wake = self._context, self.slots.changed.set
         failures = 0
         with context.stopping.listening(wake), suspect_gate.listening(wake):
@@ -125,10 +131,6 @@ class Poller:
         with suspect_gate.popping():
             try:
                 body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
-            except Aborted:
-                if request.attempts.in_doubt:
-                    await self._recover_batch(parameters, name)
-                raise
             except HttpError as error:
                 if not (error.code == "cluster_version" and needs_steps):
                     raise
@@ -140,12 +142,12 @@ class Poller:
         self.subscribed = True
         context.contacted.set()
 
-    async def _recover_batch(self, parameters: codec.JsonObject, name: PopName) -> None:
+    async def _recover_batch(self, name: PopName) -> None:
         """A response that crossed the stop would hold its lease until it expires."""
-        context = self._context
-        repeat = pop_request(context.options.queue.name, None, parameters | {"wait": False}, name)
+        context, parameters = self._context, self._pop_parameters(1) | {"wait": False}
+        repeat = pop_request(context.options.queue.name, None, parameters, name, of_worker=True)
         repeat = replace(repeat, timeout_seconds=_RECOVERY_SECONDS)
-        with suppress(QueenError):  # A stop does not wait for the end of an outage.
+        with suppress(QueenError, ValueError):  # A stop does not wait for the end of an outage.
             if body := (await context.send(repeat, SINGLE_ATTEMPT, context.give_up)).body:
                 await self._dispatch(body, name.requested_at)
 

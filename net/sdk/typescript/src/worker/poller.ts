@@ -184,7 +184,7 @@ export class Poller {
       this.subscribed = true
       return batch
     } catch (error) {
-      if (this.stopping.aborted && query.wait) return await this.#recoverBatch(request)
+      if (this.stopping.aborted) return await this.#recoverBatch(request)
       // A node that is held below level 7 can still report `retryCount`.
       if (!usesSteps || !hasCode(error, 'cluster_version')) throw error
       this.#noStepsUntil = performance.now() + noStepsMillis
@@ -197,6 +197,7 @@ export class Poller {
   /** A response that crossed the stop would hold its lease until it expires. */
   async #recoverBatch(pop: Request): Promise<Batch | undefined> {
     const attempt = new AbortController()
+    let nodesLeft = this.session.transport.settings.urls.length
     const timer = setTimeout(() => attempt.abort(), recoveryMillis)
     try {
       return await this.session.send({
@@ -205,7 +206,9 @@ export class Poller {
         signal: attempt.signal,
         drainOnAbort: false,
         // A stop does not wait for the end of an outage.
-        onRetry: () => attempt.abort(),
+        onRetry: () => {
+          if (--nodesLeft === 0) attempt.abort()
+        },
       })
     } finally {
       clearTimeout(timer)
