@@ -604,9 +604,7 @@ std::string execute(json_view command, step* current) {
   return "null";
 }
 
-} // namespace
-
-int main() {
+void read_commands() {
   for (std::string line; std::getline(std::cin, line);) {
     if (auto call = json_view{line}["in"]; !call.is_null())
       calls[call]->post(line);
@@ -615,5 +613,13 @@ int main() {
         execute_and_reply(json_view{line}, nullptr);
       }}.detach();
   }
+}
+
+} // namespace
+
+int main() {
+  // Signals go to the main thread, and TSan defers their handlers while a
+  // thread reads.
+  std::thread{read_commands}.join();
   std::_Exit(0); // commands that are still running use the registries
 }
