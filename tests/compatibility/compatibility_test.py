@@ -1,5 +1,6 @@
 """This build against what each frozen release stored, returned and documented."""
 
+import gzip
 import json
 import os
 
@@ -61,7 +62,7 @@ def test_data_of_the_release_gives_the_responses_of_the_release(queend, release,
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_openapi_document_keeps_everything_of_the_release(release):
-    released = json.loads((ROOT / release / "openapi.json").read_text())
+    released = json.loads(gzip.decompress((ROOT / release / "openapi.json.gz").read_bytes()))
     current = json.loads((ROOT / "../../docs/openapi.json").read_text())
     assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS.get(release, [])
 
