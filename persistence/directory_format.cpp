@@ -72,11 +72,11 @@ pending_join parse_join(std::string_view text) {
 /// reader that we do not know, so the file is corrupt if it names one of ours,
 /// or none as at level 1.
 bool is_corrupt_level(uint64_t level, std::string_view reader) {
-  static_assert(newest_level < 10, "a level is assumed to be a single digit");
+  static_assert(newest_level < 100, "a level is assumed to have two digits");
   bool known_reader = reader.empty();
   for (auto known = first_level; known <= newest_level; ++known)
     known_reader = known_reader || reader == version_reading(known);
-  return level < 10 && known_reader;
+  return level < 100 && known_reader;
 }
 
 } // namespace

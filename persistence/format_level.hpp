@@ -15,13 +15,14 @@ using format_level = uint8_t;
 
 inline constexpr format_level first_level = 1;
 /// The highest level that this version can read and write.
-inline constexpr format_level newest_level = 9;
+inline constexpr format_level newest_level = 10;
 
 /// The oldest queend that reads `level`, which must not exceed `newest_level`.
 constexpr const char* version_reading(format_level level) {
-  constexpr const char* versions[] = {"0.1.0", "0.1.0", "0.2.0", "0.3.0", // 0-3
-                                      "0.4.0", "0.5.0", "0.6.0", "0.8.0", // 4-7
-                                      "0.9.0", "0.10.0"};
+  constexpr const char* versions[] = {
+    "0.1.0", "0.1.0",  "0.2.0", "0.3.0", // 0-3
+    "0.4.0", "0.5.0",  "0.6.0", "0.8.0", // 4-7
+    "0.9.0", "0.10.0", "0.11.0"};
   return versions[level];
 }
 

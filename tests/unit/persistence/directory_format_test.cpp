@@ -127,9 +127,9 @@ TEST_CASE("another number of groups in the settings is not corruption") {
 
 TEST_CASE("a newer level is never reported as corrupt") {
   directory data;
-  for (const auto* text : {"queen 10\ngroups 1\nreader 0.11.0\n",
-                           "queen 10\ngroups 1\nreader 0.10.1\n",
-                           "queen 10\nreader 1.0.0\n", "queen 12\n"}) {
+  for (const auto* text : {"queen 11\ngroups 1\nreader 0.12.0\n",
+                           "queen 11\ngroups 1\nreader 0.11.1\n",
+                           "queen 11\nreader 1.0.0\n", "queen 120\n"}) {
     data.write(text);
     CHECK(data.format.load().reason().code == errc::format_newer);
   }
