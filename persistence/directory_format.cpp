@@ -73,7 +73,7 @@ pending_join parse_join(std::string_view text) {
 /// or none as at level 1.
 bool is_corrupt_level(uint64_t level, std::string_view reader) {
   static_assert(newest_level < 100, "a level is assumed to have two digits");
-  bool known_reader = reader.empty();
+  bool known_reader = reader.empty() && level < 10;
   for (auto known = first_level; known <= newest_level; ++known)
     known_reader = known_reader || reader == version_reading(known);
   return level < 100 && known_reader;

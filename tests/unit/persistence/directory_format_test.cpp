@@ -129,7 +129,7 @@ TEST_CASE("a newer level is never reported as corrupt") {
   directory data;
   for (const auto* text : {"queen 11\ngroups 1\nreader 0.12.0\n",
                            "queen 11\ngroups 1\nreader 0.11.1\n",
-                           "queen 11\nreader 1.0.0\n", "queen 120\n"}) {
+                           "queen 11\nreader 1.0.0\n", "queen 12\n"}) {
     data.write(text);
     CHECK(data.format.load().reason().code == errc::format_newer);
   }
