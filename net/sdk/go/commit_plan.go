@@ -176,19 +176,27 @@ func (uncertain) isCommitResult()   {}
 func (scopeDenied) isCommitResult() {}
 
 func (p *commitPlan) classify(v *verdict) commitResult {
+	if v.Success {
+		return committed{v}
+	}
+	cause := p.causeOf(v)
+	_, conflicts := cause.(conflict)
+	switch reactionTo(v.Reason, conflicts) {
+	case dropLease:
+		return leaseLost{v.rollback()}
+	case waitForSpace:
+		return noSpace{v}
+	case unprocessable:
+		return rejected{uncommittable{v.rollback()}}
+	}
+	return cause
+}
+
+// causeOf names the operation whose condition failed, if one did.
+func (p *commitPlan) causeOf(v *verdict) commitResult {
 	index := v.FailedIndex - p.firstKV
 	switch guard := index - p.keyOps; {
-	case v.Success:
-		return committed{v}
-	case v.Reason == "rejected_ack":
-		return leaseLost{v.rollback()}
-	case v.Reason == "queue_full", v.Reason == "storage_full":
-		return noSpace{v}
-	case v.Reason == "internal":
-		return rejected{v.rollback()}
-	case v.Reason != "kv_precondition":
-		return rejected{uncommittable{v.rollback()}}
-	case index < 0 || index >= len(p.body.KV):
+	case v.Reason != "kv_precondition" || index < 0 || index >= len(p.body.KV):
 		return rejected{v.rollback()}
 	case guard >= len(p.guards):
 		return conflict{p.claimChecks[guard-len(p.guards)], true}

@@ -61,9 +61,15 @@ func (b backoff) after(failures int) time.Duration {
 	return time.Duration(min(float64(b.limit), float64(b.initial)*math.Pow(b.factor, float64(failures-1))))
 }
 
+const defaultJitter = 0.2
+
 // jitter shortens a delay by up to a fifth.
 func jitter(delay time.Duration) time.Duration {
-	return delay - time.Duration(rand.Float64()*float64(delay)/5)
+	return shorten(delay, defaultJitter*rand.Float64())
+}
+
+func shorten(delay time.Duration, share float64) time.Duration {
+	return delay - time.Duration(share*float64(delay))
 }
 
 // sleep reports whether the context is still live afterwards.

@@ -2,6 +2,7 @@ package queen
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,7 +55,7 @@ func newEngine(ctx context.Context, client *Client, config *workerConfig) *engin
 		fail: e.fail, wake: make(chan struct{}, 1),
 		process: func(leased *batch, partitions [][]*rawMessage) { startLease(e, leased, partitions) },
 	}
-	e.failures = failurePolicy{config: config, waits: map[string]firstFailure{}}
+	e.failures = failurePolicy{config: config, random: rand.Float64, waits: map[string]firstFailure{}}
 	e.slots = slots{semaphore: make(semaphore, config.concurrency), stopping: e.stopping}
 	return e
 }

@@ -1,15 +1,18 @@
 package queen
 
 import (
-	"cmp"
 	"errors"
 	"sync"
 	"time"
 )
 
+var defaultBackoff = backoff{time.Second, 5 * time.Minute, 2}
+
 // A failurePolicy decides the ack of a message that failed.
 type failurePolicy struct {
 	config *workerConfig
+	// random returns a number in [0, 1).
+	random func() float64
 
 	mu sync.Mutex
 	// waits holds, by partition, the first delivery that failed without spending a retry.
@@ -35,7 +38,7 @@ func (p *failurePolicy) decide(message *rawMessage, err error, queue *queueSetti
 	delays, ofQueue := p.backoff(queue)
 	decision.delay, decision.queueDelays = delays.after(message.RetryCount+1), ofQueue
 	if !ofQueue {
-		decision.delay = jitter(decision.delay)
+		decision.delay = shorten(decision.delay, defaultJitter*p.random())
 	}
 	decision.final = message.RetryCount >= queue.RetryLimit
 	return decision
@@ -58,8 +61,16 @@ func (p *failurePolicy) wait(message *rawMessage, err error, queue *queueSetting
 		first = firstFailure{message.ID, message.DeliveryAttempt}
 		p.waits[message.PartitionID] = first
 	}
-	delays, _ := p.backoff(queue)
-	return outcome{status: ackRetry, err: err, delay: jitter(delays.after(message.DeliveryAttempt - first.attempt + 1))}
+	delays, ofQueue := p.backoff(queue)
+	share := defaultJitter
+	if ofQueue && delays.after(1) == 0 {
+		// Endless retries on a queue without delays would be a tight loop.
+		delays = defaultBackoff
+	} else if ofQueue {
+		share = queue.RetryJitter
+	}
+	delay := delays.after(message.DeliveryAttempt - first.attempt + 1)
+	return outcome{status: ackRetry, err: err, delay: shorten(delay, share*p.random())}
 }
 
 func (p *failurePolicy) backoff(queue *queueSettings) (delays backoff, ofQueue bool) {
@@ -67,8 +78,34 @@ func (p *failurePolicy) backoff(queue *queueSettings) (delays backoff, ofQueue b
 	case p.config.backoff != nil:
 		return *p.config.backoff, false
 	case p.config.queueBackoff || queue.RetryDelay > 0 && (queue.Unordered || queue.RetryBackoff > 1):
-		limit := cmp.Or(time.Duration(queue.RetryDelayMax)*time.Millisecond, maxRetryDelay)
+		limit := time.Duration(queue.RetryDelayMax) * time.Millisecond
 		return backoff{time.Duration(queue.RetryDelay) * time.Millisecond, limit, max(1, queue.RetryBackoff)}, true
 	}
-	return backoff{time.Second, 5 * time.Minute, 2}, false
+	return defaultBackoff, false
+}
+
+// A reaction is what a worker does when the commit of one step has rolled back.
+type reaction string
+
+const (
+	dropLease     reaction = "drop_lease"
+	waitForSpace  reaction = "wait_for_space"
+	rerunStep     reaction = "rerun"
+	failStep      reaction = "fail"
+	unprocessable reaction = "unprocessable"
+)
+
+// reactionTo takes the broker's reason, and whether another step has changed or claimed a key of this one.
+func reactionTo(reason string, conflicts bool) reaction {
+	switch {
+	case reason == "rejected_ack":
+		return dropLease
+	case reason == "queue_full", reason == "storage_full":
+		return waitForSpace
+	case reason == "kv_precondition" && conflicts:
+		return rerunStep
+	case reason == "kv_precondition", reason == "internal", reason == "duplicate":
+		return failStep
+	}
+	return unprocessable
 }

@@ -96,7 +96,7 @@ func (q Queue[T]) Delete(ctx context.Context, client *Client) error {
 type queueSettings struct {
 	RetryLimit, DeliveryLimit                      int
 	RetryDelay, RetryDelayMax                      int64
-	RetryBackoff                                   float64
+	RetryBackoff, RetryJitter                      float64
 	Unordered, DeadLetterQueue, DLQAfterMaxRetries bool
 }
 

@@ -58,12 +58,8 @@ std::optional<ack_options> batch_run::call_handler(step_context& context) {
       worker_.handle(input, current);
     });
     return std::nullopt;
-  } catch (const non_retryable&) {
-    return ack_options{ack_status::dlq, describe_exception()};
-  } catch (const retry_after& request) {
-    return ack_options{ack_status::retry, describe_exception(), request.delay};
   } catch (...) {
-    return worker_.failures(input).failed(input, describe_exception());
+    return worker_.failures(input).thrown(input, std::current_exception());
   }
 }
 

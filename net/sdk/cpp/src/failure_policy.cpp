@@ -1,6 +1,6 @@
 #include "net/sdk/cpp/src/failure_policy.hpp"
 
-#include "net/sdk/cpp/src/channel.hpp"
+#include "net/sdk/cpp/src/error_text.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -16,30 +16,29 @@ double number_or(json_view value, double absent) {
   return absent;
 }
 
-milliseconds grown_delay(milliseconds first, double factor,
-                         int64_t earlier_failures, milliseconds ceiling) {
-  auto length = static_cast<double>(first.count()) *
-                std::pow(factor, static_cast<double>(earlier_failures));
-  return length < static_cast<double>(ceiling.count())
-           ? milliseconds{static_cast<int64_t>(length)}
-           : ceiling;
+/// A delay that grows with each failure.
+struct delay_curve {
+  milliseconds first, ceiling;
+  double factor = 2;
+  double jitter = 0.2;
+
+  milliseconds after(int64_t earlier_failures, double random) const {
+    if (first.count() == 0)
+      return first;
+    const auto grown = static_cast<double>(first.count()) *
+                       std::pow(factor, static_cast<double>(earlier_failures));
+    const auto length = std::min(grown, static_cast<double>(ceiling.count()));
+    return milliseconds{std::llround(length * (1 - (jitter * random)))};
+  }
+};
+
+delay_curve worker_delays(const worker_options& options) {
+  return {options.backoff, options.backoff_max};
 }
 
-milliseconds worker_delay(const worker_options& options,
-                          int64_t earlier_failures) {
-  constexpr double jitter = 0.2;
-  return with_jitter(
-    grown_delay(options.backoff, 2, earlier_failures, options.backoff_max),
-    jitter);
-}
-
-milliseconds queue_delay(const queue_traits& traits, int64_t earlier_failures) {
-  constexpr milliseconds no_ceiling = std::chrono::hours{7 * 24};
-  auto ceiling =
-    traits.retry_delay_max.count() > 0 ? traits.retry_delay_max : no_ceiling;
-  return with_jitter(grown_delay(traits.retry_delay, traits.retry_backoff,
-                                 earlier_failures, ceiling),
-                     traits.retry_jitter);
+delay_curve queue_delays(const queue_traits& traits) {
+  return {traits.retry_delay, traits.retry_delay_max, traits.retry_backoff,
+          traits.retry_jitter};
 }
 
 int64_t spent_retries(const message& input) {
@@ -58,7 +57,8 @@ queue_traits read_queue_traits(json_view options) {
     milliseconds{options["retryDelay"].integer().value_or(0)};
   traits.retry_backoff = number_or(options["retryBackoff"], 1);
   traits.retry_delay_max =
-    milliseconds{options["retryDelayMax"].integer().value_or(0)};
+    milliseconds{options["retryDelayMax"].integer().value_or(
+      traits.retry_delay_max.count())};
   traits.retry_jitter = number_or(options["retryJitter"], 0);
   return traits;
 }
@@ -74,13 +74,26 @@ bool failure_policy::leaves_delay_to_queue() const {
            (has_default_backoff && queue_backs_off)));
 }
 
+ack_options failure_policy::thrown(const message& input,
+                                   const std::exception_ptr& cause) const {
+  try {
+    std::rethrow_exception(cause);
+  } catch (const non_retryable&) {
+    return {ack_status::dlq, describe_exception()};
+  } catch (const retry_after& request) {
+    return {ack_status::retry, describe_exception(), request.delay};
+  } catch (...) {
+    return failed(input, describe_exception());
+  }
+}
+
 ack_options failure_policy::failed(const message& input,
                                    std::string reason) const {
   if (options.retry == retry_policy::forever)
     return held(input, std::move(reason));
   ack_options ack{ack_status::failed, std::move(reason)};
   if (!leaves_delay_to_queue())
-    ack.delay = worker_delay(options, spent_retries(input));
+    ack.delay = worker_delays(options).after(spent_retries(input), random);
   return ack;
 }
 
@@ -96,14 +109,15 @@ ack_options failure_policy::held(const message& input,
   // The broker counts no `retry` acks, so deliveries stand in for failures.
   auto earlier_failures =
     std::max<int64_t>(input.delivery_attempt - first_failed_attempt, 0);
-  ack_options ack{ack_status::retry, std::move(reason)};
-  if (!leaves_delay_to_queue())
-    ack.delay = worker_delay(options, earlier_failures);
-  else if (traits.retry_delay.count() > 0)
-    ack.delay = queue_delay(traits, earlier_failures);
-  else // without any delay, the message would be retried in a tight loop
-    ack.delay = worker_delay({}, earlier_failures);
-  return ack;
+  auto delays = worker_delays(options);
+  if (leaves_delay_to_queue()) {
+    delays = queue_delays(traits);
+    // Endless retries on a queue without delays would be a tight loop.
+    if (delays.after(0, 0).count() == 0)
+      delays = worker_delays({});
+  }
+  return {ack_status::retry, std::move(reason),
+          delays.after(earlier_failures, random)};
 }
 
 bool failure_policy::dead_letters(const message& input,
@@ -111,6 +125,18 @@ bool failure_policy::dead_letters(const message& input,
   return ack.status == ack_status::dlq ||
          (ack.status == ack_status::failed &&
           spent_retries(input) >= traits.retry_limit);
+}
+
+reaction reaction_to(std::string_view reason, bool is_conflict) {
+  if (reason == "rejected_ack")
+    return reaction::drop_lease;
+  if (reason == "queue_full" || reason == "storage_full")
+    return reaction::wait_for_space;
+  if (reason == "kv_precondition")
+    return is_conflict ? reaction::rerun : reaction::fail;
+  if (reason == "internal" || reason == "duplicate")
+    return reaction::fail;
+  return reaction::unprocessable;
 }
 
 } // namespace queen::sdk

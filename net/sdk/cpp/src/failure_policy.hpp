@@ -1,4 +1,4 @@
-// The ack that a failed step gets. Pure, but for the jitter of its delay.
+// The ack of a failed step, and the reaction to a rollback, as pure functions.
 
 #pragma once
 
@@ -15,7 +15,7 @@ struct queue_traits {
   int64_t delivery_limit = 0;
   milliseconds retry_delay{0};
   double retry_backoff = 1;
-  milliseconds retry_delay_max{0}; // 0: none
+  milliseconds retry_delay_max = std::chrono::days{7};
   double retry_jitter = 0;
 };
 
@@ -28,7 +28,12 @@ struct failure_policy {
   /// The delivery of the message's first failure. Earlier ones may have been
   /// due to other messages of its partition.
   int64_t first_failed_attempt = 1;
+  /// From 0 to 1: how much of the jitter is taken off a delay.
+  double random = 0;
 
+  /// After a handler has thrown `cause`.
+  ack_options thrown(const message& input,
+                     const std::exception_ptr& cause) const;
   /// After an error that another attempt may avoid.
   ack_options failed(const message& input, std::string reason) const;
   /// After one that it cannot: a failed schema, or a step over a limit.
@@ -40,5 +45,17 @@ struct failure_policy {
 private:
   bool leaves_delay_to_queue() const;
 };
+
+/// What a worker does when the commit of one step has rolled back.
+enum class reaction : uint8_t {
+  drop_lease,
+  wait_for_space,
+  rerun,
+  fail,
+  unprocessable
+};
+
+/// `is_conflict`: another step has changed or claimed a key of this one.
+reaction reaction_to(std::string_view reason, bool is_conflict);
 
 } // namespace queen::sdk

@@ -12,14 +12,6 @@ constexpr milliseconds flush_delay{50};
 constexpr milliseconds full_queue_delay{1000};
 constexpr milliseconds claimed_row_delay{100};
 
-/// The step is malformed or over a limit.
-bool can_never_commit(const error& rejection) {
-  auto& code = rejection.code();
-  return rejection.status() == 400 || rejection.status() == 413 ||
-         code.ends_with("too_large") || code.ends_with("too_long") ||
-         code.find("too_many") != code.npos || code == "timer_horizon_exceeded";
-}
-
 /// No step of any message could commit.
 bool is_misconfiguration(const http::response& response) {
   auto code = response.is_foreign ? "" : error_of(response).code();
@@ -150,11 +142,12 @@ void ledger::flush(const std::optional<ack_options>& last_ack) {
   auto reason = fmt::format("{} ({})", rejection->what(), rejection->code());
   if (finished_.empty())
     return abandon(reason);
-  if (rejection->code() == "queue_full") // not the message's fault
+  const auto next = reaction_to(rejection->code(), false);
+  if (next == reaction::wait_for_space) // not the message's fault
     return settle_first({ack_status::retry, reason, full_queue_delay});
   discard_finished();
   auto& input = messages_[committed_];
-  fail(worker_.options.dead_letter_oversized && can_never_commit(*rejection)
+  fail(worker_.options.dead_letter_oversized && next == reaction::unprocessable
          ? worker_.failures(input).unprocessable(input, reason)
          : worker_.failures(input).failed(input, reason));
 }
@@ -243,7 +236,10 @@ std::optional<error> ledger::handle_rejection(const http::response& response,
       ack.delay = full_queue_delay;
     has_effects ? settle_first(ack) : abandon(rejection.what());
   };
-  if (rejection.code() == "rejected_ack") {
+  const auto next = reaction_to(
+    rejection.code(), lost_condition && (lost_condition->checks_read ||
+                                         lost_condition->checks_claim));
+  if (next == reaction::drop_lease) {
     abandon(rejection.what());
   } else if ((is_transient(response) && !is_queue_full(response)) ||
              (response.good() && rejection.code().empty())) {
@@ -256,8 +252,7 @@ std::optional<error> ledger::handle_rejection(const http::response& response,
   } else if (is_misconfiguration(response)) {
     worker_.fail(std::make_exception_ptr(rejection));
     hand_back();
-  } else if (lost_condition &&
-             (lost_condition->checks_read || lost_condition->checks_claim)) {
+  } else if (next == reaction::rerun) {
     resolve_conflict(lost_condition->row, lost_condition->checks_claim);
   } else {
     return rejection;

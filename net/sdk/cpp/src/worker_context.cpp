@@ -7,6 +7,8 @@
 #include <array>
 #include <utility>
 
+#include <random>
+
 namespace queen::sdk {
 
 static void count_event(worker_health& health, worker_event::kind type) {
@@ -129,7 +131,8 @@ failure_policy worker_context::failures(const message& input) {
   auto& first =
     attempts.try_emplace(input.id, input.delivery_attempt).first->second;
   first = std::min<int64_t>(first, input.delivery_attempt);
-  return {options, traits, first};
+  thread_local std::minstd_rand generator{std::random_device{}()};
+  return {options, traits, first, std::uniform_real_distribution{}(generator)};
 }
 
 bool worker_context::refresh_traits() {

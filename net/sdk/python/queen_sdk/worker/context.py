@@ -115,7 +115,7 @@ class WorkerContext:
                 raise
             self.session.logger.warning("using the last known retry_limit: %s", error)
         attempt = Attempt(position, message.delivery_attempt, message.retry_count, 0)
-        return attempt.failure > self.traits.retry_limit
+        return FailurePolicy(self.options, self.traits).is_last_failure(attempt)
 
     async def _refresh_traits(self, signal: AbortSignal) -> None:
         response = await self.send(describe_request(self.options.queue), COMMIT, signal)

@@ -88,6 +88,10 @@ class FailurePolicy:
         error = f"on_dead_letter failed: {outcome.error}"
         return Outcome("retry", error, delay_ms, outcome.exception)
 
+    def is_last_failure(self, attempt: Attempt) -> bool:
+        """Whether a `failed` ack would dead-letter the message."""
+        return attempt.failure > self.traits.retry_limit
+
     def _uses_queue_backoff(self) -> bool:
         chosen = self.options.uses_queue_backoff
         return self.traits.has_backoff if chosen is None else chosen
@@ -96,6 +100,7 @@ class FailurePolicy:
         """The delay of a `retry` ack. Each delivery since the first wait counts as a failure."""
         since = attempt.waiting_since
         failure = 1 if since is None else max(1, attempt.delivery_attempt - since + 1)
-        if self._uses_queue_backoff() and self.traits.retry_delay_ms > 0:
+        # Endless retries on a queue without delays would be a tight loop.
+        if self._uses_queue_backoff() and self.traits.delay_ms(1, 0) > 0:
             return self.traits.delay_ms(failure, attempt.random)
         return self.options.backoff.delay_ms(failure, attempt.random)

@@ -40,8 +40,9 @@ class Reaction(Enum):
     RERUN = auto()
     SPLIT = auto()
     HAND_BACK = auto()
+    WAIT_FOR_SPACE = auto()
     FAIL = auto()
-    DEAD_LETTER = auto()
+    UNPROCESSABLE = auto()
 
 
 # A step that is rejected for one of these reasons can commit unchanged once there is room.
@@ -60,7 +61,7 @@ def react(reason: str, conflict: bool, steps: int, in_doubt: bool) -> Reaction:
     if steps > 1:
         return Reaction.SPLIT
     if reason in NO_ROOM:
-        return Reaction.HAND_BACK
+        return Reaction.WAIT_FOR_SPACE
     # A lost lock, a counter at its bound or a broker fault may pass. A malformed step will not.
     transient = reason in ("kv_precondition", "internal", "duplicate", "bad_option")
-    return Reaction.FAIL if transient else Reaction.DEAD_LETTER
+    return Reaction.FAIL if transient else Reaction.UNPROCESSABLE

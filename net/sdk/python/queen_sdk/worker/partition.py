@@ -469,7 +469,7 @@ class PartitionRun:
 
 
 def _outcome_of_rejection(reaction: Reaction, rejection: Rejection) -> Outcome:
-    if reaction is Reaction.DEAD_LETTER:
+    if reaction is Reaction.UNPROCESSABLE:
         return Outcome("dlq", rejection.describe())
     if reaction is Reaction.FAIL:
         return Outcome("failed", rejection.describe())

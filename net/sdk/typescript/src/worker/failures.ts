@@ -2,24 +2,28 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
-import { backoffMillis } from '../http/retry.js'
 import type { Failure, Part } from './commit-plan.js'
 import type { KeyId } from './effects.js'
-import type { Backoff, WorkerSettings } from './options.js'
+import { toBackoff, type Backoff, type WorkerSettings } from './options.js'
 
 /** `failures` includes this one. `random` is in [0, 1), and 0 gives the delay without jitter. */
 function delayAfter(failures: number, backoff: Backoff, random: number): number {
-  const { initialMillis, maxMillis } = backoff
-  if (backoff.of === 'worker') return backoffMillis(initialMillis, maxMillis, failures, random)
+  const { initialMillis, maxMillis, factor, jitter } = backoff
   if (initialMillis === 0) return 0
-  const millis = Math.min(maxMillis, initialMillis * backoff.factor ** (failures - 1))
-  return Math.round(millis * (1 - random / 5))
+  const millis = Math.min(maxMillis, initialMillis * factor ** (failures - 1))
+  return Math.round(millis * (1 - jitter * random))
 }
+
+/** Endless retries on a queue without delays would be a tight loop, so they use the default. */
+const waitBackoff = (backoff: Backoff): Backoff =>
+  backoff.of === 'queue' && delayAfter(1, backoff, 0) === 0 ? toBackoff({}, {}) : backoff
 
 /** Decides the ack of a message that failed. */
 export class FailurePolicy {
   readonly #counts = new FailureCounts()
   readonly #waits = new FailureCounts()
+
+  constructor(private readonly random: () => number = () => Math.random()) {}
 
   /** `thrown` is true for a `NonRetryable` of the application, as opposed to one of the SDK. */
   outcomeOf(message: Message, error: Error, thrown: boolean, settings: WorkerSettings): Failure {
@@ -34,14 +38,18 @@ export class FailurePolicy {
     const { backoff, retryLimit } = settings
     const delay =
       backoff.of === 'worker'
-        ? { delayMs: delayAfter(failures, backoff, Math.random()) }
+        ? { delayMs: delayAfter(failures, backoff, this.random()) }
         : { queueDelayMs: delayAfter(failures, backoff, 0) }
     return { status: 'failed', error, final: failures > retryLimit, ...delay }
   }
 
   /** Backs off without spending a retry, so the broker does not count these failures. */
   wait(message: Message, error: Error, { backoff }: WorkerSettings): Failure {
-    const delayMs = delayAfter(this.#waits.record(message, 'failed'), backoff, Math.random())
+    const delayMs = delayAfter(
+      this.#waits.record(message, 'failed'),
+      waitBackoff(backoff),
+      this.random(),
+    )
     return { status: 'retry', error, delayMs }
   }
 }
@@ -64,25 +72,50 @@ export type Verdict = Pick<
 export const guardIndex = (verdict: Verdict, part: Part): number =>
   (verdict.failedIndex ?? -1) - part.acks.length - part.pushes.length - part.kv.length
 
+type Reaction = 'drop_lease' | 'wait_for_space' | 'rerun' | 'fail' | 'unprocessable'
+
+/** `conflict` says that another step has changed or claimed a key of this one. */
+export function reactionTo(reason: string, conflict: boolean): Reaction {
+  switch (reason) {
+    case 'rejected_ack':
+      return 'drop_lease'
+    case 'queue_full':
+    case 'storage_full':
+      return 'wait_for_space'
+    case 'kv_precondition':
+      return conflict ? 'rerun' : 'fail'
+    case 'internal':
+    case 'duplicate':
+      return 'fail'
+    default:
+      return 'unprocessable'
+  }
+}
+
 export function classifyRollback(verdict: Verdict, part: Part): Rollback {
   const { reason = 'internal', kvReason, error = reason } = verdict
-  if (reason === 'rejected_ack') return { kind: 'lost', reason: error }
-  if (reason === 'queue_full') return { kind: 'full', queue: verdict.queue! }
-  if (reason === 'internal') return { kind: 'rejected', error: new QueenError(error, reason) }
-  if (reason !== 'kv_precondition')
-    return { kind: 'rejected', error: new NonRetryable(`${reason}: ${error}`) }
   const index = guardIndex(verdict, part)
-  const lock = part.guards[index]
-  if (lock)
-    return {
-      kind: 'rejected',
-      error: new QueenError(`lock "${lock.name}" is not held`, 'LOCK_NOT_HELD'),
+  const lock = reason === 'kv_precondition' ? part.guards[index] : undefined
+  const incrFailed = kvReason === 'limit' || kvReason === 'type'
+  switch (reactionTo(reason, !lock && !incrFailed)) {
+    case 'drop_lease':
+      return { kind: 'lost', reason: error }
+    case 'wait_for_space':
+      return { kind: 'full', queue: verdict.queue! }
+    case 'rerun': {
+      const claimed = part.claimChecks[index - part.guards.length]
+      const id = claimed ?? part.kv[part.kv.length + index]?.id
+      return { kind: 'conflict', id, claimed: claimed !== undefined }
     }
-  const claimed = part.claimChecks[index - part.guards.length]
-  if (claimed !== undefined) return { kind: 'conflict', id: claimed, claimed: true }
-  if (kvReason !== 'limit' && kvReason !== 'type')
-    return { kind: 'conflict', id: part.kv[part.kv.length + index]?.id, claimed: false }
-  return { kind: 'rejected', error: new QueenError(`kv.incr() was rejected: ${kvReason}`, reason) }
+    case 'fail': {
+      const cause = lock
+        ? new QueenError(`lock "${lock.name}" is not held`, 'LOCK_NOT_HELD')
+        : new QueenError(incrFailed ? `kv.incr() was rejected: ${kvReason}` : error, reason)
+      return { kind: 'rejected', error: cause }
+    }
+    case 'unprocessable':
+      return { kind: 'rejected', error: new NonRetryable(`${reason}: ${error}`) }
+  }
 }
 
 const maxRemembered = 10_000

@@ -57,10 +57,15 @@ export interface WorkerOptions<S = undefined> {
   onEvent?: (event: WorkerEvent) => void
 }
 
-export type Backoff =
-  | { of: 'worker'; initialMillis: number; maxMillis: number }
-  /** The broker applies it to a `failed` ack, and the worker to a `retry` ack. */
-  | { of: 'queue'; initialMillis: number; maxMillis: number; factor: number }
+/** A delay that grows by `factor` with each failure. Up to the share `jitter` is taken off at random. */
+export interface Backoff {
+  /** The broker applies the queue's backoff to a `failed` ack, and the worker to a `retry` ack. */
+  of: 'worker' | 'queue'
+  initialMillis: number
+  maxMillis: number
+  factor: number
+  jitter: number
+}
 
 export const maxPartitionsPerPop = 64
 
@@ -93,7 +98,13 @@ export function toBackoff(
   const queueBacksOff = initialDelay > 0 && (queue.unordered || factor > 1)
   if (option === 'queue' || (option === undefined && queueBacksOff)) {
     const maxMillis = queue.retryDelayMax ?? maxDelayMillis
-    return { of: 'queue', initialMillis: initialDelay, maxMillis, factor }
+    return {
+      of: 'queue',
+      initialMillis: initialDelay,
+      maxMillis,
+      factor,
+      jitter: queue.retryJitter ?? 0,
+    }
   }
   const backoff = typeof option === 'string' ? { initial: option } : (option ?? {})
   rejectUnknown(backoff, ['initial', 'max'], 'backoff')
@@ -102,7 +113,7 @@ export function toBackoff(
     ? toMillis(backoff.max, 'backoff.max')
     : Math.max(initialMillis, 300_000)
   if (maxMillis > maxDelayMillis) throw new RangeError("backoff must be at most '7d'")
-  return { of: 'worker', initialMillis, maxMillis }
+  return { of: 'worker', initialMillis, maxMillis, factor: 2, jitter: 0.2 }
 }
 
 /** Some defaults depend on `queue`, the options that the broker reports. */
