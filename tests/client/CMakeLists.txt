@@ -13,6 +13,7 @@ queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   worker_tables_test.cpp
   81fff62/api_test.cpp
   9f6035b/api_test.cpp
+  764002c/api_test.cpp
   LIBS queen_ctl LABELS unit client)
 queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp resource_commands_test.cpp
   tls_test.cpp cluster_test.cpp admin_commands_test.cpp

@@ -23,7 +23,11 @@ struct release {
 };
 
 std::vector<release> releases() {
-  return {{"3afc830", 1}, {"ae4b688", 6}, {"81fff62", 7}, {"9f6035b", 8}};
+  return {{"3afc830", 1},
+          {"ae4b688", 6},
+          {"81fff62", 7},
+          {"9f6035b", 8},
+          {"764002c", 9}};
 }
 
 constexpr int built_level = queen::newest_level;
@@ -104,11 +108,12 @@ TEST_CASE("a cluster's level can be raised only when every node supports it") {
     INFO(rejected.body);
     CHECK(rejected.status == 409);
     CHECK(rejected.json()["code"] == "cluster_version");
-    CHECK(
-      nodes.node(id)
-        .connect()
-        .call_with_retry("POST", "/api/v1/admin/encryption", R"({"all":true})")
-        .json()["code"] == "cluster_version");
+    if (old.level < 9) // the level of the encryption switch
+      CHECK(nodes.node(id)
+              .connect()
+              .call_with_retry("POST", "/api/v1/admin/encryption",
+                               R"({"all":true})")
+              .json()["code"] == "cluster_version");
   }
   CHECK(stored_level(nodes.node(1)) <= old.level);
   nodes.node(3).terminate();
@@ -175,10 +180,9 @@ TEST_CASE("a cluster of a release is upgraded node by node while it serves") {
     wait_for_acknowledgements(writes, 200);
     clients.stop();
     WARN("slowest request during the upgrade: " << clients.slowest() << " ms");
-    // Sanitizers slow down every request. The bound depends on the machine, so
-    // only one upgrade checks it.
-    if (sanitizer_memory == 1 && old.level == 1)
-      CHECK(clients.slowest() < 2000);
+    // The bound holds only on an idle machine, so `verify faults` sets it.
+    if (auto bound_ms = scale("SLOWEST_MS", 0); bound_ms > 0 && old.level == 1)
+      CHECK(static_cast<uint64_t>(clients.slowest()) < bound_ms);
     INFO(clients.last_unknown());
     CHECK(writes.unknown() == 0);
   }

@@ -5,8 +5,14 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace queen::test {
+
+/// The folders of tests/compatibility, oldest first.
+inline std::vector<std::string> frozen_releases() {
+  return {"ae4b688", "81fff62", "9f6035b", "764002c"};
+}
 
 /// The path of the decompressed program. If there is none, the test process
 /// exits with status 77, which ctest reports as skipped: call it before

@@ -39,13 +39,6 @@ std::string expanded(const std::string& text) {
   return out;
 }
 
-std::string to_json(const Value& value) {
-  rapidjson::StringBuffer out;
-  rapidjson::Writer<rapidjson::StringBuffer> writer{out};
-  value.Accept(writer);
-  return out.GetString();
-}
-
 bool is_of_kind(const std::string& kind, const Value& value) {
   auto has_shape = [&](const char* shape) { // 0 a digit, x a hex digit
     if (!value.IsString() ||
@@ -80,94 +73,127 @@ bool is_of_kind(const std::string& kind, const Value& value) {
   return false;
 }
 
+enum class added_members { rejected, allowed };
+
 class comparison {
 public:
-  explicit comparison(captured_values& captured) : captured_(captured) {}
+  comparison(captured_values& captured, added_members added)
+    : captured_(captured), added_(added) {}
 
-  std::string compare(const Value& expected, const Value& actual,
-                      const std::string& path) {
-    if (expected.IsString())
-      return text(substitute(expected.GetString(), captured_), actual, path);
-    if (expected.IsObject() && actual.IsObject())
-      return object(expected, actual, path);
-    if (expected.IsArray() && actual.IsArray()) {
-      if (expected.Size() != actual.Size())
-        return differs(expected, actual, path);
-      for (rapidjson::SizeType i = 0; i < actual.Size(); ++i)
-        if (auto mismatch = compare(expected[i], actual[i],
-                                    path + "[" + std::to_string(i) + "]");
-            !mismatch.empty())
-          return mismatch;
-      return {};
-    }
-    return to_json(expected) == to_json(actual)
-             ? ""
-             : differs(expected, actual, path);
+  std::vector<mismatch> of_bodies(const std::string& expected,
+                                  const std::string& actual) && {
+    rapidjson::Document expected_json, actual_json;
+    if (expected_json.Parse(expected).HasParseError())
+      report("body", "the expectation is not valid JSON: " + expected);
+    else if (actual_json.Parse(actual).HasParseError())
+      report("body", "the response is not valid JSON: " + actual);
+    else
+      compare(expected_json, actual_json, "body");
+    return std::move(found_);
   }
 
 private:
-  static std::string differs(const Value& expected, const Value& actual,
-                             const std::string& path) {
-    return path + ": expected " + to_json(expected) + ", got " +
-           to_json(actual);
+  void report(const std::string& path, const std::string& description) {
+    found_.push_back({path, description});
   }
 
-  std::string text(const std::string& expected, const Value& actual,
-                   const std::string& path) {
+  void compare(const Value& expected, const Value& actual,
+               const std::string& path) {
+    if (expected.IsString()) {
+      auto text = substitute({expected.GetString(), expected.GetStringLength()},
+                             captured_);
+      if (!matches_text(text, actual))
+        report(path, "expected \"" + text + "\", got " + json_text_of(actual));
+    } else if (expected.IsObject() && actual.IsObject()) {
+      compare_objects(expected, actual, path);
+    } else if (expected.IsArray() && actual.IsArray() &&
+               expected.Size() == actual.Size()) {
+      for (rapidjson::SizeType i = 0; i < actual.Size(); ++i)
+        compare(expected[i], actual[i], path + "[" + std::to_string(i) + "]");
+    } else if (json_text_of(expected) != json_text_of(actual)) {
+      report(path, "expected " + json_text_of(expected) + ", got " +
+                     json_text_of(actual));
+    }
+  }
+
+  bool matches_text(const std::string& expected, const Value& actual) {
     if (expected.size() > 2 && expected.front() == '<' &&
         expected.back() == '>') {
       auto kind = expected.substr(1, expected.size() - 2);
-      std::string name;
       if (auto colon = kind.find(':'); colon != std::string::npos) {
-        name = kind.substr(colon + 1);
+        captured_[kind.substr(colon + 1)] =
+          actual.IsString() ? actual.GetString() : json_text_of(actual);
         kind.resize(colon);
       }
-      if (!is_of_kind(kind, actual))
-        return path + ": expected a " + kind + ", got " + to_json(actual);
-      if (!name.empty())
-        captured_[name] =
-          actual.IsString() ? actual.GetString() : to_json(actual);
-      return {};
+      return is_of_kind(kind, actual);
     }
-    bool same = actual.IsString() &&
-                (!expected.empty() && expected[0] == '~'
-                   ? has_prefix(actual.GetString(), expected.c_str() + 1)
-                   : expected == std::string{actual.GetString(),
-                                             actual.GetStringLength()});
-    return same
-             ? ""
-             : path + ": expected \"" + expected + "\", got " + to_json(actual);
+    if (!actual.IsString())
+      return false;
+    const std::string text{actual.GetString(), actual.GetStringLength()};
+    return expected.starts_with('~') ? text.starts_with(expected.substr(1))
+                                     : text == expected;
   }
 
-  std::string object(const Value& expected, const Value& actual,
-                     const std::string& path) {
-    bool allows_others = false;
-    for (auto& member : expected.GetObject()) {
-      std::string name = member.name.GetString();
-      if (name == "...") {
-        allows_others = true;
-        continue;
-      }
-      auto found = actual.FindMember(member.name);
-      if (found == actual.MemberEnd())
-        return path + ": no member \"" + name + "\" in " + to_json(actual);
-      if (auto mismatch =
-            compare(member.value, found->value, path + "." + name);
-          !mismatch.empty())
-        return mismatch;
+  void compare_objects(const Value& expected, const Value& actual,
+                       const std::string& path) {
+    for (auto& [name, value] : expected.GetObject()) {
+      const auto member_path = path + "." + name.GetString();
+      if (actual.HasMember(name))
+        compare(value, actual[name], member_path);
+      else if (std::string_view{name.GetString()} != "...")
+        report(member_path, "is missing in " + json_text_of(actual));
     }
-    if (!allows_others)
-      for (auto& member : actual.GetObject())
-        if (!expected.HasMember(member.name))
-          return path + ": unexpected member \"" + member.name.GetString() +
-                 "\" in " + to_json(actual);
-    return {};
+    if (added_ == added_members::allowed || expected.HasMember("..."))
+      return;
+    for (auto& member : actual.GetObject())
+      if (!expected.HasMember(member.name))
+        report(path + "." + member.name.GetString(),
+               "is unexpected in " + json_text_of(actual));
   }
 
   captured_values& captured_;
+  added_members added_;
+  std::vector<mismatch> found_;
 };
 
+std::vector<mismatch> compare_response(const exchange& step,
+                                       const api_response& response,
+                                       captured_values& captured,
+                                       added_members added) {
+  std::vector<mismatch> found;
+  auto compare = [&](const std::string& location, const std::string& expected,
+                     const std::string& actual) {
+    if (expected != actual)
+      found.push_back(
+        {location, "expected \"" + expected + "\", got \"" + actual + "\""});
+  };
+  compare("status", std::to_string(step.status),
+          std::to_string(response.status));
+  if (!found.empty())
+    return found;
+  if (step.expected.empty())
+    compare("body", "", response.body);
+  else
+    found = comparison{captured, added}.of_bodies(
+      substitute(step.expected, captured), response.body);
+  for (auto& [name, value] : step.expected_headers)
+    compare(name, value,
+            response.headers.contains(name) ? response.headers.at(name) : "");
+  return found;
+}
+
+std::string first_mismatch(const std::vector<mismatch>& found) {
+  return found.empty() ? "" : found[0].location + ": " + found[0].description;
+}
+
 } // namespace
+
+std::string json_text_of(const Value& value) {
+  rapidjson::StringBuffer out;
+  rapidjson::Writer<rapidjson::StringBuffer> writer{out};
+  value.Accept(writer);
+  return out.GetString();
+}
 
 wire_script read_script(const std::string& path) {
   std::ifstream in{path};
@@ -243,33 +269,30 @@ std::string substitute(const std::string& text,
 
 std::string difference(const std::string& expected, const std::string& actual,
                        captured_values& captured) {
-  rapidjson::Document expected_json, actual_json;
-  expected_json.Parse(expected);
-  if (expected_json.HasParseError())
-    return "the expectation is not valid JSON: " + expected;
-  actual_json.Parse(actual);
-  if (actual_json.HasParseError())
-    return "the response is not valid JSON: " + actual;
-  return comparison{captured}.compare(expected_json, actual_json, "response");
+  return first_mismatch(
+    comparison{captured, added_members::rejected}.of_bodies(expected, actual));
+}
+
+std::vector<mismatch> breaking_changes(const exchange& step,
+                                       const api_response& response,
+                                       captured_values& captured) {
+  return compare_response(step, response, captured, added_members::allowed);
+}
+
+api_response send_request(client& api, const exchange& step,
+                          const captured_values& captured) {
+  return api.call(step.method, substitute(step.path, captured),
+                  substitute(step.body, captured),
+                  substitute(step.headers, captured));
 }
 
 api_response check_exchange(client& api, const exchange& step,
                             captured_values& captured) {
-  auto response = api.call(step.method, substitute(step.path, captured),
-                           substitute(step.body, captured),
-                           substitute(step.headers, captured));
+  auto response = send_request(api, step, captured);
   INFO("line " << step.line << ": " << step.method << " " << step.path);
-  INFO("answer " << response.status << " " << response.body.substr(0, 2000));
-  CHECK(response.status == step.status);
-  for (auto& [name, value] : step.expected_headers) {
-    INFO("header " << name);
-    CHECK(response.headers[name] == value);
-  }
-  if (step.expected.empty())
-    CHECK(response.body.empty());
-  else
-    CHECK(difference(substitute(step.expected, captured), response.body,
-                     captured) == "");
+  INFO("response " << response.status << " " << response.body.substr(0, 2000));
+  CHECK(first_mismatch(compare_response(step, response, captured,
+                                        added_members::rejected)) == "");
   return response;
 }
 

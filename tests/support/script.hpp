@@ -53,6 +53,22 @@ using captured_values = std::map<std::string, std::string>;
 std::string substitute(const std::string& text,
                        const captured_values& captured);
 
+struct mismatch {
+  std::string location; // "status", a header's name, or a path from "body"
+  std::string description;
+};
+
+/// Compares as a client of an earlier release would, so the response may have
+/// members that `step` does not list.
+std::vector<mismatch> breaking_changes(const exchange& step,
+                                       const api_response& response,
+                                       captured_values& captured);
+
+api_response send_request(client& api, const exchange& step,
+                          const captured_values& captured);
+
+std::string json_text_of(const rapidjson::Value& value);
+
 /// Describes how `actual` differs from `expected`; empty if it matches.
 /// Captures the values that the expectation names.
 std::string difference(const std::string& expected, const std::string& actual,

@@ -3,11 +3,14 @@
 
 #include "tests/support/api_document.hpp"
 #include "tests/support/production.hpp"
+#include "tests/support/released.hpp"
 #include "tests/support/script.hpp"
 #include "tests/support/source_dir.hpp"
+#include "tests/wire/corrections.hpp"
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -16,30 +19,48 @@ using namespace queen::test;
 
 namespace {
 
-/// A script is stored once, with the first release that had it. One of the same
-/// name in a later directory replaces it.
-constexpr const char* script_directories[] = {
-  "/tests/compatibility/ae4b688/wire",
-  "/tests/compatibility/81fff62/wire",
-  "/tests/compatibility/9f6035b/wire",
-  "/tests/golden/v1/wire",
-};
-
-/// All scripts, or the one that QUEEN_TEST_SCRIPT names.
-std::vector<std::string> scripts() {
-  std::map<std::string, std::string> paths;
-  for (auto directory : script_directories)
-    for (auto& entry :
-         std::filesystem::directory_iterator{source_dir() + directory})
+/// The paths of each script's versions, oldest first. A version is stored once,
+/// with the first release that had it.
+std::map<std::string, std::vector<std::string>> script_versions() {
+  std::map<std::string, std::vector<std::string>> versions;
+  auto add = [&](const std::string& directory) {
+    if (!std::filesystem::exists(directory))
+      return; // the release changed no script
+    for (auto& entry : std::filesystem::directory_iterator{directory})
       if (entry.path().extension() == ".txt")
-        paths[entry.path().filename().string()] = entry.path().string();
+        versions[entry.path().filename().string()].push_back(
+          entry.path().string());
+  };
+  for (auto& release : frozen_releases())
+    add(frozen_path(release + "/wire"));
+  add(source_dir() + "/tests/golden/v1/wire");
   if (const char* name = std::getenv("QUEEN_TEST_SCRIPT"))
-    return {paths.at(name)};
-  std::vector<std::string> out;
-  out.reserve(paths.size());
-  for (auto& [name, path] : paths)
-    out.push_back(path);
-  return out;
+    return {{name, versions.at(name)}};
+  return versions;
+}
+
+/// The newest version of all scripts, or of the one in QUEEN_TEST_SCRIPT.
+std::vector<std::string> scripts() {
+  std::vector<std::string> paths;
+  for (auto& [name, versions] : script_versions())
+    paths.push_back(versions.back());
+  return paths;
+}
+
+void check_superseded_script(const std::string& path) {
+  auto script = read_script(path);
+  broker node{script.environment};
+  auto api = node.connect();
+  corrections known{path};
+  for (auto& test_case : script.cases) {
+    captured_values captured;
+    for (auto& step : test_case.exchanges) {
+      auto response = send_request(api, step, captured);
+      known.check_covered(std::to_string(step.line),
+                          breaking_changes(step, response, captured));
+    }
+  }
+  known.check_all_used();
 }
 
 const api_document& described() {
@@ -102,4 +123,28 @@ TEST_CASE("a script's expectation objects to what differs") {
   CHECK(difference(R"([1])", R"([1,2])", kept) != "");
   CHECK(difference(R"({"a":"<int:x>"})", R"({"a":17})", kept) == "");
   CHECK(substitute("n=$x.", kept) == "n=17.");
+}
+
+TEST_CASE("the superseded scripts of releases still hold", "[released]") {
+  for (auto& [name, versions] : script_versions())
+    std::for_each(versions.begin(), versions.end() - 1,
+                  check_superseded_script);
+}
+
+TEST_CASE("a response may add members to a release's, but not change them") {
+  auto locations = [](const std::string& body) {
+    queen::test::exchange step;
+    step.expected = R"({"a":1,"b":["<text>"]})";
+    api_response response;
+    response.body = body;
+    captured_values captured;
+    std::string found;
+    for (auto& change : breaking_changes(step, response, captured))
+      found += change.location + ";";
+    return found;
+  };
+  CHECK(locations(R"({"a":1,"b":["x"],"added":0})") == "");
+  CHECK(locations(R"({"a":true,"b":["x"]})") == "body.a;");
+  CHECK(locations(R"({"a":1,"b":["x","y"]})") == "body.b;");
+  CHECK(locations(R"({"b":[2]})") == "body.a;body.b[0];");
 }

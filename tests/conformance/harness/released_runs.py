@@ -9,6 +9,8 @@ RELEASES = Path(__file__).parents[2] / "compatibility"
 WRITERS = ["typescript", "asyncio"]
 # Large enough for a journal page.
 INPUT = {"text": "é😀\n" * 700, "numbers": [2**53 - 1, 0.1, None]}
+# Large enough to be stored in chunks.
+LARGE = "x" * 50_000
 
 
 def define(client, broker, writer, reserve, charge):
@@ -20,3 +22,11 @@ def define(client, broker, writer, reserve, charge):
     pending = ["all", *waits, run("charge", charge)]
     program = seq(["input"], run("reserve", reserve), race, failure, pending, receive("lost"))
     return Workflow(client, broker, writer, program), child
+
+
+def define_extended(client, broker, writer, function):
+    """Returns a workflow for the records of format 2. `function` returns the SDK's label."""
+    work = seq(["input"], ["patched", "p", run("f", function)], ["map", 2, None, {}], receive("go"))
+    undo = seq(receive("go"), run("undo", function, cancellable=False))
+    program = ["last", run("first", function, attempts=1), ["compensate", work, undo]]
+    return Workflow(client, broker, f"{writer}-extended", program)

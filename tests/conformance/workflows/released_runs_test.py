@@ -4,17 +4,25 @@ import subprocess
 
 import pytest
 from harness.brokers import ManualBroker
-from harness.released_runs import INPUT, RELEASES, WRITERS, define
+from harness.released_runs import INPUT, LARGE, RELEASES, WRITERS, define, define_extended
+from harness.waiting import eventually
 from harness.workflows import received
 
+RECORDED = sorted(path.parent.name for path in RELEASES.glob("*/runs.*"))
+WITHOUT_FORMAT_2 = "9f6035b"
 
-@pytest.mark.parametrize("writer", WRITERS)
-@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/runs.*")))
-def test_the_runs_of_a_release_finish_and_repeat_no_function(processes, connect, release, writer):
+
+def start_broker(processes, release):
     folder = processes.data_folder
     archive = RELEASES / release / "runs.tar.zst"
     subprocess.run(["tar", "--zstd", "-xf", archive, "-C", folder], check=True)
-    broker = ManualBroker(processes, QUEEN_RAFT_DIR=str(folder / "data"))
+    return ManualBroker(processes, QUEEN_RAFT_DIR=str(folder / "data"))
+
+
+@pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.parametrize("release", RECORDED)
+def test_the_runs_of_a_release_finish_and_repeat_no_function(processes, connect, release, writer):
+    broker = start_broker(processes, release)
     client = connect(broker, own_process=True)
     flow, child = define(client, broker, writer, lambda step: "current", lambda step: "paid")
     assert flow.call("check")["incompatible"] == []
@@ -38,3 +46,28 @@ def test_the_runs_of_a_release_finish_and_repeat_no_function(processes, connect,
             [None, received("go", 3), received("go", 4), "paid"],
             received("lost", 2),
         ]
+
+
+@pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.parametrize("release", [each for each in RECORDED if each != WITHOUT_FORMAT_2])
+def test_released_runs_of_format_2_finish_or_stay_cancelled(processes, connect, release, writer):
+    def function(step):
+        step.push("calls", step.run_id)
+        return "current"
+
+    broker = start_broker(processes, release)
+    flow = define_extended(connect(broker, own_process=True), broker, writer, function)
+    assert flow.call("check")["incompatible"] == []
+    broker.advance(61_000)  # Past the timed start, and the watchdog of the killed task.
+    flow.work()
+    flow.call("retry", "retryable")
+    labels = dict.fromkeys(["waiting", "backlog"], "released")
+    labels |= dict.fromkeys(["retryable", "retried", "timed", "task"], "current")
+    for run_id, label in labels.items():
+        flow.signal("go", 1, run_id)
+        assert flow.result(run_id) == [LARGE, label, [0, 1], received("go", 1)]
+        assert len(broker.payloads("calls", run_id)) == (2 if label == "current" else 0)
+    for run_id in "cancelled", "hinted":
+        flow.signal("go", 1, run_id)
+        eventually(lambda: flow.state(run_id) == ("cancelled", "cancelled"))
+        assert broker.payloads("calls", run_id) == [run_id]
