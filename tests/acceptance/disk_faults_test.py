@@ -101,7 +101,7 @@ def test_the_disk_limit_counts_inodes(processes):
     broker.push("q", [0])
     broker.set("inodes_used_percent", 99)
     eventually(lambda: push_status(broker) == 507)
-    assert broker.metric("queen_disk_used_ratio") == 0.99
+    eventually(lambda: broker.metric("queen_disk_used_ratio") == 0.99)
     assert broker.pop("q", autoAck="true")
     broker.set("inodes_used_percent", 50)
     eventually(lambda: push_status(broker) == 201)

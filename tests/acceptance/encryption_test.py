@@ -187,7 +187,7 @@ def test_the_switch_needs_a_valid_body_the_format_level_and_a_key(processes):
     restart(node, OLD_KEY, QUEEN_FORMAT_HOLD="0")
     assert enable(node) == enable(node) == (200, {"all": True})
     assert node.health()["raft"]["clusterVersion"] == 9
-    assert len(node.api("events", kind="encryption")["events"]) == 1
+    eventually(lambda: len(node.api("events", kind="encryption")["events"]) == 1)
 
 
 def test_no_group_encrypts_while_a_member_does_not_accept_a_key(deploy):

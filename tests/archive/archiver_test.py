@@ -112,14 +112,14 @@ def test_without_shipping_writes_succeed_and_a_base_follows_the_gap(archive, pro
     fill_a_segment(node)
     eventually(lambda: not segment.exists(), "the log is released")
     assert sum(file.stat().st_size for file in archive.files()) <= MIB
-    assert node.metric("queen_archive_failing") == 1
+    eventually(lambda: node.metric("queen_archive_failing") == 1)
 
     bucket = Archive(processes, "bucket")
     shutil.copytree(archive.path, bucket.path, dirs_exist_ok=True)
     for file in archive.files():
         file.unlink()
     eventually(lambda: len(archive.bases()) == 2, "a new base appears")
-    assert node.metric("queen_archive_gaps_total") == 1 and finding(node)
+    eventually(lambda: node.metric("queen_archive_gaps_total") == 1 and finding(node))
     node.stop()
     shutil.copytree(archive.path, bucket.path, dirs_exist_ok=True)
     assert "are missing" in bucket.refusal("--before-entry", inside + 1)

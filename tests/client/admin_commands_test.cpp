@@ -74,9 +74,10 @@ TEST_CASE("events lists configuration changes, newest first") {
   REQUIRE(events.Size() >= 2);
   CHECK(std::string{events[0]["text"].GetString()} == "leaseTime 30 → 45");
   CHECK(std::string{events[0]["kind"].GetString()} == "configured");
-  CHECK(
-    queenctl({"events", "--kind", "booted", "-o", "table"}).find("node 1") !=
-    std::string::npos);
+  CHECK(eventually([&] { // the node writes its own events in the background
+    return queenctl({"events", "--kind", "booted", "-o", "table"})
+             .find("node 1") != std::string::npos;
+  }));
   CHECK(queenctl({"events", "--queue", "nobody", "-o", "json"}) == "[]\n");
 }
 

@@ -75,6 +75,8 @@ TEST_CASE("events survive a restart, and the restart is recorded") {
   broker node;
   auto before = node.connect();
   REQUIRE(before.post("/api/v1/configure", R"({"queue":"q"})").status == 200);
+  REQUIRE(
+    eventually([&] { return !events_of(before, "?kind=booted").empty(); }));
   node.kill();
   node.start();
   auto after = node.connect();

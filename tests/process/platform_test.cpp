@@ -165,7 +165,9 @@ TEST_CASE("a failing backup is reported, removes nothing and is retried") {
   REQUIRE(eventually([&] { return !source.status("lastError").empty(); }));
   CHECK(contains(source.get("/metrics/prometheus"),
                  "\nqueen_backup_failures_total 1"));
-  CHECK(contains(source.get("/api/v1/needs"), R"("id":"backup/1")"));
+  CHECK(eventually([&] {
+    return contains(source.get("/api/v1/needs"), R"("id":"backup/1")");
+  }));
   fs::remove(source.directory());
   fs::rename(moved, source.directory());
   CHECK(source.entries() == before);

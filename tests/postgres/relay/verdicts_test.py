@@ -82,6 +82,7 @@ def test_a_queue_outside_the_scope_waits_for_a_wider_token(database, processes, 
         outbox.push([number], queue=denied)
     relay = outbox.start("--token-file", token_file)
     eventually(lambda: outbox.published() == [0, 1, 2])
+    relay.wait_for_log("scope_denied")
     relay.stop()
     assert relay.log().count("scope_denied") == 1
     assert (outbox.count(), outbox.count("outbox_rejected")) == (3, 0)
