@@ -25,9 +25,10 @@ foreach(layer docs tidy unit wire sim process fuzz client console packaging moni
     conformance postgres sdk/go drill)
   add_subdirectory(${layer})
 endforeach()
+include(core.cmake)
 
 # What config/scripts/check builds and runs. Its small runs exist only with `ctest -C check`.
-# It leaves the cases with the tag [long] to config/scripts/test.
+# It leaves the cases with the tag [long] to `config/scripts/test --all`.
 set(whole unit_config unit_persistence unit_raft unit_actors unit_net client_units wire)
 add_custom_target(check_programs DEPENDS ${whole} queen_sim)
 function(queen_check name)

@@ -1,6 +1,9 @@
 # The warnings, definitions and sanitizers that every target of ours shares.
 set(QUEEN_SANITIZE "" CACHE STRING "address,undefined or thread")
 option(QUEEN_WERROR "Treat warnings as errors, as the presets and CI do" OFF)
+if(QUEEN_WERROR)
+  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/config/scripts/fail-on-warning)
+endif()
 string(REPLACE , _ sanitizers "${QUEEN_SANITIZE}") # a comma would split a generator expression
 add_library(queen_options INTERFACE)
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
@@ -8,7 +11,6 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   target_compile_options(queen_options INTERFACE -w)
 else()
   target_compile_options(queen_options INTERFACE -Wall -Wextra
-    $<$<BOOL:${QUEEN_WERROR}>:-Werror>
     # GCC 12 reports its own std::string's operator+ (GCC bug 105329).
     -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow
     # It also takes the heap buffer of a small_vector for the inline one.
@@ -126,4 +128,9 @@ function(queen_test name)
   cmake_parse_arguments(T "" "" "SOURCES;LIBS;LABELS" ${ARGN})
   queen_test_program(${name} SOURCES ${T_SOURCES} LIBS ${T_LIBS})
   queen_test_run(${name} COMMAND ${name} LABELS ${T_LABELS})
+endfunction()
+
+# queen_verify_only(<name>...): leaves these suites out of CI. config/scripts/verify runs them.
+function(queen_verify_only)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS verify)
 endfunction()

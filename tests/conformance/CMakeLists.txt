@@ -16,9 +16,16 @@ if(QUEEN_SANITIZE)
   return()
 endif()
 queen_conformance_test(blocking scenarios --driver=blocking)
-queen_conformance_test(asyncio scenarios --driver=asyncio)
+# Python's runtimes share one implementation. CI repeats on asyncio only the scenarios
+# in which tasks and threads differ.
+set(by_runtime buffers consume fork leases locks shutdown)
+list(TRANSFORM by_runtime REPLACE ".+" "scenarios/\\0_test.py")
+list(TRANSFORM by_runtime PREPEND --ignore= OUTPUT_VARIABLE without_runtime)
+queen_conformance_test(asyncio ${by_runtime} --driver=asyncio)
+queen_conformance_test(asyncio_repeats scenarios --driver=asyncio ${without_runtime})
 queen_conformance_test(uvloop scenarios --driver=asyncio --uvloop
   --ignore=scenarios/contention_test.py)
+queen_verify_only(conformance_asyncio_repeats conformance_uvloop)
 # These mostly wait for brokers of their own, so they run beside the others.
 set(outages workflows/crashes_test.py workflows/released_runs_test.py
   workflows/restore_test.py)

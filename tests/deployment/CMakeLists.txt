@@ -18,3 +18,4 @@ queen_test_run(deployment_kubernetes LABELS packaging ENVIRONMENT ${programs}
   ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_test.py)
 set_tests_properties(deployment_containers deployment_kubernetes
   PROPERTIES SKIP_RETURN_CODE 77)
+queen_verify_only(deployment_containers deployment_kubernetes)

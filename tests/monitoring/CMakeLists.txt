@@ -11,3 +11,4 @@ set_tests_properties(monitoring remedies PROPERTIES LABELS process TIMEOUT 400 E
 add_test(NAME operating COMMAND
   ${CMAKE_CURRENT_SOURCE_DIR}/operating-test ${CMAKE_BINARY_DIR})
 set_tests_properties(operating PROPERTIES LABELS packaging SKIP_RETURN_CODE 77 TIMEOUT 600)
+queen_verify_only(operating)

@@ -8,3 +8,4 @@ foreach(what install package release)
   set_tests_properties(packaging_${what} PROPERTIES LABELS packaging
     SKIP_RETURN_CODE 77 TIMEOUT 1800)
 endforeach()
+queen_verify_only(packaging_package packaging_release)

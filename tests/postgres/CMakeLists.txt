@@ -12,14 +12,18 @@ get_property(typescript_tests DIRECTORY ../sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(tree ${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree)
   set(suite ${CMAKE_CURRENT_SOURCE_DIR}/sdk)
+  set(repeats "asyncio and (inbox_test or publishing_test)") # CI has them for blocking Python
   add_test(NAME postgres_sdk COMMAND /usr/bin/python3 -B -m pytest -q ${suite}
-    --ignore ${suite}/crash_test.py)
+    --ignore ${suite}/crash_test.py -k "not (${repeats})")
+  add_test(NAME postgres_sdk_repeats COMMAND /usr/bin/python3 -B -m pytest -q ${suite}
+    -k ${repeats})
   add_test(NAME postgres_sdk_crashes COMMAND /usr/bin/python3 -B -m pytest -q
     ${suite}/crash_test.py)
-  set_tests_properties(postgres_sdk postgres_sdk_crashes PROPERTIES LABELS sdk
+  set_tests_properties(postgres_sdk postgres_sdk_repeats postgres_sdk_crashes PROPERTIES LABELS sdk
     TIMEOUT 3600 FIXTURES_REQUIRED sdk_typescript_tree ENVIRONMENT
     "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${tree}")
   set_tests_properties(postgres_sdk PROPERTIES COST 100) # too long to start last
+  queen_verify_only(postgres_sdk_repeats)
   add_test(NAME postgres_sdk_lint COMMAND ${suite}/lint ${tree}/net/sdk/typescript)
   set_tests_properties(postgres_sdk_lint PROPERTIES LABELS lint
     FIXTURES_REQUIRED sdk_typescript_tree)

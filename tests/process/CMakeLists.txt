@@ -13,8 +13,7 @@ target_link_libraries(process_parts PUBLIC test_broker test_support sim_checkers
 add_library(power_recorder MODULE power/recorder.cpp)
 add_library(preempter MODULE preemption/preempter.cpp)
 foreach(module power_recorder preempter)
-  target_compile_options(${module} PRIVATE -Wall -Wextra
-    $<$<BOOL:${QUEEN_WERROR}>:-Werror>)
+  target_compile_options(${module} PRIVATE -Wall -Wextra)
   target_include_directories(${module} PRIVATE ${PROJECT_SOURCE_DIR})
 endforeach()
 target_compile_definitions(process_parts PRIVATE

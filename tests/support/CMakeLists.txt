@@ -18,8 +18,7 @@ target_link_libraries(test_broker PUBLIC catch_main test_support queen_options
 queen_unity_build(test_broker)
 add_library(worse_machine MODULE worse_machine.cpp)
 # Without the sanitizers of queen_options: released programs load it, too.
-target_compile_options(worse_machine PRIVATE -Wall -Wextra
-  $<$<BOOL:${QUEEN_WERROR}>:-Werror>)
+target_compile_options(worse_machine PRIVATE -Wall -Wextra)
 target_include_directories(worse_machine PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(test_broker PRIVATE
   QUEEND_BINARY="$<TARGET_FILE:queend>"

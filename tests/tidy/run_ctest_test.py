@@ -1,6 +1,7 @@
-"""config/scripts/run-ctest, on a build directory of three trivial suites."""
+"""config/scripts/run-ctest, on a build directory of trivial suites."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -9,6 +10,8 @@ import pytest
 RUN_CTEST = Path(__file__).parent / "../../config/scripts/run-ctest"
 SUITES = """
 add_test(passes true)
+add_test(computes timeout 600 /usr/bin/python3 -c "import time\\nwhile time.process_time() < 0.3: 0")
+add_test(crashes sh -c "kill -9 $$")
 add_test(fails false)
 add_test(skips sh -c "echo 'skipped: needs a moon'; exit 77")
 set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
@@ -39,8 +42,15 @@ def test_a_skipped_suite_is_named_with_its_reason_before_the_summary(run):
         ("passes|skips", "", True),
         ("passes|skips", "1", False),
         ("fails|skips", "", False),
+        ("crashes", "", False),
         ("misspelled", "", False),
     ],
 )
 def test_a_skip_fails_the_run_only_on_request(run, pattern, fail_on_skip, succeeds):
     assert (run(pattern, fail_on_skip).returncode == 0) == succeeds
+
+
+def test_the_cpu_time_of_a_suite_includes_its_children(run):
+    rows = re.findall(r"^ +([\d.]+)  (.+)", run("passes|computes", "").stdout, re.M)
+    seconds = {name: float(number) for number, name in rows}
+    assert seconds["passes"] < 0.3 <= seconds["computes"] <= seconds["total"]

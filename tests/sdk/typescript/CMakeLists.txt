@@ -19,10 +19,12 @@ set(run ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_CURRENT_BINARY_DIR}/tree)
 add_test(NAME sdk_typescript_build COMMAND ${run} build)
 add_test(NAME sdk_typescript_lint COMMAND ${run} lint)
 add_test(NAME sdk_typescript COMMAND ${run} test)
+add_test(NAME sdk_typescript_bench COMMAND ${run} bench)
 set_tests_properties(sdk_typescript_build PROPERTIES LABELS sdk TIMEOUT 900
   FIXTURES_SETUP sdk_typescript_tree)
 set_tests_properties(sdk_typescript_lint PROPERTIES LABELS lint TIMEOUT 900
   FIXTURES_REQUIRED sdk_typescript_tree)
-set_tests_properties(sdk_typescript PROPERTIES LABELS sdk TIMEOUT 1800
+set_tests_properties(sdk_typescript sdk_typescript_bench PROPERTIES LABELS sdk TIMEOUT 1800
   COST 100 FIXTURES_REQUIRED sdk_typescript_tree
   ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>")
+queen_verify_only(sdk_typescript_bench)
