@@ -98,6 +98,19 @@ def test_the_tarball_has_licenses_and_authorities_and_no_link_to_the_outside(unp
     assert all(path.resolve(strict=True).is_relative_to(unpacked) for path in unpacked.rglob("*"))
 
 
+def test_no_file_needs_a_glibc_newer_than_2_34(unpacked):
+    files = [path for path in unpacked.rglob("*") if path.is_file()]
+    programs = [path for path in files if path.read_bytes().startswith(b"\x7fELF")]
+    assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", run("objdump", "-p", *programs)))) == 34
+
+
+def test_exceptions_work_with_the_fallbacks_for_glibc_2_34(unpacked, tmp_path):
+    environment = {"LD_PRELOAD": "libqueen_glibc_fallbacks.so", "HOME": str(tmp_path)}
+    command = unpacked / "libexec/queenctl/queenctl", "--no-such-flag"
+    result = subprocess.run(command, env=environment, capture_output=True, text=True)
+    assert result.returncode == 1 and "no-such-flag" in result.stderr.splitlines()[0]
+
+
 def test_the_manual_works_offline_in_a_browser(unpacked, tmp_path):
     tools = json.loads((SOURCE / "tests/console/package.json").read_text())["devDependencies"]
     (tmp_path / "package.json").write_text("{}")
