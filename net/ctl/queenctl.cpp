@@ -1,5 +1,6 @@
 // The main function of queenctl: signal handling and process state.
 
+#include "config/stop_signal.hpp"
 #include "net/ctl/run.hpp"
 
 #include <csignal>
@@ -9,11 +10,12 @@
 
 namespace {
 
-/// The first signal requests a clean stop; a second one terminates the process.
+queen::stop_signal stop;
+
 void on_interrupt(int signal) {
   queen::ctl::command_context::last_signal = signal;
   queen::ctl::command_context::interrupted = true;
-  std::signal(signal, SIG_DFL);
+  stop.record(signal);
 }
 
 size_t terminal_columns() {

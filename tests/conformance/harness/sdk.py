@@ -168,6 +168,12 @@ class Worker:
         eventually(self.run.done)
         return self._driver.end_input()
 
+    def signal_until_exit(self):
+        """Repeats SIGTERM until the program ends, and returns its exit code."""
+        process = self._driver.process
+        eventually(lambda: process.terminate() or process.poll() is not None)
+        return process.returncode
+
 
 class Consumer:
     """`handler` and `on_error` get the message and the `Call`."""

@@ -1,5 +1,7 @@
 """Stopping a worker, signals, and the health of a worker."""
 
+import time
+
 import pytest
 from harness.proxy import DROP, foreign, is_commit, is_pop, on_first
 from harness.sdk import defined
@@ -122,6 +124,17 @@ def test_a_stopped_worker_leaves_no_waiting_pop(connect, broker, proxy, queue, e
     eventually(lambda: not proxy.open_pops(), deadline_s=min(15, DEADLINE_S))
     broker.push(queue, ["later"])
     assert [message["data"] for message in eventually(lambda: broker.take(queue))] == ["later"]
+
+
+@pytest.mark.feature("client_option.handle_signals")
+def test_signals_count_once_for_a_second_and_then_end_the_process(connect, broker, queue, gate):
+    broker.push(queue, [1])
+    sdk = connect(broker, own_process=True)
+    worker = sdk.worker(queue, lambda message, step: gate.hold(), graceMs=3600_000, main=True)
+    gate.wait_for_arrivals()
+    first_signal = time.monotonic()
+    assert worker.signal_until_exit() != 0
+    assert time.monotonic() - first_signal > 0.99
 
 
 def test_sigterm_under_load_leaves_no_lease_and_spends_no_retry(connect, broker, queue, counter):

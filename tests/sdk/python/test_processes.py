@@ -6,6 +6,8 @@ import subprocess
 import sys
 from urllib.request import urlopen
 
+import pytest
+from queen_testing import eventually
 from support import payloads
 
 APPLICATION = """
@@ -84,3 +86,20 @@ def test_a_signal_reaches_the_applications_handler_and_leaves_the_client_usable(
 
 def test_a_child_of_multiprocessing_flushes_its_buffer_when_it_ends(broker):
     assert run(broker, POOL) == ["child"]
+
+
+def test_a_killed_test_leaves_no_broker_and_no_data(tmp_path):
+    script = """
+import os
+from queen_sdk.testing.process import BrokerProcess
+node = BrokerProcess({})
+print(node.port, len(os.listdir(os.environ["TMPDIR"])), flush=True)
+os.kill(os.getpid(), 9)
+"""
+    environment = os.environ | {"TMPDIR": str(tmp_path)}
+    killed = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True)
+    port, directories = map(int, killed.stdout.split())
+    assert directories == 1
+    eventually(lambda: not any(tmp_path.iterdir()))
+    with pytest.raises(OSError):
+        urlopen(f"http://127.0.0.1:{port}/health")

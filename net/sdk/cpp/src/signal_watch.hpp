@@ -3,8 +3,9 @@
 
 #pragma once
 
+#include "config/stop_signal.hpp"
+
 #include <array>
-#include <atomic>
 #include <csignal>
 #include <mutex>
 
@@ -16,7 +17,7 @@ public:
     std::lock_guard lock{mutex_};
     if (watchers_++ > 0)
       return;
-    received_ = false;
+    stop_.reset();
     struct sigaction action {};
     action.sa_handler = &on_signal;
     action.sa_flags = SA_RESTART;
@@ -32,20 +33,16 @@ public:
   signal_watch(const signal_watch&) = delete;
   signal_watch& operator=(const signal_watch&) = delete;
 
-  bool received() const { return received_; }
+  bool received() const { return stop_.received(); }
 
 private:
   static constexpr std::array signals{SIGTERM, SIGINT};
 
-  static void on_signal(int) {
-    received_ = true;
-    for (auto number : signals) // a second one ends the process
-      std::signal(number, SIG_DFL);
-  }
+  static void on_signal(int number) { stop_.record(number); }
 
   static inline std::mutex mutex_;
   static inline int watchers_ = 0;
-  static inline std::atomic<bool> received_{false};
+  static inline stop_signal stop_;
   static inline std::array<struct sigaction, 2> previous_{};
 };
 

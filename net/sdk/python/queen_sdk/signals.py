@@ -3,10 +3,13 @@
 import os
 import signal
 import threading
+import time
 from types import FrameType
 from typing import Any, Protocol
 
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
+# A launcher may forward a Ctrl-C that the terminal has already delivered.
+_ECHO_SECONDS = 1
 
 
 class Participant(Protocol):
@@ -34,7 +37,7 @@ class _Hook:
 
     def __init__(self) -> None:
         self._pid = os.getpid()
-        self._received = False
+        self._received_at: float | None = None
         self._spent = False
         self._previous: dict[int, Any] = {n: signal.getsignal(n) for n in _SIGNALS}
         for number in _SIGNALS:
@@ -48,11 +51,12 @@ class _Hook:
 
     def _handle(self, number: int, frame: FrameType | None) -> None:
         active = not self._spent and self._pid == os.getpid()
-        if active and self._received:
-            _die(number)
+        if active and self._received_at is not None:
+            if time.monotonic() - self._received_at >= _ECHO_SECONDS:
+                _die(number)
         elif active and (busy := [each for each in _participants if each.has_work()]):
             # The interrupted main thread may hold any lock, so the work happens elsewhere.
-            self._received = True
+            self._received_at = time.monotonic()
             threading.Thread(target=self._shut_down, args=(number, busy), daemon=True).start()
         else:
             if _hook is self:

@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { inspect, types } from 'node:util'
 import type { Schemas } from './generated/openapi.js'
+import { brandErrors } from './support/copies.js'
 import { type Duration, toMillis } from './support/duration.js'
 import { truncateBytes } from './support/text.js'
 
@@ -103,6 +104,17 @@ export class RetryAfter extends QueenError {
       throw new RangeError("the delay of RetryAfter must be at most '7d'")
   }
 }
+
+brandErrors({
+  QueenError,
+  NetworkError,
+  HttpError,
+  TransactionError,
+  PushError,
+  NonRetryable,
+  SchemaError,
+  RetryAfter,
+})
 
 export function toError(thrown: unknown): Error {
   if (thrown instanceof Error || types.isNativeError(thrown)) return thrown

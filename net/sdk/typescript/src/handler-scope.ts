@@ -1,6 +1,7 @@
 // Tells the client whether it is called from inside a handler.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { QueenError } from './errors.js'
+import { sharedByCopies } from './support/copies.js'
 
 /** One call of a worker's or consumer's handler. */
 export interface HandlerCall {
@@ -38,7 +39,10 @@ export function isCalledBy(owner: object): boolean {
 }
 
 /** Is set in the function of an inbox transaction. Tasks that it starts may outlive it. */
-export const inboxScope = new AsyncLocalStorage<{ running: boolean }>()
+export const inboxScope = sharedByCopies(
+  'inboxScope',
+  new AsyncLocalStorage<{ running: boolean }>(),
+)
 
 export const stagedInInbox = (): QueenError =>
   new QueenError(
@@ -51,4 +55,4 @@ export function assertMayStage(): void {
 }
 
 /** The steps of `onDeadLetter`. They have the `key` of the handler's step, but run other SQL. */
-export const deadLetterSteps = new WeakSet<object>()
+export const deadLetterSteps = sharedByCopies('deadLetterSteps', new WeakSet<object>())

@@ -1,5 +1,6 @@
 // The connection between `queen-sdk/testing` and the clients of a test broker in this process.
 import type { Message } from './client/message.js'
+import { sharedByCopies } from './support/copies.js'
 
 export interface ObservedWorker {
   readonly queue: string
@@ -22,4 +23,4 @@ export interface Probe {
 }
 
 /** By the origin of the broker's URL. */
-export const probes = new Map<string, Probe>()
+export const probes = sharedByCopies('probes', new Map<string, Probe>())

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import math
+import os
 import threading
 import time
 from collections.abc import Awaitable, Callable, Mapping
@@ -94,10 +95,14 @@ class Broker:
 
     def settle(self) -> None:
         """Returns when this process's workers are idle and nothing is ready or leased for them."""
-        deadline = time.monotonic() + to_millis(self.settle_timeout, "settle_timeout") / 1000
+        timeout = to_millis(self.settle_timeout, "settle_timeout") / 1000
+        # Libraries that freeze the time leave this clock alone.
+        started, deadline = time.monotonic(), os.times().elapsed + timeout
         while busy := self._find_work():
             self._process.check_running()
-            if time.monotonic() > deadline:
+            if os.times().elapsed > deadline:
+                if time.monotonic() == started:
+                    busy += "; time.monotonic() is frozen, but workers need it to advance"
                 raise TimeoutError(f"not settled after {self.settle_timeout}: {busy}")
             time.sleep(_POLL_SECONDS)
 

@@ -15,6 +15,8 @@ from .fork import Fork, fork_arguments
 
 _START_SECONDS = 60
 _FORK_SECONDS = 3600  # A fork first restores its archive.
+# Its input ends when this process does, also by a signal that runs no cleanup.
+_WATCHDOG = 'read -r _; kill -KILL "$1"; rm -rf -- "$2" || { sleep 1; rm -rf -- "$2"; }'
 
 
 def free_port() -> int:
@@ -93,15 +95,25 @@ class BrokerProcess:
                 stdout=log,
                 stderr=log,
             )
+            self._watchdog = subprocess.Popen(
+                ["/bin/sh", "-c", _WATCHDOG, "sh", str(self._process.pid), self._directory],
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
 
     def check_running(self) -> None:
         """Raises with the node's log if it has exited."""
         if self._process.poll() is not None:
+            self.kill()  # The watchdog must not keep a process id that is free again.
             log = (self._directory / "log").read_text(errors="replace")[-4000:]
             raise RuntimeError(f"queend exited with status {self._process.returncode}:\n{log}")
 
     def kill(self) -> None:
         """Ends the node abruptly and keeps its data."""
+        with self._watchdog:
+            self._watchdog.kill()
         self._process.kill()
         self._process.wait()
 

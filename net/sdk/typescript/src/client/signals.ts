@@ -1,5 +1,6 @@
 // SIGTERM and SIGINT. The process has one pair of listeners, and only while there is work to finish.
 import { constants } from 'node:os'
+import { sharedByCopies } from '../support/copies.js'
 
 /** Work that must be finished before the process ends. */
 export interface Activity {
@@ -12,12 +13,23 @@ const signals = ['SIGTERM', 'SIGINT'] as const
 /** Node loses a signal that is pending when its listener is removed, so brief gaps keep it. */
 const lingerMillis = 100
 const cleanupMillis = 5000
+/** Launchers such as `node --watch` forward a Ctrl-C that the terminal has already delivered. */
+const echoMillis = 1000
 const activities = new Set<Activity>()
 let state: 'idle' | 'listening' | 'finishing' | 'exiting' = 'idle'
 let linger: NodeJS.Timeout | undefined
+let signalledAt = -Infinity
+
+/** Each copy of the SDK would take another's listeners for the application's, and none would exit. */
+const shutdown = sharedByCopies('shutdown', {
+  activities,
+  listen,
+  stopListeningIfIdle,
+  isExiting: () => state === 'exiting',
+})
 
 /** Whether buffers are being flushed for the last time. */
-export const processIsExiting = (): boolean => state === 'exiting'
+export const processIsExiting = (): boolean => shutdown.isExiting()
 
 function listen(): void {
   if (state !== 'idle') return
@@ -40,7 +52,11 @@ const isExitHook = (listener: object): boolean =>
   /\b(listeners|listenerCount)\(/.test(Function.prototype.toString.call(listener))
 
 function onSignal(signal: NodeJS.Signals): void {
-  if (state !== 'listening') process.exit(128 + constants.signals[signal])
+  if (state !== 'listening') {
+    if (performance.now() - signalledAt < echoMillis) return
+    process.exit(128 + constants.signals[signal])
+  }
+  signalledAt = performance.now()
   state = 'finishing'
   const exiting = process
     .listeners(signal)
@@ -100,14 +116,15 @@ export class Activities {
   begin(activity: Activity): () => void {
     this.#own.add(activity)
     if (this.handlesSignals) {
-      activities.add(activity)
-      listen()
+      shutdown.activities.add(activity)
+      shutdown.listen()
     }
     return () => {
       this.#own.delete(activity)
-      if (!activities.delete(activity)) return
-      if (activity.kind === 'consumer') stopListeningIfIdle()
-      else linger = linger?.refresh() ?? setTimeout(stopListeningIfIdle, lingerMillis).unref()
+      if (!shutdown.activities.delete(activity)) return
+      if (activity.kind === 'consumer') shutdown.stopListeningIfIdle()
+      else
+        linger = linger?.refresh() ?? setTimeout(shutdown.stopListeningIfIdle, lingerMillis).unref()
     }
   }
 
@@ -119,8 +136,8 @@ export class Activities {
 
   handleSignals(enabled: boolean): void {
     this.handlesSignals = enabled
-    for (const activity of this.#own) activities[enabled ? 'add' : 'delete'](activity)
-    if (activities.size > 0) listen()
-    else stopListeningIfIdle()
+    for (const activity of this.#own) shutdown.activities[enabled ? 'add' : 'delete'](activity)
+    if (shutdown.activities.size > 0) shutdown.listen()
+    else shutdown.stopListeningIfIdle()
   }
 }

@@ -4,9 +4,11 @@ import { createInterface } from 'node:readline'
 const startMillis = 60_000
 const forkMillis = 3_600_000 // a fork first restores its archive
 const keptLogChars = 16_384
+/** Its input ends when this process does, also by a signal that runs no cleanup. */
+const watchdogScript = 'read -r _; kill -KILL "$1"; rm -rf -- "$2" || { sleep 1; rm -rf -- "$2"; }'
 
 /**
- * A `queend` on loopback. It is killed when this process exits.
+ * A `queend` on loopback. When this process ends, it is killed and its temporary directory is removed.
  *
  * The broker chooses its port. One that was chosen here could be taken before the broker binds it,
  * and the test would then talk to another test's broker.
@@ -22,18 +24,32 @@ export class BrokerProcess {
 
   constructor(
     private readonly program: string,
+    directory: string,
     env: Record<string, string>,
     private readonly forkArguments: string[] = [],
   ) {
     const child = spawn(program, forkArguments, {
-      env: { PATH: process.env.PATH, ...env, PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1' },
+      env: {
+        PATH: process.env.PATH,
+        ...env,
+        QUEEN_RAFT_DIR: directory,
+        PORT: '0',
+        QUEEN_BIND_ADDR: '127.0.0.1',
+      },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const record = (text: unknown) => (this.#log = (this.#log + String(text)).slice(-keptLogChars))
-    const kill = () => child.kill('SIGKILL')
     child.on('error', record)
     for (const stream of [child.stdout, child.stderr]) stream.on('data', record)
-    process.on('exit', kill)
+    if (child.pid !== undefined) {
+      const watchdog = spawn(
+        '/bin/sh',
+        ['-c', watchdogScript, 'sh', String(child.pid), directory],
+        { stdio: ['pipe', 'ignore', 'ignore'], detached: true },
+      )
+      watchdog.on('error', record)
+      child.on('exit', () => watchdog.kill('SIGKILL'))
+    }
     this.#child = child
     this.#port = new Promise((resolve) =>
       createInterface(child.stdout).on('line', (line) => {
@@ -44,7 +60,6 @@ export class BrokerProcess {
     this.#exited = new Promise((resolve) =>
       child.on('close', (status, signal) => {
         if (!this.#killed || signal !== 'SIGKILL') this.#crash = signal ?? `status ${status}`
-        process.off('exit', kill)
         resolve()
       }),
     )

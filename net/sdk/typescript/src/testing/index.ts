@@ -18,6 +18,7 @@ import { Log } from '../support/log.js'
 import { rejectUnknown } from '../support/options.js'
 import { workflowGroup } from '../workflow/formats.js'
 import { BrokerProcess } from './broker-process.js'
+import { assertTimersRun } from './fake-timers.js'
 import { findBroker } from './find-broker.js'
 import { type ForkOptions, forkArguments } from './fork.js'
 
@@ -103,6 +104,7 @@ export class TestBroker {
 
   /** Resolves when all workers are idle and none has a message that is ready or leased. */
   async settle(): Promise<void> {
+    if (this.#workers.size > 0) await assertTimersRun()
     const deadline =
       performance.now() + toMillis(this.options.settleTimeout ?? '10s', 'settleTimeout')
     const batches = () => [...this.#workers].map((worker) => worker.batches()).join()
@@ -217,7 +219,8 @@ export class TestBroker {
   /** Stops the workers, the clients and the broker, and removes its data. Throws if it crashed. */
   async stop(): Promise<void> {
     try {
-      await Promise.all([...this.#workers].map((worker) => worker.stop()))
+      const stopped = Promise.all([...this.#workers].map((worker) => worker.stop()))
+      await Promise.race([stopped, assertTimersRun().then(() => stopped)])
       await Promise.all(this.#clients.map((client) => client.close()))
     } finally {
       probes.delete(this.url)
@@ -292,8 +295,8 @@ export async function startBroker(options: BrokerOptions = {}): Promise<TestBrok
   rejectUnknown(options, ['program', 'env', 'client', 'settleTimeout', 'fork'], 'startBroker()')
   const fork = options.fork && forkArguments(options.fork)
   const directory = await mkdtemp(join(tmpdir(), 'queen-test-'))
-  const env = { QUEEN_CLOCK: 'manual', ...options.env, QUEEN_RAFT_DIR: directory }
-  const broker = new BrokerProcess(options.program ?? findBroker(), env, fork)
+  const env = { QUEEN_CLOCK: 'manual', QUEEN_RAFT_DISK_HIGH_PCT: '100', ...options.env }
+  const broker = new BrokerProcess(options.program ?? findBroker(), directory, env, fork)
   const cleanUp = async () => {
     await broker.kill()
     await rm(directory, { recursive: true, force: true })

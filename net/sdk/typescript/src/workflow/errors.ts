@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import { describeError, QueenError } from '../errors.js'
+import { brandErrors } from '../support/copies.js'
 import { stackFrames } from '../support/stack.js'
 import { truncateBytes } from '../support/text.js'
 import { limits, type RunError, TooLarge } from './formats.js'
@@ -79,6 +80,16 @@ export class RetryRefused extends QueenError {
     super(`run ${JSON.stringify(id)} cannot be retried: ${reason}`, 'RETRY_REFUSED')
   }
 }
+
+brandErrors({
+  StepFailed,
+  Cancelled,
+  RunFailed,
+  ResultTimeout,
+  RunEnded,
+  RequestRejected,
+  RetryRefused,
+})
 
 const maxFrames = 6
 /** The SDK's frames below a function or the code, up to the next cause. */

@@ -1,0 +1,36 @@
+// A process can load several copies of the SDK, for example when a library has its own.
+
+/** One value for all copies. Other versions use it too, so a change of its shape needs a new name. */
+export function sharedByCopies<T>(name: string, value: T): T {
+  return ((globalThis as Record<symbol, T>)[Symbol.for(`queen-sdk.${name}`)] ??= value)
+}
+
+const brandOf = (name: string): symbol => Symbol.for(`queen-sdk.class.${name}`)
+
+function classNames(value: object): unknown[] {
+  const prototype = Object.getPrototypeOf(value) as object | null
+  return prototype ? [prototype.constructor?.name, ...classNames(prototype)] : []
+}
+
+function isErrorOfAnyCopy(value: unknown, name: string): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  if (brandOf('QueenError') in value) return brandOf(name) in value
+  // Versions before 0.11.0 have no brands.
+  const names = classNames(value)
+  return names.includes('QueenError') && names.includes(name)
+}
+
+/** Makes `instanceof` accept the same error class of another copy. The keys survive minification. */
+export function brandErrors(classes: Record<string, { prototype: Error }>): void {
+  for (const [name, branded] of Object.entries(classes)) {
+    Object.defineProperty(branded.prototype, brandOf(name), { value: true })
+    Object.defineProperty(branded, Symbol.hasInstance, {
+      value(this: unknown, value: unknown): boolean {
+        // An application's subclass inherits this method, but must match only its own instances.
+        return this === branded
+          ? isErrorOfAnyCopy(value, name)
+          : Function.prototype[Symbol.hasInstance].call(this, value)
+      },
+    })
+  }
+}
