@@ -2,6 +2,8 @@
 
 import re
 
+from pages import ROOT, read
+
 METRICS_SOURCE = "net/api/analytics/prometheus.cpp"
 RULES_SOURCE = "actors/diagnostics/rules/rules.cpp"
 
@@ -33,7 +35,7 @@ def metrics_page(source: str) -> str:
             rows.setdefault(name, [f"`{name}`", kind, _text(description)])
     return _page(
         "Prometheus metrics",
-        "Generated from the exporter. See [monitoring](../docs/monitoring.md#metrics).",
+        "Generated from the exporter. See [monitoring](monitoring.md#metrics).",
         ["metric", "type", "meaning"],
         sorted(rows.values()),
     )
@@ -42,10 +44,22 @@ def metrics_page(source: str) -> str:
 def rules_page(source: str) -> str:
     return _page(
         "Alert rules",
-        "Generated from the rules of [`queenctl needs`](../docs/api/operators.md#alerts).",
+        "Generated from the rules of [`queenctl needs`](api/operators.md#alerts).",
         ["rule", "level", "condition", "why it matters"],
         [
             [f"`{name}`", level, _text(condition), _text(reason)]
             for name, level, condition, reason in _RULE.findall(source)
         ],
     )
+
+
+def generated_pages() -> dict[str, str]:
+    return {
+        "docs/metrics.md": metrics_page(read(METRICS_SOURCE)),
+        "docs/alerts.md": rules_page(read(RULES_SOURCE)),
+    }
+
+
+if __name__ == "__main__":
+    for path, text in generated_pages().items():
+        (ROOT / path).write_text(text)

@@ -13,14 +13,11 @@ from pathlib import Path
 import dialect
 import http_reference
 import python_reference
-from monitoring_reference import METRICS_SOURCE, RULES_SOURCE, metrics_page, rules_page
 from pages import INDEX, ROOT, all_pages, outline, read, replace_links
 
 _GENERATED = {
     "HTTP routes": "reference/routes.md",
     "HTTP schemas": "reference/schemas.md",
-    "Metrics": "reference/metrics.md",
-    "Alert rules": "reference/alerts.md",
     "TypeScript": "reference/typescript/README.md",
     "TypeScript: PostgreSQL": "reference/typescript/postgres.md",
     "TypeScript: testing": "reference/typescript/testing.md",
@@ -28,8 +25,6 @@ _GENERATED = {
 }
 _PAGE_OF_SOURCE = {
     "docs/openapi.json": _GENERATED["HTTP routes"],
-    METRICS_SOURCE: _GENERATED["Metrics"],
-    RULES_SOURCE: _GENERATED["Alert rules"],
 }
 
 
@@ -86,8 +81,6 @@ def main(work: Path) -> None:
     api = json.loads(read("docs/openapi.json"))
     write(output / "reference/routes.md", dialect.convert(http_reference.routes_page(api)))
     write(output / "reference/schemas.md", dialect.convert(http_reference.schemas_page(api)))
-    write(output / "reference/metrics.md", metrics_page(read(METRICS_SOURCE)))
-    write(output / "reference/alerts.md", rules_page(read(RULES_SOURCE)))
     write(output / "reference/python.md", python_reference.page())
     (version,) = re.findall(r"project\(queen VERSION (\S+)", read("CMakeLists.txt"))
     settings = f"site_name: Queen {version}\nnav: {json.dumps(navigation())}\n"

@@ -12,7 +12,7 @@ def edited(path, pattern, replacement):
 
 
 def test_the_page_is_up_to_date():
-    assert render(read) == read(PAGE), "run config/scripts/update-limits"
+    assert render(read) == read(PAGE), "run config/scripts/update-reference"
 
 
 def test_no_limit_is_taken_from_the_page():

@@ -6,6 +6,7 @@ from itertools import product
 
 import dialect
 import http_reference
+import monitoring_reference
 import pytest
 import word_count
 from monitoring_reference import METRICS_SOURCE, RULES_SOURCE, metrics_page, rules_page
@@ -84,6 +85,11 @@ def test_the_generated_reference_has_every_route_and_field():
 def test_the_generated_reference_describes_every_metric_and_alert_rule(render, source, name):
     described = re.findall(r"^\| `(.+?)` \| \w+ \| \w", render(read(source)), re.M)
     assert described and set(described) == set(re.findall(name, read(source)))
+
+
+def test_the_pages_of_metrics_and_alerts_are_current():
+    for page, text in monitoring_reference.generated_pages().items():
+        assert read(page) == text, "run config/scripts/update-reference"
 
 
 def test_generated_text_and_table_borders_are_not_counted_as_words():
