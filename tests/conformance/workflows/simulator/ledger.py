@@ -1,0 +1,151 @@
+"""What the application and its callers have observed, and the rules that this must satisfy.
+
+The ledger does no I/O. Of a run's record it reads only the status and the error.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from datetime import datetime
+
+from .plans import HOUR_MS, Json
+
+OPEN = "queued", "running", "blocked"
+Violation = tuple[str, str]  # The rule in README.md, and what happened.
+
+
+@dataclass
+class Operation:
+    kind: str
+    run: str
+    node: int
+    at: int
+    ms: int
+    shielded: bool
+    outcome: str = ""
+    calls: int = 0
+    failures: list[int] = field(default_factory=list)  # Times, since the last success or retry.
+
+
+@dataclass
+class Ledger:
+    """One history of the broker. A restore returns to a copy, except for `keys`."""
+
+    records: dict[str, Json] = field(default_factory=dict)  # By run id, as of the last rest.
+    paths: dict[str, str] = field(default_factory=dict)  # By run id.
+    operations: dict[str, Operation] = field(default_factory=dict)
+    keys: dict[str, str] = field(default_factory=dict)  # The payment that each step.key has made.
+    results: set[str] = field(default_factory=set)  # Those that the code has received.
+    unreceived: dict[str, tuple[str, int]] = field(default_factory=dict)  # A signal's run and node.
+    refused: set[str] = field(default_factory=set)  # Requests whose callers got RunEnded.
+    stopped: dict[str, str] = field(default_factory=dict)  # Why a run may start no function.
+    # Cancellations that the code has not received, and whether a worker has had time for each.
+    cancellations: dict[str, bool] = field(default_factory=dict)
+    retried: set[str] = field(default_factory=set)
+    logs: list[str] = field(default_factory=list)
+
+    def status(self, run: str) -> str:
+        return str(self.records.get(run, {}).get("status", "absent"))
+
+    def open_operations(self) -> Iterator[tuple[str, Operation]]:
+        for op, each in sorted(self.operations.items()):
+            if not each.outcome and self.status(each.run) == "running":
+                yield op, each
+
+    def observe(self, line: Json, now_ms: int) -> Iterator[Violation]:
+        match line["event"]:
+            case "run":
+                yield from self._on_run(line["run"], line["path"], line["at"])
+            case "open":
+                fields = (line[name] for name in ("kind", "run", "node", "at", "ms", "shielded"))
+                self.operations.setdefault(line["op"], Operation(*fields)).at = line["at"]
+            case "call":
+                yield from self._on_call(line, now_ms)
+            case "end":
+                yield from self._on_end(line["op"], line["outcome"])
+            case "result":
+                self.results.add(line["value"])
+                if line["value"] != line["expected"]:
+                    yield "own-result", f"{line['expected']} got the result of {line['value']}"
+            case "signal":
+                self.unreceived.pop(line["value"], None)
+            case "log":
+                self.logs.append(line["text"])
+
+    def _on_run(self, run: str, path: str, at_ms: int) -> Iterator[Violation]:
+        if run not in self.paths and run == path and "@" in run:
+            due_ms = datetime.fromisoformat(run.partition("@")[2]).timestamp() * 1000
+            if abs(at_ms - due_ms) >= 1000:
+                yield "due-time", f"{run} began at a time {at_ms - due_ms:.0f} ms from its own"
+        self.paths[run] = path
+
+    def _on_call(self, line: Json, now_ms: int) -> Iterator[Violation]:
+        op, payment, key = line["op"], line["payment"], line["key"]
+        operation = self.operations[op]
+        operation.calls += 1
+        operation.failures = [*operation.failures, now_ms] if line["fails"] else []
+        if key and self.keys.setdefault(key, payment) != payment:
+            yield "key", f"{payment} got the key of {self.keys[key]}"
+        for run, rule in self.stopped.items():
+            if op.startswith(f"{self.paths.get(run, run)}/"):
+                yield rule, f"{op} started after the stop of {run}"
+        if self.cancellations.get(operation.run) and not operation.shielded:
+            yield "cancel", f"{op} started, and the code has not received its cancellation"
+        if payment in self.refused:
+            yield "refusal", f"{payment} was paid after its caller got RunEnded"
+        # A retry gives the function a new deadline.
+        if operation.kind == "deadline" and operation.run not in self.retried:
+            if (late_ms := now_ms - operation.at - operation.ms) > 0:
+                yield "deadline", f"{op} started {late_ms} ms after its deadline"
+
+    def _on_end(self, op: str, outcome: str) -> Iterator[Violation]:
+        operation = self.operations[op]
+        is_new, operation.outcome = operation.outcome != outcome, outcome
+        if outcome != "Cancelled":
+            return
+        self.cancellations.pop(operation.run, None)
+        if operation.shielded:
+            yield "shield", f"the {operation.kind} {op} was cancelled despite cancellable: false"
+        children = (run for run, path in self.paths.items() if path == op)
+        if is_new and any(self.status(run) == "completed" for run in children):
+            yield "success", f"the child {op} had completed, and its parent got Cancelled"
+
+    def check_effects(self, effects: list[str]) -> Iterator[Violation]:
+        """`effects` has the payments whose functions have committed."""
+        for payment, count in Counter(effects).items():
+            if count > 1:
+                yield "once", f"{payment} committed {count} times"
+            operation = self.operations.get(payment)
+            if operation and operation.kind == "pay" and operation.outcome == "Cancelled":
+                yield "success", f"{payment} committed, and the code got Cancelled"
+        for payment in self.results - {*effects, *self.paths.values()}:
+            yield "effect", f"the code got the result of {payment}, whose effects are missing"
+
+    def stalls(self, now_ms: int) -> Iterator[Violation]:
+        """The runs without progress while all workers are at rest. Each needs an alert."""
+        for run in self.records:
+            if self.status(run) == "blocked":
+                yield "alert-blocked", f"{run} is blocked"
+        for op, each in self.open_operations():
+            if not self.is_awaited(op):
+                continue
+            if each.failures and each.failures[-1] - each.failures[0] >= HOUR_MS:
+                yield "alert-attempts", f"{op} has failed for over an hour"
+            if each.kind == "sleep" and now_ms - each.at - each.ms >= HOUR_MS:
+                yield "alert-timer", f"the sleep {op} is overdue"
+
+    def is_awaited(self, op: str) -> bool:
+        """False once an error or a cancellation may be ending the run, or has restarted it."""
+        run = self.operations[op].run
+        outcomes = {each.outcome for each in self.operations.values() if each.run == run}
+        return outcomes <= {"", "ok"} and op.partition("/")[0] not in self.cancellations
+
+    def neglected_work(self) -> Iterator[Violation]:
+        """What workers must have done before they rest."""
+        for op, each in self.open_operations():
+            if each.kind in ("pay", "map") and not each.calls and self.is_awaited(op):
+                yield "ready", f"the function {op} is ready and has not started"
+            if (each.run, each.node) in self.unreceived.values() and each.kind == "receive":
+                name = f"signal-{each.node}"
+                if self.is_awaited(op) and not any(name in text for text in self.logs):
+                    yield "signal", f"{op} waits for {name}, which was sent, and no log names it"
