@@ -96,12 +96,23 @@ repair_record parse_repair(const std::string& text) {
   return record;
 }
 
+/// `group-<n>`, with an optional generation and `.trial`.
+bool is_store_name(std::string_view name) {
+  constexpr std::string_view prefix = "group-", trial = ".trial";
+  if (name.ends_with(trial))
+    name.remove_suffix(trial.size());
+  return name.starts_with(prefix) &&
+         name.find_first_not_of("0123456789.", prefix.size()) ==
+           std::string_view::npos;
+}
+
 bool is_moved(const std::string& name, const repair_record& record) {
   if (record.stores.empty())
-    return name == "FORMAT" || name == "log" || name.starts_with("group-");
+    return name == "FORMAT" || name == "log" || is_store_name(name);
   return std::any_of(record.stores.begin(), record.stores.end(), [&](auto g) {
     const auto store = fmt::format("group-{}", g);
-    return name == store || name.starts_with(store + ".");
+    return name == store ||
+           (name.starts_with(store + ".") && is_store_name(name));
   });
 }
 

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -36,9 +37,8 @@ void write_private(const std::string& path, const std::string& text) {
   auto directory = fs::path{path}.parent_path();
   if (!directory.empty() && fs::create_directories(directory, ec))
     fs::permissions(directory, fs::perms::owner_all, ec);
-  auto temporary = path + ".new";
-  auto fd =
-    ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  auto temporary = path + ".XXXXXX";
+  auto fd = ::mkostemp(temporary.data(), O_CLOEXEC);
   auto write_error = [&] {
     return command_error{
       exit_code::failure,
@@ -49,8 +49,12 @@ void write_private(const std::string& path, const std::string& text) {
   auto written = ::write(fd, text.data(), text.size());
   ::close(fd);
   if (written != static_cast<ssize_t>(text.size()) ||
-      std::rename(temporary.c_str(), path.c_str()) != 0)
+      std::rename(temporary.c_str(), path.c_str()) != 0) {
+    const int cause = errno;
+    ::unlink(temporary.c_str());
+    errno = cause;
     throw write_error();
+  }
 }
 
 /// Runs `secret-tool` to access the desktop keychain. Secrets go through stdin,

@@ -1,6 +1,7 @@
 #include "net/daemon/daemon.hpp"
 
 #include "actors/node/buffered_store.hpp"
+#include "actors/replication/snapshot/snapshot_names.hpp"
 #include "config/version.hpp"
 #include "net/daemon/archive_config.hpp"
 #include "net/daemon/backup_scheduler.hpp"
@@ -22,6 +23,7 @@
 #include "net/peer/peer_network.hpp"
 #include "net/scheduler/cores.hpp"
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/rocks/store_files.hpp"
 #include "persistence/store/rocks_store.hpp"
 #include "persistence/store/shared_resources.hpp"
 
@@ -47,8 +49,29 @@ constexpr std::chrono::seconds maintenance_interval{1};
 /// Metrics history is not worth a failed boot: null if it cannot be opened.
 std::shared_ptr<metrics_history> open_history(const std::string& directory) {
   auto opened = open_history_store(directory);
-  return opened ? std::make_shared<metrics_history>(std::move(*opened))
-                : nullptr;
+  if (opened)
+    return std::make_shared<metrics_history>(std::move(*opened));
+  spdlog::warn("the metrics history is not stored: {}", opened.reason().detail);
+  return nullptr;
+}
+
+/// A node removes its snapshots by name, so it must not adopt a directory in
+/// which something else has such a name.
+result<void> check_snapshot_names(const std::string& directory) {
+  const auto prefix = directory + actors::snapshots_directory;
+  std::error_code failed;
+  if (std::filesystem::exists(directory + "/FORMAT", failed) ||
+      !std::filesystem::is_directory(prefix, failed))
+    return {};
+  const auto names = TRY(persistence::posix_disk{}.list(prefix));
+  for (const auto& name : names)
+    if (actors::is_snapshot_name(name) &&
+        persistence::is_foreign_path(prefix + name))
+      return error{errc::bad_setting,
+                   prefix + name +
+                     " was not created by Queen, which needs that name. Set "
+                     "QUEEN_RAFT_DIR to a directory of Queen's own"};
+  return {};
 }
 
 /// The settings that need parsing beyond their type.
@@ -69,6 +92,7 @@ result<daemon_config> configure_daemon(const config::settings& settings) {
       return error{errc::bad_setting, settings.odd_directory};
     spdlog::warn("{}", settings.odd_directory);
   }
+  TRY(check_snapshot_names(settings.directory));
   for (const auto& line : changed_settings(settings))
     spdlog::info("setting {}", line);
   if (settings.clock == "manual")

@@ -1,29 +1,20 @@
 #include "net/metrics/history_store.hpp"
 
+#include "persistence/store/rocks/store_generations.hpp"
 #include "persistence/store/rocks_store.hpp"
 #include "persistence/store/shared_resources.hpp"
 
 #include <spdlog/spdlog.h>
 
-#include <filesystem>
 #include <mutex>
 
 namespace queen::net {
 
 namespace {
 
-/// Removes `directory`, and `directory.<n>`, its name after the nth reset.
-void remove_history_store(const std::filesystem::path& directory) {
-  const auto prefix = directory.filename().string() + ".";
-  std::error_code failed;
-  std::filesystem::remove_all(directory, failed);
-  for (const auto& entry :
-       std::filesystem::directory_iterator{directory.parent_path(), failed})
-    if (const auto name = entry.path().filename().string();
-        name.starts_with(prefix) &&
-        name.find_first_not_of("0123456789", prefix.size()) ==
-          std::string::npos)
-      std::filesystem::remove_all(entry.path(), failed);
+result<void> remove_history_store(const std::string& directory) {
+  auto generations = TRY(persistence::store_generations::find(directory));
+  return generations.remove_all();
 }
 
 result<void> reset_history_store(persistence::store& history,
@@ -32,7 +23,7 @@ result<void> reset_history_store(persistence::store& history,
   static std::mutex resetting; // several threads may find the corruption
   const std::lock_guard lock{resetting};
   const auto empty = directory + "-empty";
-  remove_history_store(empty);
+  TRY(remove_history_store(empty));
   if (auto created = persistence::open_rocks_store(empty, shared); !created)
     return created.reason();
   return history.replace_by(empty);
@@ -48,9 +39,9 @@ open_history_store(const std::string& directory) {
     if (auto verified = (*opened)->verify(); !verified)
       opened = verified.reason();
   if (!opened) {
+    TRY(remove_history_store(directory));
     spdlog::warn("the metrics history is unreadable and was reset: {}",
                  opened.reason().detail);
-    remove_history_store(directory);
     opened = persistence::open_rocks_store(directory, shared);
   }
   if (!opened)

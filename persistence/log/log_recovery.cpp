@@ -11,7 +11,13 @@ namespace queen::persistence {
 namespace {
 
 bool is_spare_name(const std::string& name) {
-  return name.starts_with("spare-") || name == "segment-making";
+  constexpr std::string_view prefix = "spare-";
+  constexpr size_t digits_min = 8;
+  return name == "segment-making" || name == "spare-filling" ||
+         (name.starts_with(prefix) &&
+          name.size() >= prefix.size() + digits_min &&
+          name.find_first_not_of("0123456789abcdef", prefix.size()) ==
+            std::string::npos);
 }
 
 } // namespace

@@ -104,6 +104,12 @@ result<void> directory_rebuild::move(const std::string& from,
 result<void> directory_rebuild::finish_interrupted() const {
   if (!TRY(contains(directory_, staging_name)))
     return {};
+  const auto staged = TRY(disk_.list(staging_));
+  for (const auto& name : staged)
+    if (name != "log" && !name.starts_with("FORMAT"))
+      return error{errc::recovery_needed,
+                   staging_ + " was not created by Queen, which needs that "
+                              "name. Move it out of the data directory"};
   if (TRY(contains(staging_, "log"))) {
     const auto log = log_directory(directory_);
     TRY(disk_.make_directory(log));

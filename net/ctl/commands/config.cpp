@@ -28,6 +28,13 @@ void store_ca_cert(command_context& ctx, context& entry) {
   entry.ca_cert = std::filesystem::absolute(entry.ca_cert).string();
 }
 
+/// The file that `login` creates for a context without a token store.
+std::string own_token_file(command_context& ctx, const std::string& name) {
+  const auto& path = ctx.config().path;
+  return fmt::format("file://{}/{}.token", path.substr(0, path.rfind('/')),
+                     client::percent_encode(name));
+}
+
 int set_context(command_context& ctx) {
   auto& file = ctx.config();
   auto& entry = file.find_or_create(ctx.args.positional(0));
@@ -168,9 +175,7 @@ int login(command_context& ctx) {
   auto has_token_store = entry.token_ref.substr(0, 7) == "file://" ||
                          entry.token_ref.substr(0, 11) == "keychain://";
   if (!has_token_store)
-    entry.token_ref = fmt::format("file://{}/{}.token",
-                                  file.path.substr(0, file.path.rfind('/')),
-                                  client::percent_encode(name));
+    entry.token_ref = own_token_file(ctx, name);
   store_token(entry.token_ref, options.token);
   file.current = name;
   file.write();
@@ -187,7 +192,14 @@ int logout(command_context& ctx) {
   auto entry = file.find(name);
   if (!entry || entry->token_ref.empty())
     return ctx.nothing_to_do("no token is stored for this context");
-  delete_token(entry->token_ref);
+  if (is_token_file(entry->token_ref) &&
+      entry->token_ref != own_token_file(ctx, name))
+    ctx.out.warn(
+      fmt::format("{} still holds the token, because other programs may "
+                  "read that file; delete it if they do not",
+                  entry->token_ref));
+  else
+    delete_token(entry->token_ref);
   file.find_or_create(name).token_ref.clear();
   file.write();
   ctx.out.note(fmt::format("removed the stored token of context \"{}\"; the "

@@ -7,12 +7,14 @@
 #include "persistence/store/rocks/rocks_flush_size.hpp"
 #include "persistence/store/rocks/rocks_manifest.hpp"
 #include "persistence/store/rocks/rocks_options.hpp"
+#include "persistence/store/rocks/store_files.hpp"
 
 #include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 
 namespace queen::persistence {
 
@@ -123,8 +125,7 @@ rocks_database::~rocks_database() {
   if (!discarded_)
     return;
   // What stays behind is removed when the store is opened next.
-  std::error_code failed;
-  fs::remove_all(directory_, failed);
+  std::ignore = remove_store_files(directory_);
 }
 
 uint64_t rocks_database::unflushed_bytes() const {

@@ -1,6 +1,7 @@
 #include "persistence/store/rocks/rocks_trial.hpp"
 
 #include "persistence/disk/posix_disk.hpp"
+#include "persistence/store/rocks/store_files.hpp"
 
 #include <filesystem>
 
@@ -73,7 +74,7 @@ open_trial(const std::string& directory, const manifest_tail& tail,
 }
 
 result<void> remove_trial(const std::string& directory) {
-  return posix_disk{}.remove_directory(trial_directory(directory));
+  return remove_store_files(trial_directory(directory));
 }
 
 } // namespace queen::persistence

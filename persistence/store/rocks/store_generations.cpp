@@ -1,10 +1,12 @@
 #include "persistence/store/rocks/store_generations.hpp"
 
 #include "config/ensure.hpp"
+#include "persistence/store/rocks/store_files.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
+#include <tuple>
 #include <utility>
 
 namespace queen::persistence {
@@ -62,15 +64,26 @@ result<store_generations> store_generations::find(const std::string& name) {
                    "successor of " +
                    found.directory_of(found.replaced_.back()) +
                    ". Move it out of the data directory"};
+  if (is_foreign_path(found.newest()))
+    return error{errc::recovery_needed,
+                 found.newest() +
+                   " was not created by Queen, which needs that name. Move it "
+                   "out of the data directory, or set QUEEN_RAFT_DIR to a "
+                   "directory of Queen's own"};
   return found;
 }
 
 void store_generations::remove_replaced() {
   for (const auto generation : std::exchange(replaced_, {})) {
     ENSURE(generation < newest_);
-    std::error_code failed; // the next open tries again
-    fs::remove_all(directory_of(generation), failed);
+    // After a failure, the next open tries again.
+    std::ignore = remove_store_files(directory_of(generation));
   }
+}
+
+result<void> store_generations::remove_all() {
+  remove_replaced();
+  return remove_store_files(newest());
 }
 
 std::string store_generations::directory_of(uint64_t generation) const {

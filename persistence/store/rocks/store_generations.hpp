@@ -14,7 +14,7 @@ namespace queen::persistence {
 class store_generations {
 public:
   /// Errors: recovery_needed if the highest number is not a store, but hides
-  /// one.
+  /// one or holds foreign files.
   static result<store_generations> find(const std::string& name);
 
   /// Need not exist.
@@ -26,6 +26,8 @@ public:
   /// Removes the replaced stores that `find` saw: the process ended before
   /// their last reader did. Only once the newest has proved usable.
   void remove_replaced();
+  /// Removes the newest store too, which must not be open.
+  result<void> remove_all();
 
 private:
   explicit store_generations(std::string name) : name_(std::move(name)) {}
