@@ -1,10 +1,12 @@
 #include "actors/dead_letter/bulk_replay_actor.hpp"
 
+#include "actors/dead_letter/dead_jobs.hpp"
 #include "actors/dead_letter/replay_order.hpp"
 #include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/dedup_marks.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/query/positions.hpp"
 
@@ -23,6 +25,8 @@ namespace {
 constexpr size_t inflight_max = 64;
 // Dead letters not started by then are left for the next request.
 constexpr domain::time_us replay_duration_max = 20'000'000;
+// Outlasts any resend between nodes.
+constexpr int64_t mark_retention_min_us = 600 * domain::second_us;
 
 // Limit on the other groups that a dry run lists.
 constexpr size_t named_groups_max = 1000;
@@ -51,6 +55,11 @@ public:
   void on_write_done(dead_letter_write_done& message);
 
 private:
+  /// One for each copy that an attempt of this request has pushed.
+  dedup_marks copies() const {
+    return {*context_->store, options_.tenant, options_.replay_id};
+  }
+  std::vector<queries::found_dead_letter> take_matches();
   void list_other_groups();
   std::optional<request> push_next(size_t partition);
   std::optional<request> start_next_partition();
@@ -72,13 +81,27 @@ private:
   std::set<std::string> letter_groups_; // at most two are needed
   std::vector<partition_replay> partitions_;
   size_t started_partitions_ = 0;
-  size_t inflight_ = 0; // transactions
+  size_t moved_earlier_ = 0; // by other attempts of this request
+  size_t inflight_ = 0;      // transactions
   std::optional<error> failure_;
   domain::replays_reply reply_;
   domain::uuid event_id_;
   domain::time_us started_at_;
   bool writing_event_ = false; // the final event write is in flight
 };
+
+std::vector<queries::found_dead_letter> bulk_replay_impl::take_matches() {
+  auto letters = search_.take();
+  const auto now = context_->now();
+  if (options_.jobs_only)
+    keep_dead_jobs(*context_->store, now, options_, letters);
+  // The copy that an earlier attempt pushed may have failed again.
+  std::erase_if(letters, [now, pushed = copies()](const auto& letter) {
+    return !letter.row.replay_of.empty() &&
+           pushed.contains(to_string(letter.row.message_id), now);
+  });
+  return letters;
+}
 
 // A group is omitted if all the dead letters are its own.
 void bulk_replay_impl::list_other_groups() {
@@ -102,7 +125,7 @@ void bulk_replay_impl::search() {
   failure_ = search_.failure();
   if (failure_)
     return send_reply();
-  for (auto& letter : search_.take()) {
+  for (auto& letter : take_matches()) {
     ++reply_.matched;
     order_.add(letter);
     if (letter_groups_.size() < 2)
@@ -114,7 +137,10 @@ void bulk_replay_impl::search() {
   }
   if (!searched || !order_.step(*context_->store, rows_max))
     return self_->send(self_, continue_search{});
-  for (auto& [name, letters] : order_.take())
+  // Counted after the search, because an earlier attempt may still be running.
+  moved_earlier_ =
+    std::min<size_t>(copies().count(context_->now()), options_.limit);
+  for (auto& [name, letters] : order_.take(options_.limit - moved_earlier_))
     partitions_.push_back({std::move(letters), {}});
   std::vector<request> first;
   while (first.size() < inflight_max) {
@@ -162,6 +188,12 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       break;
     }
     transaction->principal = options_.principal;
+    if (!options_.replay_id.nil())
+      transaction->kv.push_back(copies().put(
+        to_string(replay.request_id),
+        static_cast<uint32_t>(std::max(context_->limits.idempotency_window_us,
+                                       mark_retention_min_us) /
+                              domain::second_us)));
     if (reply_.moved == 0)
       transaction->audit_event =
         std::make_shared<domain::kv_op>(event("dead letters replayed"));
@@ -247,6 +279,8 @@ void bulk_replay_impl::finish() {
 void bulk_replay_impl::send_reply() {
   reply_.remaining =
     reply_.matched - std::min(reply_.matched, reply_.moved + reply_.duplicate);
+  reply_.matched += moved_earlier_;
+  reply_.moved += moved_earlier_;
   if (failure_ && reply_.moved == 0)
     client_(*failure_);
   else

@@ -60,8 +60,9 @@ bool replay_order::step(const persistence::store& store, size_t budget) {
 }
 
 std::map<std::string, std::deque<domain::dead_letter_ref>>
-replay_order::take() {
+replay_order::take(size_t count) {
   std::sort(entries_.begin(), entries_.end());
+  entries_.resize(std::min(entries_.size(), count));
   std::map<std::string, std::deque<domain::dead_letter_ref>> out;
   for (auto& item : std::exchange(entries_, {}))
     out[item.partition_name].push_back(item.letter);

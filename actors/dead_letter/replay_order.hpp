@@ -18,9 +18,10 @@ public:
   void add(const found_dead_letter& letter);
   /// Call after the last `add`. Returns true when `take` may be called.
   bool step(const persistence::store& store, size_t budget);
-  /// Keyed by partition name, because a timer's dead letter may have no
-  /// partition id.
-  std::map<std::string, std::deque<domain::dead_letter_ref>> take();
+  /// The first `count`, keyed by partition name, because a timer's dead letter
+  /// may have no partition id.
+  std::map<std::string, std::deque<domain::dead_letter_ref>>
+  take(size_t count = SIZE_MAX);
 
 private:
   struct entry {

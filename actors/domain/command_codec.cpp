@@ -29,6 +29,7 @@ void describe(Codec& field, timer_op& x) {
   field.since(4, x.next_id);
   field.since(7, x.ensure);
   field.since(7, x.skip);
+  field.since(10, x.dedup_id);
   // Whichever node leads later has to parse the stored line.
   if constexpr (std::is_same_v<Codec, level_finder>)
     if (x.recurs && !x.recurs->cron.empty())

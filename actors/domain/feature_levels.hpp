@@ -71,4 +71,7 @@ inline constexpr format_level fork_marker = 9;
 /// Retention visits a dead job again once its last dead letter is gone.
 inline constexpr format_level relists_dead_jobs = 9;
 
+/// Timer operations and bulk replays have ids that identify a repeat.
+inline constexpr format_level dedup_ids = 10;
+
 } // namespace queen::feature

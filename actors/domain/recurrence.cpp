@@ -97,6 +97,25 @@ result<std::optional<timer_runs>> next_run(const timer_runs& runs,
              : std::nullopt;
 }
 
+result<time_us> latest_due(const timer_runs& runs, time_us now) {
+  const auto& rule = runs.rule;
+  auto latest = runs.due;
+  auto end = rule.until != 0 ? std::min(rule.until, now) : now;
+  if (end <= latest || (rule.count != 0 && runs.run >= rule.count))
+    return latest;
+  if (rule.every_us != 0)
+    return end - (end - latest) % rule.every_us;
+  while (latest < end) { // the result is in [latest, end]
+    const auto middle = latest + (end - latest) / 2;
+    const auto next = TRY(next_cron_run(rule, middle));
+    if (next && *next <= end)
+      latest = *next;
+    else
+      end = middle;
+  }
+  return latest;
+}
+
 bool is_missed(const timer_runs& runs, time_us now) {
   return runs.rule.skips_missed && now - runs.due > lateness_allowed(runs.rule);
 }

@@ -40,6 +40,9 @@ result<std::optional<time_us>> first_run(const recurrence& rule, time_us now,
 /// The run that follows the current one, which fires at `now`; none after the
 /// last run. Errors: as for `first_run`.
 result<std::optional<timer_runs>> next_run(const timer_runs& runs, time_us now);
+/// The last time up to `now` at which a run was due, or else that of the
+/// current run. Errors: as for `first_run`.
+result<time_us> latest_due(const timer_runs& runs, time_us now);
 
 /// Whether the run is too late to be delivered under `skips_missed`: by more
 /// than one period or one minute, whichever is shorter.

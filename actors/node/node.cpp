@@ -383,11 +383,11 @@ tenant_group_actor node::spawn_tenant_group(uint32_t g,
   context->links = links_;
   context->formats = formats_;
   context->lanes = parts_.lanes;
+  context->notice = parts_.notice;
   return system_.spawn<lane_actor<tenant_group_actor>>(
     parts_.lanes.of(lane_role::tenant_group, g).number,
     [this, context](auto self) {
-      return tenant_group(self, context, parts_.notice,
-                          settings_.events_kept_us);
+      return tenant_group(self, context, settings_.events_kept_us);
     });
 }
 

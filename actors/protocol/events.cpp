@@ -74,7 +74,7 @@ kv_op to_kv_op(const event& recorded, const uuid& id) {
 }
 
 bool is_event(const kv_op& op) {
-  return op.ns == kv_namespace;
+  return op.ns == kv_namespace || op.ns == dedup_namespace;
 }
 
 put_kv to_effect(const kv_op& op, const uuid& tenant, time_us now,
@@ -85,7 +85,8 @@ put_kv to_effect(const kv_op& op, const uuid& tenant, time_us now,
   out.key = op.key;
   out.value = op.value;
   out.version = static_cast<version_t>(now);
-  out.expires_at = now + retention_us;
+  out.expires_at =
+    now + (op.ttl_seconds != 0 ? op.ttl_seconds * second_us : retention_us);
   return out;
 }
 

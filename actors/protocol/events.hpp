@@ -23,6 +23,8 @@ struct event {
 inline constexpr std::string_view kv_namespace = "!events";
 /// Likewise, for the marks of disturbed_runs.hpp.
 inline constexpr std::string_view disturbed_namespace = "!disturbed-runs";
+/// Likewise, for those of dedup_marks.hpp.
+inline constexpr std::string_view dedup_namespace = "!dedup";
 
 /// Formats a count: `1 dead letter`, `1,164 dead letters`.
 std::string pluralize(uint64_t number, std::string_view noun);
@@ -34,9 +36,11 @@ bool is_storage_tenant(const domain::uuid& tenant);
 /// Encodes an event as an operation that a transaction writes atomically with
 /// its other changes. Writing the same `id` and time again replaces the event.
 domain::kv_op to_kv_op(const event& recorded, const domain::uuid& id);
+/// Also true for a dedup mark, which a transaction writes in the same way.
 bool is_event(const domain::kv_op& op);
 
-/// Converts such an operation to its effect in the log.
+/// Converts such an operation to its effect in the log. `retention_us` applies
+/// unless it has a TTL.
 domain::put_kv to_effect(const domain::kv_op& op, const domain::uuid& tenant,
                          domain::time_us now, domain::time_us retention_us);
 

@@ -20,6 +20,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
@@ -171,6 +172,8 @@ struct group_context {
   std::shared_ptr<peer_links> links; // null on a standalone node
   std::shared_ptr<format_agreement> formats;
   lane_plan lanes;
+  /// Writes a line to the node's log, from any thread.
+  std::function<void(const std::string&)> notice = [](const std::string&) {};
   // -- per leadership ---------------------------------------------------------
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;

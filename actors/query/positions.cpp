@@ -34,6 +34,11 @@ void apply_filter(const group_filter& filter, const block_reader& blocks,
   pos.approximate = matching.approximate;
 }
 
+int64_t delivery_delay_us(const queue_options& options) {
+  return std::max(options.delayed_processing, options.window_buffer) *
+         domain::second_us;
+}
+
 } // namespace
 
 uint64_t position::pending() const {
@@ -112,15 +117,41 @@ int64_t lag_us(const store& store, time_us now, queue_id queue,
 
 int64_t overdue_us(const queue_options& options, time_us now,
                    const position& pos, int64_t age_us) {
-  auto overdue =
-    age_us - std::max(options.delayed_processing, options.window_buffer) *
-               domain::second_us;
+  auto overdue = age_us - delivery_delay_us(options);
   if (options.unordered) {
     const bool is_retrying = pos.leased && pos.cursor.retries > 0;
     overdue = std::min(overdue,
                        is_retrying ? 0 : now - held_until(pos.cursor, options));
   }
   return std::max<int64_t>(0, overdue);
+}
+
+int64_t retrying_us(const queue_options& options, const position& pos,
+                    int64_t age_us) {
+  const auto& cursor = pos.cursor;
+  const bool has_failed = cursor.cursor < cursor.seen_below &&
+                          (!pos.leased || cursor.redeliveries > 1);
+  return options.unordered && has_failed
+           ? std::max<int64_t>(0, age_us - delivery_delay_us(options))
+           : 0;
+}
+
+int64_t failing_us(const store& store, time_us now, queue_id queue,
+                   const std::string& group, int64_t longest_retry_us) {
+  if (longest_retry_us == 0)
+    return 0;
+  constexpr size_t cursors_max = 1024;
+  auto out = longest_retry_us;
+  const auto prefix = key::cursors_of(queue, group);
+  const auto end = key::prefix_end(prefix);
+  const auto rows = store.scan(prefix, end);
+  rows->seek_for_prev(end);
+  for (size_t read = 0; read < cursors_max && rows->valid();
+       ++read, rows->prev())
+    if (const auto ended = stored_row<cursor_record>(rows->value()).end;
+        ended && ended->status == job_status::completed)
+      out = std::min(out, now - ended->at);
+  return std::max<int64_t>(0, out);
 }
 
 uint64_t count_dead_letters(const store& store, queue_id queue) {

@@ -84,6 +84,18 @@ int64_t lag_us(const persistence::store& store, domain::time_us now,
 int64_t overdue_us(const domain::queue_options& options, domain::time_us now,
                    const position& pos, int64_t age_us);
 
+/// The same for a job that has had a failed or postponed attempt, but including
+/// its retries. Returns 0 for any other position.
+int64_t retrying_us(const domain::queue_options& options, const position& pos,
+                    int64_t age_us);
+
+/// Returns for how long a group has retried a job and completed none, given its
+/// largest `retrying_us`. It reads the newest 1,024 jobs that the group
+/// received.
+int64_t failing_us(const persistence::store& store, domain::time_us now,
+                   domain::queue_id queue, const std::string& group,
+                   int64_t longest_retry_us);
+
 /// Returns a tenant's queues ordered by name.
 std::vector<domain::queue_record> queues_of(const persistence::store& store,
                                             const domain::uuid& tenant);

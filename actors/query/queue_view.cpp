@@ -33,6 +33,8 @@ public:
     sum_.lag_us = std::max(sum_.lag_us, now_ - oldest_at);
     sum_.late_us =
       std::max(sum_.late_us, overdue_us(options_, now_, pos, now_ - oldest_at));
+    sum_.retrying_us =
+      std::max(sum_.retrying_us, retrying_us(options_, pos, now_ - oldest_at));
     if (!pos.leased)
       horizon_ = std::min(horizon_, oldest_at - 1);
     if (pending <= leased)

@@ -24,6 +24,7 @@ struct group_backlog {
   int64_t late_us = 0; // what alerts measure: see `queries::overdue_us`
   uint64_t behind = 0, cursors = 0, leases = 0; // partitions
   bool has_acked = false;
+  int64_t retrying_us = 0; // the largest `queries::retrying_us`
 };
 
 /// The same readers, as if they accepted every message.

@@ -5,9 +5,11 @@
 #include "actors/domain/where.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/tenant_group/audit_events.hpp"
+#include "actors/tenant_group/backlog_start.hpp"
 #include "actors/tenant_group/filter_change.hpp"
 #include "actors/tenant_group/group_scan.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::actors {
 
@@ -22,6 +24,29 @@ constexpr size_t small_part_divisor = 16;
 size_t scan_rows_per_slice(const group_context& context) {
   return std::min<size_t>(subscription_rows_per_slice,
                           context.limits.partitions_per_part);
+}
+
+/// Logs a start on a backlog, and returns an event if it can repeat work.
+std::optional<events::event>
+announce_start(const group_context& context, const domain::queue_record& queue,
+               const domain::group_record& subscription) {
+  const auto start = classify_start(*context.store, queue, subscription);
+  if (start == backlog_start::none)
+    return std::nullopt;
+  const bool can_repeat = start == backlog_start::after_other_groups;
+  events::event event;
+  event.kind = "subscribed";
+  event.queue = queue.name;
+  event.group = subscription.group;
+  event.text = "the new consumer group starts on a backlog";
+  if (can_repeat)
+    event.text += " that other groups have read. If it replaces one of them, "
+                  "it processes those messages again: pause it, and seek it to "
+                  "where the old group stopped";
+  context.notice("queue " + json_writer{}.text(event.queue).take() +
+                 ", group " + json_writer{}.text(event.group).take() + ": " +
+                 event.text);
+  return can_repeat ? std::optional{std::move(event)} : std::nullopt;
 }
 
 } // namespace
@@ -213,9 +238,12 @@ void subscription_admin::store(propose_subscription proposal) {
   if (!starts_at_entry)
     waiting->pin =
       parts_.locks.pin(lock_key::subscription(tenant, group.queue));
-  parts_.self->send(
-    context.raft,
-    own_entry(context, {std::move(proposal.effect)}, std::move(waiting)));
+  std::vector<domain::effect> effects{proposal.effect};
+  if (const auto* queue = parts_.queues.find(tenant, group.queue))
+    if (auto event = announce_start(context, queue->record, group))
+      effects.push_back(parts_.log.record(tenant, std::move(*event)));
+  parts_.self->send(context.raft,
+                    own_entry(context, std::move(effects), std::move(waiting)));
 }
 
 void subscription_admin::on_applied(const applied_entry& entry) {

@@ -13,9 +13,8 @@ namespace {
 class tenant_group_impl {
 public:
   tenant_group_impl(tenant_group_actor::pointer self, context_ptr base,
-                    std::function<void(const std::string&)> notice,
                     domain::time_us event_retention_us)
-    : self_(self), base_(std::move(base)), notice_(std::move(notice)),
+    : self_(self), base_(std::move(base)),
       role_(self, base_, event_retention_us),
       router_(base_->clustered() ? make_cluster_router(self, base_, role_)
                                  : make_standalone_router(self, role_)) {}
@@ -49,7 +48,6 @@ private:
 
   tenant_group_actor::pointer self_;
   context_ptr base_;
-  std::function<void(const std::string&)> notice_;
   leader_role role_;
   std::unique_ptr<request_router> router_;
   std::deque<failed_actor> failures_; // newest first
@@ -107,9 +105,9 @@ void tenant_group_impl::on_down(const caf::down_msg& down) {
   auto& failure = failures_.emplace_front(failed_actor{
     base_->env->wall_us(), leader->live_actors().name_of(down.source),
     describe_exit_reason(down.reason, self_->system())});
-  notice_("group " + std::to_string(base_->group) + ": " + failure.actor +
-          " failed, restarting the loaded actors of the Raft group: " +
-          failure.reason);
+  base_->notice("group " + std::to_string(base_->group) + ": " + failure.actor +
+                " failed, restarting the loaded actors of the Raft group: " +
+                failure.reason);
   if (failures_.size() > failures_max)
     failures_.pop_back();
   role_.restart();
@@ -175,10 +173,9 @@ actor_status tenant_group_impl::inspect(bool detailed) const {
 
 tenant_group_actor::behavior_type
 tenant_group(tenant_group_actor::pointer self, context_ptr base,
-             std::function<void(const std::string&)> notice,
              domain::time_us event_retention_us) {
-  auto impl = std::make_shared<tenant_group_impl>(
-    self, std::move(base), std::move(notice), event_retention_us);
+  auto impl = std::make_shared<tenant_group_impl>(self, std::move(base),
+                                                  event_retention_us);
   // Loaded actors are monitored, not linked: CAF searches a list of all links
   // whenever a linked actor exits.
   self->set_down_handler(

@@ -114,10 +114,8 @@ using tenant_group_actor = caf::typed_actor<
   // Stops this actor and all loaded actors.
   caf::reacts_to<stop_group>>;
 
-/// `notice` is called, on any thread, with a log line when an actor fails.
 tenant_group_actor::behavior_type
 tenant_group(tenant_group_actor::pointer self, context_ptr base,
-             std::function<void(const std::string&)> notice,
              domain::time_us event_retention_us);
 
 } // namespace queen::actors

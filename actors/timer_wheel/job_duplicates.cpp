@@ -2,6 +2,8 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/message_range.hpp"
+#include "actors/protocol/dedup_marks.hpp"
+#include "actors/protocol/events.hpp"
 
 namespace queen::actors {
 
@@ -11,6 +13,11 @@ namespace {
 
 bool deduplicates_jobs(const queue_options& options) {
   return options.unordered && options.dedup_window_seconds != 0;
+}
+
+// A mark belongs to one timer, whose reservation orders the writes to it.
+std::string timer_mark(const timer_op& op) {
+  return std::to_string(id_hash(op.queue, op.timer_key));
 }
 
 } // namespace
@@ -71,6 +78,28 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
       return !out;
     });
   return out;
+}
+
+bool is_repeated_schedule(const persistence::store& store, const uuid& tenant,
+                          const timer_op& op, time_us now) {
+  return !op.dedup_id.nil() &&
+         dedup_marks{store, tenant, op.dedup_id}.contains(timer_mark(op), now);
+}
+
+std::optional<put_kv> mark_schedule(const persistence::store& store,
+                                    const uuid& tenant, const timer_op& op,
+                                    time_us now) {
+  if (op.dedup_id.nil())
+    return std::nullopt;
+  const auto window_s =
+    read_row<queue_record>(store, key::queue(tenant, op.queue))
+      .value_or(queue_record{})
+      .options.dedup_window_seconds;
+  if (window_s == 0)
+    return std::nullopt;
+  return events::to_effect(
+    dedup_marks{store, tenant, op.dedup_id}.put(timer_mark(op), window_s),
+    tenant, now, 0);
 }
 
 } // namespace queen::actors

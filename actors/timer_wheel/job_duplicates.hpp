@@ -22,4 +22,15 @@ find_pushed_job(const persistence::store& store,
                 const domain::transaction& request, const domain::timer_op& op,
                 domain::time_us now);
 
+/// Whether the operation's dedup id has scheduled this timer within the queue's
+/// dedup window. The timer may have been cancelled or replaced since.
+bool is_repeated_schedule(const persistence::store& store,
+                          const domain::uuid& tenant,
+                          const domain::timer_op& op, domain::time_us now);
+/// The effect that records that id. None without an id or a dedup window.
+std::optional<domain::put_kv> mark_schedule(const persistence::store& store,
+                                            const domain::uuid& tenant,
+                                            const domain::timer_op& op,
+                                            domain::time_us now);
+
 } // namespace queen::actors

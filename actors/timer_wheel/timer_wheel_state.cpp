@@ -1,5 +1,6 @@
 #include "actors/timer_wheel/timer_wheel_state.hpp"
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/slew.hpp"
 #include "actors/timer_wheel/job_duplicates.hpp"
@@ -73,6 +74,24 @@ after_fire(const timer_op& op, timer_record timer, time_us now) {
   return after_run(timer, now, op.next_id);
 }
 
+/// The history that a restore lost may have delivered the oldest missed run, so
+/// the run that stands for all of them takes the time of the latest one.
+std::optional<time_us> catch_up_after_restore(const persistence::store& store,
+                                              const timer_record& timer,
+                                              time_us now) {
+  if (!timer.runs || timer.runs->rule.catches_up ||
+      timer.runs->rule.skips_missed)
+    return std::nullopt;
+  const auto restored_at =
+    read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
+  if (static_cast<uint64_t>(timer.runs->due) >= restored_at)
+    return std::nullopt;
+  // If the rule cannot be evaluated, the wheel rejects the fire.
+  const auto latest = latest_due(*timer.runs, now);
+  return latest && *latest != timer.runs->due ? std::optional{*latest}
+                                              : std::nullopt;
+}
+
 } // namespace
 
 std::optional<timer_record> read_timer(const persistence::store& from,
@@ -139,6 +158,11 @@ with_due_message(const transaction& request, const persistence::store& store,
   if (timer && timer->message_id == op.message_id) {
     out->timers.clear();
     add_fire(*out, *timer, op, now);
+    if (const auto due = catch_up_after_restore(store, *timer, now)) {
+      auto& message = out->pushes.back();
+      message.transaction_id = run_transaction_id(timer->txn, *due);
+      message.message_id = request.request_id;
+    }
   } else {
     // The wheel rejects this. A push would have planned a deleted queue again.
     out->timers.front().message_id = request.request_id;
@@ -235,6 +259,11 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
         result.txn = there->txn;
         out.effects.push_back(erase_timer{call.tenant, op.queue, op.timer_key});
       }
+    } else if (is_repeated_schedule(store_, call.tenant, op, now)) {
+      result = there
+                 ? timer_result{timer_status::kept, there->txn,
+                                there->message_id, there->deliver_at}
+                 : timer_result{timer_status::kept, op.txn, op.message_id, now};
     } else {
       if (op.beyond_horizon)
         return refuse(abort_reason::timer_horizon_exceeded,
@@ -264,6 +293,8 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
       result.message_id = record->message_id;
       result.deliver_at = record->deliver_at;
       out.effects.push_back(put_timer{call.tenant, std::move(*record)});
+      if (auto mark = mark_schedule(store_, call.tenant, op, now))
+        out.effects.push_back(std::move(*mark));
     }
     out.results.push_back(std::move(result));
   }

@@ -108,6 +108,17 @@ groups:
         A lag of 15 minutes is more than a consumer restart or a burst explains. Add consumers if several
         partitions have lag. Raise the threshold for queues that are processed in nightly batches.
 
+  - alert: QueenJobsFailing
+    expr: max by (job, tenant, queue, group) (queen_consumer_group_failing_seconds) > 10 * 60
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "Consumer group {{ $labels.group }} has completed no job of {{ $labels.queue }} for {{ $value | humanizeDuration }}"
+      description: >-
+        Its jobs are being retried, and none succeeds, usually because a dependency is down. `queenctl needs`
+        names the error. Raise the threshold for queues whose jobs postpone themselves on purpose.
+
   - alert: QueenQueueNearlyFull
     expr: max by (job, tenant, queue) (queen_queue_stored_bytes / queen_queue_max_stored_bytes) >= 0.8
     for: 5m
@@ -229,8 +240,9 @@ groups:
       description: >-
         These runs have not recovered within the time of a deployment. Blocked runs need corrected code,
         stalled ones have a dead letter, overdue ones wait for a worker, and unsupported ones for a worker
-        of a newer version. Others have lost a timer or rejected a signal. `queenctl needs` names a run,
-        its error and the next step.
+        of a newer version. Retrying ones have a function that keeps failing, and parked ones wait for a full
+        worker. Others have lost a timer or rejected a signal, or their schedule starts no runs. `queenctl needs`
+        names a run, its error and the next step.
 
   - alert: QueenWorkflowRunsFailed
     expr: max by (job, tenant, workflow) (queen_workflow_runs{state="failed"}) > 0
@@ -241,6 +253,7 @@ groups:
       description: >-
         A failed run does not continue by itself. `queenctl workflow runs` with `--status failed` lists the
         errors, and `queenctl workflow retry` continues a run at its failed function.
+        `queenctl workflow dismiss` accepts a failure as final.
         Raise the threshold for workflows in which a failure is a normal outcome.
 
   - alert: QueenOutboxStopped

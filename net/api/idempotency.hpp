@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/api/request_context.hpp"
+#include "persistence/format_level.hpp"
 
 namespace queen::net {
 
@@ -19,6 +20,13 @@ result<void> add_idempotency_key(const request_context& request,
 /// key is invalid.
 bool set_step_key(domain::transaction& step, const std::string& key,
                   std::string_view body);
+
+/// The id of a bulk replay. Equal requests with one key get the same id.
+domain::uuid replay_id_of(const request_context& request, id_source& ids);
+
+/// Removes the ids of a bulk replay and of timer operations, unless every
+/// member of a Raft group at `level` can decode them.
+void limit_dedup_ids(domain::command& command, format_level level);
 
 /// For a replayed reply, returns the command with the ids of its first
 /// execution. Returns null if this is the first execution.

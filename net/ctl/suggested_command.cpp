@@ -43,6 +43,8 @@ constexpr route_command route_commands[] = {
   {"GET", "/api/v1/analytics/dlq-signatures", "dlq kinds --queue={queue}"},
   {"GET", "/api/v1/messages",
    "messages list --queue={queue} --partition={partition} --status={status}"},
+  {"GET", "/api/v1/jobs/:0",
+   "job list :0 --status={status} --cg={consumerGroup}"},
   {"GET", "/api/v1/timers", "timers list"},
   {"GET", "/api/v1/timers/:0", "timers list :0"},
   {"POST", "/api/v1/timers/:0/:1", "timers fire :0 :1"},

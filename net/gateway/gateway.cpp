@@ -245,6 +245,7 @@ void gateway::admit(const route& target, const request_context& context,
              context.principal ? context.principal->subject : std::string{},
              node_, request->group);
   limit_pop_hints(*command, node_.status(request->group).level);
+  limit_dedup_ids(*command, node_.status(request->group).level);
   if (disk_full_ && domain::grows(*command)) {
     auto response =
       reject(target, {errc::storage_full,

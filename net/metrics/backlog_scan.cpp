@@ -136,6 +136,10 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       row_key.group = group;
       out.rows[row_key] = sample_group(backlog);
       out.overdue_us[row_key] = backlog.late_us;
+      if (queue.options.unordered)
+        out.failing_us[row_key] =
+          queries::failing_us(store, now, queue.id, group,
+                              backlog.paused ? 0 : backlog.retrying_us);
       out.cursors += totals.partitions;
       out.leases += backlog.leases;
     }

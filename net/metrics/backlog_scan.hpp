@@ -25,6 +25,7 @@ struct backlog_scan {
   std::map<domain::queue_id, uint64_t> removed;
   std::map<usage_key, queue_size> sizes;   // of the queues that have a limit
   std::map<usage_key, int64_t> overdue_us; // by consumer group
+  std::map<usage_key, int64_t> failing_us; // by group of an unordered queue
 };
 
 /// Consumer groups beyond this many cursors are skipped.

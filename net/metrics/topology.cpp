@@ -148,6 +148,24 @@ std::optional<bottleneck> find_bottleneck(const topology& graph) {
   return out;
 }
 
+void attribute_to_limit(bottleneck& found, domain::hold_reason limit,
+                        const std::optional<std::string>& key) {
+  if (found.reason == bottleneck_reason::paused)
+    return;
+  const bool is_rate = limit == domain::hold_reason::rate_limit;
+  auto message = fmt::format(
+    "The {} limit of {} holds messages back.", is_rate ? "rate" : "concurrency",
+    key ? "key \"" + *key + "\"" : "the group's flow policy");
+  // A low rate explains a window without acks, but a concurrency limit does
+  // not.
+  if (is_rate && found.reason == bottleneck_reason::stalled)
+    found.reason = bottleneck_reason::slow;
+  else
+    message += " " + found.message;
+  found.limit = limit;
+  found.message = std::move(message);
+}
+
 worker_list
 join_workers(const traffic_report& observed,
              const std::vector<actors::queries::live_lease>& leases) {

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/resources/flow.hpp"
 #include "actors/query/live_leases.hpp"
 #include "actors/query/pipeline_backlog.hpp"
 #include "net/metrics/traffic_report.hpp"
@@ -50,11 +51,16 @@ struct bottleneck {
   stage_id stage;
   bottleneck_reason reason = bottleneck_reason::slow;
   std::string message;
+  std::optional<domain::hold_reason> limit = std::nullopt; // of a flow policy
 };
 
 /// A stage qualifies once a message has been overdue there for five seconds.
 /// The one whose backlog grows fastest wins, then the one with the largest lag.
 std::optional<bottleneck> find_bottleneck(const topology& graph);
+
+/// Names the limit of the group's flow policy as the cause.
+void attribute_to_limit(bottleneck& found, domain::hold_reason limit,
+                        const std::optional<std::string>& key);
 
 struct worker_status {
   worker_traffic traffic = {};

@@ -183,7 +183,8 @@ test("the cause of a backlog is the first one that applies", () => {
     "Consumers are failing 75% of messages.",
   );
   assert.equal(lib.describeCause(traffic(204, 136)), "Consumers are 68/s slower than producers.");
-  assert.equal(lib.describeCause(traffic(1, 1)), "");
+  assert.match(lib.describeCause(traffic(2, 0, { popMessages: 0, ackSuccess: 0 }), 3), /handlers may hang/);
+  assert.equal(lib.describeCause(traffic(1, 1), 3), "");
   assert.equal(lib.describeCause(traffic(1.9, 1.85)), "");
 });
 

@@ -173,6 +173,17 @@ tests:
   promql_expr_test:
   - {expr: 'ALERTS', eval_time: 50m, exp_samples: []}
 
+- name: jobs that fail for long alert, a short outage does not
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_failing_seconds{job="queen", queue="down", group="g"}', values: '0+60x20'}
+  - {series: 'queen_consumer_group_failing_seconds{job="queen", queue="brief", group="g"}', values: '0+60x12 0x8'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (max_over_time(ALERTS{alertstate="firing"}[20m]))
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{alertname="QueenJobsFailing", queue="down"}', value: 1}
+
 - name: lasting problems of workflows and outboxes alert, a deployment does not
   interval: 1m
   input_series:

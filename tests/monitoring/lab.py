@@ -130,6 +130,7 @@ SIGNALS = {
     "QueenDiskSoonFull": Metrics.is_disk_soon_full,
     "QueenGroupStandsStill": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
     "QueenGroupFarBehind": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
+    "QueenJobsFailing": lambda m: m.any_above("queen_consumer_group_failing_seconds", 600),
     "QueenQueueNearlyFull": Metrics.is_queue_nearly_full,
     "QueenDeadLettersGrow": lambda m: m.any_above("queen_dlq_depth_by_queue", 0),
     "QueenWorkflowRunsStuck": lambda m: (

@@ -196,3 +196,14 @@ def drain_the_full_queue(lab):
     assert "Unread messages fill it" in findings["queue-full"]["why"]
     assert queue.drain() == 11
     queue.wait_for_room()
+
+
+def end_the_backoff(lab):
+    queue = Queue(lab, unordered=True, retryDelay=HOUR * 1000)
+    queue.push(1)
+    queue.ack(queue.pop(), "failed")
+    queue.advance(20 * 60)
+    findings = yield queue.node
+    assert "bounce" in findings["jobs-failing"]["why"]
+    queue.api("jobs/mail/retry", {"all": True})
+    assert queue.drain() == 1

@@ -190,6 +190,14 @@ inline constexpr size_t members_of_9<domain::add_trace> = 1;
 template <>
 inline constexpr size_t members_of_9<domain::log_entry> = 1;
 
+/// Members that came with level 10. They follow those of level 9.
+template <class T>
+inline constexpr size_t members_of_10 = 0;
+template <>
+inline constexpr size_t members_of_10<domain::timer_op> = 1;
+template <>
+inline constexpr size_t members_of_10<domain::replay_dead_letters> = 1;
+
 class filler {
 public:
   /// The digits of `pick` are the variants' alternatives, the outermost first:
@@ -226,8 +234,9 @@ private:
       x = domain::make_uuid_v7(1, next_ += 1000, 7);
     } else {
       auto end =
-        boost::pfr::tuple_size_v<T> - (upto_ < 9 ? members_of_9<T> : 0) -
-        (upto_ < 8 ? members_of_8<T> : 0) - (upto_ < 7 ? members_of_7<T> : 0) -
+        boost::pfr::tuple_size_v<T> - (upto_ < 10 ? members_of_10<T> : 0) -
+        (upto_ < 9 ? members_of_9<T> : 0) - (upto_ < 8 ? members_of_8<T> : 0) -
+        (upto_ < 7 ? members_of_7<T> : 0) -
         (upto_ < 3   ? later_members<T>
          : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)
          : upto_ < 6 ? members_of_6<T>

@@ -50,6 +50,12 @@ struct group_facts {
   /// Retention removes messages once every group has consumed them, so this
   /// group's backlog holds disk space.
   bool blocks_retention = false;
+  /// The worker that has leased the oldest message; an empty name if unknown.
+  std::optional<std::string> oldest_holder = std::nullopt;
+  /// A group that subscribed to the queue later, possibly as its new name.
+  std::string newer_group = {};
+  int64_t failing_us = 0; // see `queries::failing_us`
+  std::map<std::string, uint64_t> retry_errors = {}; // of jobs, by text
   // The remaining fields cover the late partitions that were examined.
   std::map<domain::hold_reason, uint64_t> held;
   domain::time_us held_until = 0; // when the last hold ends

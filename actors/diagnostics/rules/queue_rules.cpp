@@ -111,6 +111,33 @@ std::string explain_limit(const group_facts& group, const limit_facts& limit) {
   return out;
 }
 
+std::string explain_missing_consumers(const group_facts& group) {
+  auto out = group.recent && group.recent->last_pop != 0
+               ? "No consumer has popped since " +
+                   format_time(group.recent->last_pop) + "."
+               : "No consumer is popping messages.";
+  if (!group.newer_group.empty())
+    out += " The group " + json_string(group.newer_group) +
+           " subscribed at about that time. If this group was renamed, check "
+           "where the new one started, because it may have repeated or skipped "
+           "messages.";
+  return out;
+}
+
+/// Empty unless the oldest message is leased.
+std::string explain_holder(const group_facts& group) {
+  if (!group.oldest_holder)
+    return {};
+  return fmt::format(
+    " {} holds the oldest message, in partition {}. If that does not "
+    "change, its handler hangs: check what it waits for, such as a database "
+    "lock.",
+    group.oldest_holder->empty()
+      ? "A worker"
+      : "The worker " + json_string(*group.oldest_holder),
+    json_string(group.oldest_partition));
+}
+
 template <group_state State>
 void find_groups(const facts& input, std::vector<finding>& out) {
   if (input.is_leaderless())
@@ -129,7 +156,7 @@ void find_groups(const facts& input, std::vector<finding>& out) {
                           pluralize(consumer.late, "partition"), title,
                           consumer.late == 1 ? "is" : "are");
     auto alert = group_finding(consumer, std::move(title));
-    alert.explanation = explain_lag(consumer);
+    alert.explanation = explain_lag(consumer) + explain_holder(consumer);
     if (consumer.recent && consumer.recent->last_ack != 0 &&
         State == group_state::stalled)
       alert.since = consumer.recent->last_ack;
@@ -233,6 +260,42 @@ void find_paused(const facts& input, std::vector<finding>& out) {
   }
 }
 
+bool has_failing_jobs(const facts& input) {
+  return std::ranges::any_of(input.groups,
+                             [](auto& group) { return group.failing_us > 0; });
+}
+
+void find_failing_jobs(const facts& input, std::vector<finding>& out) {
+  if (input.is_leaderless())
+    return;
+  for (auto& consumer : input.groups) {
+    if (consumer.failing_us < 5 * minute || consumer.paused ||
+        (consumer.recent && consumer.recent->acked > 0) ||
+        state_of(consumer, input.now) != group_state::healthy)
+      continue;
+    const auto since = input.now - consumer.failing_us;
+    auto alert = group_finding(consumer, group_label(consumer.group) +
+                                           " has completed no job for " +
+                                           format_age(since, input.now));
+    alert.since = since;
+    const std::string error{most_common(consumer.retry_errors)};
+    alert.explanation = fmt::format(
+      "Its jobs are being retried {}. Once the cause is gone, they complete at "
+      "their next attempt; \"queenctl job retry\" with --all ends their "
+      "backoff.",
+      error.empty() ? "without an error text"
+                    : "after the error " + json_string(error));
+    if (held_by(consumer, hold_reason::ready) > 0 && !consumer.limit)
+      alert.explanation +=
+        " Some have been due for 5 minutes, so check that the workers run.";
+    alert.actions = {
+      {"List the retrying jobs", "GET",
+       "/api/v1/jobs/" + path_segment(consumer.queue) +
+         "?status=retrying&consumerGroup=" + path_segment(consumer.group)}};
+    out.push_back(std::move(alert));
+  }
+}
+
 void find_abandoned(const facts& input, std::vector<finding>& out) {
   for (auto& consumer : input.groups) {
     if (state_of(consumer, input.now) != group_state::abandoned)
@@ -324,12 +387,12 @@ std::string explain_lag(const group_facts& group) {
   auto leased = held_by(group, hold_reason::leased);
   auto error = most_common(group.errors);
   auto& recent = group.recent;
-  bool polling = recent ? recent->pops > 0 : leased + group.redelivered > 0;
+  // A worker whose handlers all hang renews its leases, but does not pop.
+  const bool polling =
+    group.oldest_holder ||
+    (recent ? recent->pops > 0 : leased + group.redelivered > 0);
   if (!polling)
-    return recent && recent->last_pop != 0
-             ? "No consumer has popped since " + format_time(recent->last_pop) +
-                 "."
-             : "No consumer is popping messages.";
+    return explain_missing_consumers(group);
   // One partition can fail again and again while all others are acked.
   const bool in_retry_loop =
     !error.empty() && 2 * group.redelivered > examined(group);
@@ -349,6 +412,8 @@ std::string explain_lag(const group_facts& group) {
   if (held_by_options(group))
     return "A queue option delays the messages until " +
            format_time(group.held_until) + ".";
+  if (!recent && group.oldest_holder)
+    return "Consumers are slow or hung.";
   std::string deficit;
   if (recent && recent->pushed_per_s >= recent->acked_per_s + 0.05)
     deficit =

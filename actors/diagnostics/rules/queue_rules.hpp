@@ -7,9 +7,11 @@
 namespace queen::actors::diagnostics {
 
 bool has_old_dead_letters(const facts& input);
+bool has_failing_jobs(const facts& input);
 bool has_unread_jobs(const facts& input);
 
 void find_paused(const facts& input, std::vector<finding>& out);
+void find_failing_jobs(const facts& input, std::vector<finding>& out);
 void find_abandoned(const facts& input, std::vector<finding>& out);
 void find_unreported_overdue_runs(const facts& input,
                                   std::vector<finding>& out);

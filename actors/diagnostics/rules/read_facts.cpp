@@ -11,6 +11,7 @@
 #include "actors/query/signature.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 
 namespace queen::actors::diagnostics {
 
@@ -39,7 +40,7 @@ private:
   void sample(const queries::queue_view& view, const queue_record& queue,
               group_facts& out, const queries::position_visitor& visit);
   void read_group(const queries::queue_view& view, const queue_record& queue,
-                  const std::string& name);
+                  const std::string& name, const group_record& newest);
   void examine_late(const queue_record& queue,
                     const std::optional<group_record>& subscription,
                     const queries::position& position, group_facts& out) const;
@@ -55,8 +56,12 @@ private:
 
 void fact_reader::read(const queue_record& queue, queue_readers readers) {
   const queries::queue_view view{store_, out_.now, queue, std::move(readers)};
+  group_record newest;
   for (auto& [name, subscription] : view.readers())
-    read_group(view, queue, name);
+    if (subscription && subscription->created_at > newest.created_at)
+      newest = *subscription;
+  for (auto& [name, subscription] : view.readers())
+    read_group(view, queue, name, newest);
   if (view.readers().empty())
     read_unread(view, queue);
   read_dead_letters(queue);
@@ -112,8 +117,8 @@ void fact_reader::sample(const queries::queue_view& view,
 }
 
 void fact_reader::read_group(const queries::queue_view& view,
-                             const queue_record& queue,
-                             const std::string& name) {
+                             const queue_record& queue, const std::string& name,
+                             const group_record& newest) {
   const auto subscription = view.subscription(name);
   group_facts out;
   out.queue = queue.name;
@@ -123,13 +128,21 @@ void fact_reader::read_group(const queries::queue_view& view,
                          queue.options.completed_retention_seconds != 0;
   out.unordered = queue.options.unordered;
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
+  int64_t longest_retry_us = 0;
   auto visit = [&](const queries::position& position) {
     const auto pushed_at =
       out_.now - queries::lag_us(store_, out_.now, queue.id, position);
     if (out.oldest == 0 || pushed_at < out.oldest) {
       out.oldest = pushed_at;
       out.oldest_partition = position.name;
+      out.oldest_holder =
+        position.leased ? std::optional{position.cursor.worker} : std::nullopt;
     }
+    const auto retry_us =
+      queries::retrying_us(queue.options, position, out_.now - pushed_at);
+    longest_retry_us = std::max(longest_retry_us, retry_us);
+    if (retry_us >= late_after && !position.cursor.last_error.empty())
+      ++out.retry_errors[position.cursor.last_error];
     if (queries::overdue_us(queue.options, out_.now, position,
                             out_.now - pushed_at) < late_after)
       return;
@@ -137,6 +150,14 @@ void fact_reader::read_group(const queries::queue_view& view,
       examine_late(queue, subscription, position, out);
   };
   sample(view, queue, out, visit);
+  if (longest_retry_us >= late_after)
+    out.failing_us =
+      queries::failing_us(store_, out_.now, queue.id, name, longest_retry_us);
+  // Groups of one deployment subscribe at about the same time.
+  if (subscription &&
+      newest.created_at > subscription->created_at + minute_us &&
+      std::abs(newest.created_at - out.oldest) < day_us)
+    out.newer_group = newest.group;
   if (out.behind > 0)
     out_.groups.push_back(std::move(out));
 }
@@ -278,6 +299,10 @@ void read_facts(const store& store, const uuid& tenant,
   for (size_t i = 0; i < queues.size(); ++i)
     reader.read(queues[i], std::move(readers[i]));
   reader.read_timers(tenant);
+  for (auto& workflow : read_workflows_without_queue(store, out.now, tenant)) {
+    out.complete = out.complete && workflow.complete;
+    out.workflows.push_back(std::move(workflow));
+  }
   out.sizes = read_sizes(store, out.now, queues, limits);
   auto reported = read_outboxes(store, out.now, tenant);
   out.outboxes = std::move(reported.outboxes);

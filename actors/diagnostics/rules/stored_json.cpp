@@ -35,6 +35,23 @@ std::optional<double> number_field(const domain::kv_row& row,
   return real >= 0 && real <= 1e12 ? std::optional{real} : std::nullopt;
 }
 
+std::optional<domain::time_us> time_field(const domain::kv_row& row,
+                                          const field_path& path) {
+  const auto document = parse_field(row, path);
+  const auto value = document.at_path();
+  const auto parsed = value ? value->number() : std::nullopt;
+  if (!parsed || !parsed->integral || parsed->integer < 0 ||
+      parsed->integer > INT64_MAX / 1000)
+    return std::nullopt;
+  return parsed->integer * 1000;
+}
+
+bool is_set(const domain::kv_row& row, const field_path& path) {
+  const auto document = parse_field(row, path);
+  const auto value = document.at_path();
+  return value && !value->is(json_kind::null) && value->raw() != "false";
+}
+
 std::vector<std::string> members_with(const domain::kv_row& row,
                                       const field_path& path,
                                       std::string_view name) {

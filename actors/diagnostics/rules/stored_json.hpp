@@ -18,6 +18,11 @@ std::string text_field(const domain::kv_row& row, const field_path& path);
 /// None unless the field is a number from 0 to 10^12.
 std::optional<double> number_field(const domain::kv_row& row,
                                    const field_path& path);
+/// None unless the field is a time in whole milliseconds since 1970.
+std::optional<domain::time_us> time_field(const domain::kv_row& row,
+                                          const field_path& path);
+/// Whether the field is present, and neither null nor false.
+bool is_set(const domain::kv_row& row, const field_path& path);
 /// The names of the object's members that have a member `name` themselves.
 std::vector<std::string> members_with(const domain::kv_row& row,
                                       const field_path& path,

@@ -5,8 +5,10 @@
 #include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/domain/tenant_keys.hpp"
 #include "actors/protocol/disturbed_runs.hpp"
 #include "actors/query/queue_view.hpp"
+#include "actors/query/signature.hpp"
 
 #include <set>
 
@@ -36,6 +38,22 @@ bool count_run(run_summary& runs, std::string_view id, time_us since) {
   return true;
 }
 
+/// Counts the run of an index row, and returns the summary for its error.
+run_summary& count_by_error(runs_by_error& runs, const std::string& id,
+                            const kv_row& row, time_us since) {
+  auto error = text_field(row, {"error", "message"});
+  count_run(runs, id, since);
+  auto& group = runs.groups[signature_of(error)];
+  if (count_run(group, id, since))
+    group.error = std::move(error);
+  return group;
+}
+
+/// When the state that an index row records began.
+time_us start_of(const kv_row& row) {
+  return time_field(row, {"at"}).value_or(row.created_at);
+}
+
 class workflow_reader {
 public:
   workflow_reader(const persistence::store& store, time_us now,
@@ -45,14 +63,22 @@ public:
   workflow_facts read(const std::string& name,
                       const queries::queue_view& view) {
     out_.name = name;
-    out_.blocked = read_index("blocked/", 0);
-    out_.failed = read_index("failed/", now_ - failure_window_us);
-    out_.failed_earlier = read_index("failed/", 0, now_ - failure_window_us);
-    if (out_.blocked.count > 0)
-      out_.blocked_uid = record_field(out_.blocked.id, "uid");
+    read_blocked();
+    read_failed();
+    read_retrying();
+    read_parked();
     read_stalled();
     read_lost_timers();
+    read_schedules();
     read_waiting(view);
+    return out_;
+  }
+
+  workflow_facts read_without_queue(const std::string& name) {
+    out_.name = name;
+    out_.has_queue = false;
+    read_lost_timers();
+    read_schedules();
     return out_;
   }
 
@@ -62,6 +88,7 @@ private:
                           sampled_runs = 100;
   static constexpr time_us failure_window_us = 86'400 * second_us;
   static constexpr time_us wait_max_us = 300 * second_us;
+  static constexpr time_us retry_max_us = 900 * second_us;
 
   /// Marks the facts as incomplete once `visited` has reached `limit`.
   bool is_within(size_t visited, size_t limit) {
@@ -70,11 +97,16 @@ private:
   }
 
   /// Marks the facts as incomplete if the value cannot be decrypted.
+  kv_row decrypted(kv_row row) {
+    if (!decrypt_value(row.value, store_.payload_key)) {
+      out_.complete = false;
+      row.value = "{}";
+    }
+    return row;
+  }
+
   std::string decrypted_field(kv_row row, const field_path& path) {
-    if (decrypt_value(row.value, store_.payload_key))
-      return text_field(row, path);
-    out_.complete = false;
-    return {};
+    return text_field(decrypted(std::move(row)), path);
   }
 
   std::optional<kv_row> read_record(const std::string& id) const {
@@ -97,28 +129,109 @@ private:
            record_field(id, "parent", "uid").empty();
   }
 
-  run_summary read_index(std::string_view section, time_us from,
-                         time_us until = INT64_MAX) {
-    run_summary runs;
-    size_t candidates = 0;
-    const std::string prefix =
-      key::kv(queue_.tenant, queue_.name + ".index", section).str();
+  /// Visits the live keys with a prefix in one of the workflow's namespaces.
+  /// A value that cannot be decrypted reads as `{}`.
+  template <class Visit>
+  void each_key(const char* suffix, std::string_view section, Visit visit) {
+    const auto prefix =
+      key::kv(queue_.tenant, queue_.name + suffix, section).str();
     const auto rows = scan_prefix(store_, prefix);
     for (size_t visited = 0; rows->valid() && is_within(visited++, rows_max);
-         rows->next()) {
-      const auto row = stored_row<kv_row>(rows->value());
-      if (!is_live(row, now_) || row.updated_at < from ||
-          row.updated_at >= until)
-        continue;
-      const std::string id{rows->key().substr(prefix.size())};
-      if (runs.retryable_id.empty() &&
-          decrypted_field(row, {"error", "code"}) == "step_failed" &&
-          candidates++ < sampled_runs && is_retryable(id))
-        runs.retryable_id = id;
-      if (count_run(runs, id, row.created_at))
-        runs.error = decrypted_field(row, {"error", "message"});
-    }
-    return runs;
+         rows->next())
+      if (auto row = stored_row<kv_row>(rows->value()); is_live(row, now_))
+        visit(std::string{rows->key().substr(prefix.size())},
+              decrypted(std::move(row)));
+  }
+
+  void read_blocked() {
+    each_key(
+      ".index", "blocked/", [&](const std::string& id, const kv_row& row) {
+        auto& group = count_by_error(out_.blocked, id, row, row.created_at);
+        if (group.id == id)
+          group.needs_consent =
+            text_field(row, {"error", "code"}) == "ambiguous_key";
+      });
+    for (auto& [signature, group] : out_.blocked.groups)
+      group.uid = record_field(group.id, "uid");
+  }
+
+  void read_failed() {
+    each_key(
+      ".index", "failed/", [&](const std::string& id, const kv_row& row) {
+        const bool is_recent = now_ - row.updated_at <= failure_window_us;
+        auto& group =
+          count_by_error(is_recent ? out_.failed : out_.failed_earlier, id, row,
+                         row.created_at);
+        if (group.retryable_id.empty() && group.count <= sampled_runs &&
+            text_field(row, {"error", "code"}) == "step_failed" &&
+            is_retryable(id))
+          group.retryable_id = id;
+      });
+  }
+
+  /// Workers before 0.11.0 do not remove the index rows of retrying and parked
+  /// runs, so the record must confirm them.
+  std::optional<kv_row> running_record(const std::string& id) {
+    const auto stored = read_record(id);
+    if (!stored)
+      return std::nullopt;
+    auto record = decrypted(*stored);
+    if (text_field(record, {"status"}) != "running")
+      return std::nullopt;
+    return record;
+  }
+
+  void read_retrying() {
+    each_key(".index", "retrying/",
+             [&](const std::string& id, const kv_row& row) {
+               const auto since = start_of(row);
+               if (now_ - since < retry_max_us)
+                 return;
+               if (const auto record = running_record(id);
+                   record &&
+                   (!members_with(*record, {"pending"}, "failures").empty() ||
+                    !members_with(*record, {"pending"}, "error").empty()))
+                 count_by_error(out_.retrying, id, row, since);
+             });
+  }
+
+  void read_parked() {
+    each_key(".index", "parked/",
+             [&](const std::string& id, const kv_row& row) {
+               const auto since = start_of(row);
+               if (now_ - since < wait_max_us)
+                 return;
+               if (const auto record = running_record(id);
+                   record && is_set(*record, {"parked"}))
+                 count_run(out_.parked, id, since);
+             });
+  }
+
+  void read_schedules() {
+    each_key(
+      ".schedules", "", [&](const std::string& name, const kv_row& latest) {
+        if (!store_.get(
+              key::timer(queue_.tenant, queue_.name, name + "@schedule"))) {
+          // These reads share no snapshot, and `unschedule` deletes both rows.
+          if (store_.get(
+                key::kv(queue_.tenant, queue_.name + ".schedules", name)))
+            out_.lost_schedules.push_back(name);
+          return;
+        }
+        const auto stored = read_row<kv_row>(
+          store_,
+          key::kv(queue_.tenant, queue_.name + ".index", "skipped/" + name));
+        if (!stored)
+          return;
+        const auto row = decrypted(*stored);
+        // An older worker starts the next run without removing the row.
+        if (const auto run = text_field(row, {"run"});
+            run == text_field(latest, {}))
+          out_.skipped_schedules.push_back(
+            {name, run,
+             static_cast<uint64_t>(number_field(row, {"count"}).value_or(1)),
+             start_of(row)});
+      });
   }
 
   // Newest first, because the runs of old dead letters have mostly ended.
@@ -153,24 +266,26 @@ private:
   }
 
   // A deletion of the queue or a seek marks no run, but affects many.
-  std::set<std::string> sample_open_runs() {
-    std::set<std::string> ids;
+  void sample_runs(std::string_view section, std::set<std::string>& ids) {
     const auto prefix =
-      key::kv(queue_.tenant, queue_.name + ".index", "open/").str();
-    size_t limit = sampled_runs;
+      key::kv(queue_.tenant, queue_.name + ".index", section).str();
+    size_t limit = sampled_runs, visited = 0;
     for (const auto rows = scan_prefix(store_, prefix);
-         rows->valid() && ids.size() < limit; rows->next()) {
+         rows->valid() && visited < limit; rows->next(), ++visited) {
       if (stored_row<kv_row>(rows->value()).created_at < queue_.created_at)
         limit = rows_max;
-      const auto version_and_id = rows->key().substr(prefix.size());
-      ids.emplace(version_and_id.substr(version_and_id.find('/') + 1));
+      auto id = rows->key().substr(prefix.size());
+      if (section == "open/") // the version precedes the id
+        id.remove_prefix(id.find('/') + 1);
+      ids.emplace(id);
     }
-    out_.complete = out_.complete && ids.size() < rows_max;
-    return ids;
+    out_.complete = out_.complete && visited < rows_max;
   }
 
   void read_lost_timers() {
-    auto ids = sample_open_runs();
+    std::set<std::string> ids;
+    sample_runs("open/", ids);
+    sample_runs("timed/", ids);
     const auto prefix = disturbed_runs_prefix(queue_);
     const auto marks = scan_prefix(store_, prefix);
     for (size_t visited = 0; marks->valid() && is_within(visited++, rows_max);
@@ -243,6 +358,39 @@ std::optional<workflow_facts> read_workflow(const persistence::store& store,
   if (name.empty())
     return std::nullopt;
   return workflow_reader{store, now, queue}.read(name, view);
+}
+
+std::vector<workflow_facts>
+read_workflows_without_queue(const persistence::store& store, time_us now,
+                             const uuid& tenant) {
+  constexpr size_t namespaces_max = 10'000;
+  std::set<std::string> queues;
+  const auto rows =
+    scan_prefix(store, key::keys_of_tenant(tenant), key::kv_of(tenant, "wf."));
+  for (size_t visited = 0; visited < namespaces_max && rows->valid();
+       ++visited) {
+    uuid owner;
+    std::string ns, name;
+    require_key(key::parse_kv(rows->key(), owner, ns, name));
+    if (!ns.starts_with("wf."))
+      break;
+    if (ns.ends_with(".index") || ns.ends_with(".schedules"))
+      queues.insert(ns.substr(0, ns.rfind('.')));
+    rows->seek(key::prefix_end(key::kv_of(tenant, ns)));
+  }
+  std::vector<workflow_facts> out;
+  for (const auto& name : queues) {
+    const auto workflow = workflow_of_queue(name);
+    if (workflow.empty() || queries::queue_named(store, tenant, name))
+      continue;
+    queue_record absent;
+    absent.tenant = tenant;
+    absent.name = name;
+    absent.created_at = INT64_MAX; // every run predates it
+    out.push_back(
+      workflow_reader{store, now, absent}.read_without_queue(workflow));
+  }
+  return out;
 }
 
 } // namespace queen::actors::diagnostics

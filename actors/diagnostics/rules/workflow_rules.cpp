@@ -5,9 +5,21 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace queen::actors::diagnostics {
 
 namespace {
+
+constexpr std::string_view other_errors = "<other errors>";
+
+action view_run(const workflow_facts& workflow, const std::string& id) {
+  return {"View the run",
+          "GET",
+          "/api/v1/kv/wf." + workflow.name + "/" + path_segment(id),
+          "",
+          {"workflow", "show", workflow.name, id}};
+}
 
 finding run_finding(const workflow_facts& workflow, const run_summary& runs,
                     std::string_view state, std::string_view advice) {
@@ -27,11 +39,7 @@ finding run_finding(const workflow_facts& workflow, const run_summary& runs,
     json_string(runs.id),
     runs.error.empty() ? "" : ", with the error " + json_string(runs.error),
     advice);
-  out.actions = {{"View the run",
-                  "GET",
-                  "/api/v1/kv/" + out.queue + "/" + path_segment(runs.id),
-                  "",
-                  {"workflow", "show", workflow.name, runs.id}}};
+  out.actions = {view_run(workflow, runs.id)};
   return out;
 }
 
@@ -64,6 +72,9 @@ finding failure_finding(const workflow_facts& workflow, const run_summary& runs,
   auto alert = run_finding(workflow, runs, state,
                            "A failed run does not continue by itself.");
   add_listing_hint(alert, "failed");
+  alert.explanation += fmt::format(
+    R"( If the failure is final, "queenctl workflow dismiss {}" with the run's id ends this alert.)",
+    workflow.name);
   const auto& id = runs.retryable_id;
   if (id.empty())
     return alert;
@@ -71,7 +82,7 @@ finding failure_finding(const workflow_facts& workflow, const run_summary& runs,
                        "failed function and repeats no finished one.";
   if (alert.count > 1)
     alert.explanation += fmt::format(
-      R"( "queenctl workflow retry {} --all --dry-run" previews all retries.)",
+      R"( "queenctl workflow retry {} --all --dry-run" previews all retries, and --error selects among them.)",
       workflow.name);
   // A retry takes two requests, of which this read is the first.
   alert.actions.push_back(
@@ -83,6 +94,86 @@ finding failure_finding(const workflow_facts& workflow, const run_summary& runs,
   return alert;
 }
 
+finding blocked_finding(const workflow_facts& workflow, const run_summary& runs,
+                        std::string_view state) {
+  // Neither new code nor a resume ends a block that needs consent.
+  auto alert =
+    run_finding(workflow, runs, state,
+                runs.needs_consent
+                  ? fmt::format("Check its calls in the other system. Then run "
+                                "\"queenctl workflow accept-keys {}\" "
+                                "with the run's id or --all, or send the run "
+                                "the signal queen:accept-keys.",
+                                workflow.name)
+                  : "Deploy corrected code. A blocked run continues at its "
+                    "next retry, or when it is resumed.");
+  add_listing_hint(alert, "blocked");
+  if (!runs.needs_consent && !runs.uid.empty())
+    add_wake(alert, runs.uid);
+  return alert;
+}
+
+finding retrying_finding(const workflow_facts& workflow,
+                         const run_summary& runs, std::string_view state) {
+  return run_finding(workflow, runs, state,
+                     "Once the cause is gone, the run continues at its next "
+                     "attempt, or when it is resumed.");
+}
+
+using error_group = std::pair<std::string, run_summary>;
+
+/// Returns at most ten groups. The oldest error comes first, and the last group
+/// stands for the rest once the newest and the most frequent ones are listed.
+std::vector<error_group> reported_groups(const runs_by_error& runs) {
+  constexpr size_t groups_max = 10;
+  std::vector<error_group> groups{runs.groups.begin(), runs.groups.end()};
+  std::stable_sort(groups.begin(), groups.end(), [](auto& a, auto& b) {
+    return a.second.since < b.second.since;
+  });
+  if (groups.size() <= groups_max)
+    return groups;
+  std::reverse(groups.begin() + 1, groups.end());
+  std::stable_sort(groups.begin() + 2, groups.end(), [](auto& a, auto& b) {
+    return a.second.count > b.second.count;
+  });
+  auto& [signature, rest] = groups[groups_max - 1];
+  signature = other_errors;
+  for (size_t i = groups_max; i < groups.size(); ++i)
+    rest.count += groups[i].second.count;
+  rest.since = 0; // its run is not the oldest
+  groups.resize(groups_max);
+  return groups;
+}
+
+/// Adds one finding for each error. That of the oldest has the workflow's id.
+template <class Describe>
+void find_by_error(const facts& input, runs_by_error workflow_facts::*runs,
+                   const std::string& state, Describe describe,
+                   std::vector<finding>& out) {
+  for (const auto& workflow : input.workflows) {
+    const auto first = out.size();
+    for (const auto& [signature, group] : reported_groups(workflow.*runs)) {
+      auto alert = describe(
+        workflow, group,
+        signature == other_errors ? state + ", with other errors" : state);
+      if (out.size() > first)
+        alert.id += "/" + signature;
+      out.push_back(std::move(alert));
+    }
+  }
+}
+
+finding schedule_finding(const workflow_facts& workflow,
+                         const std::string& name, const std::string& state) {
+  finding out;
+  out.id = workflow.name + "/" + name;
+  out.workflow = workflow.name;
+  out.queue = "wf." + workflow.name;
+  out.title = fmt::format("Workflow {}: the schedule {} {}", workflow.name,
+                          json_string(name), state);
+  return out;
+}
+
 } // namespace
 
 bool has_workflows(const facts& input) {
@@ -90,27 +181,51 @@ bool has_workflows(const facts& input) {
 }
 
 void find_blocked_runs(const facts& input, std::vector<finding>& out) {
+  find_by_error(input, &workflow_facts::blocked, "blocked", &blocked_finding,
+                out);
+}
+
+void find_retrying_runs(const facts& input, std::vector<finding>& out) {
+  find_by_error(input, &workflow_facts::retrying,
+                "retrying a function for over 15 minutes", &retrying_finding,
+                out);
+}
+
+void find_parked_runs(const facts& input, std::vector<finding>& out) {
+  for (const auto& workflow : input.workflows)
+    if (workflow.parked.count > 0)
+      out.push_back(
+        run_finding(workflow, workflow.parked, "waiting for a full worker",
+                    "The workers execute as many functions as they may. Check "
+                    "whether those functions hang, "
+                    "and give them a timeout. Otherwise add workers, or raise "
+                    "their option \"functions\"."));
+}
+
+void find_stopped_schedules(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
-    if (workflow.blocked.count == 0)
-      continue;
-    // Neither new code nor a resume ends this block, which needs a person's
-    // check.
-    if (workflow.blocked.error.find("the broker was restored") !=
-        std::string::npos) {
-      add_listing_hint(out.emplace_back(run_finding(
-                         workflow, workflow.blocked, "blocked",
-                         "Check its calls in the other system, and then send "
-                         "it the signal queen:accept-keys.")),
-                       "blocked");
-      continue;
+    for (const auto& schedule : workflow.skipped_schedules) {
+      auto& alert = out.emplace_back(schedule_finding(
+        workflow, schedule.name,
+        "has skipped " + events::pluralize(schedule.skipped, "run")));
+      alert.count = schedule.skipped;
+      alert.since = schedule.since;
+      alert.partition = schedule.open_run;
+      alert.explanation = "Its previous run " + json_string(schedule.open_run) +
+                          " had not ended. Finish or cancel that run, or allow "
+                          "overlap. Skipped runs do not start later, "
+                          "and this alert ends with the next start.";
+      alert.actions = {view_run(workflow, schedule.open_run)};
     }
-    auto& alert = out.emplace_back(
-      run_finding(workflow, workflow.blocked, "blocked",
-                  "Deploy corrected code. A blocked run continues at its next "
-                  "retry, or when it is resumed."));
-    add_listing_hint(alert, "blocked");
-    if (!workflow.blocked_uid.empty())
-      add_wake(alert, workflow.blocked_uid);
+    for (const auto& name : workflow.lost_schedules) {
+      auto& alert = out.emplace_back(
+        schedule_finding(workflow, name, "has lost its timer"));
+      alert.explanation =
+        "The timer or its queue was deleted, so no further run starts. Call "
+        "schedule() again, or unschedule() if it is no longer needed.";
+      alert.actions = {
+        {"View the timers", "GET", "/api/v1/timers/" + alert.queue}};
+    }
   }
 }
 
@@ -132,13 +247,20 @@ void find_stalled_runs(const facts& input, std::vector<finding>& out) {
 }
 
 void find_lost_timers(const facts& input, std::vector<finding>& out) {
-  for (const auto& workflow : input.workflows)
-    if (workflow.lost_timer.count > 0)
-      add_wake(out.emplace_back(run_finding(
-                 workflow, workflow.lost_timer, "waiting for a deleted timer",
-                 "It cannot start, or end its sleep, timeout or backoff. "
-                 "Resuming the run sets the timer again, for the same time.")),
-               workflow.lost_timer_uid);
+  for (const auto& workflow : input.workflows) {
+    if (workflow.lost_timer.count == 0)
+      continue;
+    auto& alert = out.emplace_back(
+      run_finding(workflow, workflow.lost_timer, "waiting for a deleted timer",
+                  "It cannot start, or end its sleep, timeout or backoff. "
+                  "Resuming the run sets the timer again, for the same time."));
+    // A push would create the queue without the workflow's options.
+    if (workflow.has_queue)
+      add_wake(alert, workflow.lost_timer_uid);
+    else
+      alert.explanation += " The workflow's queue was deleted, so first "
+                           "restart a worker, which creates it again.";
+  }
 }
 
 void find_unknown_signals(const facts& input, std::vector<finding>& out) {
@@ -162,17 +284,13 @@ void find_unknown_signals(const facts& input, std::vector<finding>& out) {
 }
 
 void find_failed_runs(const facts& input, std::vector<finding>& out) {
-  for (const auto& workflow : input.workflows)
-    if (workflow.failed.count > 0)
-      out.push_back(failure_finding(workflow, workflow.failed,
-                                    "failed in the last 24 hours"));
+  find_by_error(input, &workflow_facts::failed, "failed in the last 24 hours",
+                &failure_finding, out);
 }
 
 void find_old_failed_runs(const facts& input, std::vector<finding>& out) {
-  for (const auto& workflow : input.workflows)
-    if (workflow.failed_earlier.count > 0)
-      out.push_back(failure_finding(workflow, workflow.failed_earlier,
-                                    "failed over 24 hours ago"));
+  find_by_error(input, &workflow_facts::failed_earlier,
+                "failed over 24 hours ago", &failure_finding, out);
 }
 
 void find_overdue_runs(const facts& input, std::vector<finding>& out) {

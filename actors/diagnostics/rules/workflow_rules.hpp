@@ -1,5 +1,5 @@
 // The diagnostic rules about workflow runs. Each gives one finding per
-// workflow.
+// workflow, error or schedule.
 
 #pragma once
 
@@ -10,6 +10,9 @@ namespace queen::actors::diagnostics {
 bool has_workflows(const facts& input);
 
 void find_blocked_runs(const facts& input, std::vector<finding>& out);
+void find_retrying_runs(const facts& input, std::vector<finding>& out);
+void find_parked_runs(const facts& input, std::vector<finding>& out);
+void find_stopped_schedules(const facts& input, std::vector<finding>& out);
 void find_stalled_runs(const facts& input, std::vector<finding>& out);
 void find_lost_timers(const facts& input, std::vector<finding>& out);
 void find_unknown_signals(const facts& input, std::vector<finding>& out);

@@ -114,6 +114,8 @@ struct replay_dead_letters {
   /// The queue must exist and be unordered.
   bool jobs_only = false;
   std::vector<std::string> job_names = {}; // empty: all
+  /// Unless nil: all attempts with this id share the limit.
+  uuid replay_id = {};
 };
 template <class Codec>
 void describe(Codec& field, replay_dead_letters& x) {
@@ -131,6 +133,7 @@ void describe(Codec& field, replay_dead_letters& x) {
   field.since(7, x.own_group_only);
   field.since(9, x.jobs_only);
   field.since(9, x.job_names);
+  field.since(10, x.replay_id);
 }
 
 /// The result of a bulk replay.

@@ -40,6 +40,8 @@ struct timer_op {
   bool ensure = false;
   /// With `fire`: the run was missed, so it is skipped without a message.
   bool skip = false;
+  /// Unless nil: a repeat within the queue's dedup window changes nothing.
+  uuid dedup_id = {};
 };
 
 enum class timer_status : uint8_t {

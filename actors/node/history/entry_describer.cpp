@@ -216,7 +216,8 @@ void entry_describer::add_acked(const partition_name& name,
 template <class Effect>
 history_item* entry_describer::add_key(const Effect& effect,
                                        std::string_view value) {
-  if (effect.ns == events::disturbed_namespace)
+  if (effect.ns == events::disturbed_namespace ||
+      effect.ns == events::dedup_namespace)
     return nullptr;
   const auto [known, is_first] = values_.emplace(
     std::string_view{key::kv(effect.tenant, effect.ns, effect.key)}, "");

@@ -130,6 +130,11 @@ void add_groups(families& out, const node_metrics& metrics) {
           "queen_consumer_group_overdue_seconds",
           "Longest time for which an unconsumed message has been deliverable",
           static_cast<double>(overdue_us) / 1e6, usage_labels(key));
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, failing_us] : scan->failing_us)
+      out.gauge("queen_consumer_group_failing_seconds",
+                "Time for which the group has retried jobs and completed none",
+                static_cast<double>(failing_us) / 1e6, usage_labels(key));
   each([&](auto& key, auto& row) {
     out.gauge("queen_consumer_group_lag_messages",
               "Messages that the consumer group has not consumed",
@@ -225,13 +230,20 @@ void add_workflows(families& out, const node_metrics& metrics) {
             {"lost_timer", workflow.lost_timer.count},
             {"unknown_signal", workflow.unknown_signal.count},
             {"failed", workflow.failed.count},
+            {"retrying", workflow.retrying.count},
+            {"parked", workflow.parked.count},
+            {"skipped_schedule", uint64_t{workflow.skipped_schedules.size()}},
+            {"lost_schedule", uint64_t{workflow.lost_schedules.size()}},
             {"overdue", workflow.overdue.count},
             {"unsupported", workflow.unsupported.count}})
-        out.gauge("queen_workflow_runs",
-                  "Runs that need attention; failed ones count for 24 hours",
-                  number(count),
-                  with_label(subject_labels(tenant, "workflow", workflow.name),
-                             "state", state));
+        out.gauge(
+          "queen_workflow_runs",
+          "Runs that need attention, by state: blocked, stalled, lost_timer, "
+          "unknown_signal, retrying, parked, overdue, unsupported, or failed "
+          "within 24 hours; skipped_schedule and lost_schedule count schedules",
+          number(count),
+          with_label(subject_labels(tenant, "workflow", workflow.name), "state",
+                     state));
 }
 
 void add_outboxes(families& out, const node_metrics& metrics) {

@@ -2,9 +2,11 @@
 
 #include "net/metrics/topology.hpp"
 
+#include "actors/diagnostics/rules/facts.hpp"
 #include "actors/runtime/environment.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/analytics/gather_traffic.hpp"
+#include "net/api/groups/gather_holds.hpp"
 #include "net/api/response_cache.hpp"
 #include "net/api/route.hpp"
 #include "net/metrics/rolling_count.hpp"
@@ -104,7 +106,9 @@ void write_topology_edge(json_writer& out, const edge_id& id,
     .end_object();
 }
 
-http_response render_topology(const topology& graph, domain::time_us now,
+http_response render_topology(const topology& graph,
+                              const std::optional<bottleneck>& worst,
+                              domain::time_us now,
                               const gathered_traffic& observed) {
   json_writer out{4096};
   begin_traffic_response(out, now, observed, graph.truncated);
@@ -118,15 +122,20 @@ http_response render_topology(const topology& graph, domain::time_us now,
   for (auto& [id, edge] : graph.edges)
     write_topology_edge(out, id, edge);
   out.end_array().key("bottleneck");
-  if (auto worst = find_bottleneck(graph))
+  if (worst) {
     out.begin_object()
       .text("queue", worst->stage.queue)
       .text("group", worst->stage.group)
       .text("reason", bottleneck_name(worst->reason))
-      .text("message", worst->message)
-      .end_object();
-  else
+      .text("message", worst->message);
+    if (worst->limit)
+      out.text("limit", worst->limit == domain::hold_reason::rate_limit
+                          ? "rate"
+                          : "concurrency");
+    out.end_object();
+  } else {
     out.null();
+  }
   return {200, out.end_object().take(), {}};
 }
 
@@ -167,25 +176,55 @@ topology read_topology(const persistence::store& store,
            : graph;
 }
 
+bool has_flow_policy(const persistence::store& store,
+                     const domain::uuid& tenant, const stage_id& stage) {
+  const auto queue = actors::queries::queue_named(store, tenant, stage.queue);
+  return queue && store.get(domain::key::flow(queue->id, stage.group));
+}
+
+/// Runs on the read executor. Only the leader knows whether a flow policy holds
+/// the bottleneck back.
+void respond_with_topology(const std::shared_ptr<const node_services>& services,
+                           const topology_request& request,
+                           const gathered_traffic& observed,
+                           const response_cache::fill_callback& on_done) {
+  const auto started_us = services->env.steady_us();
+  const auto store = services->store_of(request.tenant);
+  topology graph;
+  std::optional<bottleneck> worst;
+  std::vector<policy_owner> owners;
+  try {
+    graph = read_topology(*store, request, observed.report);
+    worst = find_bottleneck(graph);
+    if (worst && has_flow_policy(*store, request.tenant, worst->stage))
+      owners.push_back({worst->stage.queue, worst->stage.group});
+  } catch (const persistence::read_failure& failure) {
+    // Other requests may be waiting for this one in the cache.
+    return on_done(render_error({errc::internal, failure.what()}), 0);
+  }
+  // The capture of `services` keeps them alive for `gather_holds`.
+  auto on_holds = [services, graph = std::move(graph), worst, observed, on_done,
+                   now = request.now,
+                   worked_us = services->env.steady_us() - started_us](
+                    const gathered_holds& holds) mutable {
+    if (worst && !holds.empty())
+      if (const auto limit =
+            actors::diagnostics::limit_reached(holds.begin()->second))
+        attribute_to_limit(*worst, limit->reason, limit->key);
+    on_done(render_topology(graph, worst, now, observed), worked_us);
+  };
+  gather_holds(*services, request.tenant, std::move(owners),
+               std::move(on_holds));
+}
+
 /// `on_done` runs on the read executor.
 void compute_topology(const node_services& services,
                       const topology_request& request,
                       const response_cache::fill_callback& on_done) {
+  const auto owned = std::make_shared<const node_services>(services);
   gather_traffic(services, request.tenant, [=](gathered_traffic observed) {
-    services.read([request, on_done, observed = std::move(observed),
-                   &env = services.env,
-                   store = services.store_of(request.tenant)] {
-      const auto started_us = env.steady_us();
-      http_response response;
-      try {
-        response =
-          render_topology(read_topology(*store, request, observed.report),
-                          request.now, observed);
-      } catch (const persistence::read_failure& failure) {
-        // Other requests may be waiting for this one in the cache.
-        response = render_error({errc::internal, failure.what()});
-      }
-      on_done(response, env.steady_us() - started_us);
+    owned->read([owned, request, on_done, observed = std::move(observed)] {
+      respond_with_topology(owned, request, observed, on_done);
     });
   });
 }
@@ -319,6 +358,7 @@ Bottleneck = {
   group: text
   reason: 'paused' | 'stalled' | 'failing' | 'slow' | 'draining' "why the
     group has a backlog"
+  limit?: 'rate' | 'concurrency' "the limit of the group's flow policy that holds messages back"
   message: text
 }
 Topology = {

@@ -1,6 +1,8 @@
 // Replays and deletes dead letters.
 
 #include "config/json/json_writer.hpp"
+#include "net/api/bulk_write.hpp"
+#include "net/api/idempotency.hpp"
 #include "net/api/route.hpp"
 #include "net/api/where.hpp"
 
@@ -106,7 +108,7 @@ parsed<domain::replay_dead_letter> parse_retry(const request_context& request,
 }
 
 parsed<domain::replay_dead_letters>
-parse_replays(const request_context& request) {
+parse_replays(const request_context& request, id_source& ids) {
   auto body = TRY(read_body(request));
   fields in{body, {}};
   domain::replay_dead_letters out;
@@ -126,6 +128,9 @@ parse_replays(const request_context& request) {
   if (!where)
     return where.reason();
   out.where = where->text();
+  TRY(check_bulk_write(request, {"consumerGroup", "partition", "signature",
+                                 "where", "from", "to"}));
+  out.replay_id = replay_id_of(request, ids);
   return out;
 }
 
@@ -167,6 +172,8 @@ parse_purge(const request_context& request) {
   TRY(in.status());
   if (!out.queue)
     return error_response(errc::bad_request, "queue is required");
+  TRY(check_bulk_write(request, {"consumerGroup", "signature", "partition",
+                                 "from", "to", "where"}));
   return out;
 }
 
@@ -188,6 +195,7 @@ parse_remove_dead_letters(const request_context& request) {
   out.tenant = request.tenant;
   out.partition = partition_id_or_unknown(request.path.at(0));
   out.transaction_id = request.path.at(1);
+  TRY(check_bulk_write(request));
   return out;
 }
 
@@ -283,12 +291,12 @@ constexpr route dead_letter_changes_routes[] = {
     .summary = "Replays many dead letters of a queue",
     .body = R"({
      queue: text
-     consumerGroup?: text | null
-     partition?: text | null "selects only this partition"
-     signature?: text | null
+     consumerGroup?: text
+     partition?: text "selects only this partition"
+     signature?: text
      where?: any
-     from?: text | int | null "earliest failure time"
-     to?: text | int | null "latest failure time"
+     from?: text | int "earliest failure time"
+     to?: text | int "latest failure time"
      limit?: 1..10000 | null "the most to replay; default 1000"
      deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
      dryRun?: bool | null "counts without replaying"})",
@@ -299,7 +307,8 @@ constexpr route dead_letter_changes_routes[] = {
      moved: int
      duplicate: int
      otherGroups?: [text] "in a dry run, the groups that would receive a message again"
-     remaining: int "matches that this request did not replay"})"}},
+     remaining: int "matches that this request did not replay"})",
+    .idempotency_key = true}},
   {"DELETE",
    "/api/v1/messages/:partitionId/*transactionId",
    access_level::read_write,

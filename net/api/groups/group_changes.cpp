@@ -1,6 +1,7 @@
 // Seeks, pauses, resubscribes and deletes consumer groups.
 
 #include "config/json/json_writer.hpp"
+#include "net/api/bulk_write.hpp"
 #include "net/api/route.hpp"
 #include "net/api/where.hpp"
 
@@ -38,6 +39,10 @@ parsed<domain::move_group> parse_seek(const request_context& request) {
     return error_response(errc::bad_request,
                           "Must specify toEnd=true or a timestamp");
   }
+  // A null position must not fall back to the end of the partition.
+  if (!offset && !timestamp && !to_end)
+    TRY(check_bulk_write(request, {"offset", "timestamp"}));
+  TRY(check_bulk_write(request));
   return out;
 }
 
@@ -130,6 +135,8 @@ parse_subscription(const request_context& request) {
     in.fail("subscriptionTimestamp", "is required, or queue and where");
   }
   TRY(in.status());
+  if (!out.queue)
+    TRY(check_bulk_write(request, {"where"}));
   return out;
 }
 
@@ -173,6 +180,7 @@ parsed<domain::pause_group> parse_pause(const request_context& request) {
   if (!paused)
     in.fail("paused", "is required: true or false");
   TRY(in.status());
+  TRY(check_bulk_write(request));
   out.paused = *paused;
   return out;
 }
@@ -200,6 +208,7 @@ parsed<domain::move_group> parse_delete_group(const request_context& request) {
     out.queue = request.path[1];
   out.keeps_subscription = !in.boolean("deleteMetadata").value_or(true);
   TRY(in.status());
+  TRY(check_bulk_write(request));
   return out;
 }
 

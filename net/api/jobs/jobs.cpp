@@ -1,9 +1,12 @@
 // Finds, lists, cancels and retries the jobs of an unordered queue.
 
+#include "actors/node/node.hpp"
 #include "actors/query/job_list.hpp"
 #include "net/api/approximate.hpp"
+#include "net/api/bulk_write.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/fields.hpp"
+#include "net/api/idempotency.hpp"
 #include "net/api/jobs/job_json.hpp"
 #include "net/api/route.hpp"
 #include "net/api/scope.hpp"
@@ -51,6 +54,9 @@ node_task job_task(const request_context& request, Command command,
     auto submitted = std::make_shared<domain::command>(command);
     add_caller(*submitted, subject, services.node,
                services.group_of(command.tenant));
+    limit_dedup_ids(
+      *submitted,
+      services.node.status(services.group_of(command.tenant)).level);
     services.submit(std::move(submitted), {}, [=](const domain::reply& reply) {
       const auto* result = std::get_if<Reply>(&reply);
       respond(result ? render(command, *result, writer)
@@ -125,6 +131,7 @@ http_response render_cancelled_job(const domain::cancel_job& command,
 parsed<node_task> parse_cancel_job(const request_context& request,
                                    const limits& bounds, id_source& ids) {
   auto command = TRY(job_command<domain::cancel_job>(request, bounds));
+  TRY(check_bulk_write(request));
   command.request_id = ids.next();
   return for_all_readers(
     request, job_task<domain::job_reply>(request, std::move(command),
@@ -174,7 +181,7 @@ render_retried_dead_jobs(const domain::replay_dead_letters& command,
 
 /// Replays the jobs' dead letters, each to the group in which it failed.
 node_task retry_dead_jobs(const request_context& request,
-                          const domain::retry_jobs& selection) {
+                          const domain::retry_jobs& selection, id_source& ids) {
   constexpr uint32_t dead_jobs_max = 10'000;
   domain::replay_dead_letters command;
   command.tenant = selection.tenant;
@@ -184,12 +191,13 @@ node_task retry_dead_jobs(const request_context& request,
   command.limit = dead_jobs_max;
   command.own_group_only = command.jobs_only = true;
   command.job_names = selection.names;
+  command.replay_id = replay_id_of(request, ids);
   return job_task<domain::replays_reply>(request, std::move(command),
                                          &render_retried_dead_jobs);
 }
 
 parsed<node_task> parse_retry_jobs(const request_context& request,
-                                   const limits& bounds) {
+                                   const limits& bounds, id_source& ids) {
   domain::retry_jobs command;
   command.tenant = request.tenant;
   command.queue = TRY(read_job_queue(request, bounds));
@@ -197,13 +205,16 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   fields in{body, {}};
   command.all = in.optional_boolean("all").value_or(false);
   const bool dead = in.optional_boolean("dead").value_or(false);
-  command.group = in.optional_id("consumerGroup");
+  command.group = in.optional_text("consumerGroup");
+  if (command.group == "")
+    in.fail("consumerGroup", "must not be empty; omit it to select all groups");
   in.check_length("consumerGroup", command.group.value_or(""),
                   bounds.name_bytes_max);
   const auto names = body.present("names");
   if (names.has_value() == command.all)
     in.fail(R"(send either names or "all": true)");
   TRY(in.status());
+  TRY(check_bulk_write(request, {"names", "consumerGroup"}));
   TRY(require_filter(scope_of(request), std::nullopt, command.group));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
@@ -213,7 +224,7 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   if (dead && !command.group && scope_of(request).limits_groups())
     return error{errc::scope_denied, "a token that is limited to some consumer "
                                      "groups must send consumerGroup"};
-  auto task = dead ? retry_dead_jobs(request, command)
+  auto task = dead ? retry_dead_jobs(request, command, ids)
                    : job_task<domain::count_reply>(request, command,
                                                    &render_retried_jobs);
   return command.group ? task : for_all_readers(request, task);
@@ -266,6 +277,7 @@ parsed<node_task> parse_cancel_jobs(const request_context& request,
     in.fail(
       R"(the only filters are status and partition, in a body with "all": true)");
   TRY(in.status());
+  TRY(check_bulk_write(request, {"names", "partition", "status"}));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
   return for_all_readers(

@@ -3,6 +3,7 @@
 #include "net/api/abort_reasons.hpp"
 #include "net/api/messages/binary.hpp"
 #include "net/api/messages/headers.hpp"
+#include "net/api/messages/message_uuid.hpp"
 #include "net/api/route.hpp"
 
 #include <algorithm>
@@ -130,6 +131,7 @@ PushItem = {
   partition?: text | null "the message's partition; Default if omitted"
   transactionId?: text | null "the deduplication key; defaults to the message id"
   traceId?: text | null
+  messageUuid?: uuid | null
   headers?: Headers | null
 }
 Pushed = {
@@ -180,6 +182,12 @@ void read_push_item(json_value item, const json_path& path, push_form form,
     out.transaction_id = *id;
   in.check_length("transactionId", out.transaction_id,
                   transaction_id_bytes_max);
+  if (const auto given = in.optional_view("messageUuid")) {
+    if (const auto id = parse_message_uuid(*given, out.transaction_id))
+      out.message_id = *id;
+    else
+      in.fail("messageUuid", message_uuid_rule);
+  }
   if (auto trace = in.any("traceId"))
     if (auto text = trace->text())
       out.trace_id = domain::parse_uuid(*text);

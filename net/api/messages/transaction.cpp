@@ -344,6 +344,7 @@ Step = {
   data?: any "alias of payload"
   transactionId?: text | null "identifies the pushed or acked message"
   traceId?: text | null
+  messageUuid?: uuid | null
   headers?: Headers | null
   partitionId?: text
   consumerGroup?: text | null

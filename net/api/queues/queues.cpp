@@ -7,6 +7,7 @@
 #include "actors/query/stored_bytes.hpp"
 #include "actors/runtime/environment.hpp"
 #include "net/api/approximate.hpp"
+#include "net/api/bulk_write.hpp"
 #include "net/api/list_page.hpp"
 #include "net/api/queue_not_found.hpp"
 #include "net/api/queues/configure.hpp"
@@ -322,6 +323,7 @@ parsed<domain::delete_queue> parse_delete_queue(const request_context& request,
   out.tenant = request.tenant;
   out.queue = request.path.at(0);
   TRY(check_path_name("queue", out.queue, bounds));
+  TRY(check_bulk_write(request));
   return out;
 }
 

@@ -2,6 +2,7 @@
 
 #include "config/json/json_text.hpp"
 #include "net/api/messages/headers.hpp"
+#include "net/api/messages/message_uuid.hpp"
 #include "net/api/timers/recurrence.hpp"
 #include "net/http/base64.hpp"
 #include "net/http/zstd.hpp"
@@ -58,11 +59,12 @@ public:
       read_delay(out);
       read_schedule(out);
       read_payload(out);
+      read_dedup_id(out);
       auto headers = read_headers(object_.present("headers"), bounds_);
       if (!headers.problem.empty())
         reject("timers_bad_headers", "headers", headers.problem);
       out.headers = std::move(headers.headers);
-      out.message_id = ids.next();
+      read_message_id(out, ids);
       if (out.txn.empty())
         out.txn = domain::to_string(out.message_id);
     }
@@ -96,6 +98,25 @@ private:
     if (!text)
       reject(reason, name, "must be a string");
     return text;
+  }
+
+  void read_message_id(domain::timer_op& out, id_source& ids) {
+    const auto given = text("messageUuid", "timers_bad_message_uuid");
+    const auto id = given ? parse_message_uuid(*given, out.txn) : ids.next();
+    if (id)
+      out.message_id = *id;
+    else
+      reject("timers_bad_message_uuid", "messageUuid", message_uuid_rule);
+  }
+
+  void read_dedup_id(domain::timer_op& out) {
+    const auto given = text("dedupId", "timers_bad_dedup_id");
+    if (!given)
+      return;
+    if (const auto id = domain::parse_uuid(*given))
+      out.dedup_id = *id;
+    else
+      reject("timers_bad_dedup_id", "dedupId", "must be a UUID");
   }
 
   void read_kind(domain::timer_op& out) {

@@ -301,6 +301,8 @@ TimerOperation = {
   delayMs?: int | null "required unless delaySeconds is given or the timer recurs"
   delaySeconds?: int | null "the delay before firing; alternative to delayMs"
   txn?: text | null "the future message's transactionId"
+  messageUuid?: uuid | null
+  dedupId?: uuid | null "a repeat within the queue's dedup window changes nothing"
   payload?: any "a string is base64; any other value is the payload itself"
   data?: any "alternative to payload that is never decoded"
   payloadZstd?: bool | null

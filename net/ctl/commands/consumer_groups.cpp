@@ -247,6 +247,10 @@ int seek_group(command_context& ctx) {
 }
 
 int replay_group(command_context& ctx) {
+  if (!ctx.args.positionals().empty() && ctx.args.positional(0).empty())
+    throw command_error{
+      exit_code::usage_error,
+      "the queue name must not be empty; omit it to select all"};
   auto group = ctx.args.text("cg");
   if (!ctx.args.positional(0).empty())
     return seek(ctx, {group, ctx.args.positional(0), ""}, "to");

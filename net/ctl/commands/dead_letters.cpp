@@ -180,8 +180,13 @@ int retry_dead_letters(command_context& ctx) {
                               1);
   constexpr size_t search_max = 100000;
   if (ctx.args.positionals().size() == 2) {
-    // The route for one message has no dry run, and reads no body.
-    if (ctx.args.enabled("dry-run") || ctx.args.text("deliver-to") == "group")
+    // The route for one message has no filters or dry run, and reads no body.
+    bool has_filter = false;
+    for (const auto* name :
+         {"queue", "cg", "partition", "signature", "from", "to"})
+      has_filter = has_filter || ctx.args.has(name);
+    if (has_filter || ctx.args.enabled("dry-run") ||
+        ctx.args.text("deliver-to") == "group")
       return confirm_and_replay(
         ctx, newest_dead_letter_of_message(ctx, search_max), 1);
     ctx.print_server_once();

@@ -206,7 +206,9 @@ int retry_dead_jobs(command_context& ctx, const std::string& members) {
     ctx.out.warn("some dead jobs remain; run the command again");
   const auto count = client::text_at(response.body, "retried");
   if (count == "0")
-    return ctx.nothing_to_do("no selected job has a dead letter");
+    return ctx.nothing_to_do(
+      "no selected job has a dead letter to retry; \"queenctl dlq list\" also "
+      "shows those of jobs that are no longer dead");
   ctx.out.outcome("retried " + pluralize(count, "dead job"), response.body);
   return 0;
 }

@@ -129,9 +129,10 @@ static std::string row_operation(const outbox_row& row) {
       R"({{"type":"push",{},"transactionId":{},"payload":{}}})", destination,
       id, row.payload);
   return fmt::format(
-    R"({{"op":"ensure",{},"timerKey":{},"txn":{},"delayMs":{},"data":{}}})",
-    destination, client::quoted(timer_key(row)), id, *row.delay_ms,
-    row.payload);
+    R"({{"op":"ensure",{},"timerKey":{},"txn":{},"dedupId":{},)"
+    R"("delayMs":{},"data":{}}})",
+    destination, client::quoted(timer_key(row)), id, client::quoted(row.uid),
+    *row.delay_ms, row.payload);
 }
 
 std::string transaction_body(std::span<const outbox_row> rows,

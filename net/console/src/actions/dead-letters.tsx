@@ -183,6 +183,9 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
   icon: "delete",
   destructive: true,
   preview: async () => {
+    // A query cannot carry an empty filter, so the request would select every error or group.
+    if (Object.values(filter).includes(""))
+      return { effects: ["A deletion cannot select by an empty error or name. Delete these one by one."] };
     const { total } = await get<DeadLetterPage>(apiPath(["dlq"], { ...filter, limit: 1, payload: false }));
     if (!total) return { effects: ["No dead letters match any more."] };
     return {

@@ -6,6 +6,8 @@ import { display } from "../lib/text";
 import type { Send } from "./action";
 
 const idempotentRoutes = /^api\/v1\/(transaction|push|ack|kv|timers|locks)\b/;
+/** Equal requests to these routes are further batches, so only the attempts of one share a key. */
+const batchRoutes = /^api\/v1\/(dlq\/replay|jobs\/[^/]+\/retry)$/;
 const retryTimeoutMs = 30_000;
 const minRetryDelayMs = 500;
 
@@ -22,6 +24,7 @@ export class UnconfirmedError extends Error {
 export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
   const keys = new Map<string, string>();
   const idempotencyKeyFor = ({ method, path, body }: ApiRequest) => {
+    if (batchRoutes.test(path)) return randomUuid();
     if (method === "GET" || !idempotentRoutes.test(path)) return undefined;
     const identity = method + path + stringifyExact(body);
     if (!keys.has(identity)) keys.set(identity, randomUuid());
@@ -29,9 +32,10 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
   };
   return async <T>(request: ApiRequest) => {
     const deadline = Date.now() + retryTimeoutMs;
+    const idempotencyKey = idempotencyKeyFor(request);
     for (let isRetry = false; ; isRetry = true) {
       try {
-        return await send<T>(request, { idempotencyKey: idempotencyKeyFor(request) });
+        return await send<T>(request, { idempotencyKey });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         // The lost request may have removed the target, or it may never have existed.

@@ -76,7 +76,7 @@ function GroupRow({ group, bottleneck }: { group: TopologyGroup; bottleneck: Met
       {isBottleneck && (
         <span class="bottleneck-tag">
           <Icon name="bottleneck" />
-          Bottleneck: {bottleneck.reason}
+          Bottleneck: {bottleneck.limit ? `${bottleneck.limit} limit` : bottleneck.reason}
         </span>
       )}
     </a>

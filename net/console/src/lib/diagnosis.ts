@@ -42,12 +42,15 @@ export function describeTrend(pending: number, ops: QueueOps | undefined): strin
 }
 
 /** The cause of a backlog, checked in the same order as in the broker's alerts. */
-export function describeCause(ops: QueueOps | undefined): string {
+export function describeCause(ops: QueueOps | undefined, leased = 0): string {
   const recent = ops?.series.slice(-recentBuckets) ?? [];
   if (!recent.some(bucket => bucket.popMessages !== null)) return "";
   const popped = sum(recent, bucket => bucket.popMessages);
   const acked = sum(recent, bucket => bucket.ackSuccess);
   const failed = sum(recent, bucket => bucket.ackFailed);
+  // A worker whose handlers hang keeps its leases, and may not poll.
+  if (leased > 0 && sum(recent.slice(-2), bucket => (bucket.ackSuccess ?? 0) + (bucket.ackFailed ?? 0)) === 0)
+    return `Consumers hold ${plural(leased, "message")} and have not acked recently. Their handlers may hang.`;
   if (popped + sum(recent, bucket => bucket.popEmpty) === 0) return "No consumer is polling.";
   if (popped > 0 && acked + failed === 0) return "Consumers pop messages but do not ack them.";
   if (failed > acked)

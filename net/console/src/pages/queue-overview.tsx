@@ -63,7 +63,11 @@ function Diagnosis(props: {
   const sentences = alert
     ? [`${displayGroup(alert.group!, 60)}: ${display(alert.why)}`, trend]
     : // The depth counts partitions as ready that a flow policy may hold back.
-      [describeCause(ops), trend, flow?.flow ? describeThrottling(flow) : describeScaling(depth.data)];
+      [
+        describeCause(ops, depth.data?.processing),
+        trend,
+        flow?.flow ? describeThrottling(flow) : describeScaling(depth.data),
+      ];
   const text = sentences.filter(Boolean).join(" ");
   return text ? <Callout tone="warning">{text}</Callout> : null;
 }

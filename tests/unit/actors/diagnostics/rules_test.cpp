@@ -131,12 +131,24 @@ const std::vector<scenario>& scenarios() {
     {"certificate-soon",
      [](facts& input) { input.nodes[0].certificates["cert"] = now + 9 * day; }},
     {"workflow-blocked",
-     [](facts& input) { invoice(input).blocked.count = 1; }},
+     [](facts& input) { invoice(input).blocked.groups[""].count = 1; }},
     {"workflow-stalled",
      [](facts& input) { invoice(input).stalled.count = 1; }},
-    {"workflow-failed", [](facts& input) { invoice(input).failed.count = 1; }},
+    {"workflow-failed",
+     [](facts& input) { invoice(input).failed.groups[""].count = 1; }},
     {"workflow-failed-old",
-     [](facts& input) { invoice(input).failed_earlier.count = 1; }},
+     [](facts& input) { invoice(input).failed_earlier.groups[""].count = 1; }},
+    {"workflow-retrying",
+     [](facts& input) { invoice(input).retrying.groups[""].count = 1; }},
+    {"workflow-parked", [](facts& input) { invoice(input).parked.count = 1; }},
+    {"workflow-schedule",
+     [](facts& input) { invoice(input).lost_schedules = {"daily"}; }},
+    {"workflow-schedule",
+     [](facts& input) {
+       invoice(input).skipped_schedules.push_back({"daily", "monday", 4});
+     }},
+    {"jobs-failing",
+     [](facts& input) { input.groups[0].failing_us = 5 * minute; }},
     {"workflow-timer",
      [](facts& input) { invoice(input).lost_timer.count = 1; }},
     {"workflow-signal",
@@ -237,6 +249,33 @@ TEST_CASE("overdue runs are reported once, and never as a group to delete") {
   const auto found = evaluate(input);
   REQUIRE(rules_of(found) == "workflow-overdue idle-group");
   CHECK(found[1].actions.back().method == "GET");
+}
+
+TEST_CASE("many errors hide neither the newest nor the most frequent one") {
+  auto input = healthy();
+  auto& groups = invoice(input).failed.groups;
+  for (time_us i = 1; i <= 30; ++i)
+    groups[std::to_string(i)] = {i == 30 ? 1u : i == 7 ? 50u : 2u, i};
+  std::set<std::string> ids;
+  uint64_t runs = 0;
+  for (const auto& alert : evaluate(input)) {
+    ids.insert(alert.id);
+    runs += alert.count;
+  }
+  CHECK(ids.size() == 10);
+  CHECK(runs == 107);
+  for (const std::string suffix : {"", "/7", "/30"})
+    CHECK(ids.contains("workflow-failed/invoice" + suffix));
+}
+
+TEST_CASE("a worker whose handlers hang is not reported as missing") {
+  auto input = healthy();
+  late(input, 10, hold_reason::leased, 6 * minute);
+  input.groups[0].recent = activity{};
+  input.groups[0].oldest_holder = "ledger-1";
+  const auto text = evaluate(input).at(0).explanation;
+  CHECK(text.find("No consumer") == text.npos);
+  CHECK(text.find("\"ledger-1\" holds the oldest message") != text.npos);
 }
 
 TEST_CASE("findings are ordered by severity, then by message count") {
@@ -579,6 +618,22 @@ TEST_CASE("completed jobs do not hide the backlog of an unordered queue") {
   CHECK(group.partitions == 32);
   CHECK(group.late == 1);
   CHECK(!input.complete);
+}
+
+TEST_CASE("jobs in backoff are reported unless another job has completed") {
+  shop state;
+  queue_options options;
+  options.unordered = true;
+  state.add_jobs(options, 2, 2);
+  cursor_record retrying, completed;
+  retrying.seen_below = completed.seen_below = completed.cursor = 1;
+  retrying.held_until = now + day;
+  completed.end = job_end{job_status::completed, now + 10 * minute, 1, 0, ""};
+  state.apply({put_cursor{shop::jobs, shop::first_job, "g", retrying, {}},
+               put_cursor{shop::jobs, shop::first_job + 1, "g", completed, {}}},
+              now + 10 * minute);
+  CHECK(state.read(now + 11 * minute).groups.at(0).failing_us == minute);
+  CHECK(state.read(now + 30 * minute).groups.at(0).failing_us == 20 * minute);
 }
 
 TEST_CASE("a sample has disjoint ranges and stays within its limit") {

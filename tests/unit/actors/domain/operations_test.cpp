@@ -317,6 +317,16 @@ TEST_CASE("golden bytes of format level 8") {
   golden::check("level_8.hex", encoded);
 }
 
+TEST_CASE("golden bytes of dedup ids") {
+  transaction schedule;
+  schedule.timers.push_back(test::filler(0, 10).make<timer_op>());
+  const command replay{test::filler(0, 10).make<replay_dead_letters>()};
+  CHECK(level_needed(command{schedule}) == 10);
+  golden::check("level_10_dedup_ids.hex",
+                {{"timer_op", samples::hex(encode(command{schedule}))},
+                 {"replay_dead_letters", samples::hex(encode(replay))}});
+}
+
 TEST_CASE("golden bytes of format level 9") {
   using samples::hex;
   golden::values encoded;

@@ -1,6 +1,7 @@
 // Skipped runs, declared schedules and manual fires, through the wheel's state.
 
 #include "actors/domain/cron.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/timer_wheel/manual_fires.hpp"
 #include "tests/unit/actors/committed.hpp"
 
@@ -86,6 +87,39 @@ std::string runs_after(const recurrence& rule, const char* start, int count) {
 }
 
 } // namespace
+
+TEST_CASE(
+  "after a restore, the run for all missed ones has the latest due time") {
+  constexpr time_us hour_us = 3'600'000'000;
+  recurrence hourly;
+  hourly.every_us = hour_us;
+  const bool is_cron = GENERATE(false, true);
+  const bool is_restored = GENERATE(false, true);
+  one_timer timer;
+  timer.ensure(is_cron ? cron("@hourly") : hourly);
+  const auto stored = timer.stored();
+  timer.now = stored.deliver_at + 5 * hour_us + hour_us / 2;
+  if (is_restored) {
+    auto batch = timer.log.store().new_batch();
+    batch->put(key::meta(actors::versions_from_row),
+               encode_number(static_cast<uint64_t>(timer.now)));
+    REQUIRE(timer.log.store().write(*batch));
+  }
+  transaction request;
+  request.request_id = test::uuid_of(99);
+  auto& op = request.timers.emplace_back(timer.named());
+  op.fire = true;
+  op.message_id = stored.message_id;
+  const auto fire =
+    actors::with_due_message(request, timer.log.store(), timer.now);
+  const auto& message = fire->pushes.at(0);
+  CHECK(message.transaction_id ==
+        run_transaction_id(stored.txn, stored.deliver_at +
+                                         (is_restored ? 5 * hour_us : 0)));
+  CHECK((message.message_id != stored.message_id) == is_restored);
+  timer.commit(*fire);
+  CHECK(timer.stored().deliver_at == stored.deliver_at + 6 * hour_us);
+}
 
 TEST_CASE("cron: a wildcard or a step keeps running in the repeated hour") {
   constexpr const char* start = "2026-10-25T00:10:00Z"; // 02:10, first pass

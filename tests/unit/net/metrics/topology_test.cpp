@@ -278,6 +278,15 @@ TEST_CASE("the bottleneck has a reason") {
   CHECK(reason() == bottleneck_reason::paused);
 }
 
+TEST_CASE("a rate limit is not blamed on missing consumers") {
+  topology graph;
+  add_stage(graph, "q", 100, 0, 5);
+  auto found = find_bottleneck(graph).value();
+  attribute_to_limit(found, queen::domain::hold_reason::rate_limit, "acme");
+  CHECK(found.reason == bottleneck_reason::slow);
+  CHECK(found.message == "The rate limit of key \"acme\" holds messages back.");
+}
+
 TEST_CASE("commit latencies add up across rows") {
   usage fast, slow;
   for (int i = 0; i < 980; ++i)
