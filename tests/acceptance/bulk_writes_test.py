@@ -41,8 +41,8 @@ BULK_WRITES = [
 ]
 FILTERS = "queue consumerGroup partition status signature names where from to dryrun".split()
 # These name each thing that they change, or only read.
-OTHER_PATHS = """transaction steps push ack lease fetch traces configure kv resources/kv locks timers
-    admin stats system dlq/{id} messages/{partitionId}/{transactionId}/retry
+OTHER_PATHS = """transaction steps push ack lease fetch traces configure kv resources/kv locks
+    timers admin stats system dlq/{id} messages/{partitionId}/{transactionId}/retry
     consumer-groups/{group}/queues/{queue}/flow""".split()
 # A command that would change `q`, and its filters.
 COMMANDS = {

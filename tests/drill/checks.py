@@ -1,10 +1,11 @@
-"""The drill's three checks: alerts, repairs and money."""
+"""The drill's checks: alerts, diagnoses, repairs and money."""
 
 import time
 from collections.abc import Callable
 
 from books import money_errors, names_stage, stuck_stages
 from clock import DAY, MINUTE, Clock
+from diagnoses import Cause
 from on_call import OnCall
 from queen_testing import Json, eventually
 from system import System
@@ -30,6 +31,14 @@ class Checks:
             ]
 
         self._require("alerts", unreported, jump_s=6 * MINUTE)
+
+    def alerts_name(self, cause: Cause) -> None:
+        def misdiagnosed() -> list[str]:
+            if cause.is_named_in(alerts := self._alerts()):
+                return []
+            return [f"no alert names {cause}: {[alert['why'] for alert in alerts]}"]
+
+        self._require("diagnosis", misdiagnosed, jump_s=6 * MINUTE)
 
     def is_healthy(self) -> None:
         self._require("alerts", self._unfinished, jump_s=10)

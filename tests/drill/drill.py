@@ -12,18 +12,21 @@ from random import Random
 from books import GROUPS, stuck_stages
 from checks import Checks
 from clock import DAY, HOUR
+from diagnoses import CAUSES, SINGLE_INCIDENTS
 from incidents import INCIDENTS
 from queen_testing import DEADLINE_S, Processes, eventually, free_port
 from queen_testing.postgres import Installation, Postgres
 from releases import Releases
 from system import System
 
+ALL_INCIDENTS = INCIDENTS | SINGLE_INCIDENTS
+
 
 def incidents_of(seed: int) -> list[str]:
     """The first seeds have one incident each, and the following ones every ordered pair."""
     pairs = [list(pair) for pair in itertools.permutations(INCIDENTS, 2)]
     Random(0).shuffle(pairs)
-    plans = [[name] for name in INCIDENTS] + pairs
+    plans = [[name] for name in ALL_INCIDENTS] + pairs
     return plans[(seed - 1) % len(plans)]
 
 
@@ -41,7 +44,7 @@ def play(system: System, checks: Checks, names: list[str]) -> None:
     clock.pass_time(10)
     checks.is_healthy()
 
-    incidents = [INCIDENTS[name](system) for name in names]
+    incidents = [ALL_INCIDENTS[name](system) for name in names]
     for incident in incidents:
         # Each incident meets runs that sleep and orders that are in flight.
         system.place_orders(1)
@@ -54,6 +57,8 @@ def play(system: System, checks: Checks, names: list[str]) -> None:
             clock.pass_time(HOUR, jumps=4)  # Attempts run out.
         clock.pass_time(random.choice([HOUR, 8 * HOUR, 2 * DAY]))
         checks.stuck_work_has_alerts()
+        if incident is incidents[0] and names[0] in CAUSES:
+            checks.alerts_name(CAUSES[names[0]])
     random.shuffle(incidents)
     for incident in incidents:
         next(incident, None)
@@ -98,7 +103,9 @@ def seed_range(text: str) -> range:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seeds", nargs="+", type=seed_range, help="such as 7 or 1..100")
-    parser.add_argument("--incidents", nargs="+", choices=INCIDENTS, help="replaces the seed's own")
+    parser.add_argument(
+        "--incidents", nargs="+", choices=ALL_INCIDENTS, help="replaces the seed's own"
+    )
     parser.add_argument(
         "--wait", type=float, default=DEADLINE_S, help="seconds until a check fails"
     )

@@ -51,6 +51,9 @@ WORKFLOW_THROWS = Edit(
     ("await ctx.run('publish'", "order.address.city; @"),
     ('await ctx.run("publish"', "order['address']; @"),
 )
+RENAMED_MAILER = Edit(
+    "workers", ("group: 'mailer'", "group: 'sender'"), ('group="mailer"', 'group="sender"')
+)
 NEXT_VERSION = Edit("workflows", ("version: 1", "version: 2"), ("version=1", "version=2"))
 PARTITION_TOO_LONG = Edit(
     "api",
