@@ -65,12 +65,21 @@ def is_asynchronous(connection: Any, caller: str) -> bool:
 
 
 async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object]) -> Any:
+    sqlalchemy = importlib.import_module("sqlalchemy")
     if hasattr(session, "flush"):
         # Pending changes come first, because their row locks order the outbox's messages.
-        await resolve(session.flush())
+        try:
+            await resolve(session.flush())
+        except sqlalchemy.exc.InvalidRequestError as error:
+            # The session has no public way to tell that it is calling a flush hook.
+            if "already flushing" not in str(error):
+                raise
     named = {f"p{index}": value for index, value in enumerate(values)}
     text = text.replace(":", r"\:") % tuple(f"(:{name})" for name in named)
-    statement = importlib.import_module("sqlalchemy").text(text)
+    statement = sqlalchemy.text(text)
+    if sqlalchemy.__version__.startswith("1."):
+        # Outside a transaction, these versions commit only statements that look like writes.
+        statement = statement.execution_options(autocommit=True)
     return await resolve(session.execute(statement, named))
 
 
