@@ -197,3 +197,17 @@ def test_settle_waits_for_a_pop_that_has_its_tokens_but_no_stored_lease(broker, 
         release.set()
     broker.settle()
     assert len(broker.messages("out")) == 1
+
+
+def test_an_empty_or_unsupported_filter_never_widens_a_bulk_write(broker):
+    queen = broker.client()
+    for name in "consumer_group", "partition", "signature", "where":
+        for value in None, "", []:
+            with pytest.raises(ValueError, match="is empty"):
+                queen.admin.replay_dead_letters("in", **{name: value})
+    with pytest.raises(ValueError, match="is empty"):
+        queen.queue(JOBS).group(None).retry_jobs()
+    filtered = queen.queue(JOBS).where("data.a = 1")
+    for call in filtered.cancel_jobs, filtered.retry_jobs:
+        with pytest.raises(ValueError, match="cannot filter"):
+            call()

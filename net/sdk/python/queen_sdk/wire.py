@@ -26,6 +26,15 @@ def to_name(value: object, what: str) -> str:
     return str(value)
 
 
+def reject_empty_filters(given: Mapping[str, object], filters: str, call: str) -> None:
+    """Raises if a filter is named without a value, because a bulk write would then apply to all."""
+    for name in filters.split():
+        if name in given and given[name] in (None, "", []):
+            raise ValueError(
+                f"the filter {name!r} of {call} is empty; omit it to select everything"
+            )
+
+
 def path(*segments: str | int) -> str:
     """Builds an API path, percent-encoding every segment."""
     return "/api/v1/" + "/".join(quote(to_name(each, "a name"), safe="") for each in segments)

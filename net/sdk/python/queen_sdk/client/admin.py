@@ -128,7 +128,9 @@ class Admin(SessionBound[M]):
         self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
         """Replays a queue's dead letters, each partition's in order."""
-        body = _fields(options, f"consumer_group partition signature where limit dry_run {_PERIOD}")
+        filters = "consumer_group partition signature where"
+        wire.reject_empty_filters(options, filters, "replay_dead_letters()")
+        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation

@@ -229,6 +229,8 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         """Ends every backoff in the builder's group, or in all groups, and returns their number."""
         if self._partition is not None:
             raise ValueError("retry_jobs() cannot select a partition; use job(name).retry()")
+        self._reject_where("retry_jobs()")
+        wire.reject_empty_filters(self._parameters, "consumerGroup", "retry_jobs()")
         group = self._parameters.get("consumerGroup")
         return await send_retry(self._session, self._queue.name, group, all=True)
 
@@ -237,8 +239,13 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         """Cancels the unfinished jobs, within the builder's partition if set, and counts them."""
         if self._parameters.get("consumerGroup") is not None:
             raise ValueError("cancel_jobs() cannot select a group; a cancellation applies to all")
+        self._reject_where("cancel_jobs()")
         name = self._queue.name
         return await cancel_matching(self._session, name, status=status, partition=self._partition)
+
+    def _reject_where(self, call: str) -> None:
+        if self._parameters.get("where") is not None:
+            raise ValueError(f"{call} cannot filter with where(); list the jobs and use job(name)")
 
     def _source(self) -> PopSource[M, T]:
         sizes = {} if self._parameters["autopilot"] else {"batch": 1, "partitions": 1}

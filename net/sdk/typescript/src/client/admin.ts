@@ -3,6 +3,7 @@ import type { Operations } from '../generated/openapi.js'
 import { type Query, route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import { forwardAbort } from '../support/async.js'
+import { rejectEmptyFilters, rejectUnknown } from '../support/options.js'
 import type { Where } from './pop.js'
 import { type FlowSettings, toFlowBody } from './flow-settings.js'
 
@@ -178,9 +179,17 @@ export class Admin {
   }
 
   /** Replays the matching dead letters of a queue. */
-  replayDeadLetters(
+  async replayDeadLetters(
     options: BodyOf<'replayDeadLetters'> & ReplayTarget,
   ): ResponseOf<'replayDeadLetters'> {
+    const call = 'replayDeadLetters()'
+    const filters = ['consumerGroup', 'partition', 'signature', 'where']
+    rejectUnknown(
+      options,
+      ['queue', ...filters, 'from', 'to', 'limit', 'dryRun', 'deliverTo'],
+      call,
+    )
+    rejectEmptyFilters(options, filters, call)
     return this.#replay(route`/dlq/replay`, options)
   }
 

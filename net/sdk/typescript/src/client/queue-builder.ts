@@ -9,7 +9,13 @@ import {
 } from '../queue-definition.js'
 import { type QueueSettings, toQueueOptions } from '../queue-options.js'
 import { encode } from '../support/json.js'
-import { integerAtLeast, rejectUnknown, toList, toName } from '../support/options.js'
+import {
+  integerAtLeast,
+  rejectEmptyFilters,
+  rejectUnknown,
+  toList,
+  toName,
+} from '../support/options.js'
 import {
   type Buffered,
   type BufferOptions,
@@ -290,6 +296,8 @@ export class QueueBuilder<
     const { consumerGroup, partition } = this.#pop
     if (partition !== undefined)
       throw new TypeError('retryJobs() cannot select a partition; use job(name).retry()')
+    this.#rejectWhere('retryJobs()')
+    rejectEmptyFilters(this.#pop, ['consumerGroup'], 'retryJobs()')
     return sendRetry(this.context.transport, this.#queue().name, { all: true, consumerGroup })
   }
 
@@ -299,7 +307,14 @@ export class QueueBuilder<
     const { consumerGroup, partition } = this.#pop
     if (consumerGroup !== undefined)
       throw new TypeError('cancelJobs() cannot select a group; a cancellation applies to all')
+    this.#rejectWhere('cancelJobs()')
+    if (options.status !== undefined) rejectEmptyFilters(options, ['status'], 'cancelJobs()')
     return cancelMatching(this.context.transport, this.#queue().name, { ...options, partition })
+  }
+
+  #rejectWhere(call: string): void {
+    if (this.#pop.where !== undefined)
+      throw new TypeError(`${call} cannot filter with where(); list the jobs and use job(name)`)
   }
 
   /** Leases messages. A failure throws; it never looks like an empty queue. */

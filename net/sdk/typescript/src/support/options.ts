@@ -9,6 +9,19 @@ export function rejectUnknown(options: object, known: readonly string[], call: s
   }
 }
 
+/** Throws if a filter is named without a value, because a bulk write would then apply to everything. */
+export function rejectEmptyFilters(
+  options: object,
+  filters: readonly string[],
+  call: string,
+): void {
+  for (const [name, value] of Object.entries(options)) {
+    const isEmpty = (value ?? '') === '' || (Array.isArray(value) && value.length === 0)
+    if (isEmpty && filters.includes(name))
+      throw new TypeError(`the filter "${name}" of ${call} is empty; omit it to select everything`)
+  }
+}
+
 export function integerAtLeast(minimum: number, value: number, option: string): number {
   if (!Number.isSafeInteger(value) || value < minimum) {
     throw new RangeError(`${option} must be an integer of at least ${minimum}, not ${value}`)
