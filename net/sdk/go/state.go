@@ -17,9 +17,9 @@ import (
 
 // State describes a value for each partition: the key in Namespace that has the partition's name.
 //
-// Only a changed value is written. Top-level members that S does not declare are kept, so that other
-// languages and versions can share a row. Undeclared members of a nested object are lost when that
-// object changes; declare it as [json.RawMessage] to keep them.
+// Only what the handler changes is written, so that other languages and versions can share a row.
+// Members that S does not declare are kept at any depth, and missing ones stay missing. To replace an
+// object together with such members, declare it as [json.RawMessage] or as a map.
 type State[S any] struct {
 	Namespace string
 	// Initial is the value of a partition without a row. Each step gets a copy, made through JSON.
@@ -100,7 +100,7 @@ func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) err
 	}
 	after, err := strictjson.Marshal(&state)
 	if err == nil && !bytes.Equal(before, after) {
-		row, err = strictjson.Patch(row, before, after)
+		row, err = b.patch(row, before, after)
 	}
 	if err != nil {
 		return invalid(err)
@@ -109,6 +109,34 @@ func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) err
 		return nil
 	}
 	return step.stageState(kvOp{Op: "put", keyID: step.stateID, expiry: b.expiry, Value: row, Required: true})
+}
+
+// patch returns the row with the handler's change. A type with its own UnmarshalJSON, such as one that
+// reads an older format, may not understand a partial change, and then gets all of its members.
+func (b *stateBinding[S]) patch(row, before, after json.RawMessage) (json.RawMessage, error) {
+	patched, err := strictjson.Patch(row, before, after)
+	if err != nil || bytes.Equal(patched, after) {
+		return patched, err
+	}
+	if read, err := b.reencode(patched); err == nil {
+		if bytes.Equal(read, after) {
+			return patched, nil
+		}
+		if wanted, err := b.reencode(after); err == nil && strictjson.Equal(read, wanted) {
+			return patched, nil
+		}
+	}
+	return strictjson.Overwrite(row, before, after)
+}
+
+// reencode returns what the next step would see of a row.
+func (b *stateBinding[S]) reencode(row json.RawMessage) (json.RawMessage, error) {
+	var state S
+	completed, err := strictjson.Complete(row, b.defaults)
+	if err := cmp.Or(err, strictjson.Unmarshal(completed, &state)); err != nil {
+		return nil, err
+	}
+	return strictjson.Marshal(&state)
 }
 
 // explain adds a hint to a failure on a row that an earlier version of the program wrote.

@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import secrets
 from collections.abc import Iterable, Mapping
 from datetime import date, time
 from decimal import Decimal
@@ -13,14 +14,16 @@ from .errors import PayloadError
 
 JsonObject: TypeAlias = dict[str, Any]
 
-
-class _ContainsDecimal(Exception):
-    """The standard encoder cannot emit a Decimal as a number."""
+# The standard encoder cannot emit a Decimal as a number. It writes a string between two of these
+# tags, which `encode` removes together with the quotes.
+_NUMBER_TAG = secrets.token_hex(16)
 
 
 def _to_builtin(value: Any) -> Any:
     if isinstance(value, Decimal):
-        raise _ContainsDecimal
+        if not value.is_finite():
+            raise ValueError(f"{value} is not a JSON number")
+        return f"{_NUMBER_TAG}{value!s}{_NUMBER_TAG}"
     if hasattr(value, "model_dump"):
         return value.model_dump(mode="json", by_alias=True)
     if hasattr(value, "__fields__"):
@@ -44,31 +47,14 @@ _to_text = json.JSONEncoder(
 ).encode
 
 
-def _to_exact_text(value: Any) -> str:
-    if isinstance(value, Decimal):
-        if not value.is_finite():
-            raise ValueError(f"{value} is not a JSON number")
-        return str(value)
-    if isinstance(value, dict):
-        names = (_to_text(key if isinstance(key, str) else _to_text(key)) for key in value)
-        members = (f"{name}:{_to_exact_text(item)}" for name, item in zip(names, value.values()))
-        return "{" + ",".join(members) + "}"
-    if isinstance(value, list | tuple):
-        return "[" + ",".join(map(_to_exact_text, value)) + "]"
-    if value is None or isinstance(value, str | int | float):
-        return _to_text(value)
-    return _to_exact_text(_to_builtin(value))
-
-
 def encode(value: Any) -> bytes:
     """Encodes a value as compact JSON. NaN and infinities raise `PayloadError`."""
     try:
-        try:
-            text = _to_text(value)
-        except _ContainsDecimal:
-            text = _to_exact_text(value)
+        text = _to_text(value)
     except (TypeError, ValueError, RecursionError) as error:
         raise PayloadError(f"the value cannot be sent as JSON: {error}") from error
+    if _NUMBER_TAG in text:
+        text = text.replace(f'"{_NUMBER_TAG}', "").replace(f'{_NUMBER_TAG}"', "")
     # A lone surrogate becomes \udXXX, which is also its JSON escape.
     return text.encode("utf-8", "backslashreplace")
 

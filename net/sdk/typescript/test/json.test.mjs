@@ -115,3 +115,13 @@ test('a long integer is found after digits in strings, white space and a sign', 
       assert.equal(decode(text, true)[1], BigInt(gap + digits))
   assert.equal(decode(` -${digits}`, true), -BigInt(digits))
 })
+
+test('a safe integer of 16 digits, such as a version after a restore, uses the native parser', (t) => {
+  const parse = t.mock.method(JSON, 'parse')
+  assert.deepEqual(decode('[1798851543000000]', true), [1798851543000000])
+  assert.equal(parse.mock.callCount(), 1)
+})
+
+test('an invalid Date is rejected instead of becoming null', () => {
+  assert.throws(() => encode({ due: new Date('soon') }), /invalid Date.*"due"/)
+})

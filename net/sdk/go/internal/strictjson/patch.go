@@ -3,7 +3,10 @@ package strictjson
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -33,13 +36,30 @@ func Complete(text json.RawMessage, defaults map[string]json.RawMessage) (json.R
 	return Marshal(members)
 }
 
-// Patch applies a change to a stored value, and keeps the top-level members that the change does
-// not touch. The arguments before and after are the encodings of the Go value that stored was
-// decoded into.
+// Patch applies a change to a stored value, and keeps everything that the change does not touch,
+// including the absence of a member. The arguments before and after are the encodings of the Go
+// value that stored was decoded into.
 func Patch(stored, before, after json.RawMessage) (json.RawMessage, error) {
-	if bytes.Equal(stored, before) {
+	switch {
+	case bytes.Equal(before, after):
+		return stored, nil
+	case bytes.Equal(stored, before):
 		return after, nil
+	case bytes.HasPrefix(after, []byte("[")):
+		return patchElements(stored, before, after)
 	}
+	return patchMembers(stored, before, after, Patch)
+}
+
+// Overwrite is like [Patch], but writes each top-level member of after whole.
+func Overwrite(stored, before, after json.RawMessage) (json.RawMessage, error) {
+	return patchMembers(stored, before, after, func(_, _, value json.RawMessage) (json.RawMessage, error) { return value, nil })
+}
+
+// In a merger, nil stands for an absent member.
+type merger func(stored, before, after json.RawMessage) (json.RawMessage, error)
+
+func patchMembers(stored, before, after json.RawMessage, merge merger) (json.RawMessage, error) {
 	result, old, current := Members(stored), Members(before), Members(after)
 	if result == nil || old == nil || current == nil {
 		return after, nil
@@ -47,6 +67,9 @@ func Patch(stored, before, after json.RawMessage) (json.RawMessage, error) {
 	// A member that the type did not encode may still be one of its fields, in another case.
 	aliases := map[string][]string{}
 	for name := range result {
+		if strings.Contains(name, "\ufffd") && hasLoneSurrogate(stored) {
+			return nil, errors.New("a member's name has an unpaired surrogate, which UTF-8 cannot represent")
+		}
 		if old[name] == nil && current[name] == nil {
 			aliases[strings.ToLower(name)] = append(aliases[strings.ToLower(name)], name)
 		}
@@ -64,11 +87,63 @@ func Patch(stored, before, after json.RawMessage) (json.RawMessage, error) {
 			}
 			member = alias
 		}
-		if value == nil {
+		merged, err := merge(result[member], old[name], value)
+		if err != nil {
+			return nil, err
+		}
+		if result[member] = merged; merged == nil {
 			delete(result, member)
-		} else if result[member] == nil || !bytes.Equal(value, old[name]) {
-			result[member] = value
 		}
 	}
 	return Marshal(result)
+}
+
+// patchElements keeps the stored text of each unchanged element, wherever it has moved. A changed
+// element is patched if none was moved or removed, and is a new one otherwise.
+func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, err error) {
+	var originals, old, current []json.RawMessage
+	if json.Unmarshal(stored, &originals) != nil || json.Unmarshal(before, &old) != nil || json.Unmarshal(after, &current) != nil {
+		return after, nil
+	}
+	if len(originals) != len(old) {
+		return after, nil // The type does not decode element by element.
+	}
+	stays := func(i int) bool { return i < min(len(old), len(current)) && bytes.Equal(old[i], current[i]) }
+	candidates, displaced := map[string][]json.RawMessage{}, map[string]bool{}
+	for i, element := range old {
+		candidates[string(element)] = append(candidates[string(element)], originals[i])
+		displaced[string(element)] = displaced[string(element)] || !stays(i)
+	}
+	inPlace := len(current) >= len(old)
+	for i, element := range current {
+		inPlace = inPlace && (stays(i) || !displaced[string(element)])
+	}
+	if inPlace {
+		for i := range old {
+			if current[i], err = Patch(originals[i], old[i], current[i]); err != nil {
+				return nil, err
+			}
+		}
+		return Marshal(current)
+	}
+	used := map[string]int{}
+	for i, element := range current {
+		if text := string(element); used[text] < len(candidates[text]) {
+			current[i] = candidates[text][used[text]]
+			used[text]++
+		}
+	}
+	for text, count := range used {
+		alike := candidates[text]
+		if count < len(alike) && slices.ContainsFunc(alike, func(other json.RawMessage) bool { return text[0] == '{' && !Equal(other, alike[0]) }) {
+			return nil, errors.New("cannot tell which element of a list was removed, because some differ only in what the Go type does not hold; declare their members")
+		}
+	}
+	return Marshal(current)
+}
+
+// Equal compares two JSON texts regardless of white space and the order of members.
+func Equal(first, second json.RawMessage) bool {
+	var a, b any
+	return decode(first, &a) == nil && decode(second, &b) == nil && reflect.DeepEqual(a, b)
 }

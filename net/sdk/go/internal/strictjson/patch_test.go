@@ -9,6 +9,7 @@ func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
 		{"other case", `{"a":1,"b":1}`, `{"A":1,"B":1}`, `{"A":2}`, `{"a":2}`},
 		{"keys of a map", `{"a": 1}`, `{"a":1}`, `{"A":2,"a":1}`, `{"A":2,"a":1}`},
 		{"unchanged object", `{"a":1,"o":{"x":1}}`, `{"a":1,"o":{}}`, `{"a":2,"o":{}}`, `{"a":2,"o":{"x":1}}`},
+		{"indistinguishable elements", `[{"x":1},{"x":2}]`, `[{},{}]`, `[{}]`, ``},
 		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
 		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
 	} {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -74,7 +75,12 @@ func CheckFields(typ reflect.Type) error {
 // checkValue finds what the encoder has lost. With custom, the value is not encoded by its own fields.
 func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (err error) {
 	kind := value.Kind()
-	custom = custom || value.IsValid() && (implements[json.Marshaler](value.Type()) || implements[encoding.TextMarshaler](value.Type()))
+	if kind == reflect.Invalid {
+		return nil
+	}
+	// The encoder calls a method with a pointer receiver only on an addressable value.
+	typ := traitsOf(value.Type())
+	custom = custom || typ.encodesByValue || typ.encodesByPointer && value.CanAddr()
 	if kind == reflect.Pointer || kind == reflect.Map || kind == reflect.Slice {
 		ref := reference{typ: value.Type(), address: value.Pointer()}
 		if kind == reflect.Slice {
@@ -101,7 +107,7 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 		}
 	case reflect.Struct:
 		if !custom {
-			err = CheckFields(value.Type())
+			err = typ.loss
 		}
 		for i := range value.NumField() {
 			if field := value.Type().Field(i); (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
@@ -134,7 +140,7 @@ func Unmarshal(text []byte, target any) error {
 			}
 		}
 	}
-	if !hasLongInteger(text) && !bytes.Contains(text, []byte(`\ud`)) && !bytes.Contains(text, []byte(`\uD`)) {
+	if !(traitsOf(reflect.TypeOf(target)).mayRound && hasLongInteger(text)) && !hasLoneSurrogate(text) {
 		return nil
 	}
 	var sent, kept any
@@ -161,16 +167,28 @@ func decode(text []byte, target any) error {
 // exactDigits is the number of decimal digits that a float64 always holds.
 const exactDigits = 15
 
+// hasLongInteger reports whether a number may start with digits that a float64 would round. Times in
+// microseconds, fractions and most digits in strings do not count.
 func hasLongInteger(text []byte) bool {
-	digits := 0
-	for _, c := range text {
+	start := 0
+	for i, c := range text {
 		if c < '0' || c > '9' {
-			digits = 0
-		} else if digits++; digits > exactDigits {
-			return true
+			start = i + 1
+		} else if digits := i + 1 - start; digits == exactDigits+2 || digits == exactDigits+1 && text[start] == '9' {
+			if start == 0 || strings.IndexByte(":,[- \t\r\n", text[start-1]) >= 0 {
+				return true
+			}
 		}
 	}
 	return false
+}
+
+// escapes matches an escaped backslash, a surrogate pair, or the start of another surrogate.
+var escapes = regexp.MustCompile(`\\(?:\\|u[dD][89abAB]..\\u[dD][c-fC-F]..|u[dD][89a-fA-F])`)
+
+func hasLoneSurrogate(text []byte) bool {
+	return (bytes.Contains(text, []byte(`\ud`)) || bytes.Contains(text, []byte(`\uD`))) &&
+		slices.ContainsFunc(escapes.FindAll(text, -1), func(escape []byte) bool { return len(escape) == len(`\ud8`) })
 }
 
 func compareIntegers(path string, sent, kept any) error {

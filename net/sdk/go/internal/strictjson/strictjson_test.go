@@ -2,6 +2,8 @@ package strictjson
 
 import (
 	"encoding/json"
+	"math/big"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -35,5 +37,31 @@ func TestMarshalAcceptsHiddenFieldsThatLoseNoData(t *testing.T) {
 	}{Set: map[string]struct{}{"a": {}}}
 	if _, err := Marshal(&value); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestANumberWithAPointerEncoderIsStoredOrRejectedWhereverItIs(t *testing.T) {
+	type wallet struct {
+		Wei  big.Int
+		Tags struct{}
+	}
+	number := *big.NewInt(1250)
+	held := wallet{Wei: number}
+	for _, value := range []any{&number, &held, []wallet{held}, map[string]*wallet{"a": &held}, &[1]wallet{held}} {
+		if text, err := Marshal(value); err != nil || !strings.Contains(string(text), "1250") {
+			t.Errorf("%T: got %s, %v", value, text, err)
+		}
+	}
+	for _, value := range []any{number, held, &[]any{held}, &map[string]wallet{"a": held}, [1]wallet{held}, struct{ big.Int }{number}, *big.NewRat(1, 3)} {
+		if text, err := Marshal(value); err == nil {
+			t.Errorf("%T was stored as %s", value, text)
+		}
+	}
+}
+
+func TestCommonValuesNeedNoSecondDecoding(t *testing.T) {
+	text := []byte(`[1798851543000000,0.30000000000000004,"12345678901234567890","\ud83d\udc1d \\ud800"]`)
+	if hasLongInteger(text) || hasLoneSurrogate(text) {
+		t.Errorf("%s takes the slow path", text)
 	}
 }

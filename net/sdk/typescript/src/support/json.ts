@@ -26,6 +26,8 @@ const isSimple = (value: unknown): boolean =>
 function inspect(value: unknown, key: string | number, ancestors: object[]): boolean {
   const toJSON = typeof value === 'object' && (value as { toJSON?: unknown } | null)?.toJSON
   if (typeof toJSON === 'function') {
+    if (types.isDate(value) && Number.isNaN(value.getTime()))
+      throw new RangeError(refusal('an invalid Date', key))
     if (value instanceof Date || Buffer.isBuffer(value)) return false
     value = toJSON.call(value, String(key))
   }
@@ -140,10 +142,13 @@ export const encodeWith = (fields: object, name: string, json: string): string =
 /** V8 skips ahead for this form, and not for a quantifier, so it rules out most texts cheaply. */
 const manyDigits = new RegExp('\\d'.repeat(16), 'g')
 
-/** Whether 16 digits appear where a number can start. Most such runs are inside strings. */
+/** Whether an unsafe integer may appear where a number can start. Most runs of digits are inside strings. */
 function hasLongInteger(text: string): boolean {
   for (manyDigits.lastIndex = 0; manyDigits.test(text);) {
-    let before = manyDigits.lastIndex - 17
+    const end = manyDigits.lastIndex
+    // Times in microseconds have 16 digits, as do key versions after a restore, and are safe.
+    if (text[end - 16] !== '9' && !(text.charAt(end) >= '0' && text.charAt(end) <= '9')) continue
+    let before = end - 17
     if (text[before] === '-') before--
     while (before >= 0 && text[before]! <= ' ') before--
     if (before < 0 || ':,['.includes(text[before]!)) return true

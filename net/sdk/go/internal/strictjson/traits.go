@@ -1,0 +1,71 @@
+package strictjson
+
+import (
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+)
+
+// traits are the facts about a type that are too slow to find for each value.
+type traits struct {
+	encodesByValue, encodesByPointer bool
+	// loss says what a struct loses when it is encoded by its fields.
+	loss error
+	// mayRound means that a number may end up in a float.
+	mayRound bool
+}
+
+var traitsByType sync.Map
+
+func traitsOf(typ reflect.Type) *traits {
+	if known, found := traitsByType.Load(typ); found {
+		return known.(*traits)
+	}
+	found := &traits{
+		encodesByValue: encodesItself(typ), encodesByPointer: encodesItself(reflect.PointerTo(typ)),
+		mayRound: mayRound(typ, map[reflect.Type]bool{}),
+	}
+	if typ.Kind() == reflect.Struct {
+		found.loss = findLoss(typ)
+	}
+	traitsByType.Store(typ, found)
+	return found
+}
+
+func encodesItself(typ reflect.Type) bool {
+	return typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+func findLoss(typ reflect.Type) error {
+	isEncoded := func(field reflect.StructField) bool {
+		return field.IsExported() && (!field.Anonymous || field.Type.Kind() != reflect.Struct)
+	}
+	switch {
+	case typ.Size() == 0 || slices.ContainsFunc(reflect.VisibleFields(typ), isEncoded):
+		return nil
+	case encodesItself(reflect.PointerTo(typ)):
+		return fmt.Errorf("%s would be stored as {}, because only *%[1]s encodes itself; use a pointer to it, or to the struct that holds it", typ)
+	case implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ):
+		return fmt.Errorf("%s would be stored as {}, because it has no exported field; give it a MarshalJSON method", typ)
+	}
+	return CheckFields(typ)
+}
+
+func mayRound(typ reflect.Type, visited map[reflect.Type]bool) bool {
+	if visited[typ] {
+		return false
+	}
+	visited[typ] = true
+	switch typ.Kind() {
+	case reflect.Float32, reflect.Float64, reflect.Interface:
+		return true
+	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Array:
+		return mayRound(typ.Elem(), visited)
+	case reflect.Struct:
+		return slices.ContainsFunc(reflect.VisibleFields(typ), func(field reflect.StructField) bool { return mayRound(field.Type, visited) })
+	}
+	return implements[json.Unmarshaler](typ) // It may convert through a float.
+}
