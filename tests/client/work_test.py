@@ -124,6 +124,23 @@ def test_a_repeated_step_emits_the_same_identities(work, broker, queue):
     assert (len(set(identities)), len(set(ids))) == (3, 6)
 
 
+def test_named_messages_carry_their_identity_in_a_header(work, broker, queue):
+    out, named = queue + ".out", []
+    broker.configure(out, dedupWindowSeconds=0)
+    items = [{"queue": out, "payload": 1, "transactionId": n, "headers": {"a": n}} for n in "xy"]
+    with Endpoint(lambda request: (200, {"push": items}, {})) as endpoint:
+        broker.push(queue, [1])
+        command = work(endpoint.url, "--steps")
+        for runs in 1, 2:
+            if runs == 2:
+                items.reverse()
+                broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
+            assert outcomes(command, runs) == ["completed"] * runs
+            pushed = broker.pop(out, batch=2, autoAck="true")
+            named.append({each["transactionId"]: each["headers"] for each in pushed})
+    assert named[0] == named[1] and named[0]["x"].keys() == {"a", "x-queen-identity"}
+
+
 def test_state_is_kept_when_absent_and_deleted_by_null(work, broker, queue):
     broker.push(queue, [{"state": {"a": 1}}, {}, {"state": None}, {"state": None}])
     broker.push(queue, [{}], "x" * 513)

@@ -117,12 +117,25 @@ static std::string claim_operation(std::string_view source,
     condition, client::quoted(name));
 }
 
+/// A named row's transaction id does not tell the row from a later one with
+/// that name. Its message therefore gets an id that is the same if the row
+/// reappears: a UUID of version 7, from the row's time and the random part of
+/// its uid.
+static std::string message_uuid(const outbox_row& row) {
+  const auto& uid = row.uid;
+  return fmt::format("{:08x}-{:04x}-7{}-8{}-{}{}", row.created_at_ms >> 16U,
+                     row.created_at_ms & 0xffffU, uid.substr(15, 3),
+                     uid.substr(20, 3), uid.substr(0, 8), uid.substr(9, 4));
+}
+
 /// A delayed row becomes the same timer as a delayed push of an SDK.
 static std::string row_operation(const outbox_row& row) {
   auto destination =
     fmt::format(R"("queue":{},"partition":{}{}{})", client::quoted(row.queue),
                 client::quoted(row.partition),
                 row.headers.empty() ? "" : R"(,"headers":)", row.headers);
+  if (row.transaction_id != row.uid)
+    destination += fmt::format(R"(,"messageUuid":"{}")", message_uuid(row));
   auto id = client::quoted(row.transaction_id);
   if (!row.delay_ms)
     return fmt::format(

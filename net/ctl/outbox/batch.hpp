@@ -20,6 +20,7 @@ struct outbox_row {
   std::string headers; // JSON, or "" for none
   std::string transaction_id;
   std::string queue_options = {}; // JSON, or "" for none
+  uint64_t created_at_ms = 0;
   /// What remains of the row's delay, if it has one.
   std::optional<int64_t> delay_ms = {};
   /// The broker already has the message, so the row is only checkpointed.

@@ -75,24 +75,6 @@ std::string outbox_broker::read_key(std::string_view key) {
                        "found");
 }
 
-bool outbox_broker::has_timer(const std::string& queue,
-                              const std::string& key) {
-  // No timer has such names, and a proxy might refuse the URL forever.
-  constexpr size_t name_bytes_max = 1024;
-  if (std::max(queue.size(), key.size()) > name_bytes_max)
-    return false;
-  auto response =
-    send({"GET", client::path({"/api/v1/timers/", queue, "/", key})});
-  if (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 403) ||
-      sdk::is_rejection(response, 413))
-    return false;
-  if (response.good() && client::is_json(response.body))
-    if (auto found = client::json_view{response.body}["found"];
-        !found.is_null())
-      return found.is_true();
-  throw_failure(response);
-}
-
 stored_checkpoint outbox_broker::read_checkpoint() {
   auto text = read_key(name_);
   const client::json_view result{text};

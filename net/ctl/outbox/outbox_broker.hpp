@@ -51,9 +51,6 @@ public:
   /// Leaves an existing queue as it is.
   queue_creation create_queue(const std::string& queue,
                               const std::string& options);
-  /// False also for a name that is invalid or outside the token's scope, since
-  /// the commit reports that.
-  bool has_timer(const std::string& queue, const std::string& key);
   /// Acquires or extends the lock. Returns its token, or nullopt if it has
   /// another owner.
   std::optional<int64_t> acquire_lock(const std::string& owner,

@@ -93,7 +93,9 @@ selection outbox_tables::select(const queue_filter& filter, size_t limit) {
   constexpr std::string_view sql = R"(
     SELECT meta.*, batch.id, uid, queue, partition, payload, headers,
       coalesce(transaction_id, uid::text), options,
-      floor(extract(epoch FROM now()) * 1000)::bigint, bytes_with_next > $3
+      floor(extract(epoch FROM now()) * 1000)::bigint,
+      floor(least(greatest(extract(epoch FROM created_at), 0), 1e11) * 1000)::bigint,
+      bytes_with_next > $3
     FROM ({} LIMIT 1) meta LEFT JOIN (
       SELECT oldest.*, sum(bytes) OVER prefix AS total_bytes,
         sum(bytes) OVER prefix + lead(bytes) OVER prefix AS bytes_with_next
@@ -114,7 +116,8 @@ selection outbox_tables::select(const queue_filter& filter, size_t limit) {
                              .payload = std::move(row[7]),
                              .headers = std::move(row[8]),
                              .transaction_id = std::move(row[9]),
-                             .queue_options = std::move(row[10])});
+                             .queue_options = std::move(row[10]),
+                             .created_at_ms = std::stoull(row[12])});
       extract_delay(result.rows.back(), std::stoll(row[11]));
     }
   result.is_full = result.rows.size() == limit || rows.back().back() == "t";

@@ -105,11 +105,6 @@ bool publisher::publish(std::vector<outbox_row> rows) {
     return true;
   const auto selected_count = rows.size();
   rows.resize(publishable_prefix_size(rows));
-  // Scheduling a timer again would replace its payload. If another relay
-  // schedules it after this lookup, the checkpoint fences the commit.
-  for (auto& row : rows)
-    if (row.delay_ms && row.transaction_id != row.uid)
-      row.is_duplicate = broker_.has_timer(row.queue, timer_key(row));
   // Each repetition has fewer items than the one before.
   for (bool is_clean = true;; is_clean = false) {
     auto next = checkpoint_of(source_, rows);

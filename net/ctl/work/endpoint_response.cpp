@@ -1,46 +1,63 @@
 #include "net/ctl/work/endpoint_response.hpp"
 
+#include "net/sdk/cpp/base64.hpp"
 #include "net/sdk/cpp/json_text.hpp"
-#include "net/sdk/cpp/src/output_ids.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <ctime>
+#include <deque>
 #include <set>
 
 namespace queen::ctl {
 
 namespace {
 
-/// The member that should get an identity; empty if the operation needs none.
-std::string_view missing_id_member(std::string_view list,
-                                   client::json_view operation) {
+bool emits_one_message(std::string_view list, client::json_view operation) {
   if (list == "kv" || operation["queue"].is_null())
-    return {};
-  if (list == "push")
-    return operation["transactionId"].string().empty() ? "transactionId" : "";
-  const bool fires_once = operation["every"].is_null() &&
-                          operation["cron"].is_null() &&
-                          operation["op"].string() != "cancel";
-  return fires_once && operation["txn"].string().empty() ? "txn" : "";
+    return false;
+  return list == "push" ||
+         (operation["every"].is_null() && operation["cron"].is_null() &&
+          operation["op"].string() != "cancel");
 }
 
-std::string with_identity(std::string_view list, client::json_view operation,
-                          const std::string& stable_key, sdk::output_ids& ids) {
-  const auto member = missing_id_member(list, operation);
-  if (member.empty())
-    return std::string{operation.text()};
-  const auto partition = operation["partition"];
-  auto text =
-    fmt::format(R"({{"{}":"{}")", member,
-                ids.next(stable_key, operation["queue"].string(),
-                         partition.is_null() ? "Default" : partition.string()));
-  for (const auto& [name, value] : operation.members())
-    if (name != member)
-      text += fmt::format(",{}:{}", sdk::json_string(name), value.text());
-  return text + "}";
+/// The payload as a consumer will receive it.
+std::string delivered_payload(client::json_view operation, bool is_timer) {
+  const auto payload = operation["payload"];
+  if (is_timer && payload.text().starts_with('"'))
+    if (auto decoded = client::decode_base64(payload.string());
+        decoded && client::is_json(*decoded))
+      return *decoded;
+  if (payload.is_null() && !operation["data"].is_absent())
+    return std::string{operation["data"].text()};
+  return payload.is_absent() ? "{}" : std::string{payload.text()};
 }
+
+/// `text` must stay in place until `ids` has finished.
+void add_identity(std::string& text, bool is_timer, sdk::output_ids& ids) {
+  const client::json_view operation{text};
+  const auto* member = is_timer ? "txn" : "transactionId";
+  const auto partition = operation["partition"];
+  const auto name = operation[member].string();
+  sdk::header_map headers;
+  for (const auto& [header, value] : operation["headers"].members())
+    headers[header] = value.string();
+  const auto id = ids.add(
+    {operation["queue"].string(),
+     partition.is_null() ? "Default" : partition.string(),
+     delivered_payload(operation, is_timer), std::move(headers), is_timer, name,
+     [&text](const std::string&, const std::string& value) {
+       text = sdk::with_lineage(text, value);
+     }});
+  if (name.empty())
+    text = sdk::with_member(text, member, sdk::json_string(id));
+}
+
+struct listed_operation {
+  sdk::transaction& (sdk::transaction::*add)(std::string_view);
+  std::string text;
+};
 
 } // namespace
 
@@ -102,8 +119,7 @@ void throw_unless_success(const client::response& response,
 }
 
 endpoint_step parse_endpoint_step(const client::response& response,
-                                  bool has_state,
-                                  const std::string& stable_key) {
+                                  bool has_state, sdk::output_ids ids) {
   auto invalid = [&](const std::string& problem) {
     return std::runtime_error(
       fmt::format("HTTP {}: the body {}", response.status, problem));
@@ -119,7 +135,7 @@ endpoint_step parse_endpoint_step(const client::response& response,
   if (!body.is_object())
     throw invalid("is not a JSON object");
   std::set<std::string> seen;
-  sdk::output_ids ids;
+  std::deque<listed_operation> operations;
   // Identities must not depend on the order in which an encoder writes members.
   auto members = body.members();
   std::sort(members.begin(), members.end(),
@@ -145,9 +161,15 @@ endpoint_step parse_endpoint_step(const client::response& response,
         name.substr(0, 100)));
     if (!value.is_array() && !value.is_null())
       throw invalid(fmt::format("has a \"{}\" that is not an array", name));
-    for (auto element : value.elements())
-      (step.operations.*add)(with_identity(name, element, stable_key, ids));
+    for (auto element : value.elements()) {
+      operations.push_back({add, std::string{element.text()}});
+      if (emits_one_message(name, element))
+        add_identity(operations.back().text, name == "timers", ids);
+    }
   }
+  ids.finish();
+  for (const auto& operation : operations)
+    (step.operations.*operation.add)(operation.text);
   return step;
 }
 

@@ -4,6 +4,7 @@
 
 #include "net/ctl/work/endpoint_health.hpp"
 #include "net/sdk/cpp/connection.hpp"
+#include "net/sdk/cpp/src/output_ids.hpp"
 
 #include "net/sdk/cpp/include/queen/worker.hpp"
 
@@ -30,10 +31,9 @@ struct endpoint_step {
   std::optional<std::string> state; // nullopt: delete the state
 };
 
-/// Throws std::runtime_error if the body is not a valid step. Messages without
-/// a transaction id get an identity that derives from `stable_key`.
+/// Throws std::runtime_error if the body is not a valid step. Its messages
+/// get their identities from `ids`.
 endpoint_step parse_endpoint_step(const client::response& response,
-                                  bool has_state,
-                                  const std::string& stable_key);
+                                  bool has_state, sdk::output_ids ids);
 
 } // namespace queen::ctl

@@ -62,7 +62,7 @@ public:
     if (!commits_steps_)
       return;
     auto result =
-      parse_endpoint_step(response, has_state_, sdk::stable_key(group_, input));
+      parse_endpoint_step(response, has_state_, {group_, input, false});
     if (result.changes_state)
       step.set_state(result.state);
     step.include(result.operations);

@@ -2,10 +2,12 @@ package queen
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 
 	"queen/internal/bridge"
+	"queen/internal/identity"
 	"queen/internal/strictjson"
 )
 
@@ -39,19 +41,36 @@ type inboxStep struct{ *Step }
 func (s inboxStep) Context() context.Context { return s.from.ctx }
 func (s inboxStep) CheckUsable() error       { return s.fail(nil) }
 
-// Keys returns two keys for a message with an identity, because SDKs before 0.10.0 know only the first.
-func (s inboxStep) Keys(name, businessKey string) []string {
-	suffix := "/" + name
-	if s.compensates {
-		suffix = ":dead-letter" + suffix
-	}
+func (s inboxStep) Claim(name, businessKey string) (identity.Claim, error) {
+	m := s.message
 	if businessKey != "" {
-		return []string{escape(s.message.Group) + "=" + escape(businessKey) + suffix}
+		key := escape(m.Group) + "=" + escape(businessKey)
+		if s.compensates {
+			key += ":dead-letter"
+		}
+		return identity.Claim{Message: key + "/" + name}, nil
 	}
-	if stable := s.stableKey(); stable != s.Key() {
-		return []string{s.Key() + suffix, stable + suffix}
+	suffix, lineage := s.hookSuffix()+"/"+name, s.lineage()
+	claim := identity.Claim{Message: s.Key() + suffix, IsReplay: m.ReplayOf != Original{}}
+	if lineage.Family == "" {
+		return claim, nil
 	}
-	return []string{s.Key() + suffix}
+	var chosenID string
+	if lineage.Origin == "" {
+		chosenID = cmp.Or(m.ReplayOf.TransactionID, m.TransactionID)
+	}
+	content, err := identity.Content(m.Data, m.Headers, chosenID)
+	claim.AddIdentity(lineage, content, func(text string) string { return m.Group + ":" + text + suffix })
+	return claim, err
+}
+
+func (s inboxStep) CheckAtEnd(key string, check func() error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inboxChecks == nil {
+		s.inboxChecks = map[string]func() error{}
+	}
+	s.inboxChecks[key] = check
 }
 
 func (s inboxStep) RecordUse(key, xid string) (previous string, used bool) {

@@ -106,6 +106,12 @@ func NonRetryable(err error) error {
 	return nonRetryable{err}
 }
 
+// IsNonRetryable reports whether err wraps a result of [NonRetryable].
+func IsNonRetryable(err error) bool {
+	_, found := as[nonRetryable](err)
+	return found
+}
+
 // uncommittable marks a step that can never commit. Unlike nonRetryable, it yields to RetryForever.
 type uncommittable struct{ error }
 
@@ -128,6 +134,12 @@ func RetryAfter(delay time.Duration, reason string) error {
 		return fmt.Errorf("%s: %w", reason, err)
 	}
 	return retryAfter{min(max(delay, 0), maxRetryDelay), reason}
+}
+
+// AsRetryAfter reports whether err wraps a result of [RetryAfter], and returns its delay.
+func AsRetryAfter(err error) (delay time.Duration, found bool) {
+	later, found := as[retryAfter](err)
+	return later.delay, found
 }
 
 // describeError returns the text of err and of the causes that it omits, within the limit of an ack.

@@ -3,6 +3,8 @@ package queen
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"slices"
 	"time"
 )
 
@@ -91,14 +93,39 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 	return result.Status, result.Changed, err
 }
 
-// A JobFilter selects the jobs of [Queue.CancelJobs]. Zero fields select all.
+// A JobFilter selects the jobs of [Queue.CancelJobs]. Partition is required, and a zero Status means any.
 type JobFilter struct {
 	Partition string
 	Status    JobStatus
 }
 
-// CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
+// CancelJobs cancels the unfinished jobs of one partition, and returns their number, also with an error.
 func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
+	// A missing customer id looks the same as no filter.
+	if filter.Partition == "" {
+		return 0, errors.New("queen: JobFilter.Partition is empty; to cancel the jobs of every partition, call CancelAllJobs")
+	}
+	return q.cancelJobs(ctx, client, filter)
+}
+
+// CancelAllJobs is like [Queue.CancelJobs] for every partition. With statuses, it cancels only the jobs that have one of them.
+func (q Queue[T]) CancelAllJobs(ctx context.Context, client *Client, statuses ...JobStatus) (total int, err error) {
+	if len(statuses) == 0 {
+		return q.cancelJobs(ctx, client, JobFilter{})
+	}
+	if slices.Contains(statuses, "") {
+		return 0, errors.New("queen: a status of CancelAllJobs is empty")
+	}
+	for _, status := range statuses {
+		count, err := q.cancelJobs(ctx, client, JobFilter{Status: status})
+		if total += count; err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+func (q Queue[T]) cancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
 	type progress struct {
 		Cancelled *int
 		NextAfter string

@@ -39,6 +39,8 @@ type ledger struct {
 	reader *reader
 	// network is held during a load or a commit.
 	network semaphore
+	// hasAllKeys is set in a unit test, where a key that is not stored is absent.
+	hasAllKeys bool
 
 	mu      sync.Mutex
 	stored  map[keyID]storedKey
@@ -50,7 +52,7 @@ func (l *ledger) value(id keyID) (value json.RawMessage, cached bool, err error)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stored, cached := l.stored[id]
-	if !cached {
+	if !cached && !l.hasAllKeys {
 		if stored, cached = l.ahead.take(id, time.Now()); !cached {
 			return nil, false, nil
 		}

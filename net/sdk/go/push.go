@@ -69,6 +69,17 @@ func Delay(delay time.Duration) MessageOption {
 	return func(m *outgoing) (err error) { m.delayMs, err = delayMillis("Delay", delay); return err }
 }
 
+// DelayUntil is [Delay] up to a time on this machine's clock. If that has passed, the message is due at once.
+func DelayUntil(due time.Time) MessageOption {
+	return func(m *outgoing) error {
+		if due.IsZero() {
+			return errors.New("queen: the time of DelayUntil is not set")
+		}
+		m.delayMs = pointer(roundUp(max(0, time.Until(due)), time.Millisecond))
+		return nil
+	}
+}
+
 // An origin supplies the trace and the default partition of outgoing messages.
 type origin struct {
 	ctx       context.Context
@@ -116,7 +127,8 @@ type PushResult struct {
 	TransactionID string
 	// JobName identifies the message in an unordered queue. See [Queue.Job].
 	JobName string
-	// Duplicate means that the queue already knew the TransactionID, and stored nothing.
+	// Duplicate means that the queue already knew the TransactionID, and stored no second message. A
+	// delayed push still replaces the payload and headers of a scheduled job.
 	Duplicate bool
 	// Err is nil if the message is durable or a duplicate.
 	Err error

@@ -48,6 +48,7 @@ type Step struct {
 	ended        bool
 	inInbox      bool
 	inboxUses    map[string]string
+	inboxChecks  map[string]func() error
 }
 
 // Key returns an idempotency key for other systems. It is the same on every redelivery and
@@ -56,13 +57,20 @@ func (s *Step) Key() string {
 	return s.message.Group + ":" + cmp.Or(s.message.ReplayOf.MessageID, s.message.ID)
 }
 
-// stableKey is like Key, but is also the same for a message that was emitted again after a restore.
-func (s *Step) stableKey() string {
+func (s *Step) lineage() identity.Lineage {
 	m := s.message
-	if origin := identity.Origin(m.Queue, m.Partition, cmp.Or(m.ReplayOf.TransactionID, m.TransactionID)); origin != "" {
-		return m.Group + ":" + origin
+	return identity.Read(m.Queue, m.Partition, cmp.Or(m.ReplayOf.TransactionID, m.TransactionID), m.Headers[identity.Header])
+}
+
+// hookSuffix makes each failure of a replayed message a new event for the dead-letter hook.
+func (s *Step) hookSuffix() string {
+	switch {
+	case !s.compensates:
+		return ""
+	case s.message.ReplayOf != Original{}:
+		return ":dead-letter:" + s.message.TransactionID
 	}
-	return s.Key()
+	return ":dead-letter"
 }
 
 // Once marks a business fact for this consumer group, for a TTL or [Forever]. If it was marked
@@ -249,7 +257,10 @@ func (s *Step) stageMessage(queue definition, message outgoing) (string, error) 
 		if message.TransactionID != "" {
 			return errStepTransactionID
 		}
-		message.TransactionID = s.outputID(message.Queue, *message.Partition)
+		message.TransactionID = s.outputID(identity.Output{
+			Queue: message.Queue, Partition: *message.Partition, Payload: message.Payload, Headers: message.Headers,
+			Delayed: message.delayMs != nil,
+		})
 		s.effects.targets = append(s.effects.targets, queue)
 		if message.delayMs != nil {
 			timer, err := message.timer("schedule", message.jobName())
@@ -269,7 +280,9 @@ func (s *Step) stageTimer(queue definition, timer timerOp) error {
 			return errStepTransactionID
 		}
 		if timer.Op == "schedule" {
-			timer.Txn = s.outputID(timer.Queue, *timer.Partition)
+			timer.Txn = s.outputID(identity.Output{
+				Queue: timer.Queue, Partition: *timer.Partition, Payload: timer.Data, Headers: timer.Headers, Delayed: true,
+			})
 		}
 		s.effects.targets = append(s.effects.targets, queue)
 		s.effects.addTimer(timer)
@@ -277,19 +290,49 @@ func (s *Step) stageTimer(queue definition, timer timerOp) error {
 	})
 }
 
-func (s *Step) outputID(queue, partition string) string {
+func (s *Step) outputID(output identity.Output) string {
 	if s.outputs == nil {
-		key := s.stableKey()
-		if s.compensates {
-			key += ":dead-letter"
-		}
-		s.outputs = identity.NewOutputs(key)
+		s.outputs = identity.NewOutputs(s.lineage(), s.message.Group, s.Key(), s.hookSuffix())
 	}
-	return s.outputs.Next(queue, partition)
+	return s.outputs.Add(output)
+}
+
+func (s *Step) labelOutputs() error {
+	if s.outputs == nil {
+		return nil
+	}
+	labels, err := s.outputs.Finish()
+	for i, push := range s.effects.pushes {
+		if headers := labels[push.TransactionID]; headers != nil {
+			s.effects.pushes[i].Headers = headers
+		}
+	}
+	for id, timer := range s.effects.timers {
+		if timer.Headers = labels[timer.Txn]; timer.Headers != nil {
+			s.effects.timers[id] = timer
+		}
+	}
+	return err
+}
+
+// checkInbox fails if SQL that the handler gave to an inbox has not committed.
+func (s *Step) checkInbox() error {
+	s.mu.Lock()
+	checks := maps.Clone(s.inboxChecks)
+	s.mu.Unlock()
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // finish ends staging, and combines the handler's error with those of the step.
 func (s *Step) finish(err error) (effects, error) {
+	if err == nil {
+		err = s.checkInbox()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended = true
@@ -304,6 +347,9 @@ func (s *Step) finish(err error) (effects, error) {
 		return s.effects.reads(), s.err
 	case s.openMarks > 0:
 		return s.effects.reads(), errors.New("queen: the handler returned while a call of Once was running")
+	}
+	if err := s.labelOutputs(); err != nil {
+		return s.effects.reads(), err
 	}
 	return s.effects, nil
 }

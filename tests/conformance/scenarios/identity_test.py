@@ -1,15 +1,19 @@
-"""Every SDK reads and writes the identities of docs/api/identity.md."""
+"""Every SDK reads and writes the identities of docs/design/identity.md."""
 
+import struct
 from base64 import urlsafe_b64encode
 from hashlib import sha256
+from random import Random
 from urllib.parse import quote
 from uuid import UUID
 
 import pytest
 from harness.brokers import GROUP
 from harness.driver import non_retryable
+from harness.values import random_value
 from harness.waiting import eventually
 
+HEADER = "x-queen-identity"
 STEP_OUTPUT = "01980000-12ec-88f6-b5e8-505a2b2d6957"
 ROW_UID = "0f8fad5b-d9cb-469f-a165-70866f626f78"
 TIMER_RUN = "01980000-0000-7000-8000-000000000001@2027-01-01T09:00:00.000000Z"
@@ -80,3 +84,87 @@ def test_a_uuid_without_the_version_or_the_marker_has_no_identity(sdk, broker, q
     pushed = [broker.push(queue, [1], transactionId=each)[0]["message_id"] for each in ids]
     sdk.worker(queue, lambda message, step: step.push(out, 0)).wait_for("committed", 2)
     assert identities(broker, out) == [identity(f"{GROUP}:{each}", out, "p", 0) for each in pushed]
+
+
+def canonical(value):
+    if value is None or isinstance(value, bool):
+        return str(value)[0].lower()
+    if isinstance(value, str):
+        return f"s{len(value.encode())}:{value}"
+    if isinstance(value, list):
+        return f"a{len(value)}:" + "".join(map(canonical, value))
+    if isinstance(value, dict):
+        members = (canonical(name) + canonical(value[name]) for name in sorted(value))
+        return f"o{len(value)}:" + "".join(members)
+    if isinstance(value, int) and abs(value) >= 2**53:
+        return f"i{value}:"
+    return "d" + struct.pack(">d", value).hex()
+
+
+def lineages(broker, queue, partition="p"):
+    """The fields of each header, after its check."""
+    for record in broker.records(queue, partition):
+        check, *fields = record["headers"][HEADER].split(":")
+        assert check == digest(record["transactionId"])[:8]
+        yield fields
+
+
+@pytest.mark.parametrize("depth", [0, 4])
+def test_the_members_of_an_output_set_are_named_by_their_content(
+    sdk, broker, queue, out, seed, depth
+):
+    def handler(message, step):
+        for value in values:
+            step.push(out, value, headers={"type": "line", "baggage": "a=1", HEADER: "copied"})
+        step.push(out, 0, partition="alone")
+        for count in 0, 64:
+            step.push(out, 0, partition="full", headers={f"h{i}": "" for i in range(count)})
+
+    random = Random(seed)
+    values = [[random_value(random)] for _ in range(20)] + [[1], [1.0], {"🐝": 0, "\uffee": 0}]
+    path, family = ["", *map(digest, range(2 * depth))], identity("family")
+    header = f"{digest(STEP_OUTPUT)[:8]}:{family}:{'.'.join(path)}::"
+    broker.push(queue, [1], transactionId=STEP_OUTPUT, headers={HEADER: header})
+    sdk.worker(queue, handler).wait_for("committed")
+
+    key = f"{GROUP}:{digest(queue, 'p', family)}{':set' if depth else ''}"
+    contents = [digest(canonical([value, {"type": "line"}, ""])) for value in values]
+    whole, expected = digest(path[-1], "".join(sorted(contents))), []
+    for index, content in enumerate(contents):
+        occurrence = str(contents[:index].count(content))
+        own = [*path, whole, digest(whole, sorted(set(contents)).index(content), occurrence)]
+        expected.append([identity(key, out, "p", 0), ".".join(own[-9:]), occurrence, ""])
+    assert list(lineages(broker, out)) == expected
+    alone = [identity(key, out, "alone", 0), ".".join(path), "", ""]
+    assert list(lineages(broker, out, "alone")) == [alone]
+    assert [len(each.get("headers") or ()) for each in broker.records(out, "full")] == [0, 64]
+
+
+def test_a_header_that_was_copied_from_another_message_is_ignored(sdk, broker, queue, out):
+    header = f"{digest(ROW_UID)[:8]}:{identity('family')}:::"
+    broker.push(queue, [1], transactionId=STEP_OUTPUT, headers={HEADER: header})
+    sdk.worker(queue, lambda message, step: step.push(out, 0)).wait_for("committed")
+    assert not broker.records(out, "p")[0].get("headers")
+
+
+def test_a_delay_back_into_a_queue_of_the_chain_starts_new_work(sdk, broker, queue, out):
+    def handler(message, step):
+        if message.data == "start":
+            for target in queue, visited, out:
+                step.push(target, 0, partition="next", delayMs=1000)
+
+    visited = f"{queue}.visited"
+    trail = digest(visited)[:8]
+    broker.configure(queue, dedupWindowSeconds=0)
+    for _ in range(2):
+        headers = {HEADER: f"{digest(STEP_OUTPUT)[:8]}::::{trail}"}
+        broker.push(queue, ["start"], transactionId=STEP_OUTPUT, headers=headers)
+    worker = sdk.worker(queue, handler)
+    worker.wait_for("committed", 2)
+    broker.advance(1000)
+    worker.wait_for("committed", 4)
+    longer = f"{trail}.{digest(out)[:8]}"
+    for target, distinct, carried in (queue, 2, trail), (visited, 2, trail), (out, 1, longer):
+        eventually(lambda: len(broker.records(target, "next")) == 2)
+        assert len(set(identities(broker, target, "next"))) == distinct
+        assert [fields[-1] for fields in lineages(broker, target, "next")] == [carried] * 2

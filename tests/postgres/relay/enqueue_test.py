@@ -54,7 +54,7 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     assert row["error"].startswith("timer_horizon_exceeded")
 
 
-def test_a_repeated_delayed_row_leaves_the_first_one_unchanged(database, processes):
+def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, processes):
     outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
     scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
     partition = "../é ?%+"
@@ -68,7 +68,7 @@ def test_a_repeated_delayed_row_leaves_the_first_one_unchanged(database, process
     relay.drain(database)
     outbox.broker.advance(61 * 60_000)
     (record,) = outbox.broker.records(outbox.name, partition)
-    assert (record["payload"], record["headers"]) == ("first", {"n": "1"})
+    assert (record["payload"], record.get("headers")) == ("later batch", None)
     assert outbox.count("outbox_rejected") == 1
     enqueue(outbox, repeated, "denied")
     relay.wait_for_log('queue "denied": scope_denied')

@@ -1,98 +1,167 @@
 #include "net/sdk/cpp/src/output_ids.hpp"
 
-#include "net/sdk/cpp/base64.hpp"
+#include "net/sdk/cpp/client.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/ranges.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <random>
-#include <stdexcept>
 
 namespace queen::sdk {
 
 namespace {
 
-/// Each x is a hexadecimal digit: first the nonce, then the identity's hash.
-constexpr std::string_view id_layout = "xxxxxxxx-xxxx-8xxx-b5ex-xxxxxxxxxxxx";
-constexpr size_t identity_start = 10;
-constexpr size_t digest_size = 19;
-
-auto hash_parts(std::initializer_list<std::string_view> parts) {
-  auto text = fmt::format("{}", fmt::join(parts, std::string_view{"\0", 1}));
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
-  if (!SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(),
-              hash.data()))
-    throw std::runtime_error("OpenSSL cannot compute SHA-256");
-  return hash;
-}
-
-std::string identity_digest(std::initializer_list<std::string_view> parts) {
-  const auto hash = hash_parts(parts);
-  auto digest = ::queen::client::encode_base64(
-    {reinterpret_cast<const char*>(hash.data()), hash.size()});
-  digest.resize(digest_size);
-  std::ranges::replace(digest, '+', '-');
-  std::ranges::replace(digest, '/', '_');
-  return digest;
-}
-
-bool is_step_output(std::string_view id) {
-  return std::ranges::equal(id, id_layout, [](char c, char expected) {
-    const bool is_hex = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-    return expected == 'x' ? is_hex : c == expected;
-  });
-}
-
-/// Returns "" if the transaction id carries no identity.
-std::string_view identity_in(std::string_view id) {
-  constexpr std::string_view uuid = "0123456789abcdef-";
-  auto has = [id](size_t start, size_t count, std::string_view alphabet) {
-    return id.substr(start, count).find_first_not_of(alphabet) == id.npos;
-  };
-  if (is_step_output(id))
-    return id.substr(identity_start);
-  const bool is_outbox_row =
-    id.size() == 36 && id.ends_with("6f626f78") && has(0, 28, uuid);
-  const bool is_timer_run = id.size() == 64 && has(0, 36, uuid) &&
-                            id[36] == '@' && has(37, 19, "0123456789T:-") &&
-                            id[56] == '.' && has(57, 6, "0123456789") &&
-                            id[63] == 'Z';
-  return is_outbox_row || is_timer_run ? id : std::string_view{};
-}
-
-} // namespace
-
-std::string stable_key(const std::string& group, const message& input) {
-  auto& id = input.original_transaction_id;
-  auto identity = identity_in(id);
-  if (identity.empty())
-    return group + ":" + input.original_id;
-  // An application may forward one transaction id to several places.
-  std::string_view partition = input.partition;
-  if (partition.ends_with("/" + id))
-    partition.remove_suffix(id.size() + 1);
-  return group + ":" + identity_digest({input.queue, partition, identity});
-}
-
-std::string output_ids::next(const std::string& step_key,
-                             const std::string& queue_name,
-                             const std::string& partition) {
+std::string new_output_id(const std::string& key, const step_output& output,
+                          size_t position) {
   static std::atomic<unsigned> counter{std::random_device{}()};
   const auto now_s = std::chrono::system_clock::now().time_since_epoch() /
                      std::chrono::seconds{1};
-  const auto position = std::to_string(counts_[{queue_name, partition}]++);
-  const auto hash = hash_parts({step_key, queue_name, partition, position});
-  const auto digits = fmt::format("{:05x}{:04x}{:02x}", now_s % 0x100000,
-                                  counter++ % 0x10000U, fmt::join(hash, ""));
-  std::string id{id_layout};
+  const auto digits =
+    fmt::format("{:05x}{:04x}{}", now_s % 0x100000, counter++ % 0x10000U,
+                identity_hex({key, output.queue, output.partition,
+                              std::to_string(position)}));
+  std::string id{output_id_layout};
   size_t used = 0;
   for (auto& c : id)
     if (c == 'x')
       c = digits[used++];
   return id;
+}
+
+/// Compares with the broker's default limits.
+bool has_room_for_lineage(header_map headers, const std::string& value) {
+  constexpr size_t headers_max = 64;
+  constexpr size_t bytes_max = 8192;
+  headers[std::string{lineage_header}] = value;
+  size_t bytes = 0;
+  for (const auto& [name, text] : headers)
+    bytes += name.size() + text.size();
+  return headers.size() <= headers_max && bytes <= bytes_max;
+}
+
+} // namespace
+
+output_ids::output_ids(const std::string& group, const message& input,
+                       bool is_dead_letter_hook)
+  : input_(lineage_of(input)), input_queue_(input.queue) {
+  std::string suffix = is_dead_letter_hook ? ":dead-letter" : "";
+  // Each failure of a replayed message is a new event for the hook.
+  if (is_dead_letter_hook && input.id != input.original_id)
+    suffix += ":" + input.transaction_id;
+  auto key_of = [&](const std::string& digest, std::string_view kind) {
+    return fmt::format("{}:{}{}{}", group,
+                       digest.empty() ? input.original_id : digest, kind,
+                       suffix);
+  };
+  stable_key_ = key_of(input_.origin, "");
+  family_key_ = key_of(input_.family, input_.path.size() > 1 ? ":set" : "");
+}
+
+std::string output_ids::add(step_output output) {
+  if (!identity_in(output.name).empty())
+    return output.name;
+  auto trail = input_.trail;
+  bool starts_round = output.is_delayed && output.queue == input_queue_;
+  if (output.is_delayed && !starts_round && input_.is_step_output) {
+    auto mark = short_digest(output.queue);
+    starts_round = std::ranges::find(trail, mark) != trail.end() ||
+                   trail.size() >= lineage_trail_max;
+    if (!starts_round)
+      trail.push_back(std::move(mark));
+  }
+  auto& target = destinations_[{output.queue, output.partition}];
+  auto id = output.name;
+  if (id.empty())
+    id = new_output_id(starts_round ? http::new_idempotency_key() : stable_key_,
+                       output, target.generated_ids++);
+  (starts_round ? new_rounds_ : target.members)
+    .push_back({std::move(output), id, std::move(trail)});
+  return id;
+}
+
+void output_ids::finish() const {
+  for (const auto& round : new_rounds_)
+    if (!round.trail.empty())
+      label({&round, 1}, "", {":"});
+  for (const auto& [address, target] : destinations_) {
+    if (target.members.empty())
+      continue;
+    const auto& first = target.members.front();
+    const bool is_plain = target.members.size() == 1 &&
+                          target.generated_ids == 1 &&
+                          family_key_ == stable_key_;
+    if (is_plain && first.trail.empty() && first.output.name.empty())
+      continue;
+    label(target.members,
+          new_output_id(family_key_, first.output, 0).substr(identity_start),
+          locate(target.members));
+  }
+}
+
+// Returns the <path>:<occurrence> of each member. Equal sets get equal ones, in
+// whatever order.
+std::vector<std::string>
+output_ids::locate(std::span<const entry> members) const {
+  if (members.size() == 1)
+    return {fmt::format("{}:", fmt::join(input_.path, "."))};
+  std::vector<std::string> contents, locations;
+  contents.reserve(members.size());
+  for (const auto& member : members)
+    contents.push_back(content_digest(
+      member.output.payload, member.output.headers, member.output.name));
+  auto sorted = contents;
+  std::ranges::sort(sorted);
+  const auto set = identity_digest(
+    {input_.path.back(), fmt::format("{}", fmt::join(sorted, ""))});
+  sorted.erase(std::unique(sorted.begin(), sorted.end()), sorted.end());
+  const auto ancestors = std::span{input_.path}.last(
+    std::min(input_.path.size(), lineage_path_max - 2));
+  std::map<std::string, size_t> counts;
+  for (const auto& content : contents) {
+    const auto rank =
+      std::ranges::lower_bound(sorted, content) - sorted.begin();
+    const auto occurrence = std::to_string(counts[content]++);
+    locations.push_back(fmt::format(
+      "{}.{}.{}:{}", fmt::join(ancestors, "."), set,
+      identity_digest({set, std::to_string(rank), occurrence}), occurrence));
+  }
+  return locations;
+}
+
+// Labels all of the members, or none if one has no room for another header.
+void output_ids::label(std::span<const entry> members,
+                       const std::string& family,
+                       const std::vector<std::string>& locations) {
+  std::vector<std::string> values;
+  for (size_t i = 0; i < members.size(); ++i) {
+    values.push_back(fmt::format("{}:{}:{}:{}", short_digest(members[i].id),
+                                 family, locations[i],
+                                 fmt::join(members[i].trail, ".")));
+    if (!has_room_for_lineage(members[i].output.headers, values.back()))
+      return;
+  }
+  for (size_t i = 0; i < members.size(); ++i)
+    members[i].output.set_lineage(members[i].id, values[i]);
+}
+
+std::string with_member(std::string_view object, std::string_view name,
+                        std::string_view value) {
+  auto text = fmt::format(R"({{"{}":{})", name, value);
+  for (const auto& [other, member] : json_view{object}.members())
+    if (other != name)
+      text += fmt::format(",{}:{}", json_string(other), member.text());
+  return text + "}";
+}
+
+std::string with_lineage(std::string_view operation, const std::string& value) {
+  const auto headers = json_view{operation}["headers"];
+  if (!headers.is_null() && !headers.is_object())
+    return std::string{operation}; // for the broker to reject
+  return with_member(
+    operation, "headers",
+    with_member(headers.text(), lineage_header, json_string(value)));
 }
 
 } // namespace queen::sdk

@@ -2,6 +2,7 @@
 
 #include "net/sdk/cpp/src/delayed_push.hpp"
 #include "net/sdk/cpp/src/step_context.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
 
@@ -13,17 +14,6 @@ const state_options& state_options_of(const step_context& context) {
   if (!context.worker.options.state)
     throw std::logic_error("the worker has no state option");
   return *context.worker.options.state;
-}
-
-/// The broker appends the due time to the id of each run of a recurring timer.
-bool is_recurrence(std::string_view id) {
-  constexpr std::string_view shape = "@0000-00-00T00:00:00.000000Z";
-  return id.size() >= shape.size() &&
-         std::equal(shape.rbegin(), shape.rend(), id.rbegin(),
-                    [](char expected, char found) {
-                      return expected == '0' ? found >= '0' && found <= '9'
-                                             : found == expected;
-                    });
 }
 
 /// Outputs continue the input's W3C trace, unless they start their own. Headers
@@ -66,26 +56,65 @@ std::string output_partition(const step_context& context) {
   return name.substr(0, name.rfind('/'));
 }
 
-std::string next_output_id(step_context& context, const queue& target,
-                           const std::string& partition) {
-  auto key = stable_key(context.worker.options.group, context.input);
-  if (context.is_dead_letter_hook)
-    key += ":dead-letter";
-  return context.ids.next(key, target.name, partition);
+output_ids& output_ids_of(step_context& context) {
+  return context.ids
+           ? *context.ids
+           : context.ids.emplace(context.worker.options.group, context.input,
+                                 context.is_dead_letter_hook);
 }
 
-void address_output(step_context& context, const queue& target,
-                    new_message& output) {
+/// Returns the timer's key. That of a job is its name, which contains its id.
+std::string stage_timer(step_context& context, const queue& target, timer entry,
+                        bool is_job) {
+  checked_json(entry.data);
+  if (target.schema)
+    target.schema(entry.data);
+  if (entry.partition.empty())
+    entry.partition = output_partition(context);
+  propagate_trace(context.input, entry.headers);
+  // The step may have replaced or cancelled the timer by then.
+  auto set_lineage = [&context, is_job, queue_name = target.name,
+                      key = entry.key, partition = entry.partition](
+                       const std::string& id, const std::string& value) {
+    auto& staged = context.staged.timers
+                     .at({queue_name, is_job ? job_name(partition, id) : key})
+                     .entry;
+    if (staged && staged->transaction_id == id)
+      staged->headers[std::string{lineage_header}] = value;
+  };
+  if (!entry.every && entry.cron.empty())
+    entry.transaction_id = output_ids_of(context).add(
+      {target.name, entry.partition, entry.data, entry.headers, true,
+       is_job ? "" : entry.transaction_id, std::move(set_lineage)});
+  if (is_job)
+    entry.key = job_name(entry.partition, entry.transaction_id);
+  context.staged.verbatim.define(target);
+  const timer_id id{target.name, entry.key};
+  context.staged.write_timer(id, {std::move(entry)});
+  return id.second;
+}
+
+void address_output(const step_context& context, new_message& output) {
   if (!output.transaction_id.empty())
     throw std::invalid_argument(
       "a step's push takes no transaction id, because a duplicate would roll "
       "back the whole step");
   if (output.partition.empty())
     output.partition = output_partition(context);
-  output.transaction_id = next_output_id(context, target, output.partition);
 }
 
 } // namespace
+
+void step_context::seal_outputs() {
+  if (ids)
+    ids->finish();
+  for (const auto& part : unsealed) {
+    if (const auto* item = std::get_if<std::string>(&part))
+      staged.verbatim.push_json(*item);
+    else
+      staged.verbatim.append(std::get<transaction>(part));
+  }
+}
 
 std::optional<std::string> step::state() {
   auto& state = state_options_of(context_);
@@ -108,35 +137,33 @@ void step::push(const queue& target, new_message output) {
     push(target, std::move(output), *delay);
     return;
   }
-  address_output(context_, target, output);
+  address_output(context_, output);
   if (output.trace_id.empty())
     output.trace_id = context_.input.trace_id;
   propagate_trace(context_.input, output.headers);
-  context_.staged.verbatim.push(target, output);
+  auto item = push_item(target, output);
+  auto set_lineage = [&parts = context_.unsealed,
+                      index = context_.unsealed.size()](
+                       const std::string&, const std::string& value) {
+    parts[index] = with_lineage(std::get<std::string>(parts[index]), value);
+  };
+  const auto id = output_ids_of(context_).add(
+    {target.name, std::move(output.partition), std::move(output.data),
+     std::move(output.headers), false, "", set_lineage});
+  item.insert(1, fmt::format(R"("transactionId":"{}",)", id));
+  context_.unsealed.emplace_back(std::move(item));
+  context_.staged.verbatim.define(target);
 }
 
 std::string step::push(const queue& target, new_message output,
                        milliseconds delay) {
-  address_output(context_, target, output);
+  address_output(context_, output);
   output.delay = delay;
-  auto entry = delayed_timer(std::move(output));
-  auto name = entry.key;
-  schedule(target, std::move(entry));
-  return name;
+  return stage_timer(context_, target, delayed_timer(std::move(output)), true);
 }
 
 void step::schedule(const queue& target, timer entry) {
-  checked_json(entry.data);
-  if (target.schema)
-    target.schema(entry.data);
-  if (entry.partition.empty())
-    entry.partition = output_partition(context_);
-  if (entry.transaction_id.empty() && !entry.every && entry.cron.empty())
-    entry.transaction_id = next_output_id(context_, target, entry.partition);
-  propagate_trace(context_.input, entry.headers);
-  context_.staged.verbatim.define(target);
-  timer_id id{target.name, entry.key};
-  context_.staged.write_timer(id, {std::move(entry)});
+  stage_timer(context_, target, std::move(entry), false);
 }
 
 void step::cancel(const queue& target, const std::string& key) {
@@ -193,7 +220,7 @@ void step::guard(const permit& lock) {
 void step::include(const transaction& operations) {
   if (operations.ack_count() > 0)
     throw std::invalid_argument("a step cannot include an ack");
-  context_.staged.verbatim.append(operations);
+  context_.unsealed.emplace_back(operations);
   context_.staged.commits_alone = true;
 }
 

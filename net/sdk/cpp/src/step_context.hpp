@@ -5,6 +5,8 @@
 #include "net/sdk/cpp/src/output_ids.hpp"
 #include "net/sdk/cpp/src/worker_context.hpp"
 
+#include <variant>
+
 namespace queen::sdk {
 
 /// Tells user code to stop. The first reason stays. Thread-safe.
@@ -36,7 +38,10 @@ struct step_context {
   effects staged = {};
   bool is_repeat = false; // `once` found its marker
   bool is_dead_letter_hook = false;
-  output_ids ids = {};
+  std::optional<output_ids> ids = {};
+  /// Push items and included operations, in order. They join `staged` when the
+  /// handler has returned, because a push's headers depend on the other pushes.
+  std::vector<std::variant<std::string, transaction>> unsealed = {};
 
   template <class Body>
   void run(Body body) {
@@ -44,7 +49,10 @@ struct step_context {
     handler_scope scope{true};
     worker_monitor::handler_call counted{worker.monitor};
     body(current);
+    seal_outputs();
   }
+
+  void seal_outputs();
 
   /// What commits if the call returns. Of a repeat, only the reads are checked.
   effects take_effects() {

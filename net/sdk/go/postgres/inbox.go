@@ -10,9 +10,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"queen"
+	"queen/internal/identity"
 )
 
 const (
@@ -37,9 +39,10 @@ type InboxOptions struct {
 
 // An Inbox remembers which messages have been applied to a database. It is safe for concurrent use.
 type Inbox struct {
-	pool  pool
-	table inboxTable
-	log   *slog.Logger
+	pool    pool
+	table   inboxTable
+	log     *slog.Logger
+	skipped atomic.Int64
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
@@ -74,7 +77,7 @@ func NewInbox(db *sql.DB, options InboxOptions) (*Inbox, error) {
 func (in *Inbox) Check(ctx context.Context) error {
 	passed := errors.New("roll back")
 	err := in.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, xid string) error {
-		_, err := in.table.once(ctx, tx, xid, []string{"check " + xid}, func() ([]byte, error) { return []byte("null"), nil })
+		_, _, err := in.table.once(ctx, tx, xid, identity.Claim{Message: "check " + xid}, func() ([]byte, error) { return []byte("null"), nil })
 		if err == nil {
 			_, err = in.table.prune(ctx, tx, 0)
 		}
@@ -84,6 +87,36 @@ func (in *Inbox) Check(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// Skipped returns how many messages the inbox has skipped because their identity showed them to be repeats.
+func (in *Inbox) Skipped() int64 { return in.skipped.Load() }
+
+var reports = map[identity.Verdict]string{
+	identity.Repeat:     "skipped a repeat: it has applied the same content from the same step",
+	identity.Unverified: "skipped a repeat: it has applied this position of the same step, with unknown content",
+	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
+	identity.Redelivery: "skipped the SQL of a replayed dead letter, because an earlier attempt has committed it",
+}
+
+func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
+	if verdict == identity.Repeat || verdict == identity.Unverified {
+		in.skipped.Add(1)
+	}
+	if verdict != identity.New && (verdict != identity.Redelivery || claim.IsReplay) {
+		in.log.Warn("queen: the inbox "+reports[verdict], "key", claim.Message, "repeats", in.Skipped())
+	}
+}
+
+// checkCommitted fails unless a transaction of the application has committed.
+func (in *Inbox) checkCommitted(ctx context.Context, xid string) error {
+	switch status, err := in.table.status(ctx, in.pool.db, xid); {
+	case err != nil:
+		return in.retryLater(unavailable(err))
+	case status != "committed":
+		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once is %s; commit it first", status)
+	}
+	return nil
 }
 
 func (in *Inbox) run(ctx context.Context, isolation sql.IsolationLevel, work func(tx *sql.Tx, xid string) error) error {

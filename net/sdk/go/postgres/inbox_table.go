@@ -1,19 +1,24 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
+	"queen"
+	"queen/internal/identity"
 	"queen/internal/strictjson"
 )
 
 const maxResultBytes = 64 << 10
 
-// An inboxTable has the statements of the inbox, which need an open transaction. Keys are accessed
-// only through ON CONFLICT, which takes no predicate locks, so serializable handlers do not conflict here.
+// An inboxTable has the statements of the inbox, which need an open transaction. A new message uses
+// only ON CONFLICT, which takes no predicate locks, so serializable handlers do not conflict here.
 type inboxTable struct {
 	schema
 	keep, idleTimeout time.Duration
@@ -32,54 +37,146 @@ func (t inboxTable) prepare(ctx context.Context, tx Querier) (string, error) {
 	return xid.String, err
 }
 
-// upsert inserts the keys in $1, unless the transaction in $2 has ended.
-func (t inboxTable) upsert(result, change string) string {
+// insert inserts the keys in $1, unless the transaction in $2 has ended.
+func (t inboxTable) insert(result, onConflict string) string {
 	return `INSERT INTO ` + t.identifier + `.inbox (key, result)
-		SELECT value, ` + result + ` FROM json_array_elements_text($1::text::json)
-		WHERE pg_current_xact_id()::text = $2::text ON CONFLICT (key) DO UPDATE SET ` + change
+		SELECT value, ` + result + ` FROM json_array_elements_text($1::text::json) WITH ORDINALITY
+		WHERE pg_current_xact_id()::text = $2::text ON CONFLICT (key) DO ` + onConflict
 }
 
-// once returns the JSON of the first stored key, or else that of apply. All keys have it afterwards.
-func (t inboxTable) once(ctx context.Context, tx Querier, xid string, keys []string, apply func() ([]byte, error)) ([]byte, error) {
+// Dead letters are grouped by this text, so it names no key.
+var errConflict = queen.NonRetryable(newError("inbox_conflict",
+	"inbox conflict: an earlier step ran again and emitted other content than the inbox has applied; "+
+		"replay this dead letter to apply it, or delete it if the database already has its effect"))
+
+func without(keys []string, omit func(string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(keys), omit)
+}
+
+func present(keys ...string) []string {
+	return slices.Compact(without(keys, func(key string) bool { return key == "" }))
+}
+
+// once returns the stored JSON if the work has been applied, or else that of apply.
+func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim identity.Claim,
+	apply func() ([]byte, error)) (result []byte, verdict identity.Verdict, err error) {
+	results, marks := present(claim.Message, claim.Work, claim.Place), present(claim.PlaceMark, claim.StepMark)
+	var shared []string
+	for _, set := range claim.Sets {
+		shared = append(shared, set.Step, set.Set)
+	}
+	stored, err := t.claim(ctx, tx, xid, slices.Concat(results, marks), shared)
+	if err != nil {
+		return nil, verdict, err
+	}
+	isStored := func(key string) bool { return stored[key] != "" }
+	added := without(slices.Concat(results, marks, shared), isStored)
+	switch verdict = claim.Judge(isStored); verdict {
+	case identity.New:
+		err = t.prolong(ctx, tx, xid, claim.Sets, isStored)
+	case identity.Conflict:
+		return nil, verdict, cmp.Or(t.release(ctx, tx, added), errConflict)
+	default:
+		// The other keys describe the first output that was applied, so a repeat leaves none behind.
+		results, marks = present(claim.Message, claim.Work), nil
+		err = t.release(ctx, tx, without(added, func(key string) bool { return slices.Contains(results, key) }))
+		result = []byte(cmp.Or(stored[claim.Message], stored[claim.Work], stored[claim.Place]))
+	}
+	if err == nil && verdict.Applies() {
+		result, err = apply()
+	}
+	if results = without(results, isStored); err == nil && len(results) > 0 {
+		err = t.store(ctx, tx, xid, results, without(marks, isStored), result)
+	}
+	return result, verdict, err
+}
+
+// claim inserts the missing keys, and returns the results of the others. It waits for any transaction
+// that holds a key. The update keeps a stored key while its message is retried, and makes the commit wait
+// for a synchronous standby, which may not have the key yet. It would lock the shared keys, which
+// concurrent messages need.
+func (t inboxTable) claim(ctx context.Context, tx Querier, xid string, keys, shared []string) (map[string]string, error) {
+	rows, err := t.change(ctx, tx, t.insert("NULL", "UPDATE SET created_at = now()"), keys, xid)
+	if err == nil && len(rows) == 0 {
+		err = newError("inbox_no_transaction", "the inbox needs an open transaction, not a *sql.DB or a connection in autocommit mode")
+	}
+	if err != nil {
+		return nil, err
+	}
+	stored := map[string]string{}
+	for _, row := range rows {
+		if stored[row.Key] = row.Result; !row.Added && row.Result == "" {
+			return nil, endedEarly(row.Key)
+		}
+	}
+	for _, key := range shared {
+		stored[key] = "null"
+	}
+	rows, err = t.change(ctx, tx, t.insert("'null'", "NOTHING"), shared, xid)
+	for _, row := range rows {
+		delete(stored, row.Key)
+	}
+	return stored, err
+}
+
+type changedRow struct {
+	Key, Result string
+	Added       bool
+}
+
+// change runs a statement for a list of keys, unless that is empty.
+func (t inboxTable) change(ctx context.Context, tx Querier, statement string, keys []string, arguments ...any) (rows []changedRow, err error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
 	list, err := strictjson.Marshal(keys)
 	if err != nil {
 		return nil, err
 	}
-	// This waits for any transaction that holds a key. The update keeps a stored key while its message
-	// is retried, and makes the commit wait for a synchronous standby, which may not have the key yet.
-	claim := `WITH claimed AS (` + t.upsert("NULL", "created_at = now()") + ` RETURNING key, result, xmax = 0 AS added)
-		SELECT bool_or(added), min(key) FILTER (WHERE result IS NULL AND NOT added),
-			(array_agg(result::text) FILTER (WHERE NOT added))[1] FROM claimed`
-	var added sql.NullBool
-	var unfinished sql.NullString
-	var result []byte
-	switch err := t.scan(ctx, tx, claim, []any{string(list), xid}, &added, &unfinished, &result); {
-	case hasState(err, timedOut):
+	query := `WITH changed AS (` + statement + ` RETURNING key, result::text, xmax = 0 AS added)
+		SELECT coalesce(json_agg(changed)::text, '[]') FROM changed`
+	var text string
+	if err = t.scan(ctx, tx, query, append([]any{string(list)}, arguments...), &text); hasState(err, timedOut) {
 		return nil, unavailable(err)
-	case err != nil:
-		return nil, err
-	case !added.Valid:
-		return nil, newError("inbox_no_transaction", "the inbox needs an open transaction, not a *sql.DB or a connection in autocommit mode")
-	case unfinished.Valid:
-		return nil, endedEarly(unfinished.String)
-	case !added.Bool:
-		return result, nil
-	case result == nil:
-		if result, err = apply(); err != nil {
-			return nil, err
+	} else if err == nil {
+		err = json.Unmarshal([]byte(text), &rows)
+	}
+	return rows, err
+}
+
+// prolong makes the key of each new set expire after that of its step, or else a late member would be a conflict.
+func (t inboxTable) prolong(ctx context.Context, tx Querier, xid string, sets []identity.SetMarks, isStored func(string) bool) error {
+	var opened []string
+	for _, set := range sets {
+		if !isStored(set.Step) {
+			opened = append(opened, set.Set)
 		}
 	}
+	_, err := t.change(ctx, tx, t.insert("'null'", "UPDATE SET created_at = now() + interval '1 hour'"), opened, xid)
+	return err
+}
+
+func (t inboxTable) release(ctx context.Context, tx Querier, keys []string) error {
+	_, err := t.change(ctx, tx, `DELETE FROM `+t.identifier+`.inbox WHERE key = ANY (ARRAY(SELECT json_array_elements_text($1::text::json)))`, keys)
+	return err
+}
+
+func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, marks []string, result []byte) error {
 	if len(result) > maxResultBytes {
-		return nil, newError("inbox_result_too_large", "the result has %d bytes, over the inbox's limit of %d; return less", len(result), maxResultBytes)
+		return newError("inbox_result_too_large", "the result has %d bytes, over the inbox's limit of %d; return less", len(result), maxResultBytes)
 	}
-	store := t.upsert("$3::text::json", "result = excluded.result") + " RETURNING key"
-	switch err := t.scan(ctx, tx, store, []any{string(list), xid, string(result)}, new(any)); {
+	list, err := strictjson.Marshal(slices.Concat(keys, marks))
+	if err != nil {
+		return err
+	}
+	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE 'null' END::json", "UPDATE SET result = excluded.result RETURNING key")
+	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys))}, new(any)); {
 	case hasState(err, aborted):
-		return nil, newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
+		return newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
 	case errors.Is(err, sql.ErrNoRows), errors.Is(err, sql.ErrTxDone):
-		return nil, endedEarly(keys[0])
+		return endedEarly(keys[0])
 	default:
-		return result, err
+		return err
 	}
 }
 
@@ -88,10 +185,10 @@ func endedEarly(key string) error {
 		"remove its Commit or Rollback, repair the data and delete the key", key)
 }
 
-func (t inboxTable) hasRolledBack(ctx context.Context, tx Querier, xid string) (rolledBack bool, err error) {
-	const query = `SELECT coalesce(pg_xact_status(nullif($1::text, '')::xid8) = 'aborted', false)`
-	err = t.scan(ctx, tx, query, []any{xid}, &rolledBack)
-	return rolledBack, err
+// status returns "committed", "aborted" or "in progress" for another transaction, and "" for an empty id.
+func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status string, err error) {
+	err = t.scan(ctx, tx, `SELECT coalesce(pg_xact_status(nullif($1::text, '')::xid8), '')`, []any{xid}, &status)
+	return status, err
 }
 
 // prune deletes up to limit expired rows.

@@ -10,6 +10,7 @@ import (
 const schemaVersion = 1
 
 // A Querier runs statements in a transaction. A [*sql.Tx] is one, as are the transactions of most ORMs.
+// For a native transaction of pgx, use [Pgx].
 type Querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
@@ -29,7 +30,7 @@ func newSchema(name, grants string) (schema, error) {
 
 // scan reads the only row of a statement.
 func (s schema) scan(ctx context.Context, tx Querier, query string, arguments []any, columns ...any) error {
-	switch err := tx.QueryRowContext(ctx, query, arguments...).Scan(columns...); {
+	switch err := scanRow(ctx, tx, query, arguments, columns); {
 	case hasState(err, missingObject):
 		return s.missing(err)
 	case hasState(err, denied):

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"queen"
 	"queen/internal/bridge"
+	"queen/internal/identity"
 	"queen/internal/strictjson"
 )
 
@@ -23,7 +25,8 @@ type use struct {
 	name, businessKey string
 	isolation         sql.IsolationLevel
 	step              bridge.Step
-	keys              []string
+	claim             identity.Claim
+	verdict           identity.Verdict
 }
 
 // Name tells apart the transactions of one handler.
@@ -64,13 +67,14 @@ func Isolation(level sql.IsolationLevel) Option {
 //
 // While apply runs, the handler must not use the step or change its state, because a redelivery
 // skips apply. If the database is unavailable or set up wrongly, the error wraps [queen.RetryAfter].
+// That error and a conflict with an applied message fail the step even if the handler ignores them.
 func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, apply func(tx *sql.Tx) (R, error), options ...Option) (R, error) {
 	var result, zero R
 	u, err := newUse(step, options)
 	if err != nil {
 		return zero, err
 	}
-	if _, used := u.step.RecordUse(u.keys[0], ""); used {
+	if _, used := u.step.RecordUse(u.claim.Message, ""); used {
 		return zero, u.nameReused()
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -90,8 +94,9 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 		}
 	}
 	if err != nil {
-		return zero, inbox.retryLater(err)
+		return zero, u.conclude(inbox.retryLater(err))
 	}
+	inbox.report(u.claim, u.verdict)
 	if inbox.recordSuccess() {
 		if err := inbox.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, _ string) error { return inbox.prune(ctx, tx) }); err != nil {
 			inbox.log.Warn("queen: the inbox could not delete expired rows", "error", err)
@@ -101,7 +106,7 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 }
 
 // Once is [Transaction] inside a transaction that the application or its ORM has opened. The handler
-// must roll that back after an error, and commit it before returning nil.
+// must roll that back after an error, and commit it before returning nil; otherwise the step fails.
 func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier, apply func() (R, error), options ...Option) (R, error) {
 	var zero R
 	u, err := newUse(step, options)
@@ -113,13 +118,13 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	}
 	xid, err := inbox.table.prepare(ctx, tx)
 	if err != nil {
-		return zero, inbox.retryLater(err)
+		return zero, u.conclude(inbox.retryLater(err))
 	}
-	if previous, used := u.step.RecordUse(u.keys[0], xid); used {
-		if isRerun, err := inbox.table.hasRolledBack(ctx, tx, previous); err != nil {
+	if previous, used := u.step.RecordUse(u.claim.Message, xid); used {
+		if status, err := inbox.table.status(ctx, tx, previous); err != nil {
 			return zero, err
-		} else if !isRerun {
-			u.step.RecordUse(u.keys[0], previous)
+		} else if status != "aborted" {
+			u.step.RecordUse(u.claim.Message, previous)
 			return zero, u.nameReused()
 		}
 		inbox.pruneSoon() // The rollback may have undone a prune.
@@ -128,7 +133,25 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	if err == nil && inbox.recordSuccess() {
 		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.
 	}
-	return result, inbox.retryLater(err)
+	if err = u.conclude(inbox.retryLater(err)); err != nil {
+		return result, err
+	}
+	if inbox.report(u.claim, u.verdict); u.verdict.Applies() {
+		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid) })
+	}
+	return result, nil
+}
+
+// conclude returns err, and keeps the message from completing without its SQL if the handler ignores it.
+// What the transaction's own function returned is for the handler to judge.
+func (u *use) conclude(err error) error {
+	u.step.CheckAtEnd(u.claim.Message, func() error {
+		if hasCode(err, "database_") || hasCode(err, "inbox_conflict") || hasState(err, conflict) {
+			return err
+		}
+		return nil
+	})
+	return err
 }
 
 func newUse(step *queen.Step, options []Option) (*use, error) {
@@ -141,8 +164,9 @@ func newUse(step *queen.Step, options []Option) (*use, error) {
 			return nil, err
 		}
 	}
-	u.keys = u.step.Keys(u.name, u.businessKey)
-	return u, u.step.CheckUsable()
+	var err error
+	u.claim, err = u.step.Claim(u.name, u.businessKey)
+	return u, cmp.Or(err, u.step.CheckUsable())
 }
 
 // nameReused rejects a second transaction with the same key, which would be skipped silently.
@@ -152,7 +176,8 @@ func (u *use) nameReused() error {
 
 // applyOnce always decodes the result, so that the first delivery gets the same value as later ones.
 func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid string, apply func() (R, error)) (result R, err error) {
-	stored, err := inbox.table.once(ctx, tx, xid, u.keys, func() (text []byte, err error) {
+	var stored []byte
+	stored, u.verdict, err = inbox.table.once(ctx, tx, xid, u.claim, func() (text []byte, err error) {
 		err = u.step.Frozen(func() error {
 			value, err := apply()
 			if err == nil {

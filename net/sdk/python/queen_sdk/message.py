@@ -1,5 +1,6 @@
 """A delivered message."""
 
+from collections.abc import Callable
 from datetime import datetime
 from typing import Generic, TypeVar
 
@@ -11,6 +12,10 @@ T = TypeVar("T")
 
 class Message(Generic[T]):
     """A message as a pop delivered it. `raw` holds all of the broker's fields."""
+
+    # In a worker, returns the payloads of the message's batch as they were delivered, by partition
+    # and offset. A handler may have changed those in `raw`.
+    _delivered_payloads: Callable[[], dict[tuple[str, int], object]]
 
     def __init__(self, raw: codec.JsonObject, definition: Queue[T]) -> None:
         self.raw = raw
@@ -25,7 +30,7 @@ class Message(Generic[T]):
         self.delivery_attempt: int = raw["deliveryAttempt"]
         # How many retries `failed` acks have spent in this group. None below format level 7.
         self.retry_count: int | None = raw.get("retryCount")
-        self.headers: dict[str, str] = raw.get("headers") or {}
+        self.headers: dict[str, str] = dict(raw.get("headers") or ())
         self.trace_id: str | None = raw["traceId"]
         self.replay_of: codec.JsonObject | None = raw.get("replayOf")
         self._definition = definition

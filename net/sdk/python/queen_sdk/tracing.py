@@ -17,7 +17,8 @@ _HEADER_NAME = re.compile(r"(?!queen-)[a-z0-9._-]{1,64}")
 _RECURRENCE = re.compile(r"@\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$")
 
 
-def _fits(headers: Headers) -> bool:
+def fits_limits(headers: Headers) -> bool:
+    """Whether a broker with default settings accepts this many headers."""
     size = sum(len(f"{name}{value}".encode(errors="replace")) for name, value in headers.items())
     return len(headers) <= _MAX_HEADERS and size <= _MAX_HEADER_BYTES
 
@@ -30,7 +31,7 @@ def merge_headers(automatic: Headers, explicit: Headers) -> dict[str, str]:
         if _HEADER_NAME.fullmatch(name.lower()) and isinstance(value, str)
     }
     for least_important in ("baggage", "tracestate", ""):
-        if context and _fits(merged := {**context, **explicit}):
+        if context and fits_limits(merged := {**context, **explicit}):
             return merged
         context.pop(least_important, None)
     return dict(explicit)

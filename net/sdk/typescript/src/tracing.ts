@@ -24,7 +24,7 @@ export const traceHeaderNames = ['traceparent', 'tracestate', 'baggage']
 /** The broker's default limits for the headers of a message. */
 const headerLimits = { count: 64, bytes: 8192 }
 
-function fitsLimits(headers: Headers): boolean {
+export function fitsLimits(headers: Headers): boolean {
   const entries = Object.entries(headers)
   const bytes = Buffer.byteLength(entries.flat().join(''))
   return entries.length <= headerLimits.count && bytes <= headerLimits.bytes

@@ -166,6 +166,9 @@ func (s scope) jobCommand(c *command) (result any, err error) {
 	case "job.replay":
 		return queue.ReplayJob(s.ctx, c.client(), c.Group, c.Job)
 	case "jobs.cancel":
+		if query.Partition == "" && query.Status == "" {
+			return queue.CancelAllJobs(s.ctx, c.client())
+		}
 		return queue.CancelJobs(s.ctx, c.client(), queen.JobFilter{Partition: query.Partition, Status: query.Status})
 	case "jobs.limit":
 		return nil, queue.EnsureFlow(s.ctx, c.client(), c.Group, queen.FlowPolicy{Concurrency: c.Limit})

@@ -99,6 +99,9 @@ class Application:
 
         spawn(lambda: finish(close_both()))
 
+    def skipped(self):
+        return self.inbox.skipped
+
     def check(self):
         return self.inbox.check()
 

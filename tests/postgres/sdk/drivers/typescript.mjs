@@ -52,6 +52,7 @@ const operations = {
     void queen.close().then(() => pool.end())
   },
   check: () => app.inbox.check(),
+  skipped: () => app.inbox.skipped,
   worker({ queue, callback, hook, options }) {
     if (hook) options.onDeadLetter = (message, error, step) => callBack(hook, { step })
     const handle = ({ data, partition }, step) => callBack(callback, { step }, { data, partition })

@@ -5,6 +5,8 @@ package bridge
 import (
 	"context"
 	"errors"
+
+	"queen/internal/identity"
 )
 
 // ErrStagedInInbox rejects an effect that a redelivery would not reproduce.
@@ -23,8 +25,10 @@ type Step interface {
 	Context() context.Context
 	// CheckUsable fails after the handler has returned, and inside Frozen.
 	CheckUsable() error
-	// Keys returns the inbox keys of a transaction. The business key may be empty.
-	Keys(name, businessKey string) []string
+	// Claim returns the inbox keys of a transaction. The business key may be empty.
+	Claim(name, businessKey string) (identity.Claim, error)
+	// CheckAtEnd replaces the check of a key, which can fail the step after its handler has returned nil.
+	CheckAtEnd(key string, check func() error)
 	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.
 	RecordUse(key, xid string) (previous string, used bool)
 	// Frozen runs code that must leave the step and its state as they are.

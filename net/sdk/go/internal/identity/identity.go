@@ -1,32 +1,37 @@
-// Package identity derives the identities that a repeat of a step reproduces. All SDKs follow
-// docs/api/identity.md.
+// Package identity derives what a message shares with its repeats. All SDKs follow
+// docs/design/identity.md.
 package identity
 
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
-	"fmt"
-	"math/rand/v2"
 	"regexp"
-	"strconv"
 	"strings"
-	"sync/atomic"
-	"time"
 )
 
-var patterns = []struct {
-	marker  string // is cheaper to find than the pattern
-	pattern *regexp.Regexp
-}{
-	{"-b5e", regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$`)}, // a step's output
-	{"6f626f78", regexp.MustCompile(`^([0-9a-f-]{28}6f626f78)$`)},                                             // an outbox row
-	{"@", regexp.MustCompile(`^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$`)},                                    // a run of a recurring timer
+// Header carries the part of a [Lineage] that the transaction id does not tell.
+const Header = "x-queen-identity"
+
+type pattern struct {
+	marker     string // is cheaper to find than the expression
+	expression *regexp.Regexp
+}
+
+func (p pattern) find(id string) string {
+	if strings.Contains(id, p.marker) {
+		if match := p.expression.FindStringSubmatch(id); match != nil {
+			return match[1]
+		}
+	}
+	return ""
 }
 
 var (
-	counter      atomic.Uint32
-	counterStart = rand.Uint32()
+	stepOutput    = pattern{"-b5e", regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$`)}
+	outboxRow     = pattern{"6f626f78", regexp.MustCompile(`^([0-9a-f-]{28}6f626f78)$`)}
+	timerRun      = pattern{"@", regexp.MustCompile(`^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$`)}
+	namedTimerRun = pattern{"@", regexp.MustCompile(`(@[0-9T:-]{19}\.[0-9]{6}Z)$`)}
+	headerFields  = regexp.MustCompile(`^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})$`)
 )
 
 func hash(parts ...string) []byte {
@@ -39,34 +44,47 @@ func Digest(parts ...string) string {
 	return base64.RawURLEncoding.EncodeToString(hash(parts...))[:19]
 }
 
-// Origin returns what a message shares with its repeats, or "" if its id carries no identity.
-func Origin(queue, partition, transactionID string) string {
-	for _, kind := range patterns {
-		if !strings.Contains(transactionID, kind.marker) {
-			continue
-		}
-		if match := kind.pattern.FindStringSubmatch(transactionID); match != nil {
-			return Digest(queue, strings.TrimSuffix(partition, "/"+transactionID), match[1])
-		}
+func shortDigest(text string) string { return Digest(text)[:8] }
+
+// A Lineage says where a message comes from.
+type Lineage struct {
+	// Origin is shared with the message that a repeat emits at the same position.
+	Origin string
+	// Family is like Origin, but independent of positions.
+	Family string
+
+	queue        string
+	path         []string // the output sets that led to the message: scopes, with a set's digest between each two
+	occurrence   string   // for a member of an output set, how many earlier members have the same content
+	trail        []string // the queues that the message's ancestors have reached through a delay
+	isStepOutput bool
+}
+
+// Read returns the lineage of a message with this transaction id and value of [Header].
+func Read(queue, partition, id, header string) Lineage {
+	// An application may forward one transaction id to several places.
+	locate := func(identity string) string { return Digest(queue, strings.TrimSuffix(partition, "/"+id), identity) }
+	lineage := Lineage{queue: queue, path: []string{""}}
+	if identity := stepOutput.find(id); identity != "" {
+		lineage.Origin, lineage.isStepOutput = locate(identity), true
+	} else if outboxRow.find(id) != "" || timerRun.find(id) != "" {
+		lineage.Origin = locate(id)
 	}
-	return ""
-}
-
-// Outputs generates the transaction id of each message that one step emits.
-type Outputs struct {
-	stableKey string
-	counts    map[string]int
-}
-
-// NewOutputs returns the generator for a step.
-func NewOutputs(stableKey string) *Outputs { return &Outputs{stableKey, map[string]int{}} }
-
-// Next returns an id whose prefix is new each time, because a duplicate would roll back a step
-// after a seek.
-func (o *Outputs) Next(queue, partition string) string {
-	destination := queue + "\x00" + partition
-	digits := hex.EncodeToString(hash(o.stableKey, destination, strconv.Itoa(o.counts[destination])))
-	o.counts[destination]++
-	nonce := fmt.Sprintf("%05x%04x", time.Now().Unix()&0xfffff, uint16(counterStart+counter.Add(1)))
-	return nonce[:8] + "-" + nonce[8:] + digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
+	lineage.Family = lineage.Origin
+	fields := headerFields.FindStringSubmatch(header)
+	// The check fails for a header that an application has copied from another message.
+	if fields == nil || fields[1] != shortDigest(id) {
+		if lineage.Origin == "" && namedTimerRun.find(id) != "" {
+			lineage.Family = locate(id)
+		}
+		return lineage
+	}
+	if fields[2] != "" {
+		lineage.Family = locate(fields[2])
+	}
+	lineage.path, lineage.occurrence, lineage.isStepOutput = strings.Split(fields[3], "."), fields[4], true
+	if fields[5] != "" {
+		lineage.trail = strings.Split(fields[5], ".")
+	}
+	return lineage
 }

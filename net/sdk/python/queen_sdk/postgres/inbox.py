@@ -15,7 +15,8 @@ from ..runtime.blocking import run_to_end
 from .connections import Connections
 from .driver import execute, resolve
 from .failures import CONFLICT, DatabaseError, sql_state
-from .inbox_step import InboxStep, call_without_staging, inbox_keys, name_reused, record_use
+from .inbox_claim import Claim, Verdict
+from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
 
@@ -71,6 +72,11 @@ class _InboxCore:
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
 
+    @property
+    def skipped(self) -> int:
+        """How many messages were skipped because their identity showed them to be repeats."""
+        return self._upkeep.skipped
+
     async def _transaction(
         self,
         step: InboxStep,
@@ -81,18 +87,21 @@ class _InboxCore:
     ) -> Any:
         if isolation is not None and isolation not in get_args(Isolation):
             raise ValueError(f"isolation must be one of: {', '.join(get_args(Isolation))}")
-        keys = inbox_keys(step, name, key)
-        if record_use(step, keys[0]) is not None:
+        claim = claim_of(step, name, key)
+        if record_use(step, claim.message) is not None:
             raise name_reused(name)
 
-        async def work(sql: Any, xid: int) -> bytes:
+        async def work(sql: Any, xid: int) -> tuple[bytes, Verdict]:
             return await self._table.once(
-                sql, xid, keys, lambda: call_without_staging(step, lambda: apply(sql), self._awaits)
+                sql,
+                xid,
+                claim,
+                lambda: call_without_staging(step, lambda: apply(sql), self._awaits),
             )
 
         for reruns in range(_MAX_RERUNS + 1):
             try:
-                result = await self._run(work, isolation, step.signal)
+                result, verdict = await self._run(work, isolation, step.signal)
                 break
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
@@ -104,13 +113,14 @@ class _InboxCore:
                 await asyncio.sleep(pause_seconds)
             else:
                 time.sleep(pause_seconds)
+        self._upkeep.report(claim, verdict)
         await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
         return codec.decode(result, self._decimals)
 
     async def _check(self) -> None:
         async def work(sql: Any, xid: int) -> None:
             await execute(sql, "SAVEPOINT queen_check")
-            await self._table.once(sql, xid, [str(uuid4())], lambda: resolve(b"null"))
+            await self._table.once(sql, xid, Claim(str(uuid4())), lambda: resolve(b"null"))
             await self._table.prune(sql, 0)
             await execute(sql, "ROLLBACK TO queen_check")
 

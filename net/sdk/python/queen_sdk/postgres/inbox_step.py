@@ -12,7 +12,10 @@ from ..abort import AbortSignal
 from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..round_trip import encode_plain
+from ..worker.identity import content_digest, hook_suffix
+from ..worker.step import BaseStep
 from .driver import resolve
+from .inbox_claim import Claim, with_identity
 
 _MAX_NAME_BYTES = 200
 _MAX_KEY_BYTES = 255
@@ -35,22 +38,38 @@ _uses: WeakKeyDictionary[InboxStep, dict[str, int]] = WeakKeyDictionary()
 _uses_mutex = threading.Lock()
 
 
-def inbox_keys(step: InboxStep, name: str, key: str | int | None) -> list[str]:
-    """SDKs before 0.10.0 know only the first key of a message, so both are read and written."""
+def _message_claim(step: InboxStep, name: str) -> Claim:
+    key = step.key
+    if not (isinstance(step, BaseStep) and (message := step._delivered)):
+        stable_key = getattr(step, "_stable_key", key)
+        return Claim(f"{key}/{name}", place="" if stable_key == key else f"{stable_key}/{name}")
+    suffix = f"{hook_suffix(message) if step in dead_letter_steps else ''}/{name}"
+    claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
+    if not lineage.family:
+        return claim
+    content = content_digest(
+        message._delivered_payloads()[message.partition_id, message.offset],
+        message.raw.get("headers"),
+        "" if lineage.origin else (message.replay_of or message.raw)["transactionId"],
+    )
+    return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
+
+
+def claim_of(step: InboxStep, name: str, key: str | int | None) -> Claim:
+    """With a business key this does not read `step.key`, which can hold up a restored run."""
     check_may_stage()
-    if not isinstance(getattr(step, "key", None), str):
+    if not (isinstance(step, BaseStep) or isinstance(getattr(step, "key", None), str)):
         raise TypeError("the inbox's first argument must be the handler's step")
     if not isinstance(name, str) or len(name.encode()) > _MAX_NAME_BYTES:
         raise ValueError(f"name must be a string of at most {_MAX_NAME_BYTES} bytes")
-    suffix = f"{':dead-letter' if step in dead_letter_steps else ''}/{name}"
     if key is None:
-        distinct = dict.fromkeys([step.key, getattr(step, "_stable_key", step.key)])
-        return [f"{each}{suffix}" for each in distinct]
+        return _message_claim(step, name)
     text = wire.to_name(key, "key")
     if not 0 < len(text.encode()) <= _MAX_KEY_BYTES:
         raise ValueError(f"key must have 1 to {_MAX_KEY_BYTES} bytes")
     parts = getattr(step, "_consumer", ""), text
-    return ["=".join(quote(part, safe="!*'()") for part in parts) + suffix]
+    suffix = f"{':dead-letter' if step in dead_letter_steps else ''}/{name}"
+    return Claim("=".join(quote(part, safe="!*'()") for part in parts) + suffix)
 
 
 def record_use(step: InboxStep, key: str, xid: int = 0) -> int | None:

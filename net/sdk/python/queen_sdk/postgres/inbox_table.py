@@ -4,12 +4,28 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .. import codec
-from ..errors import QueenError
-from .driver import Row
+from ..errors import NonRetryable, QueenError
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
+from .inbox_claim import Claim, Verdict, judge
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
+
+
+class _Conflict(QueenError, NonRetryable):
+    """Dead letters are grouped by its text, so that names no key."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "inbox conflict: an earlier step ran again and emitted other content than the inbox "
+            "has applied; replay this dead letter to apply it, or delete it if the database "
+            "already has its effect",
+            "inbox_conflict",
+        )
+
+
+def _present(*keys: str) -> list[str]:
+    return [key for key in dict.fromkeys(keys) if key]
 
 
 def _ended_early(key: str) -> QueenError:
@@ -23,7 +39,7 @@ def _ended_early(key: str) -> QueenError:
 class InboxTable:
     """Each method needs an open transaction.
 
-    Keys are accessed only through ON CONFLICT, which takes no predicate locks, so serializable
+    A new message uses only ON CONFLICT, which takes no predicate locks, so serializable
     handlers do not conflict here.
     """
 
@@ -44,19 +60,32 @@ class InboxTable:
         return int(xid or 0)
 
     async def once(
-        self, sql: Any, xid: int, keys: list[str], apply: Callable[[], Awaitable[bytes]]
-    ) -> bytes:
-        """Returns the JSON of the first stored key, or else of `apply`. All keys then have it."""
-        added, unfinished, stored = await self._claim(sql, xid, keys)
-        if added is None:
-            raise QueenError(
-                "the inbox needs an open transaction, not a connection in autocommit mode",
-                "inbox_no_transaction",
-            )
-        if unfinished:
-            raise _ended_early(unfinished)
-        result = await apply() if stored is None else bytes(stored)
-        return await self._store(sql, xid, keys, result) if added else result
+        self, sql: Any, xid: int, claim: Claim, apply: Callable[[], Awaitable[bytes]]
+    ) -> tuple[bytes, Verdict]:
+        """Returns the stored JSON if the work has been applied, or else that of `apply`."""
+        results = _present(claim.message, claim.work, claim.place)
+        marks = _present(claim.place_mark, claim.step_mark)
+        shared = [key for pair in claim.sets for key in pair]
+        stored = await self._claim(sql, xid, results + marks, shared)
+        verdict = judge(claim, stored)
+
+        def added(keys: list[str]) -> list[str]:
+            return [key for key in keys if key not in stored]
+
+        if verdict == "new":
+            opened = [whole for step, whole in claim.sets if step not in stored]
+            await self._prolong(sql, xid, opened)
+            return await self._store(sql, xid, added(results), added(marks), await apply()), verdict
+        # The other keys describe the first output that was applied, so a repeat leaves none behind.
+        own = [] if verdict == "conflict" else added(_present(claim.message, claim.work))
+        await self._release(sql, [key for key in added(results + marks + shared) if key not in own])
+        if verdict == "conflict":
+            raise _Conflict()
+        if verdict == "override":
+            result = await apply()
+        else:
+            result = next(stored[key] for key in results if key in stored).encode()
+        return await self._store(sql, xid, own, [], result) if own else result, verdict
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:
         """Whether another transaction has."""
@@ -76,42 +105,75 @@ class InboxTable:
         assert row is not None
         return int(row[0])
 
-    def _upsert(self, result: str, change: str) -> str:
+    def _insert(self, result: str, on_conflict: str) -> str:
         """Inserts a list of keys, unless the transaction with the given id has ended."""
         return f"""INSERT INTO {self._table} (key, result)
-            SELECT value, {result} FROM json_array_elements_text(%s::text::json)
+            SELECT value, {result} FROM json_array_elements_text(%s::text::json) WITH ORDINALITY
             WHERE pg_current_xact_id()::text = %s::text
-            ON CONFLICT (key) DO UPDATE SET {change}"""
+            ON CONFLICT (key) DO {on_conflict}"""
 
-    async def _claim(self, sql: Any, xid: int, keys: list[str]) -> Row:
-        """Waits for any transaction that holds a key.
+    async def _claim(
+        self, sql: Any, xid: int, keys: list[str], shared: list[str]
+    ) -> dict[str, str]:
+        """Inserts the missing keys, and returns the results of the others.
 
-        The update keeps a stored key while its message is retried, and makes the commit wait for a
-        synchronous standby, which may not have the key yet.
+        Waits for any transaction that holds a key. The update keeps a stored key while its message
+        is retried, and makes the commit wait for a synchronous standby, which may not have the key
+        yet. It would lock the `shared` keys, which concurrent messages need.
         """
-        claim = f"""WITH claimed AS ({self._upsert("NULL", "created_at = now()")}
-                RETURNING key, result, xmax = 0 AS added)
-            SELECT bool_or(added), min(key) FILTER (WHERE result IS NULL AND NOT added),
-                convert_to((array_agg(result::text) FILTER (WHERE NOT added))[1], 'UTF8')
-            FROM claimed"""
+        lock = self._insert("NULL", "UPDATE SET created_at = now()")
+        lock += " RETURNING json_build_array(key, xmax = 0, result::text)"
+        if not (rows := await self._list(sql, lock, keys, xid)):
+            raise QueenError(
+                "the inbox needs an open transaction, not a connection in autocommit mode",
+                "inbox_no_transaction",
+            )
+        stored = {key: result for key, added, result in rows if not added}
+        for key, result in stored.items():
+            if result is None:
+                raise _ended_early(key)
+        if not shared:
+            return stored
+        added = await self._list(sql, self._insert("'null'", "NOTHING RETURNING key"), shared, xid)
+        return stored | {key: "null" for key in shared if key not in added}
+
+    async def _list(self, sql: Any, insert: str, keys: list[str], xid: int) -> Any:
+        """Collects the column that an insertion returns."""
+        select = f"""WITH returned (item) AS ({insert})
+            SELECT convert_to(coalesce(json_agg(item)::text, '[]'), 'UTF8') FROM returned"""
         try:
-            row = await self._schema.first_row(sql, claim, codec.encode(keys).decode(), str(xid))
+            row = await self._schema.first_row(sql, select, codec.encode(keys).decode(), str(xid))
         except Exception as error:
             if sql_state(error) in TIMEOUT:
                 raise unavailable(error) from error
             raise
         assert row is not None
-        return row
+        return codec.decode(bytes(row[0]))
 
-    async def _store(self, sql: Any, xid: int, keys: list[str], result: bytes) -> bytes:
+    async def _prolong(self, sql: Any, xid: int, keys: list[str]) -> None:
+        """A set's key must expire after its step's, or else a late member would be a conflict."""
+        if keys:
+            change = "UPDATE SET created_at = now() + interval '1 hour' RETURNING key"
+            await self._list(sql, self._insert("'null'", change), keys, xid)
+
+    async def _release(self, sql: Any, keys: list[str]) -> None:
+        if keys:
+            delete = f"""DELETE FROM {self._table} WHERE key = ANY (ARRAY(
+                SELECT json_array_elements_text(%s::text::json))) RETURNING key"""
+            await self._schema.first_row(sql, delete, codec.encode(keys).decode())
+
+    async def _store(
+        self, sql: Any, xid: int, keys: list[str], marks: list[str], result: bytes
+    ) -> bytes:
         if len(result) > _MAX_RESULT_BYTES:
             raise QueenError(
                 f"the result has {len(result)} bytes, over the inbox's limit of "
                 f"{_MAX_RESULT_BYTES}; return less",
                 "inbox_result_too_large",
             )
-        update = self._upsert("%s::text::json", "result = excluded.result") + " RETURNING key"
-        values = result.decode(), codec.encode(keys).decode(), str(xid)
+        column = "CASE WHEN ordinality <= %s::text::int THEN %s::text ELSE 'null' END::json"
+        update = self._insert(column, "UPDATE SET result = excluded.result RETURNING key")
+        values = str(len(keys)), result.decode(), codec.encode(keys + marks).decode(), str(xid)
         try:
             if await self._schema.first_row(sql, update, *values):
                 return result

@@ -1,15 +1,26 @@
-"""Paces an inbox's retries during an outage, and its deletions of expired rows."""
+"""Paces an inbox's retries and its deletions of expired rows, and reports what it skips."""
 
 import logging
 import random
+import threading
 import time
 from collections.abc import Awaitable, Callable
 
 from ..errors import RetryAfter
 from .failures import DatabaseError, outage_delay_ms
+from .inbox_claim import Claim, Verdict
 
 _PRUNE_INTERVAL_SECONDS = 60
 _PRUNE_ROWS = 1000
+_REPORTS = {
+    "repeat": "skipped a repeat: it has applied the same content from the same step",
+    "unverified": "skipped a repeat: it has applied this position of the same step, "
+    "with unknown content",
+    "override": "applied a replayed dead letter, although it has applied other content "
+    "from the same step",
+    "redelivery": "skipped the SQL of a replayed dead letter, because an earlier attempt "
+    "has committed it",
+}
 
 
 class InboxUpkeep:
@@ -19,6 +30,17 @@ class InboxUpkeep:
         self.logger = logger or logging.getLogger("queen_sdk")
         self._outage_start: float | None = None
         self._next_prune = 0.0
+        self.skipped = 0
+        self._skipped_mutex = threading.Lock()
+
+    def report(self, claim: Claim, verdict: Verdict) -> None:
+        """Counts a repeat, and logs every verdict that an operator may have to check."""
+        if verdict == "new" or (verdict == "redelivery" and not claim.is_replay):
+            return
+        with self._skipped_mutex:
+            count = self.skipped = self.skipped + (verdict in ("repeat", "unverified"))
+        text = "the inbox %s (key %r; %d repeats so far)"
+        self.logger.warning(text, _REPORTS[verdict], claim.message, count)
 
     def retry_later(self, error: DatabaseError) -> RetryAfter:
         """The error that postpones the message."""

@@ -10,7 +10,7 @@ from ..runtime.blocking import run_to_end
 from .driver import AsyncConnection, BlockingConnection, is_asynchronous
 from .failures import DatabaseError
 from .inbox import table_of
-from .inbox_step import InboxStep, call_without_staging, inbox_keys, name_reused, record_use
+from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
 from .inbox_upkeep import InboxUpkeep
 
 
@@ -31,6 +31,11 @@ class TransactionInbox:
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
 
+    @property
+    def skipped(self) -> int:
+        """How many messages were skipped because their identity showed them to be repeats."""
+        return self._upkeep.skipped
+
     def once(
         self,
         step: InboxStep,
@@ -46,19 +51,20 @@ class TransactionInbox:
         The transaction must roll back if this raises, and otherwise commit before the handler ends.
         On an asynchronous connection, pass an async function and await the call.
         """
-        table, keys = self._table, inbox_keys(step, name, key)
+        table, claim = self._table, claim_of(step, name, key)
         awaits = is_asynchronous(connection, "inbox.once()")
 
         async def run() -> Any:
             try:
                 xid = await table.prepare(connection)
                 # The application may rerun a transaction, as after a serialization failure.
-                if (previous := record_use(step, keys[0], xid)) is not None:
+                if (previous := record_use(step, claim.message, xid)) is not None:
                     if not (previous and await table.has_rolled_back(connection, previous)):
                         raise name_reused(name)
-                result = await table.once(
-                    connection, xid, keys, lambda: call_without_staging(step, apply, awaits)
+                result, verdict = await table.once(
+                    connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
+                self._upkeep.report(claim, verdict)
                 await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error

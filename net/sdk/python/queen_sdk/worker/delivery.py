@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..codec import JsonObject
+from ..codec import JsonObject, decode
 from ..errors import QueenError
 from ..keeper import Lease
 from ..message import Message
@@ -43,6 +43,20 @@ class LeasedBatch:
     handover: Handover | None = None
 
 
+class _DeliveredPayloads:
+    """Decodes a batch again when an inbox first needs a payload that no handler has changed."""
+
+    def __init__(self, body: bytes) -> None:
+        self._body = body
+        self._payloads: dict[tuple[str, int], object] | None = None
+
+    def __call__(self) -> dict[tuple[str, int], object]:
+        if self._payloads is None:
+            messages = batch_of(decode(self._body))["messages"]
+            self._payloads = {(raw["partitionId"], raw["offset"]): raw["data"] for raw in messages}
+        return self._payloads
+
+
 class Delivery:
     """Keeps the lease, loads the state and supervises the partitions' runs."""
 
@@ -57,6 +71,9 @@ class Delivery:
         self._context = context
         self._services = services
         self._batch = batch
+        self._payloads = _DeliveredPayloads(batch.body)
+        for messages in batch.partitions.values():
+            self._link_payloads(messages)
         self._check_event_loop = check_event_loop
         lease_id = next(iter(batch.partitions.values()))[0].lease_id
         assert lease_id is not None
@@ -132,7 +149,13 @@ class Delivery:
     def _decode_again(self, name: str) -> list[Message[Any]]:
         batch = batch_of(self._context.session.decode(self._batch.body))
         queue = self._context.options.queue
-        return [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
+        messages = [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
+        self._link_payloads(messages)
+        return messages
+
+    def _link_payloads(self, messages: list[Message[Any]]) -> None:
+        for message in messages:
+            message._delivered_payloads = self._payloads
 
 
 def _row_of(state: JsonObject) -> Row:

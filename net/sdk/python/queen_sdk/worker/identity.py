@@ -1,53 +1,97 @@
-"""Identities that a repeat of a step reproduces. All SDKs follow docs/api/identity.md."""
+"""Reads what a message shares with its repeats. All SDKs follow docs/design/identity.md."""
 
-import itertools
+import hashlib
 import re
-import secrets
-import time
 from base64 import urlsafe_b64encode
-from collections.abc import Iterator
-from hashlib import sha256
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
+from ..canonical_json import canonical_json
 from ..message import Message
 
+LINEAGE_HEADER = "x-queen-identity"
+
+_NOT_CONTENT = {LINEAGE_HEADER, "traceparent", "tracestate", "baggage"}
 _IDENTITY = re.compile(
     r"""[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})  # a step's output
     | ([0-9a-f-]{28}6f626f78)                    # an outbox row
     | ([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)    # a run of a recurring timer""",
     re.ASCII | re.VERBOSE,
 )
-_counter = itertools.count(secrets.randbits(16))
+_NAMED_TIMER_RUN = re.compile(r"@[0-9T:-]{19}\.[0-9]{6}Z\Z")
+_HEADER_FIELDS = re.compile(
+    r"([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})",
+    re.ASCII,
+)
 
 
-def _sha256(*parts: str) -> bytes:
-    return sha256("\0".join(parts).encode(errors="replace")).digest()
+def sha256(*parts: str) -> bytes:
+    """Hashes `parts`, joined by zero bytes."""
+    return hashlib.sha256("\0".join(parts).encode(errors="replace")).digest()
 
 
 def digest(*parts: str) -> str:
     """Hashes `parts` to 19 characters."""
-    return urlsafe_b64encode(_sha256(*parts))[:19].decode()
+    return urlsafe_b64encode(sha256(*parts))[:19].decode()
+
+
+def short_digest(text: str) -> str:
+    """Hashes `text` to 8 characters."""
+    return digest(text)[:8]
+
+
+class Lineage(NamedTuple):
+    """Where a message comes from."""
+
+    # Is shared with the message that a repeat emits at the same position.
+    origin: str = ""
+    # Like `origin`, but independent of positions.
+    family: str = ""
+    # The output sets that led to the message: scopes, with a set's digest between each two.
+    path: tuple[str, ...] = ("",)
+    # For a member of an output set, how many earlier members have the same content.
+    occurrence: str = ""
+    # The queues that the message's ancestors have reached through a delay.
+    trail: tuple[str, ...] = ()
+    is_step_output: bool = False
+
+
+def lineage_of(message: Message[Any]) -> Lineage:
+    """Reads the transaction id and the lineage header."""
+    transaction_id = (message.replay_of or message.raw)["transactionId"]
+    # An application may forward one transaction id to several places.
+    place = message.queue, message.partition.removesuffix(f"/{transaction_id}")
+    match = _IDENTITY.fullmatch(transaction_id)
+    origin = digest(*place, "".join(match.groups(""))) if match else ""
+    header = _HEADER_FIELDS.fullmatch((message.raw.get("headers") or {}).get(LINEAGE_HEADER, ""))
+    # The check fails for a header that an application has copied from another message.
+    if not header or header[1] != short_digest(transaction_id):
+        if not origin and _NAMED_TIMER_RUN.search(transaction_id):
+            return Lineage(family=digest(*place, transaction_id))
+        return Lineage(origin, origin, is_step_output=bool(match and match[1]))
+    _, family, path, occurrence, trail = header.groups()
+    return Lineage(
+        origin,
+        digest(*place, family) if family else origin,
+        tuple(path.split(".")),
+        occurrence,
+        tuple(trail.split(".")) if trail else (),
+        True,
+    )
 
 
 def origin_of(message: Message[Any]) -> str | None:
-    """What a message shares with its repeats, if its transaction id carries an identity."""
-    transaction_id = (message.replay_of or message.raw)["transactionId"]
-    if not (match := _IDENTITY.fullmatch(transaction_id)):
-        return None
-    # An application may forward one transaction id to several places.
-    partition = message.partition.removesuffix(f"/{transaction_id}")
-    return digest(message.queue, partition, "".join(match.groups("")))
+    """What the start of a workflow's run shares with its repeats, and with no other message."""
+    lineage = lineage_of(message)
+    return (lineage.family if len(lineage.path) == 1 else lineage.origin) or None
 
 
-class OutputIds:
-    """Generates the transaction id of each message that one step emits, on any thread."""
+def content_digest(data: Any, headers: Mapping[str, str] | None, name: str = "") -> str:
+    """`name` is a transaction id that the application chose."""
+    own = {header: text for header, text in (headers or {}).items() if header not in _NOT_CONTENT}
+    return digest(canonical_json([data, own, name]))
 
-    def __init__(self) -> None:
-        self._positions: dict[tuple[str, str], Iterator[int]] = {}
 
-    def next(self, stable_key: str, queue: str, partition: str) -> str:
-        """The prefix is new each time, because a duplicate would roll back a step after a seek."""
-        position = next(self._positions.setdefault((queue, partition), itertools.count()))
-        nonce = f"{time.time_ns() // 10**9 % 0x100000:05x}{next(_counter) % 0x10000:04x}"
-        digits = _sha256(stable_key, queue, partition, str(position)).hex()
-        return f"{nonce[:8]}-{nonce[8]}{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"
+def hook_suffix(message: Message[Any]) -> str:
+    """Each failure of a replayed message is a new event for the dead-letter hook."""
+    return f":dead-letter:{message.transaction_id}" if message.replay_of else ":dead-letter"

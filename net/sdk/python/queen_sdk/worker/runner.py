@@ -252,6 +252,7 @@ class Runner:
         finally:
             handler_running.reset(token)
         staging.check_awaited()
+        staging.finish_outputs()
         if state and (changed := encode_state(step.state, context.session.decimals)) != loaded:
             expiry = staging.state_expiry or state.expiry
             write: Write = Delete() if step.state is None else Put(changed, expiry)

@@ -23,8 +23,9 @@ from ..session import handler_running
 from .context import WorkerContext
 from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, Write
 from .effects import collapse_timers, collapse_writes, incremented
-from .identity import OutputIds, origin_of
+from .identity import Lineage, hook_suffix, lineage_of
 from .ledger import UNREADABLE, Row
+from .outputs import Outputs
 
 T = TypeVar("T")
 S = TypeVar("S")
@@ -69,6 +70,7 @@ class Staging:
         self.identifies_outputs = True
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
+        self.outputs: Outputs | None = None
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []
@@ -86,6 +88,11 @@ class Staging:
                 if state == inspect.CORO_CREATED:
                     each.close()
                 raise TypeError(f"step.{name}() was not awaited; AsyncQueen needs `await`")
+
+    def finish_outputs(self) -> None:
+        """Completes the identities of the messages, once the handler has staged them all."""
+        if self.outputs:
+            self.outputs.finish()
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""
@@ -194,7 +201,8 @@ class BaseStep(_StepBound[M]):
         self._staging = staging
         self._message = message
         self._traits = context.traits
-        self._output_ids = OutputIds()
+        self._outputs_mutex = threading.Lock()
+        self._known_lineage: Lineage | None = None
         state = context.options.state
         state_key = (state.ns, message.partition) if state else None
         self.kv: StepKv[M] = StepKv(context, staging, state_key)
@@ -208,8 +216,18 @@ class BaseStep(_StepBound[M]):
     @property
     def _stable_key(self) -> str:
         """Like `key`, but also the same for a message that was emitted again after a restore."""
-        origin = origin_of(self._message)
+        origin = self._lineage.origin
         return f"{self._group}:{origin}" if origin else self.key
+
+    @property
+    def _delivered(self) -> Message[Any] | None:
+        return self._message
+
+    @property
+    def _lineage(self) -> Lineage:
+        if self._known_lineage is None:
+            self._known_lineage = lineage_of(self._message) if self._delivered else Lineage()
+        return self._known_lineage
 
     @property
     def _consumer(self) -> str:
@@ -226,9 +244,36 @@ class BaseStep(_StepBound[M]):
         """Is set when `signal` aborts. A blocking handler can wait on it instead of sleeping."""
         return self._staging.signal.event
 
-    def _output_id(self, destination: codec.JsonObject) -> str:
-        key = self._stable_key + (":dead-letter" if self in dead_letter_steps else "")
-        return self._output_ids.next(key, destination["queue"], destination["partition"])
+    def _open_outputs(self) -> Outputs:
+        if self._staging.outputs is None:
+            lineage, message = self._lineage, self._message
+            suffix = hook_suffix(message) if self in dead_letter_steps else ""
+            key = family_key = self._stable_key + suffix
+            if lineage.family:
+                kind = ":set" if len(lineage.path) > 1 else ""
+                family_key = f"{self._group}:{lineage.family}{kind}{suffix}"
+            self._staging.outputs = Outputs(key, family_key, message.queue, lineage)
+        return self._staging.outputs
+
+    def _identify_timer(self, fields: codec.JsonObject, payload: bytes) -> None:
+        with self._outputs_mutex:
+            fields["txn"] = self._open_outputs().add(
+                fields, payload, True, lambda headers: fields.update(headers=headers)
+            )
+
+    def _stage_push(self, fields: codec.JsonObject, payload: bytes) -> None:
+        def replace_headers(headers: dict[str, str]) -> None:
+            pushes[index] = codec.encode_with(fields | {"headers": headers}, "payload", payload)
+
+        with self._outputs_mutex:
+            pushes = self._staging.effects.pushes
+            index = len(pushes)
+            if self._staging.identifies_outputs:
+                outputs = self._open_outputs()
+                fields["transactionId"] = outputs.add(fields, payload, False, replace_headers)
+            if self._message.trace_id:
+                fields["traceId"] = self._message.trace_id
+            pushes.append(codec.encode_with(fields, "payload", payload))
 
     def _destination(
         self, queue: Queue[Any], partition: wire.Partition | None, headers: wire.Headers | None
@@ -285,16 +330,13 @@ class BaseStep(_StepBound[M]):
         fields = self._destination(target, partition, headers)
         payload = target.encode(data, self._session.decimals)
         if delay is not None:
-            fields.update(txn=self._output_id(fields), delayMs=to_millis(delay, "delay"))
+            fields["delayMs"] = to_millis(delay, "delay")
+            self._identify_timer(fields, payload)
             name = fields["timerKey"] = wire.job_name(fields["partition"], fields["txn"])
             codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
             self._staging.set_timer((target.name, name), TimerOp("schedule", fields, payload))
             return name
-        if self._staging.identifies_outputs:
-            fields["transactionId"] = self._output_id(fields)
-        if self._message.trace_id:
-            fields["traceId"] = self._message.trace_id
-        self._staging.effects.pushes.append(codec.encode_with(fields, "payload", payload))
+        self._stage_push(fields, payload)
         return None
 
     def schedule(
@@ -323,10 +365,10 @@ class BaseStep(_StepBound[M]):
         fields = {**self._destination(target, partition, headers), "timerKey": key, **timing}
         codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
         op = "schedule" if every is None and cron is None else "ensure"
+        fields, payload = codec.present(fields), target.encode(data, self._session.decimals)
         if op == "schedule" and self._staging.identifies_outputs:
-            fields["txn"] = self._output_id(fields)
-        payload = target.encode(data, self._session.decimals)
-        self._staging.set_timer((target.name, key), TimerOp(op, codec.present(fields), payload))
+            self._identify_timer(fields, payload)
+        self._staging.set_timer((target.name, key), TimerOp(op, fields, payload))
 
     def cancel(self, queue: Queue[Any] | str, key: str) -> None:
         """Stages the removal of a timer."""

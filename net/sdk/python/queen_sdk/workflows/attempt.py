@@ -129,6 +129,7 @@ class Attempt:
             with self._span.activate():
                 value = await self._call(*self._request.before, step, *self._request.after)
             self._staging.check_awaited()
+            self._staging.finish_outputs()
             self._end(self._judge_value(value))
         except (KeyboardInterrupt, GeneratorExit):
             raise

@@ -50,6 +50,10 @@ class FunctionStep(BaseStep[M]):
         return re.sub("^[^.:]*", lambda _: origin, self._key) if origin else self._key
 
     @property
+    def _delivered(self) -> None:
+        """The message that woke the run says nothing about the function's work."""
+
+    @property
     def _consumer(self) -> str:
         """All workflows have the same consumer group."""
         return self._message.queue

@@ -4,7 +4,9 @@ import { QueenError } from '../errors.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
+import { contentDigest, hookSuffix } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
+import { type Claim, identityKeys } from './inbox-claim.js'
 
 /** The step of a worker's handler, or of a workflow's `ctx.run`. */
 export interface InboxStep {
@@ -27,24 +29,37 @@ export interface InboxKeyOptions {
 const maxNameBytes = 200
 const maxKeyBytes = 255
 
-/** SDKs before 0.10.0 know only the first key of a message, so both are read and written. */
-export function inboxKeys(
-  step: InboxStep,
-  { name = '', key }: InboxKeyOptions,
-): [string, ...string[]] {
+function messageClaim(step: InboxStep, name: string): Claim {
+  const { key } = step
+  const { stableKey = key, consumer, delivered, lineage } = step as Partial<StagedStep>
+  const suffix = `${delivered && deadLetterSteps.has(step) ? hookSuffix(delivered) : ''}/${name}`
+  const claim = { message: key + suffix, isReplay: Boolean(delivered?.replayOf) }
+  if (!delivered || !lineage?.family)
+    return { ...claim, place: stableKey === key ? undefined : stableKey + suffix, sets: [] }
+  const { transactionId } = delivered.replayOf ?? delivered
+  const content = contentDigest(
+    delivered.data,
+    delivered.headers,
+    lineage.origin ? '' : transactionId,
+  )
+  return { ...claim, ...identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`) }
+}
+
+/** With a business key this does not read `step.key`, which can hold up a run after a restore. */
+export function claimOf(step: InboxStep, { name = '', key }: InboxKeyOptions): Claim {
   assertMayStage()
-  if (typeof step?.key !== 'string')
+  if (!(key === undefined ? typeof step?.key === 'string' : 'key' in Object(step)))
     throw new TypeError("the inbox's first argument must be the handler's step")
   if (typeof name !== 'string' || Buffer.byteLength(name) > maxNameBytes)
     throw new RangeError(`name must be a string of at most ${maxNameBytes} bytes`)
-  const { stableKey = step.key, consumer = '' } = step as Partial<StagedStep>
-  const suffix = `${deadLetterSteps.has(step) ? ':dead-letter' : ''}/${name}`
-  if (key === undefined)
-    return stableKey === step.key ? [step.key + suffix] : [step.key + suffix, stableKey + suffix]
+  if (key === undefined) return messageClaim(step, name)
   const text = toName(key, 'key')
   if (!text || Buffer.byteLength(text) > maxKeyBytes)
     throw new RangeError(`key must have 1 to ${maxKeyBytes} bytes`)
-  return [`${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`]
+  const { consumer = '' } = step as Partial<StagedStep>
+  const suffix = `${deadLetterSteps.has(step) ? ':dead-letter' : ''}/${name}`
+  const message = `${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`
+  return { message, sets: [], isReplay: false }
 }
 
 /** Shared by all inboxes, because two of them may use one table. */

@@ -1,6 +1,7 @@
-import { QueenError } from '../errors.js'
+import { NonRetryable, QueenError } from '../errors.js'
 import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
+import { type Claim, judge, type Verdict } from './inbox-claim.js'
 import { type Queryable, Schema } from './schema.js'
 
 const maxResultBytes = 65_536
@@ -18,8 +19,21 @@ const endedEarly = (key: string) =>
     'INBOX_ENDED_EARLY',
   )
 
+/** Dead letters are grouped by this text, so it names no key. */
+const conflict = () =>
+  Object.assign(
+    new NonRetryable(
+      'inbox conflict: an earlier step ran again and emitted other content than the inbox has applied; replay this dead letter to apply it, or delete it if the database already has its effect',
+    ),
+    { code: 'INBOX_CONFLICT' },
+  )
+
+const present = (...keys: (string | undefined)[]): string[] => [
+  ...new Set(keys.filter((key) => key !== undefined)),
+]
+
 /**
- * The statements of the inbox. Each method needs an open transaction. Keys are accessed only through
+ * The statements of the inbox. Each method needs an open transaction. A new message uses only
  * `ON CONFLICT`, which takes no predicate locks, so serializable handlers do not conflict here.
  */
 export class InboxTable {
@@ -49,23 +63,36 @@ export class InboxTable {
     return xid ?? ''
   }
 
-  /** Resolves with the JSON of the first stored key, or else of `apply`. All keys have it afterwards. */
+  /** Resolves with the stored JSON if the work has been applied, or else with that of `apply`. */
   async once(
     sql: Queryable,
     xid: string,
-    keys: string[],
+    claim: Claim,
     apply: () => Promise<string>,
-  ): Promise<string> {
-    const { added, unfinished, result } = await this.#claim(sql, xid, keys)
-    if (!added) {
-      throw new QueenError(
-        'the inbox needs the client of an open transaction, not a pool or a client in autocommit mode',
-        'INBOX_NO_TRANSACTION',
-      )
+  ): Promise<{ json: string; verdict: Verdict }> {
+    const results = present(claim.message, claim.work, claim.place)
+    const marks = present(claim.placeMark, claim.stepMark)
+    const shared = claim.sets.flat()
+    const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
+    const verdict = judge(claim, stored)
+    const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
+    // The other keys describe the first output that was applied, so a repeat leaves none behind.
+    const own = verdict === 'conflict' ? [] : present(claim.message, claim.work)
+    if (verdict === 'new') {
+      const opened = claim.sets.flatMap(([step, set]) => (stored.has(step) ? [] : [set]))
+      await this.#prolong(sql, xid, opened)
+    } else {
+      const others = [...results, ...marks, ...shared].filter((key) => !own.includes(key))
+      await this.#release(sql, added(others))
     }
-    if (unfinished) throw endedEarly(unfinished)
-    const json = result ?? (await apply())
-    return added === 'true' ? this.#store(sql, xid, keys, json) : json
+    if (verdict === 'conflict') throw conflict()
+    const json =
+      verdict === 'new' || verdict === 'override'
+        ? await apply()
+        : stored.get(results.find((key) => stored.has(key))!)!
+    if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json)
+    else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
+    return { json, verdict }
   }
 
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
@@ -88,32 +115,68 @@ export class InboxTable {
   }
 
   /** Inserts the keys in $1, unless the transaction in $2 has ended. */
-  #upsert(result: string, change: string): string {
+  #insert(result: string, onConflict: string): string {
     return `INSERT INTO ${this.#table} (key, result)
-      SELECT value, ${result} FROM json_array_elements_text($1::text::json)
+      SELECT value, ${result} FROM json_array_elements_text($1::text::json) WITH ORDINALITY
       WHERE pg_current_xact_id()::text = $2::text
-      ON CONFLICT (key) DO UPDATE SET ${change}`
+      ON CONFLICT (key) DO ${onConflict}`
   }
 
   /**
-   * Waits for any transaction that holds a key. The update keeps a stored key while its message is
-   * retried, and makes the commit wait for a synchronous standby, which may not have the key yet.
+   * Inserts the missing keys, and resolves with the results of the others. Waits for any transaction
+   * that holds a key. The update keeps a stored key while its message is retried, and makes the commit
+   * wait for a synchronous standby, which may not have the key yet. It would lock the `shared` keys,
+   * which concurrent messages need.
    */
-  async #claim(sql: Queryable, xid: string, keys: string[]) {
-    const claim = `WITH claimed AS (
-        ${this.#upsert('NULL', 'created_at = now()')} RETURNING key, result, xmax = 0 AS added)
-      SELECT bool_or(added)::text AS added,
-        min(key) FILTER (WHERE result IS NULL AND NOT added) AS unfinished,
-        (array_agg(result::text) FILTER (WHERE NOT added))[1] AS result
-      FROM claimed`
+  async #claim(sql: Queryable, xid: string, keys: string[], shared: string[]) {
+    const lock = `WITH claimed AS (${this.#insert('NULL', 'UPDATE SET created_at = now()')}
+        RETURNING key, result, xmax = 0 AS added)
+      SELECT json_agg(json_build_array(key, added, result::text))::text AS list FROM claimed`
+    const rows = await this.#list<[string, boolean, string | null]>(sql, lock, keys, xid)
+    if (rows.length === 0) {
+      throw new QueenError(
+        'the inbox needs the client of an open transaction, not a pool or a client in autocommit mode',
+        'INBOX_NO_TRANSACTION',
+      )
+    }
+    const stored = new Map<string, string>()
+    for (const [key, added, result] of rows) {
+      if (added) continue
+      if (result === null) throw endedEarly(key)
+      stored.set(key, result)
+    }
+    if (shared.length === 0) return stored
+    const mark = `WITH added AS (${this.#insert("'null'", 'NOTHING')} RETURNING key)
+      SELECT json_agg(key)::text AS list FROM added`
+    const added = await this.#list<string>(sql, mark, shared, xid)
+    for (const key of shared) if (!added.includes(key)) stored.set(key, 'null')
+    return stored
+  }
+
+  async #list<T>(sql: Queryable, text: string, keys: string[], xid: string): Promise<T[]> {
     try {
-      return (await this.#schema.firstRow(sql, claim, [JSON.stringify(keys), xid]))!
+      const row = await this.#schema.firstRow(sql, text, [JSON.stringify(keys), xid])
+      return JSON.parse(row!.list ?? '[]') as T[]
     } catch (error) {
       throw hasSqlState(error, 'timeout') ? unavailable(error) : error
     }
   }
 
-  async #store(sql: Queryable, xid: string, keys: string[], json: string): Promise<string> {
+  /** A set's key must expire after that of its step, or else a late member would be a conflict. */
+  async #prolong(sql: Queryable, xid: string, keys: string[]): Promise<void> {
+    if (keys.length === 0) return
+    const update = this.#insert("'null'", "UPDATE SET created_at = now() + interval '1 hour'")
+    await this.#schema.firstRow(sql, `${update} RETURNING key`, [JSON.stringify(keys), xid])
+  }
+
+  async #release(sql: Queryable, keys: string[]): Promise<void> {
+    if (keys.length === 0) return
+    const remove = `DELETE FROM ${this.#table}
+      WHERE key = ANY (ARRAY(SELECT json_array_elements_text($1::text::json))) RETURNING key`
+    await this.#schema.firstRow(sql, remove, [JSON.stringify(keys)])
+  }
+
+  async #store(sql: Queryable, xid: string, keys: string[], marks: string[], json: string) {
     const bytes = Buffer.byteLength(json)
     if (bytes > maxResultBytes) {
       throw new QueenError(
@@ -121,9 +184,11 @@ export class InboxTable {
         'INBOX_RESULT_TOO_LARGE',
       )
     }
-    const update = `${this.#upsert('$3::text::json', 'result = excluded.result')} RETURNING key`
+    const result = "CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE 'null' END::json"
+    const update = `${this.#insert(result, 'UPDATE SET result = excluded.result')} RETURNING key`
+    const values = [JSON.stringify([...keys, ...marks]), xid, json, String(keys.length)]
     try {
-      if (await this.#schema.firstRow(sql, update, [JSON.stringify(keys), xid, json])) return json
+      if (await this.#schema.firstRow(sql, update, values)) return
     } catch (cause) {
       throw hasSqlState(cause, 'aborted') ? rolledBack({ cause }) : cause
     }

@@ -1,12 +1,24 @@
 import { describeError, RetryAfter } from '../errors.js'
 import { Log, type Logger } from '../support/log.js'
 import { type DatabaseError, outageDelayMillis } from './failures.js'
+import type { Claim, Verdict } from './inbox-claim.js'
 
 const pruneIntervalMillis = 60_000
 const pruneRows = 1000
 
-/** Paces an inbox's retries during an outage, and its deletions of expired rows. */
+const reports: Partial<Record<Verdict, string>> = {
+  repeat: 'skipped a repeat: it has applied the same content from the same step',
+  unverified:
+    'skipped a repeat: it has applied this position of the same step, with unknown content',
+  override:
+    'applied a replayed dead letter, although it has applied other content from the same step',
+  redelivery:
+    'skipped the SQL of a replayed dead letter, because an earlier attempt has committed it',
+}
+
+/** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
 export class InboxUpkeep {
+  skipped = 0
   readonly #log: Log
   #outageStart?: number
   #nextPrune = 0
@@ -28,6 +40,15 @@ export class InboxUpkeep {
     if (performance.now() < this.#nextPrune) return
     this.#nextPrune = performance.now() + pruneIntervalMillis
     if ((await prune(pruneRows)) === pruneRows) this.#nextPrune = 0
+  }
+
+  report({ message, isReplay }: Claim, verdict: Verdict): void {
+    if (verdict === 'repeat' || verdict === 'unverified') this.skipped++
+    if (verdict === 'new' || (verdict === 'redelivery' && !isReplay)) return
+    this.#log.write(
+      'warn',
+      `the inbox ${reports[verdict]} (key ${message}; ${this.skipped} repeats so far)`,
+    )
   }
 
   warn(event: string, error: unknown): void {

@@ -14,7 +14,7 @@ import {
 import { DatabaseError, hasSqlState } from './failures.js'
 import {
   callWithoutStaging,
-  inboxKeys,
+  claimOf,
   type InboxResult,
   type InboxStep,
   nameReused,
@@ -94,6 +94,11 @@ export class Inbox<C extends PooledClient = PooledClient> {
     pool.on('error', (error) => this.#upkeep.warn('lost an idle connection', error))
   }
 
+  /** How many messages this inbox has skipped because their identity showed them to be repeats. */
+  get skipped(): number {
+    return this.#upkeep.skipped
+  }
+
   /**
    * Runs `apply` in an SQL transaction and stores its JSON result. If the step's message has been
    * applied already, resolves with the stored result instead. `apply` must stage nothing.
@@ -108,15 +113,16 @@ export class Inbox<C extends PooledClient = PooledClient> {
     const { isolation } = options
     if (isolation !== undefined && !isolationLevels.includes(isolation))
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)
-    const keys = inboxKeys(step, options)
-    if (recordUse(step, keys[0]) !== undefined) throw nameReused(options.name)
+    const claim = claimOf(step, options)
+    if (recordUse(step, claim.message) !== undefined) throw nameReused(options.name)
     const work = (sql: C, xid: string) =>
-      this.#table.once(sql, xid, keys, () =>
+      this.#table.once(sql, xid, claim, () =>
         callWithoutStaging(step, () => withScopedClient(sql, apply)),
       )
     for (let reruns = 0; ; reruns++) {
       try {
-        const json = await this.#run(work, isolation, step.signal)
+        const { json, verdict } = await this.#run(work, isolation, step.signal)
+        this.#upkeep.report(claim, verdict)
         await this.#upkeep.afterSuccess((limit) => this.#prune(limit, step.signal))
         return decode(json, true) as InboxResult<R>
       } catch (error) {
@@ -131,7 +137,8 @@ export class Inbox<C extends PooledClient = PooledClient> {
   async check(): Promise<void> {
     await this.#run(async (sql, xid) => {
       await sql.query('SAVEPOINT queen_check')
-      await this.#table.once(sql, xid, [randomUUID()], () => Promise.resolve('null'))
+      const claim = { message: randomUUID(), sets: [], isReplay: false }
+      await this.#table.once(sql, xid, claim, () => Promise.resolve('null'))
       await this.#table.prune(sql, 0)
       await sql.query('ROLLBACK TO queen_check')
     }, 'read committed')

@@ -3,8 +3,8 @@ import { rejectUnknown } from '../support/options.js'
 import { DatabaseError } from './failures.js'
 import {
   callWithoutStaging,
+  claimOf,
   type InboxKeyOptions,
-  inboxKeys,
   type InboxResult,
   type InboxStep,
   nameReused,
@@ -26,6 +26,11 @@ export class TransactionInbox {
     this.#upkeep = new InboxUpkeep(options.logger)
   }
 
+  /** How many messages this inbox has skipped because their identity showed them to be repeats. */
+  get skipped(): number {
+    return this.#upkeep.skipped
+  }
+
   /**
    * Calls `apply` and stores its JSON result in the open transaction of `client`. If the step's
    * message has been applied already, resolves with the stored result instead. The transaction must
@@ -38,17 +43,20 @@ export class TransactionInbox {
     options: InboxKeyOptions = {},
   ): Promise<InboxResult<R>> {
     rejectUnknown(options, ['name', 'key'], 'inbox.once()')
-    const keys = inboxKeys(step, options)
+    const claim = claimOf(step, options)
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')
     const table = this.#table
     try {
       const xid = await table.prepare(client)
       // The application may rerun a transaction, as after a serialization failure.
-      const previous = recordUse(step, keys[0], xid)
+      const previous = recordUse(step, claim.message, xid)
       if (previous !== undefined && !(previous && (await table.hasRolledBack(client, previous))))
         throw nameReused(options.name)
-      const json = await table.once(client, xid, keys, () => callWithoutStaging(step, apply))
+      const { json, verdict } = await table.once(client, xid, claim, () =>
+        callWithoutStaging(step, apply),
+      )
+      this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>

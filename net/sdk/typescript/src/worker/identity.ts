@@ -1,65 +1,86 @@
-// Identities that a repeat of a step reproduces. All SDKs follow docs/api/identity.md.
-import { createHash, hash, randomInt } from 'node:crypto'
-import type { Message } from '../client/message.js'
+// Reads what a message shares with its repeats. All SDKs follow docs/design/identity.md.
+import { createHash, hash } from 'node:crypto'
+import type { Headers, Message } from '../client/message.js'
+import { canonicalJson } from '../support/canonical-json.js'
+import { traceHeaderNames } from '../tracing.js'
 
-const identityPatterns = [
-  /^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$/, // a step's output
-  /^([0-9a-f-]{28}6f626f78)$/, // an outbox row
-  /^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/, // a run of a recurring timer
-]
+export const lineageHeader = 'x-queen-identity'
 
-/** `toString(16)` would call into the runtime. */
-const hex = (value: number, digits: number): string =>
-  digits === 0 ? '' : hex(value >> 4, digits - 1) + '0123456789abcdef'.charAt(value & 15)
-let counter = randomInt(0x10000)
+const stepOutput = /^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$/
+const outboxRowOrTimerRun = /^(?:[0-9a-f-]{28}6f626f78|[0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/
+const namedTimerRun = /@[0-9T:-]{19}\.[0-9]{6}Z$/
+const headerFields =
+  /^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})$/
 
 /** `hash` is faster, and needs Node 20.12. */
-const sha256 = (text: string, encoding: 'hex' | 'base64url'): string =>
+export const sha256 = (text: string, encoding: 'hex' | 'base64url'): string =>
   hash?.('sha256', text, encoding) ?? createHash('sha256').update(text).digest(encoding)
 
 export const digest = (...parts: (string | number)[]): string =>
   sha256(parts.join('\0'), 'base64url').slice(0, 19)
 
-/** What a message shares with its repeats, if its `transactionId` carries an identity. */
-export function originOf(message: Message): string | undefined {
-  const { transactionId } = message.replayOf ?? message
+export const shortDigest = (text: string): string => digest(text).slice(0, 8)
+
+/** Where a message comes from. */
+export interface Lineage {
+  /** Is shared with the message that a repeat emits at the same position. */
+  readonly origin?: string
+  /** Like `origin`, but independent of positions. */
+  readonly family?: string
+  /** The output sets that led to the message: scopes, with a set's digest between each two. */
+  readonly path: readonly string[]
+  /** For a member of an output set, how many earlier members have the same content. */
+  readonly occurrence?: string
+  /** The queues that the message's ancestors have reached through a delay. */
+  readonly trail: readonly string[]
+  readonly isStepOutput: boolean
+}
+
+export const noLineage: Lineage = { path: [''], trail: [], isStepOutput: false }
+
+export function lineageOf(message: Message): Lineage {
+  const { transactionId: id } = message.replayOf ?? message
+  const header = message.headers?.[lineageHeader]
   // The default id of a push matches no pattern.
-  if (
-    transactionId.length === 36 &&
-    transactionId[14] === '7' &&
-    !transactionId.endsWith('6f626f78')
+  if (!header && id.length === 36 && id[14] === '7' && id[35] !== 'Z' && !id.endsWith('6f626f78'))
+    return noLineage
+  // An application may forward one transactionId to several places.
+  const { queue, partition } = message
+  const base = partition.endsWith(`/${id}`) ? partition.slice(0, -id.length - 1) : partition
+  const ofStep = stepOutput.exec(id)?.[1]
+  const identity = ofStep ?? (outboxRowOrTimerRun.test(id) ? id : undefined)
+  const origin = identity && digest(queue, base, identity)
+  const [, check, family, path = '', occurrence, trail] = headerFields.exec(header ?? '') ?? []
+  // The check fails for a header that an application has copied from another message.
+  if (!check || check !== shortDigest(id)) {
+    const family = origin ?? (namedTimerRun.test(id) ? digest(queue, base, id) : undefined)
+    return { ...noLineage, origin, family, isStepOutput: ofStep !== undefined }
+  }
+  return {
+    origin,
+    family: family ? digest(queue, base, family) : origin,
+    path: path.split('.'),
+    occurrence: occurrence || undefined,
+    trail: trail ? trail.split('.') : [],
+    isStepOutput: true,
+  }
+}
+
+/** What the start of a workflow's run shares with its repeats, and with no other message. */
+export function originOf(message: Message): string | undefined {
+  const { origin, family, path } = lineageOf(message)
+  return path.length === 1 ? family : origin
+}
+
+/** `name` is a `transactionId` that the application chose. */
+export function contentDigest(data: unknown, headers?: Headers | null, name = ''): string {
+  const own = Object.entries(headers ?? {}).filter(
+    ([header, value]) =>
+      value !== undefined && header !== lineageHeader && !traceHeaderNames.includes(header),
   )
-    return undefined
-  for (const pattern of identityPatterns) {
-    const identity = pattern.exec(transactionId)?.[1]
-    if (!identity) continue
-    // An application may forward one transactionId to several places.
-    const { queue, partition } = message
-    const isJob = partition.endsWith(`/${transactionId}`)
-    return digest(
-      queue,
-      partition.slice(0, isJob ? -transactionId.length - 1 : undefined),
-      identity,
-    )
-  }
-  return undefined
+  return digest(canonicalJson([data, Object.fromEntries(own), name]))
 }
 
-/** Generates the `transactionId` of each message that one step emits. */
-export class OutputIds {
-  readonly #counts = new Map<string, number>()
-
-  constructor(private readonly stableKey: string) {}
-
-  /** The prefix is new each time, because a duplicate would roll back a step after a seek. */
-  next(queue: string, partition: string): string {
-    const destination = `${queue}\0${partition}`
-    const position = this.#counts.get(destination) ?? 0
-    this.#counts.set(destination, position + 1)
-    counter = (counter + 1) % 0x10000
-    const nonce = hex(Math.floor(Date.now() / 1000) % 0x100000, 5) + hex(counter >> 4, 3)
-    const digits = sha256(`${this.stableKey}\0${destination}\0${position}`, 'hex')
-    const identity = `${digits.slice(0, 3)}-8${digits.slice(3, 6)}-b5e${digits.charAt(6)}-${digits.slice(7, 19)}`
-    return `${nonce}-${hex(counter & 15, 1)}${identity}`
-  }
-}
+/** Each failure of a replayed message is a new event for the dead-letter hook. */
+export const hookSuffix = ({ replayOf, transactionId }: Message): string =>
+  replayOf ? `:dead-letter:${transactionId}` : ':dead-letter'

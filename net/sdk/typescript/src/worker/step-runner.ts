@@ -41,6 +41,13 @@ export interface RunnerContext {
 
 const outageMillis = 1000
 
+/** The inbox and a rerun need the message as it was delivered, whatever a handler changes. */
+const copyWith = (message: Message, data: unknown): Message => ({
+  ...message,
+  data,
+  headers: message.headers && { ...message.headers },
+})
+
 /** Turns the messages of one batch into finished steps by calling the handler and `onDeadLetter`. */
 export class StepRunner {
   /** The spans of steps that have not committed yet. */
@@ -58,8 +65,8 @@ export class StepRunner {
       staged = step
       const call = (data: unknown) =>
         span
-          ? span.run(() => handler({ ...message, data }, step))
-          : handler({ ...message, data }, step)
+          ? span.run(() => handler(copyWith(message, data), step))
+          : handler(copyWith(message, data), step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyDecoded(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
@@ -98,7 +105,7 @@ export class StepRunner {
     if (!onDeadLetter || !outcome.final) return { message, outcome, effects: reads }
     const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
-      const call = () => onDeadLetter({ ...message, data: copyDecoded(message.data) }, error, step)
+      const call = () => onDeadLetter(copyWith(message, copyDecoded(message.data)), error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
     }

@@ -31,8 +31,9 @@ import {
   timerId,
   type Write,
 } from './effects.js'
-import { originOf, OutputIds } from './identity.js'
+import { hookSuffix, type Lineage, lineageOf, noLineage } from './identity.js'
 import type { WorkerSettings } from './options.js'
+import { type Address, Outputs } from './outputs.js'
 import { migrateState } from './state-migration.js'
 import type { StepHost } from './step-host.js'
 import type { StoredKey } from './stored-key.js'
@@ -145,7 +146,8 @@ export class StagedStep implements Step<unknown> {
   #state: unknown = untouched
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
-  #outputIds?: OutputIds
+  #outputs?: Outputs
+  #lineage?: Lineage
   #unfinishedMarks = 0
   #markFailure?: { error: unknown }
   #ended = false
@@ -195,8 +197,15 @@ export class StagedStep implements Step<unknown> {
   get stableKey(): string {
     const { nestedKey, runOrigin } = this
     if (nestedKey) return runOrigin ? nestedKey.replace(/^[^.:]*/, runOrigin) : nestedKey
-    const origin = originOf(this.message)
+    const { origin } = this.lineage
     return origin ? `${this.settings.group}:${origin}` : this.key
+  }
+  /** The message as it was delivered. A workflow's function has none of its own. */
+  get delivered(): Message | undefined {
+    return this.nestedKey ? undefined : this.message
+  }
+  get lineage(): Lineage {
+    return (this.#lineage ??= this.nestedKey ? noLineage : lineageOf(this.message))
   }
   /** The consumer group, or a workflow's queue, because all workflows have the same group. */
   get consumer(): string {
@@ -240,22 +249,26 @@ export class StagedStep implements Step<unknown> {
     const json = encode(data)
     const address = this.#address(queue, json, options)
     if (options.delay !== undefined) {
-      const txn = this.#outputId(address)
-      const timerKey = jobName(address.partition, txn)
       const delayMs = toMillis(options.delay, 'delay')
-      this.#stageTimer({ op: 'schedule', ...address, timerKey, txn, delayMs, json })
-      return timerKey
+      const timer: TimerOperation = { op: 'schedule', ...address, timerKey: '', delayMs, json }
+      timer.timerKey = jobName(address.partition, this.#identifyTimer(timer, address))
+      this.#stageTimer(timer)
+      return timer.timerKey
     }
     const { traceId } = this.message
-    this.#effects.pushes.push(
-      concat(
+    const { pushes } = this.#effects
+    const index = pushes.length
+    const stage = (headers: Headers | undefined): void => {
+      pushes[index] = concat(
         `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}`,
-        this.identifiesOutputs ? `,"transactionId":"${this.#outputId(address)}"` : '',
-        address.headers === undefined ? '' : `,"headers":${JSON.stringify(address.headers)}`,
+        id ? `,"transactionId":"${id}"` : '',
+        headers === undefined ? '' : `,"headers":${JSON.stringify(headers)}`,
         traceId ? `,"traceId":${quote(traceId)}` : '',
         `,"payload":${json}}`,
-      ),
-    )
+      )
+    }
+    const id = this.identifiesOutputs && this.#openOutputs().add(address, json, false, stage)
+    stage(address.headers)
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
@@ -267,14 +280,13 @@ export class StagedStep implements Step<unknown> {
     const { delay, every, cron, timeZone, until, count, catchUp } = options ?? {}
     if (!delay && !every && !cron) throw new TypeError('step.schedule() needs delay, every or cron')
     const json = encode(data)
-    const { queue: name, partition, headers } = this.#address(queue, json, options)
-    const hasIdentity = this.identifiesOutputs && !every && !cron
-    this.#stageTimer({
+    const address = this.#address(queue, json, options)
+    const timer: TimerOperation = {
       op: every || cron ? 'ensure' : 'schedule',
-      txn: hasIdentity ? this.#outputId({ queue: name, partition }) : undefined,
-      queue: name,
-      partition,
-      headers,
+      txn: undefined,
+      queue: address.queue,
+      partition: address.partition,
+      headers: address.headers,
       cron,
       timeZone,
       until,
@@ -284,7 +296,9 @@ export class StagedStep implements Step<unknown> {
       delayMs: delay ? toMillis(delay, 'delay') : undefined,
       every: every ? toMillis(every, 'every') : undefined,
       json,
-    })
+    }
+    if (this.identifiesOutputs && !every && !cron) this.#identifyTimer(timer, address)
+    this.#stageTimer(timer)
   }
 
   cancel(queue: QueueRef, key: Name): void {
@@ -371,7 +385,10 @@ export class StagedStep implements Step<unknown> {
   #result(failure = this.#markFailure): StepResult {
     if (this.#repeatedFact) return { effects: readsOnly(this.#effects) }
     try {
-      if (!failure) this.#stageState()
+      if (!failure) {
+        this.#stageState()
+        this.#outputs?.finish()
+      }
     } catch (error) {
       failure = { error }
     }
@@ -438,15 +455,25 @@ export class StagedStep implements Step<unknown> {
     return {
       queue: definition.name,
       partition: toName(options.partition ?? this.#inputPartition(), 'partition'),
-      headers: withTraceHeaders(options.headers),
+      // The handler may reuse its object for the next message.
+      headers: withTraceHeaders(options.headers && { ...options.headers }),
     }
   }
 
-  #outputId({ queue, partition }: { queue: string; partition: string }): string {
-    this.#outputIds ??= new OutputIds(
-      this.stableKey + (deadLetterSteps.has(this) ? ':dead-letter' : ''),
-    )
-    return this.#outputIds.next(queue, partition)
+  #openOutputs(): Outputs {
+    if (this.#outputs) return this.#outputs
+    const { lineage, message, stableKey } = this
+    const suffix = deadLetterSteps.has(this) ? hookSuffix(message) : ''
+    const familyKey = lineage.family
+      ? `${this.settings.group}:${lineage.family}${lineage.path.length > 1 ? ':set' : ''}`
+      : stableKey
+    this.#outputs = new Outputs(stableKey + suffix, familyKey + suffix, message.queue, lineage)
+    return this.#outputs
+  }
+
+  #identifyTimer(timer: TimerOperation, address: Address): string {
+    const replaceHeaders = (headers: Headers) => (timer.headers = headers)
+    return (timer.txn = this.#openOutputs().add(address, timer.json!, true, replaceHeaders))
   }
 
   /** A job's own partition would give the output one partition per job, or ever longer names. */

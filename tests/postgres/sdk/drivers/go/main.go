@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v4"
 	_ "github.com/jackc/pgx/v4/stdlib"
 	_ "github.com/lib/pq"
 
@@ -116,6 +117,10 @@ func (s *scope) execute(c *command) (any, error) {
 		}()
 	case "check":
 		return nil, s.inbox.Check(s.ctx)
+	case "skipped":
+		return s.inbox.Skipped(), nil
+	case "native":
+		return s.native(c)
 	case "worker":
 		go s.newWorker(c).Run(s.ctx)
 	case "transaction":
@@ -190,6 +195,20 @@ func (a *application) newWorker(c *command) *queen.Worker {
 		func(ctx context.Context, m queen.Message[raw], step *queen.Step, state *[]int) error {
 			return run(ctx, c.Callback, m, step, state)
 		}, options...)
+}
+
+// native publishes through the inbox in a transaction of pgx itself, and commits if the command's value is true.
+func (s *scope) native(c *command) (string, error) {
+	connection := protocol.Must(pgx.Connect(s.ctx, c.Database))
+	defer connection.Close(s.ctx)
+	tx := protocol.Must(connection.Begin(s.ctx))
+	uid, err := postgres.Once(s.ctx, s.inbox, s.step, postgres.Pgx(tx), func() (string, error) {
+		return postgres.Push(s.ctx, postgres.Outbox{Tx: postgres.Pgx(tx)}, queen.DefineQueue[int](c.Queue), 1)
+	})
+	if err == nil && string(c.Value) == "true" {
+		err = tx.Commit(s.ctx)
+	}
+	return uid, err
 }
 
 func query(tx *sql.Tx, text string) (value any, err error) {

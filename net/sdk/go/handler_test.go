@@ -1,0 +1,55 @@
+package queen_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"queen"
+	"queen/queentest"
+)
+
+func TestAHandlerRunsOnARecorderWithoutABroker(t *testing.T) {
+	run := func(fact string, due time.Time) (queentest.Effects, error) {
+		recorder := queentest.NewRecorder(t, queen.Delivery{Group: "g", Partition: "ada"})
+		recorder.Seed("totals", "ada", 5)
+		recorder.Mark("paid")
+		step, total := recorder.Step, 0
+		must(step.Once(t.Context(), fact, time.Hour))
+		equal(t, must(step.Get(t.Context(), "totals", "ben", &total)), false)
+		step.Incr("totals", "ada", 2, queen.Forever)
+		must(step.Get(t.Context(), "totals", "ada", &total))
+		input.Stage(step, total)
+		output.Stage(step, "reminder", queen.DelayUntil(due))
+		return recorder.Finish(nil)
+	}
+	effects := must(run("new", time.Now().Add(48*time.Hour)))
+	equal(t, effects.Keys, map[string]raw{"queen-once/g/new": raw("true"), "totals/ada": raw("7")})
+	equal(t, effects.Messages[0], queentest.Staged{Queue: "input", Partition: "ada", Data: raw("7")})
+	equal(t, effects.Messages[1].Delay.Round(time.Hour), 48*time.Hour)
+	equal(t, must(run("new", time.Unix(1, 0))).Messages[1].Delay, 0)
+	equal(t, len(must(run("paid", time.Now())).Messages), 0)
+	effects, err := run("new", time.Time{})
+	contains(t, err, "DelayUntil is not set")
+	equal(t, len(effects.Messages)+len(effects.Keys), 0)
+}
+
+func TestMiddlewareRecognizesWrappedHandlerErrors(t *testing.T) {
+	final := fmt.Errorf("charge: %w", queen.NonRetryable(errors.New("stolen")))
+	later := fmt.Errorf("charge: %w", queen.RetryAfter(time.Minute, "busy"))
+	equal(t, []bool{queen.IsNonRetryable(final), queen.IsNonRetryable(later), queen.IsNonRetryable(nil)}, []bool{true, false, false})
+	equal(t, fmt.Sprint(queen.AsRetryAfter(later)), "1m0s true")
+	equal(t, fmt.Sprint(queen.AsRetryAfter(final)), "0s false")
+}
+
+func TestAnEmptyFilterCancelsNoJob(t *testing.T) {
+	client := scripted(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
+	for _, filter := range []queen.JobFilter{{}, {Status: queen.JobScheduled}} {
+		_, err := input.CancelJobs(t.Context(), client, filter)
+		contains(t, err, "CancelAllJobs")
+	}
+	_, err := input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
+	contains(t, err, "is empty")
+}

@@ -1,0 +1,83 @@
+package identity
+
+import "cmp"
+
+// A Claim has the keys of one inbox transaction. Those that do not apply are empty.
+type Claim struct {
+	Message   string // the message's id, or a business key
+	Work      string // the emitting step and the content
+	Place     string // the emitting step and the position, which is all that 0.10.0 recorded
+	PlaceMark string // says that the content of Place was recorded too
+	StepMark  string // says that output of the emitting step was applied, for a message outside an output set
+	Sets      []SetMarks
+	IsReplay  bool
+}
+
+// SetMarks say that output of a step was applied, and that this output was of one set.
+type SetMarks struct{ Step, Set string }
+
+// AddIdentity adds the keys of a lineage. toKey adds the consumer group and the transaction's name.
+func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) string) {
+	path := lineage.path
+	for i := 1; i < len(path); i += 2 {
+		step := lineage.Family + "#" + path[i-1]
+		c.Sets = append(c.Sets, SetMarks{toKey(step), toKey(step + "=" + path[i])})
+	}
+	step := lineage.Family + "#" + path[len(path)-1]
+	if lineage.occurrence != "" && len(c.Sets) > 0 {
+		step = lineage.Family + "#" + path[len(path)-3]
+	} else {
+		c.StepMark = toKey(step)
+	}
+	c.Work = toKey(step + "=" + Digest(content, cmp.Or(lineage.occurrence, "0")))
+	if lineage.Origin != "" {
+		c.Place, c.PlaceMark = toKey(lineage.Origin), toKey(lineage.Origin+"#")
+	}
+	if lineage.Origin == lineage.Family && len(c.Sets) > 0 {
+		c.PlaceMark = toKey(lineage.Origin + "#0")
+	}
+}
+
+// A Verdict says what the inbox does with a message.
+type Verdict int
+
+// The inbox applies New and Override, rejects Conflict, and skips the others.
+const (
+	New Verdict = iota
+	Redelivery
+	Repeat
+	Unverified
+	Conflict
+	Override
+)
+
+// Applies reports whether the transaction's function runs.
+func (v Verdict) Applies() bool { return v == New || v == Override }
+
+// Judge decides from the keys that existed before the transaction.
+func (c *Claim) Judge(stored func(key string) bool) Verdict {
+	conflict, hasKnownSet, hasChangedSet := Conflict, false, false
+	if c.IsReplay {
+		conflict = Override
+	}
+	for _, marks := range c.Sets {
+		if stored(marks.Step) {
+			hasKnownSet, hasChangedSet = true, hasChangedSet || !stored(marks.Set)
+		}
+	}
+	switch {
+	case stored(c.Message):
+		return Redelivery
+	case stored(c.Work):
+		return Repeat
+	case stored(c.StepMark) || hasChangedSet:
+		return conflict
+	case !stored(c.Place):
+		return New
+	case !stored(c.PlaceMark):
+		return Unverified
+	case hasKnownSet: // Within an unchanged set, another member may have had this position.
+		return New
+	}
+	return conflict
+}

@@ -1,0 +1,154 @@
+package identity
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxPathLength  = 9
+	maxTrailLength = 16
+	// The broker's default limits.
+	maxHeaders, maxHeaderBytes = 64, 8192
+)
+
+var (
+	counter      atomic.Uint32
+	counterStart = rand.Uint32()
+)
+
+// An Output is a message that a step emits.
+type Output struct {
+	Queue, Partition string
+	Payload          json.RawMessage
+	Headers          map[string]string
+	Delayed          bool
+
+	id          string
+	trail       []string
+	startsRound bool
+}
+
+// Outputs gives the messages of one step their identities.
+type Outputs struct {
+	stableKey, familyKey string
+	input                Lineage
+	byDestination        map[string][]Output
+}
+
+// NewOutputs takes the step's consumer group, its key, and the suffix of a dead-letter hook.
+func NewOutputs(input Lineage, group, key, suffix string) *Outputs {
+	stableKey, familyKey := key, key
+	if input.Origin != "" {
+		stableKey = group + ":" + input.Origin
+	}
+	if input.Family != "" {
+		if familyKey = group + ":" + input.Family; len(input.path) > 1 {
+			familyKey += ":set"
+		}
+	}
+	return &Outputs{stableKey + suffix, familyKey + suffix, input, map[string][]Output{}}
+}
+
+func identityAt(key, destination string, position int) string {
+	digits := hex.EncodeToString(hash(key, destination, strconv.Itoa(position)))
+	return digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
+}
+
+// Add returns a transaction id whose prefix is new each time, because a duplicate would roll back
+// a step after a seek.
+func (o *Outputs) Add(output Output) string {
+	output.trail, output.startsRound = o.input.trail, output.Delayed && output.Queue == o.input.queue
+	if output.Delayed && !output.startsRound && o.input.isStepOutput {
+		mark := shortDigest(output.Queue)
+		output.startsRound = slices.Contains(output.trail, mark) || len(output.trail) >= maxTrailLength
+		if !output.startsRound {
+			output.trail = append(slices.Clip(output.trail), mark)
+		}
+	}
+	key, destination := o.stableKey, output.Queue+"\x00"+output.Partition
+	if output.startsRound {
+		key = fmt.Sprint(rand.Uint64(), rand.Uint64())
+	}
+	nonce := fmt.Sprintf("%05x%04x", time.Now().Unix()&0xfffff, uint16(counterStart+counter.Add(1)))
+	output.id = nonce[:8] + "-" + nonce[8:] + identityAt(key, destination, len(o.byDestination[destination]))
+	o.byDestination[destination] = append(o.byDestination[destination], output)
+	return output.id
+}
+
+// Labels holds the new headers of messages, by transaction id.
+type Labels map[string]map[string]string
+
+// Finish labels each message whose id does not tell its whole lineage.
+func (o *Outputs) Finish() (Labels, error) {
+	labels := Labels{}
+	for destination, outputs := range o.byDestination {
+		if len(outputs) == 1 && o.familyKey == o.stableKey && len(outputs[0].trail) == 0 {
+			continue
+		}
+		var members []Output
+		for _, output := range outputs {
+			if !output.startsRound {
+				members = append(members, output)
+			} else if len(output.trail) > 0 {
+				labels.add([]Output{output}, "", []string{":"})
+			}
+		}
+		locations, err := locate(members, o.input.path)
+		if err != nil {
+			return nil, err
+		}
+		labels.add(members, identityAt(o.familyKey, destination, 0), locations)
+	}
+	return labels, nil
+}
+
+// locate returns the <path>:<occurrence> of each output. Equal sets get equal ones, in whatever order.
+func locate(outputs []Output, path []string) (locations []string, err error) {
+	if len(outputs) < 2 {
+		return []string{strings.Join(path, ".") + ":"}, nil
+	}
+	contents := make([]string, len(outputs))
+	for i, output := range outputs {
+		if contents[i], err = Content(output.Payload, output.Headers, ""); err != nil {
+			return nil, err
+		}
+	}
+	sorted := slices.Sorted(slices.Values(contents))
+	set := Digest(path[len(path)-1], strings.Join(sorted, ""))
+	distinct, counts := slices.Compact(sorted), map[string]int{}
+	for _, content := range contents {
+		rank, _ := slices.BinarySearch(distinct, content)
+		occurrence := strconv.Itoa(counts[content])
+		counts[content]++
+		own := append(slices.Clip(path), set, Digest(set, strconv.Itoa(rank), occurrence))
+		locations = append(locations, strings.Join(own[max(0, len(own)-maxPathLength):], ".")+":"+occurrence)
+	}
+	return locations, nil
+}
+
+// add labels all of the outputs, or none if one has no room for another header.
+func (l Labels) add(outputs []Output, family string, locations []string) {
+	added := Labels{}
+	for i, output := range outputs {
+		headers, size := map[string]string{}, 0
+		maps.Copy(headers, output.Headers)
+		headers[Header] = shortDigest(output.id) + ":" + family + ":" + locations[i] + ":" + strings.Join(output.trail, ".")
+		for name, value := range headers {
+			size += len(name) + len(value)
+		}
+		if len(headers) > maxHeaders || size > maxHeaderBytes {
+			return
+		}
+		added[output.id] = headers
+	}
+	maps.Copy(l, added)
+}

@@ -1,0 +1,67 @@
+"""Which rows stand for a message, and what follows from those that exist.
+
+Pure functions, by docs/design/identity.md.
+"""
+
+from collections.abc import Callable, Container
+from typing import Literal, NamedTuple, TypeAlias
+
+from ..worker.identity import Lineage, digest
+
+Verdict: TypeAlias = Literal["new", "redelivery", "repeat", "unverified", "conflict", "override"]
+
+
+class Claim(NamedTuple):
+    """The keys of one inbox transaction. Those that do not apply are empty."""
+
+    # The message's id, or a business key.
+    message: str
+    is_replay: bool = False
+    # The emitting step and the content.
+    work: str = ""
+    # The emitting step and the position, which is all that 0.10.0 recorded.
+    place: str = ""
+    # Says that the content of `place` was recorded too.
+    place_mark: str = ""
+    # Says that output of the emitting step was applied, for a message outside an output set.
+    step_mark: str = ""
+    # For each output set: output of its step was applied, and that output was of this set.
+    sets: tuple[tuple[str, str], ...] = ()
+
+
+def with_identity(
+    claim: Claim, lineage: Lineage, content: str, to_key: Callable[[str], str]
+) -> Claim:
+    """`to_key` adds the consumer group and the transaction's name."""
+    origin, family, path = lineage.origin, lineage.family, lineage.path
+    sets = tuple(
+        (to_key(f"{family}#{scope}"), to_key(f"{family}#{scope}={whole}"))
+        for scope, whole in zip(path[::2], path[1::2])
+    )
+    is_member = lineage.occurrence and sets
+    step = f"{family}#{path[-3 if is_member else -1]}"
+    return claim._replace(
+        work=to_key(f"{step}={digest(content, lineage.occurrence or '0')}"),
+        place=origin and to_key(origin),
+        place_mark=origin and to_key(f"{origin}#0" if origin == family and sets else f"{origin}#"),
+        step_mark="" if is_member else to_key(step),
+        sets=sets,
+    )
+
+
+def judge(claim: Claim, stored: Container[str]) -> Verdict:
+    """`stored` has the keys that existed before the transaction."""
+    if claim.message in stored:
+        return "redelivery"
+    if claim.work in stored:
+        return "repeat"
+    conflict: Verdict = "override" if claim.is_replay else "conflict"
+    known = [whole for step, whole in claim.sets if step in stored]
+    if claim.step_mark in stored or any(whole not in stored for whole in known):
+        return conflict
+    if claim.place not in stored:
+        return "new"
+    if claim.place_mark not in stored:
+        return "unverified"
+    # Within an unchanged set, another member may have had this position.
+    return "new" if known else conflict

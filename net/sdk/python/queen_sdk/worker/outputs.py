@@ -1,0 +1,112 @@
+"""Gives the messages of one step their identities. All SDKs follow docs/design/identity.md."""
+
+import itertools
+import secrets
+import time
+from collections import Counter
+from collections.abc import Callable
+from typing import NamedTuple
+
+from .. import codec
+from ..tracing import fits_limits
+from .identity import LINEAGE_HEADER, Lineage, content_digest, digest, sha256, short_digest
+
+_MAX_PATH_LENGTH = 9
+_MAX_TRAIL_LENGTH = 16
+
+_counter = itertools.count(secrets.randbits(16))
+
+
+class _Output(NamedTuple):
+    id: str
+    payload: bytes
+    headers: dict[str, str]
+    trail: tuple[str, ...]
+    starts_round: bool
+    replace_headers: Callable[[dict[str, str]], None]
+
+
+def _identity_at(key: str, destination: tuple[str, str], position: int) -> str:
+    digits = sha256(key, *destination, str(position)).hex()
+    return f"{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"
+
+
+def _to_id(identity: str) -> str:
+    """The prefix is new each time, because a duplicate would roll back a step after a seek."""
+    nonce = f"{time.time_ns() // 10**9 % 0x100000:05x}{next(_counter) % 0x10000:04x}"
+    return f"{nonce[:8]}-{nonce[8]}{identity}"
+
+
+def _locate(outputs: list[_Output], path: tuple[str, ...]) -> list[str]:
+    """The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order."""
+    if len(outputs) < 2:
+        return [".".join(path) + ":"]
+    contents = [content_digest(codec.decode(each.payload), each.headers) for each in outputs]
+    whole = digest(path[-1], "".join(sorted(contents)))
+    ranks = {content: rank for rank, content in enumerate(sorted(set(contents)))}
+    counts: Counter[str] = Counter()
+    locations = []
+    for content in contents:
+        scope = digest(whole, str(ranks[content]), str(counts[content]))
+        locations.append(f"{'.'.join((*path, whole, scope)[-_MAX_PATH_LENGTH:])}:{counts[content]}")
+        counts[content] += 1
+    return locations
+
+
+def _label(outputs: list[_Output], family: str, locations: list[str]) -> None:
+    """Labels all of the outputs, or none if one has no room for another header."""
+    labelled = [
+        each.headers
+        | {LINEAGE_HEADER: f"{short_digest(each.id)}:{family}:{location}:{'.'.join(each.trail)}"}
+        for each, location in zip(outputs, locations)
+    ]
+    if all(map(fits_limits, labelled)):
+        for output, headers in zip(outputs, labelled):
+            output.replace_headers(headers)
+
+
+class Outputs:
+    """The messages of one step. Not thread-safe."""
+
+    def __init__(self, stable_key: str, family_key: str, queue: str, lineage: Lineage) -> None:
+        """`queue` and `lineage` are those of the step's input."""
+        self._stable_key = stable_key
+        self._family_key = family_key
+        self._input_queue = queue
+        self._input = lineage
+        self._by_destination: dict[tuple[str, str], list[_Output]] = {}
+
+    def add(
+        self,
+        fields: codec.JsonObject,
+        payload: bytes,
+        is_delayed: bool,
+        replace_headers: Callable[[dict[str, str]], None],
+    ) -> str:
+        """Returns the message's transaction id. `finish` may call `replace_headers`."""
+        # This also rejects headers that cannot be sent, while the handler can see it.
+        headers = codec.decode(codec.encode(fields["headers"])) if "headers" in fields else {}
+        queue, trail = fields["queue"], self._input.trail
+        starts_round = is_delayed and queue == self._input_queue
+        if is_delayed and not starts_round and self._input.is_step_output:
+            mark = short_digest(queue)
+            starts_round = mark in trail or len(trail) >= _MAX_TRAIL_LENGTH
+            trail = trail if starts_round else (*trail, mark)
+        destination = queue, fields["partition"]
+        outputs = self._by_destination.setdefault(destination, [])
+        key = secrets.token_hex() if starts_round else self._stable_key
+        output_id = _to_id(_identity_at(key, destination, len(outputs)))
+        outputs.append(_Output(output_id, payload, headers, trail, starts_round, replace_headers))
+        return output_id
+
+    def finish(self) -> None:
+        """Adds a header to each message whose id does not tell its whole lineage."""
+        for destination, outputs in self._by_destination.items():
+            if len(outputs) == 1 and self._family_key == self._stable_key and not outputs[0].trail:
+                continue
+            for output in outputs:
+                if output.starts_round and output.trail:
+                    _label([output], "", [":"])
+            members = [each for each in outputs if not each.starts_round]
+            family = _identity_at(self._family_key, destination, 0)
+            _label(members, family, _locate(members, self._input.path))

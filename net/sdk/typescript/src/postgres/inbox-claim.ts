@@ -1,0 +1,56 @@
+// Which rows stand for a message, and what follows from those that exist. Pure functions, by
+// docs/design/identity.md.
+import { digest, type Lineage } from '../worker/identity.js'
+
+/** The keys of one inbox transaction. */
+export interface Claim {
+  /** The message's id, or a business key. */
+  message: string
+  /** The emitting step and the content. */
+  work?: string
+  /** The emitting step and the position, which is all that 0.10.0 recorded. */
+  place?: string
+  /** Says that the content of `place` was recorded too. */
+  placeMark?: string
+  /** Says that output of the emitting step was applied, for a message outside an output set. */
+  stepMark?: string
+  /** For each output set: output of its step was applied, and that output was of this set. */
+  sets: [step: string, set: string][]
+  isReplay: boolean
+}
+
+export type Verdict = 'new' | 'redelivery' | 'repeat' | 'unverified' | 'conflict' | 'override'
+
+/** `toKey` adds the consumer group and the transaction's name. */
+export function identityKeys(
+  { origin, family, path, occurrence }: Lineage,
+  content: string,
+  toKey: (text: string) => string,
+): Omit<Claim, 'message' | 'isReplay'> {
+  const sets: Claim['sets'] = []
+  for (let index = 1; index < path.length; index += 2) {
+    const step = `${family}#${path[index - 1]}`
+    sets.push([toKey(step), toKey(`${step}=${path[index]}`)])
+  }
+  const isMember = occurrence !== undefined && sets.length > 0
+  const step = `${family}#${path.at(isMember ? -3 : -1)}`
+  return {
+    work: toKey(`${step}=${digest(content, occurrence ?? 0)}`),
+    place: origin && toKey(origin),
+    placeMark: origin && toKey(origin === family && sets.length > 0 ? `${origin}#0` : `${origin}#`),
+    stepMark: isMember ? undefined : toKey(step),
+    sets,
+  }
+}
+
+export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
+  if (stored.has(claim.message)) return 'redelivery'
+  if (stored.has(claim.work)) return 'repeat'
+  const conflict = claim.isReplay ? 'override' : 'conflict'
+  const known = claim.sets.filter(([step]) => stored.has(step))
+  if (stored.has(claim.stepMark) || known.some(([, set]) => !stored.has(set))) return conflict
+  if (!stored.has(claim.place)) return 'new'
+  if (!stored.has(claim.placeMark)) return 'unverified'
+  // Within an unchanged set, another member may have had this position.
+  return known.length > 0 ? 'new' : conflict
+}

@@ -1,0 +1,120 @@
+// Gives the messages of one step their identities. All SDKs follow docs/design/identity.md.
+import { randomInt, randomUUID } from 'node:crypto'
+import type { Headers } from '../client/message.js'
+import { decode } from '../support/json.js'
+import { fitsLimits } from '../tracing.js'
+import {
+  contentDigest,
+  digest,
+  type Lineage,
+  lineageHeader,
+  sha256,
+  shortDigest,
+} from './identity.js'
+
+const maxPathLength = 9
+const maxTrailLength = 16
+
+/** `toString(16)` would call into the runtime. */
+const hex = (value: number, digits: number): string =>
+  digits === 0 ? '' : hex(value >> 4, digits - 1) + '0123456789abcdef'.charAt(value & 15)
+let counter = randomInt(0x10000)
+
+function identityAt(key: string, destination: string, position: number): string {
+  const digits = sha256(`${key}\0${destination}\0${position}`, 'hex')
+  return `${digits.slice(0, 3)}-8${digits.slice(3, 6)}-b5e${digits.charAt(6)}-${digits.slice(7, 19)}`
+}
+
+/** The prefix is new each time, because a duplicate would roll back a step after a seek. */
+function toId(identity: string): string {
+  counter = (counter + 1) % 0x10000
+  const nonce = hex(Math.floor(Date.now() / 1000) % 0x100000, 5) + hex(counter >> 4, 3)
+  return `${nonce}-${hex(counter & 15, 1)}${identity}`
+}
+
+export interface Address {
+  queue: string
+  partition: string
+  headers: Headers | undefined
+}
+
+interface Output {
+  id: string
+  json: string
+  headers: Headers | undefined
+  trail: readonly string[]
+  startsRound: boolean
+  replaceHeaders: (headers: Headers) => void
+}
+
+/** The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order. */
+function locate(outputs: Output[], path: readonly string[]): string[] {
+  if (outputs.length < 2) return [`${path.join('.')}:`]
+  const contents = outputs.map(({ json, headers }) => contentDigest(decode(json, true), headers))
+  const sorted = [...contents].sort()
+  const set = digest(path.at(-1)!, sorted.join(''))
+  const ranks = new Map([...new Set(sorted)].map((content, rank) => [content, rank]))
+  const counts = new Map<string, number>()
+  return contents.map((content) => {
+    const occurrence = counts.get(content) ?? 0
+    counts.set(content, occurrence + 1)
+    const scope = digest(set, ranks.get(content)!, occurrence)
+    return `${[...path, set, scope].slice(-maxPathLength).join('.')}:${occurrence}`
+  })
+}
+
+/** Labels all of the outputs, or none if one has no room for another header. */
+function label(outputs: Output[], family: string, locations: string[]): void {
+  const labelled = outputs.map(({ id, headers, trail }, index) => ({
+    ...headers,
+    [lineageHeader]: `${shortDigest(id)}:${family}:${locations[index]!}:${trail.join('.')}`,
+  }))
+  if (labelled.every(fitsLimits))
+    outputs.forEach((output, index) => output.replaceHeaders(labelled[index]!))
+}
+
+export class Outputs {
+  readonly #byDestination = new Map<string, Output[]>()
+
+  constructor(
+    private readonly stableKey: string,
+    private readonly familyKey: string,
+    private readonly inputQueue: string,
+    private readonly input: Lineage,
+  ) {}
+
+  /** Returns the message's `transactionId`. `finish` may call `replaceHeaders`. */
+  add(
+    { queue, partition, headers }: Address,
+    json: string,
+    isDelayed: boolean,
+    replaceHeaders: Output['replaceHeaders'],
+  ): string {
+    let { trail } = this.input
+    let startsRound = isDelayed && queue === this.inputQueue
+    if (isDelayed && !startsRound && this.input.isStepOutput) {
+      const mark = shortDigest(queue)
+      startsRound = trail.includes(mark) || trail.length >= maxTrailLength
+      if (!startsRound) trail = [...trail, mark]
+    }
+    const destination = `${queue}\0${partition}`
+    const outputs = this.#byDestination.get(destination) ?? []
+    this.#byDestination.set(destination, outputs)
+    const key = startsRound ? randomUUID() : this.stableKey
+    const id = toId(identityAt(key, destination, outputs.length))
+    outputs.push({ id, json, headers, trail, startsRound, replaceHeaders })
+    return id
+  }
+
+  /** Adds a header to each message whose id does not tell its whole lineage. */
+  finish(): void {
+    for (const [destination, outputs] of this.#byDestination) {
+      const isPlain = outputs.length === 1 && this.familyKey === this.stableKey
+      if (isPlain && outputs[0]!.trail.length === 0) continue
+      for (const output of outputs)
+        if (output.startsRound && output.trail.length > 0) label([output], '', [':'])
+      const members = outputs.filter((output) => !output.startsRound)
+      label(members, identityAt(this.familyKey, destination, 0), locate(members, this.input.path))
+    }
+  }
+}

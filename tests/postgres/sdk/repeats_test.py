@@ -1,0 +1,161 @@
+"""What the inbox does with the output of a step that runs again, in every SDK.
+
+A seek repeats the step as a restore does: its messages get new ids.
+"""
+
+import itertools
+from base64 import urlsafe_b64encode
+from collections import Counter
+from hashlib import sha256
+from random import Random
+
+import pytest
+from harness.driver import Throw
+from harness.waiting import FULL_SIZE, eventually
+
+
+class Pipeline:
+    """A step emits lines, `hops` steps forward each, and the last one books it."""
+
+    def __init__(self, app, broker, database, queue, hops):
+        self.broker, self.database, self.cases = broker, database, itertools.count()
+        self.queues = [f"{queue}.{index}" for index in range(hops + 2)]
+        app.worker(self.queues[0], self.emit)
+        for source, target in itertools.pairwise(self.queues[1:]):
+            app.worker(source, lambda step, target=target: step.push(target, step.data))
+        app.worker(self.queues[-1], self.book)
+
+    def emit(self, step):
+        for line in self.lines:
+            step.push(self.queues[1], {"line": line})
+
+    def book(self, step):
+        line = step.data["line"]
+        if next(self.deliveries) < self.limit:
+            insert = f"INSERT INTO ledger VALUES ('{step.partition}', '{line}') RETURNING line"
+            assert step.inbox(lambda sql: sql.query(insert)) in (line, "from 0.10.0")
+
+    def start(self, lines, booked):
+        """Only the first `booked` lines reach the inbox, as if the broker were lost then."""
+        self.lines, self.limit, self.deliveries = lines, booked, itertools.count()
+        self.partition = f"p{next(self.cases)}"
+        self.broker.push(self.queues[0], [1], self.partition)
+        self.settle(len(lines))
+
+    def repeat(self, lines):
+        self.lines, self.limit = lines, float("inf")
+        expected = len(self.records()) + len(lines)
+        path = f"consumer-groups/g/queues/{self.queues[0]}/partitions/{self.partition}/seek"
+        self.broker.api(path, {"offset": 0})
+        self.settle(expected)
+
+    def records(self):
+        return self.broker.records(self.queues[-1], self.partition)
+
+    def settle(self, count):
+        eventually(lambda: len(self.records()) == count)
+        path = f"resources/queues/{self.queues[-1]}/depth"
+        eventually(lambda: self.broker.request("GET", path + "?group=g")[1].get("pending") == 0)
+
+    def outcome(self):
+        """The booked lines and the dead letters, each sorted."""
+        rows = self.database.execute("SELECT line FROM ledger WHERE account = %s", self.partition)
+        letters = self.broker.dead_letters(self.queues[-1])
+        assert all("inbox conflict" in each["errorMessage"] for each in letters)
+        dead = [each["data"]["line"] for each in letters if each["partition"] == self.partition]
+        return "".join(sorted(line for line, in rows)), "".join(sorted(dead))
+
+
+@pytest.fixture(autouse=True)
+def ledger(database):
+    database.execute("CREATE TABLE ledger (account text, line text); GRANT ALL ON ledger TO app")
+
+
+def test_a_repeat_is_skipped_applied_or_dead_lettered_by_its_content(app, broker, database, queue):
+    pipeline = Pipeline(app, broker, database, queue, hops=0)
+    for first, booked, second, expected in [
+        ("a", 1, "a", ("a", "")),
+        ("a", 1, "b", ("a", "b")),
+        ("ab", 0, "cd", ("cd", "")),
+        ("abcd", 2, "dcba", ("abcd", "")),
+        ("aab", 1, "baa", ("aab", "")),
+        ("ab", 2, "b", ("ab", "")),
+        ("a", 1, "ba", ("a", "b")),
+        ("ab", 2, "ca", ("ab", "c")),
+    ]:
+        pipeline.start(first, booked)
+        pipeline.repeat(second)
+        assert pipeline.outcome() == expected, (first, booked, second)
+    assert app.send("skipped") == 7
+
+
+def test_a_replay_applies_its_own_conflict_once_and_no_other(app, broker, database, queue):
+    pipeline = Pipeline(app, broker, database, queue, hops=0)
+    pipeline.start("ab", 1)
+    pipeline.repeat("BA")
+    assert pipeline.outcome() == ("a", "AB")
+    broker.api("dlq/replay", {"queue": pipeline.queues[-1], "limit": 1})
+    pipeline.settle(5)
+    assert pipeline.outcome() == ("Ba", "A")
+    pipeline.repeat("AB")
+    assert pipeline.outcome() == ("Ba", "AA")
+
+
+@pytest.mark.parametrize("hops", [0, 2])
+def test_each_line_is_booked_once_or_is_a_dead_letter(app, broker, database, queue, hops):
+    """A capital letter is the same line with another timestamp."""
+    pipeline = Pipeline(app, broker, database, queue, hops)
+    for seed in range(100 if FULL_SIZE else 5):
+        random = Random(seed)
+        lines = random.choices("abcd", k=random.randint(1, 5))
+        pipeline.start(lines, random.randint(0, len(lines)))
+        stamped = random.choice(["", "", "a", "abcd"])
+        repeated = [line.upper() if line in stamped else line for line in lines]
+        pipeline.repeat(random.sample(repeated, len(lines)))
+        booked, dead = (Counter(each.lower()) for each in pipeline.outcome())
+        assert booked <= Counter(lines) <= booked + dead, seed
+        assert stamped or not dead, seed
+
+
+@pytest.mark.parametrize("lines, hops", [("a", 0), ("abc", 0), ("abc", 1)])
+def test_rows_without_content_still_count(app, broker, database, queue, lines, hops):
+    pipeline = Pipeline(app, broker, database, queue, hops)
+    pipeline.start(lines, 0)
+    for record in pipeline.records()[:2]:
+        place = "\0".join([pipeline.queues[-1], pipeline.partition, record["transactionId"][10:]])
+        origin = urlsafe_b64encode(sha256(place.encode()).digest())[:19].decode()
+        database.execute("INSERT INTO queen.inbox VALUES (%s, '\"from 0.10.0\"')", f"g:{origin}/")
+    for _ in range(2):
+        pipeline.repeat(lines)
+        assert pipeline.outcome() == (lines[2:], "")
+
+
+def book_payload(step):
+    insert = f"INSERT INTO ledger VALUES ('p', '{step.data}') RETURNING line"
+    return step.inbox(lambda sql: sql.query(insert))
+
+
+def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(
+    app, broker, database, queue, out
+):
+    broker.configure(queue, dedupWindowSeconds=0)
+    for name in ["daily@2027-01-01T09:00:00.000000Z", "order-7"] * 2:
+        broker.push(queue, [name[:5]], transactionId=name)
+    app.worker(queue, lambda step: step.push(out, book_payload(step)))
+    app.worker(out, lambda step: step.push(f"{out}.done", book_payload(step)))
+    eventually(lambda: len(broker.payloads(f"{out}.done")) == 4)
+    assert Counter(database.execute("SELECT line FROM ledger")) == {("daily",): 2, ("order",): 4}
+
+
+def test_each_failure_of_a_replayed_message_is_a_new_event(app, broker, database, queue, out):
+    def fail(step):
+        raise Throw("declined")
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, fail, on_dead_letter=lambda step: step.push(out, book_payload(step)))
+    app.worker(out, book_payload)
+    for failures in 1, 2, 3:
+        eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2 * failures)
+        if failures < 3:
+            broker.api("dlq/replay", {"queue": queue})
