@@ -129,7 +129,7 @@ def test_named_messages_carry_their_identity_in_a_header(work, broker, queue):
     broker.configure(out, dedupWindowSeconds=0)
     items = [{"queue": out, "payload": 1, "transactionId": n, "headers": {"a": n}} for n in "xy"]
     with Endpoint(lambda request: (200, {"push": items}, {})) as endpoint:
-        broker.push(queue, [1])
+        broker.push(queue, [1], "p")
         command = work(endpoint.url, "--steps")
         for runs in 1, 2:
             if runs == 2:

@@ -194,3 +194,19 @@ def test_the_relay_takes_no_predicate_lock_behind_pgbouncer(outbox, database, pg
         outbox.start(url=database.as_app().through(pgbouncer).url)
         assert outbox.drained() == [1]
         assert database.execute("SELECT 1 FROM pg_locks WHERE mode = 'SIReadLock'") == []
+
+
+def test_a_named_row_that_reappears_has_the_same_message_id(outbox, database):
+    """An inbox then skips it, but applies a later row with that name."""
+    outbox.push(["first"], transaction_id="t")
+    delayed = "SELECT queen.enqueue(%s, '\"delayed\"', transaction_id => 'd', delay => '0s')"
+    database.execute(delayed, outbox.name)
+    columns = "uid, queue, payload, headers, transaction_id, created_at"
+    database.execute(f"CREATE TABLE standby AS SELECT {columns} FROM queen.outbox")
+    outbox.start()
+    eventually(lambda: len(outbox.published()) == 2)
+    database.execute(f"INSERT INTO queen.outbox ({columns}) TABLE standby")
+    outbox.push(["first"], transaction_id="t")
+    eventually(lambda: len(outbox.published()) == 5)
+    messages = [outbox.broker.pop(outbox.name, batch=1, autoAck="true")[0] for _ in range(5)]
+    assert sorted({each["id"]: each["transactionId"] for each in messages}.values()) == list("dtt")
