@@ -166,6 +166,8 @@ def replay_all(context, step):
 def purge_dead_letters(context, step):
     queue = existing(context.state, step["queue"])
     letters = selected(queue, step)
-    path = f"/dlq?queue={queue.name}&consumerGroup={step.get('group', '')}"
+    path = f"/dlq?queue={queue.name}"
+    if "group" in step:
+        path += f"&consumerGroup={step['group']}"
     expect("purge", {"deleted": len(letters)}, context.call("DELETE", path))
     queue.dead_letters = [each for each in queue.dead_letters if each not in letters]
