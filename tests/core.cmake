@@ -48,7 +48,7 @@ queen_core(go_units ${go} units AFTER go_build)
 queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver>
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
-queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py client decisions)
+queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py turn_table client decisions)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)

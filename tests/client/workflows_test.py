@@ -171,6 +171,37 @@ def test_all_selects_by_error_after_a_preview_and_a_confirmation(ctl, read, brok
     assert woken() == ["blocked", "declined"]
 
 
+def test_a_retry_keeps_older_workers_away_from_a_record_of_format_3(ctl, broker, name):
+    put_indexed(broker, name, RUN, {**RECORDS["failed"], "format": 3})
+    ctl("workflow", "retry", name, RUN)
+    assert broker.value(f"wf.{name}", RUN)["format"] == 3
+
+
+def test_a_dismissed_run_is_not_listed_as_failed_but_can_be_retried(ctl, read, broker, name):
+    for run_id in RUN, "other":
+        put_indexed(broker, name, run_id, RECORDS["failed"])
+    ctl("workflow", "dismiss", name, RUN)
+    assert column(read("workflow", "runs", name, "--status", "failed"), "id") == ["other"]
+    ctl("workflow", "dismiss", name, "--all", "--error", "declined", "--yes")
+    assert broker.value(f"wf.{name}.index", "failed/other") is None
+    ctl("workflow", "retry", name, RUN)
+    ctl("workflow", "dismiss", name, RUN, code=4)
+
+
+@pytest.mark.parametrize("scope", ["run", "workflow", "everything"])
+def test_accept_keys_signals_only_the_runs_that_wait_for_it(ctl, broker, name, scope):
+    error = {"code": "ambiguous_key", "message": "the broker was restored"}
+    put_indexed(broker, name, RUN, {**RECORDS["blocked"], "error": error})
+    put_indexed(broker, name, "other", RECORDS["blocked"])
+    for incomplete in [], [name], [name, "--all"], ["", "--all", "--yes"]:
+        ctl("workflow", "accept-keys", *incomplete, code=1)
+    arguments = {"run": [name, RUN], "workflow": [name, "--all"], "everything": ["--all"]}
+    ctl("workflow", "accept-keys", *arguments[scope], "--yes")
+    assert broker.payloads(f"wf.{name}", RUN) == [{"type": "signal", "name": "queen:accept-keys"}]
+    assert broker.payloads(f"wf.{name}", "other") == []
+    assert bool(broker.value(f"wf.{name}.probe", "accepted")) == (scope != "run")
+
+
 def test_again_replaces_only_a_run_that_has_ended(ctl, broker, name):
     put_indexed(broker, name, RUN, RECORDS["failed"])
     for code in 0, 4:
@@ -213,7 +244,7 @@ def test_resume_replays_only_the_dead_letters_of_its_run(ctl, read, broker, name
 def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name, tmp_path):
     (large := tmp_path / "large.json").write_text(json.dumps("x" * (2 << 20)))
     put(broker, f"wf.{name}", "done", RECORDS["completed"])
-    put(broker, f"wf.{name}", "newer", {**RECORDS["waiting"], "format": 3})
+    put(broker, f"wf.{name}", "newer", {**RECORDS["waiting"], "format": 4})
     for arguments, code, text in [
         (["start", "Order", RUN], 1, "invalid workflow name"),
         (["start", "typo", RUN], 1, "unknown workflow"),

@@ -287,7 +287,7 @@ test("the timeline links to those before the last ten restarts", async () => {
 });
 
 test("a record of another format is reported, and offers no action", async () => {
-  await putKey("wf.order/newer", { format: 3 });
+  await putKey("wf.order/newer", { format: 4 });
   await navigate(page, "#/run?workflow=order&name=newer");
   await see("not a run record of format 1");
   assert.equal(await page.locator(".page-header button").count(), 0);

@@ -34,7 +34,7 @@ select_runs(command_context& ctx, workflow_client& workflow, repair_kind kind) {
       runs.emplace(id, message);
     return !is_full;
   };
-  workflow.each_index_key(kind == repair_kind::retry ? "failed/" : "blocked/",
+  workflow.each_index_key(kind == repair_kind::resume ? "blocked/" : "failed/",
                           [&](const std::string& id, const json_value& row) {
                             return consider(
                               id, client::text_at(row, "error.code"),
@@ -58,6 +58,10 @@ std::string repair_one(workflow_client& workflow, const std::string& id,
     const auto obstacle = workflow.retry(id);
     return obstacle.empty() ? "retry requested" : "skipped: " + obstacle;
   }
+  if (kind == repair_kind::dismiss) {
+    workflow.dismiss(id);
+    return "dismissed";
+  }
   workflow.replay_dead_letters(id);
   workflow.wake(id, workflow.record(id));
   return "resume requested";
@@ -74,9 +78,12 @@ int repair_all(command_context& ctx, workflow_client& workflow,
     return ctx.nothing_to_do("no run matches");
   const bool is_dry_run = ctx.args.enabled("dry-run");
   if (!is_dry_run)
-    ctx.confirm(fmt::format(
-      "this {} {} of {}.", kind == repair_kind::retry ? "retries" : "resumes",
-      pluralize(std::to_string(runs.size()), "run"), workflow.name()));
+    ctx.confirm(fmt::format("this {} {} of {}.",
+                            kind == repair_kind::retry    ? "retries"
+                            : kind == repair_kind::resume ? "resumes"
+                                                          : "dismisses",
+                            pluralize(std::to_string(runs.size()), "run"),
+                            workflow.name()));
   json rows{rapidjson::kArrayType};
   auto& allocator = rows.GetAllocator();
   for (const auto& [id, error] : runs) {

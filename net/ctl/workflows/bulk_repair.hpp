@@ -1,4 +1,4 @@
-// `workflow retry --all` and `workflow resume --all`.
+// `workflow retry`, `resume` and `dismiss` with `--all`.
 
 #pragma once
 
@@ -6,10 +6,10 @@
 
 namespace queen::ctl {
 
-enum class repair_kind : uint8_t { retry, resume };
+enum class repair_kind : uint8_t { retry, resume, dismiss };
 
-/// Retries the failed runs, or resumes the blocked and stalled ones, that the
-/// flags select. Returns the exit code.
+/// Retries or dismisses the failed runs, or resumes the blocked and stalled
+/// ones, that the flags select. Returns the exit code.
 int repair_all(command_context& ctx, workflow_client& workflow,
                repair_kind kind);
 

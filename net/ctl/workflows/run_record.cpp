@@ -29,6 +29,8 @@ std::string_view wait_reason(std::string_view operation,
                              const json_value& state) {
   if (client::find(state, "task"))
     return "function";
+  if (client::text_at(state, "key") == "awaited")
+    return "consent";
   if (operation.starts_with("run:"))
     return client::find(state, "until") ? "retry" : "worker";
   if (operation.starts_with("receive:"))
@@ -67,7 +69,7 @@ std::string workflow_of(std::string_view resource) {
 }
 
 bool is_known_format(std::string_view format) {
-  return format == "1" || format == "2";
+  return format == "1" || format == "2" || format == "3";
 }
 
 bool has_ended(const json_value& record) {

@@ -64,7 +64,7 @@ json workflow_client::record(const std::string& id) {
   if (!value.IsNull() && !is_known_format(client::text_at(value, "format")))
     throw command_error{
       exit_code::failure,
-      fmt::format("key \"{}\" in {} is not a run record of format 1 or 2; a "
+      fmt::format("key \"{}\" in {} is not a run record of format 1 to 3; a "
                   "newer SDK needs a newer queenctl",
                   id, queue_)};
   return value;
@@ -296,7 +296,8 @@ std::string workflow_client::retry(const std::string& id) {
       return "its record needs a newer queenctl";
     if (auto obstacle = retry_obstacle(stored); !obstacle.empty())
       return obstacle;
-    client::set(stored, "format", json_value{2}, row.GetAllocator());
+    if (client::number_at(stored, "format") < 2)
+      client::set(stored, "format", json_value{2}, row.GetAllocator());
     client::set(stored, "status", "queued", row.GetAllocator());
     for (const char* field : {"error", "endedAt"})
       client::set(stored, field, json_value{}, row.GetAllocator());
@@ -339,6 +340,32 @@ void workflow_client::stop(const std::string& id, std::string_view type) {
                        R"("value":"{}","forever":true}})",
                        type == "cancel" ? "putIfAbsent" : "put", queue_,
                        client::quoted(id), type));
+}
+
+void workflow_client::dismiss(const std::string& id) {
+  ctx_.post("/api/v1/kv", fmt::format(R"({{"operations":[{}]}})",
+                                      delete_key("index", "failed/" + id)));
+}
+
+void workflow_client::accept_keys(const std::string& id) {
+  push(id, R"({"type":"signal","name":"queen:accept-keys"})");
+}
+
+int64_t workflow_client::accept_all_keys() {
+  // Workers compare the time of this write with that of the restore.
+  ctx_.post("/api/v1/kv",
+            fmt::format(R"({{"operations":[{{"op":"put","ns":"{}.probe",)"
+                        R"("key":"accepted","value":true,"forever":true}}]}})",
+                        queue_));
+  int64_t waiting = 0;
+  each_index_key("blocked/", [&](const std::string& id, const json_value& row) {
+    if (client::text_at(row, "error.code") == "ambiguous_key") {
+      accept_keys(id);
+      ++waiting;
+    }
+    return true;
+  });
+  return waiting;
 }
 
 json workflow_client::replay_dead_letters(const std::string& id) {

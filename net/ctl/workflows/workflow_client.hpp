@@ -55,6 +55,12 @@ public:
   /// Makes a worker restore the run's timers and retry it. Returns false if the
   /// run has not started or has ended.
   bool wake(const std::string& id, const json_value& record);
+  /// Removes a failed run from the index, and so from alerts and bulk retries.
+  void dismiss(const std::string& id);
+  /// Lets the run use `step.key` after the latest restore.
+  void accept_keys(const std::string& id);
+  /// The same for every run. Returns how many were waiting for that.
+  int64_t accept_all_keys();
   /// The response of the bulk replay.
   json replay_dead_letters(const std::string& id);
 

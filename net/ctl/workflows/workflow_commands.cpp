@@ -19,7 +19,7 @@ namespace {
 constexpr size_t signal_name_bytes_max = 100;
 constexpr size_t value_bytes_max = 2 << 20;
 /// A worker may start functions for this long after a termination commits,
-/// unless a turn has ended the run.
+/// unless a turn has ended the run and it has no children.
 constexpr milliseconds start_window{1000};
 
 workflow_client selected_workflow(command_context& ctx) {
@@ -28,9 +28,12 @@ workflow_client selected_workflow(command_context& ctx) {
 
 void await_termination(workflow_client& workflow, const std::string& id) {
   const auto deadline = std::chrono::steady_clock::now() + start_window;
-  while (std::chrono::steady_clock::now() < deadline &&
-         !has_ended(workflow.record(id)))
+  while (std::chrono::steady_clock::now() < deadline) {
+    const auto record = workflow.record(id);
+    if (has_ended(record) && !client::flag_at(record, "hasChildren"))
+      return;
     std::this_thread::sleep_for(milliseconds{25});
+  }
 }
 
 std::string selected_run(const command_context& ctx) {
@@ -117,13 +120,20 @@ json_value count_runs(workflow_client workflow,
   return row;
 }
 
-int list_workflows(command_context& ctx) {
+std::vector<std::string> workflow_names(command_context& ctx) {
   const auto response = ctx.get("/api/v1/resources/queues?q=wf.");
-  json rows{rapidjson::kArrayType};
+  std::vector<std::string> names;
   for (const auto& queue : client::list_at(response.body, "queues").GetArray())
     if (auto name = workflow_of(client::text_at(queue, "name")); !name.empty())
-      rows.PushBack(count_runs({ctx, name}, rows.GetAllocator()),
-                    rows.GetAllocator());
+      names.push_back(std::move(name));
+  return names;
+}
+
+int list_workflows(command_context& ctx) {
+  json rows{rapidjson::kArrayType};
+  for (const auto& name : workflow_names(ctx))
+    rows.PushBack(count_runs({ctx, name}, rows.GetAllocator()),
+                  rows.GetAllocator());
   ctx.out.list(rows, {{"WORKFLOW", "name"},
                       {"OPEN", "open", column::number},
                       {"BLOCKED", "blocked", column::number},
@@ -242,7 +252,12 @@ void print_run(output& out, const json_value& run) {
                  {"MESSAGE", "data", column::data},
                  {"ERROR", "errorMessage", column::prose}});
   const bool is_retryable = client::flag_at(run, "retryable");
-  if (client::flag_at(run, "stalled") || blocked || is_retryable)
+  if (client::text_at(run, "error.code") == "ambiguous_key")
+    out.note(
+      "check its calls in the other system, then run: " +
+      command_line({"workflow", "accept-keys", client::text_at(run, "workflow"),
+                    client::text_at(run, "id")}));
+  else if (client::flag_at(run, "stalled") || blocked || is_retryable)
     out.note("fix the cause, then run: " +
              command_line({"workflow", is_retryable ? "retry" : "resume",
                            client::text_at(run, "workflow"),
@@ -390,8 +405,10 @@ int stop_run(command_context& ctx) {
   const auto record = workflow.record(id);
   if (record.IsNull() || client::text_at(record, "status") == "unstarted")
     throw run_not_found(ctx);
-  // Stopping a failed run prevents its retry.
-  if (has_ended(record) && !retry_obstacle(record).empty())
+  // Stopping a failed run prevents its retry, and children can outlive a run.
+  const bool stops_children =
+    type == "terminate" && client::flag_at(record, "hasChildren");
+  if (has_ended(record) && !stops_children && !retry_obstacle(record).empty())
     return report_ended(ctx, record);
   if (type == "terminate")
     ctx.confirm(fmt::format("this ends run \"{}\" of {} without compensation.",
@@ -449,6 +466,63 @@ int resume_run(command_context& ctx) {
   if (client::number_at(replay, "remaining") > 0)
     ctx.out.warn("some dead letters remain; run the command again");
   return report_request(ctx, "resume requested");
+}
+
+int dismiss_run(command_context& ctx) {
+  auto workflow = selected_workflow(ctx);
+  if (selects_all_runs(ctx))
+    return repair_all(ctx, workflow, repair_kind::dismiss);
+  const auto id = selected_run(ctx);
+  const auto record = workflow.record(id);
+  if (record.IsNull())
+    throw run_not_found(ctx);
+  if (const auto status = client::text_at(record, "status"); status != "failed")
+    return ctx.nothing_to_do(fmt::format("run {} has not failed: it is {}",
+                                         client::quoted(id), status));
+  workflow.dismiss(id);
+  return report_request(ctx, "dismissed");
+}
+
+int accept_keys_of_all_runs(command_context& ctx) {
+  const bool has_name = !ctx.args.positionals().empty();
+  if (has_name)
+    selected_workflow(ctx).require_queue();
+  const auto names = has_name ? std::vector<std::string>{ctx.args.positional(0)}
+                              : workflow_names(ctx);
+  if (names.empty())
+    return ctx.nothing_to_do("there is no workflow");
+  ctx.confirm(fmt::format("this lets all runs of {} use keys that other calls "
+                          "may have used before the restore.",
+                          has_name ? names.front() : "every workflow"));
+  json rows{rapidjson::kArrayType};
+  for (const auto& name : names) {
+    const auto waiting = workflow_client{ctx, name}.accept_all_keys();
+    json_value row{rapidjson::kObjectType};
+    client::set(row, "workflow", name, rows.GetAllocator());
+    client::set(row, "continued", json_value{waiting}, rows.GetAllocator());
+    rows.PushBack(row, rows.GetAllocator());
+  }
+  ctx.out.list(rows, {{"WORKFLOW", "workflow"},
+                      {"RUNS CONTINUED", "continued", column::number}});
+  return 0;
+}
+
+int accept_keys(command_context& ctx) {
+  const bool all = ctx.args.enabled("all");
+  if (all == (ctx.args.positionals().size() > 1))
+    throw command_error{exit_code::usage_error,
+                        "give either a run id or --all"};
+  if (all)
+    return accept_keys_of_all_runs(ctx);
+  auto workflow = selected_workflow(ctx);
+  const auto id = selected_run(ctx);
+  const auto record = workflow.record(id);
+  if (record.IsNull())
+    throw run_not_found(ctx);
+  if (has_ended(record) && !retry_obstacle(record).empty())
+    return report_ended(ctx, record);
+  workflow.accept_keys(id);
+  return report_request(ctx, "keys accepted");
 }
 
 } // namespace
@@ -517,7 +591,7 @@ std::vector<command> workflow_commands() {
      .arguments = "<name> <id>",
      .run = &stop_run},
     {.name = "workflow terminate",
-     .help = "End a run without running its code",
+     .help = "End a run and its descendants without running their code",
      .arguments = "<name> <id>",
      .flags = {{"yes", flag_type::none, "Skip the confirmation prompt"}},
      .run = &stop_run},
@@ -533,6 +607,20 @@ std::vector<command> workflow_commands() {
      .arguments = "<name> [id]",
      .flags = bulk,
      .run = &retry_run},
+    {.name = "workflow dismiss",
+     .help =
+       "Remove a failed run from alerts, lists of failed runs and bulk retries",
+     .arguments = "<name> [id]",
+     .flags = bulk,
+     .run = &dismiss_run},
+    {.name = "workflow accept-keys",
+     .help = "Let runs from before a restore use step.key",
+     .arguments = "[name] [id]",
+     .flags =
+       {{"all", flag_type::none,
+         "All runs of the workflow, or without a name, of every workflow"},
+        {"yes", flag_type::none, "Skip the confirmation prompt of --all"}},
+     .run = &accept_keys},
   };
 }
 

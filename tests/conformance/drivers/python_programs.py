@@ -38,8 +38,10 @@ class Interpreter:
         seen = list(self._seen)
 
         async def function(step):
+            if not callback:
+                return name
             arguments = {"id": self._ctx.id, "key": step.key, "seen": seen}
-            return to_value(await self._call_back(callback, arguments, step)) if callback else name
+            return to_value(await self._call_back(callback, arguments, step))
 
         return self._ctx.run(name, function, **options)
 
@@ -66,6 +68,16 @@ class Interpreter:
     async def patched(self, name, program):
         return await self.evaluate(program) if self._ctx.patched(name) else None
 
+    async def moved(self, name, program, meanwhile):
+        if not self._ctx.patched(name):
+            await self.evaluate(program)
+        await self.evaluate(meanwhile)
+        if self._ctx.patched(name):
+            await self.evaluate(program)
+
+    async def answer(self, name, program):
+        (await self._ctx.receive(name)).reply(await self.evaluate(program))
+
     async def progress(self, value):
         self._ctx.set_progress(value)
 
@@ -87,14 +99,15 @@ class Interpreter:
         await self.evaluate(meanwhile)
         return await task
 
-    def sleep(self, name, duration):
-        return self._ctx.sleep(name, duration)
+    def sleep(self, name, duration, options=()):
+        return self._ctx.sleep(name, duration, **dict(options))
 
     def receive(self, names, options):
         return self._ctx.receive(names, **options)
 
-    def call(self, name, workflow, data=None):
-        return self._ctx.call(name, sdk.declare_workflow(workflow), data or self._input)
+    def call(self, name, workflow, data=None, options=()):
+        child = sdk.declare_workflow(workflow)
+        return self._ctx.call(name, child, data or self._input, **dict(options))
 
     def race(self, *operations):
         return self._ctx.race([self.evaluate(each) for each in operations])

@@ -42,6 +42,12 @@ export function interpret(
     },
     until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
     patched: (name, program) => (ctx.patched(name) ? evaluate(program) : null),
+    async moved(name, program, meanwhile) {
+      if (!ctx.patched(name)) await evaluate(program)
+      await evaluate(meanwhile)
+      if (ctx.patched(name)) await evaluate(program)
+    },
+    answer: async (name, program) => (await ctx.receive(name)).reply(await evaluate(program)),
     progress: (value) => ctx.setProgress(value),
     cancelled: () => ctx.cancelled,
     refuse: async (name) => (await ctx.receive(name)).reject('refused'),
@@ -58,9 +64,9 @@ export function interpret(
       await evaluate(meanwhile)
       return promise
     },
-    sleep: (name, duration) => ctx.sleep(name, duration),
+    sleep: (name, duration, options) => ctx.sleep(name, duration, options),
     receive: (names, options) => ctx.receive(names, options),
-    call: (name, id, data = input) => ctx.call(name, declareWorkflow(id), data),
+    call: (name, id, data = input, options) => ctx.call(name, declareWorkflow(id), data, options),
     async race(...operations) {
       const { index, value = null } = await ctx.race(operations.map(start))
       return { index, value }

@@ -108,6 +108,7 @@ def test_a_function_that_is_retried_and_fails(shop):
     shop.start()
     shop.approve()
     shop.expect_record("retrying")
+    shop.expect_index(f"retrying/{ID}")
     shop.charge = raising(non_retryable("card declined"))
     shop.order.call("resume", ID)
     shop.expect_record("failed")

@@ -2,7 +2,7 @@
 
 import pytest
 from harness.driver import SdkError, Throw
-from harness.workflows import DAY_MS, raising, receive, received, run, seq
+from harness.workflows import DAY_MS, raising, receive, received, run, seq, signal_message
 
 FAILED = "failed", "step_failed"
 
@@ -144,6 +144,7 @@ def test_a_retry_says_why_it_is_refused(deploy, broker):
         flow.start(text)
         flow.settle()
         child.settle()
+        flow.advance(25_010)  # A run that fails waits this long for a child.
         assert text in refusal(flow, text)
         flow.stop()
     assert "it is a child" in refusal(child, flow.child_id("c", text))
@@ -232,3 +233,96 @@ def test_a_retry_repeats_the_failed_items_of_a_map_that_is_wider_than_its_concur
         flow.settle()
         assert sorted(calls) == repeated
     assert flow.result() == list(range(7))
+
+
+@pytest.mark.parametrize("place", ["journal", "backlog", "after the failure", "queue"])
+def test_a_retry_never_applies_a_request_that_got_run_ended(deploy, place):
+    def expect_ended():
+        with pytest.raises(SdkError, match="ended without a reply"):
+            flow.call("request", "r", "ask", None, key="k", timeout="100s")
+
+    provider = Provider()
+    flow = deploy(["last", receive("go"), run("sync", provider, attempts=1), receive("ask")])
+    flow.start()
+    if place == "backlog":
+        flow.signal("noise", "x" * 140_000)
+    if place in ("journal", "backlog"):
+        with pytest.raises(SdkError, match="has not replied"):
+            flow.call("request", "r", "ask", None, key="k", timeout="1ms")
+    flow.signal("go")
+    assert flow.state() == FAILED
+    if place == "queue":
+        flow.stop()
+    expect_ended()
+    provider.is_down = False
+    flow.call("retry", "r")
+    assert (flow.work() if place == "queue" else flow).state() == ("running", None)
+    expect_ended()
+    flow.signal("ask", "new")
+    assert flow.result() == received("ask", "new")
+
+
+@pytest.mark.parametrize("is_announced", [True, False], ids=["current", "failed under 0.10"])
+def test_a_retry_completes_a_received_request_only_if_its_caller_knew(deploy, broker, is_announced):
+    provider = Provider()
+    flow = deploy(["answer", "ask", run("pay", provider, attempts=1)])
+    flow.start()
+    with pytest.raises(SdkError, match="failed: run:pay#1"):
+        flow.call("request", "r", "ask", None, key="k", timeout="100s")
+    if not is_announced:
+        record = flow.record()
+        del record["heldRequests"]
+        broker.put(flow.queue, "r", record)
+    provider.is_down = False
+    flow.call("retry", "r")
+    if is_announced:
+        assert flow.call("request", "r", "ask", None, key="k", timeout="100s") == "paid"
+    else:
+        assert "RunEnded" in flow.record()["noRetry"] and len(provider.keys) == 1
+
+
+def test_the_purge_of_a_failure_spares_the_result_of_its_retry(deploy, broker):
+    provider, large = Provider(), "x" * 40_000
+    flow = deploy(["last", run("pay", provider, attempts=1), ["input"]])
+    flow.start(data=large)
+    flow.advance(6 * DAY_MS)
+    flow.stop()
+    provider.is_down = False
+    flow.call("retry", "r")
+    broker.advance(2 * DAY_MS)
+    flow.work(functions=0).settle()
+    assert flow.result() == large
+    flow.advance(8 * DAY_MS)
+    assert flow.keys(".values") == []
+
+
+def test_a_seek_applies_skipped_signals_and_repeats_none(deploy, broker):
+    flow = deploy(seq(*[receive("s")] * 4))
+    seek = f"consumer-groups/workflow/queues/{flow.queue}/seek"
+    flow.push({"type": "start"}, signal_message("s", 1))
+    flow.settle()
+    flow.stop()
+    flow.signal("s", "skipped")
+    broker.api(seek, {"toEnd": True})
+    flow.work().signal("s", 2)
+    flow.settle()
+    broker.api(seek, {"timestamp": "2020-01-01T00:00:00Z"})
+    flow.signal("s", 3)
+    assert [each["value"] for each in flow.result()] == [1, 2, "skipped", 3]
+
+
+@pytest.mark.parametrize("call", ["retryAll", "resumeAll"])
+def test_an_empty_filter_selects_no_run(deploy, call):
+    with pytest.raises(SdkError, match="not empty"):
+        deploy(run("f"), work=None).call(call, error="")
+
+
+def test_a_seek_does_not_repeat_a_run_that_has_expired(deploy, broker):
+    calls = []
+    flow = deploy(run("f", calls.append), retention="1m")
+    flow.execute()
+    flow.advance(61_000)
+    broker.api(
+        f"consumer-groups/workflow/queues/{flow.queue}/seek", {"timestamp": "2020-01-01T00:00:00Z"}
+    )
+    assert (flow.record(), len(calls)) == (None, 1)

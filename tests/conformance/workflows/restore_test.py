@@ -8,8 +8,9 @@ import uuid
 
 import pytest
 from harness.brokers import ManualBroker
+from harness.driver import retry_after
 from harness.waiting import eventually
-from harness.workflows import Workflow, receive, run, seq, signal_message
+from harness.workflows import DAY_MS, Workflow, receive, run, seq, signal_message
 
 AMBIGUOUS = "blocked", "ambiguous_key"
 
@@ -43,7 +44,9 @@ def test_a_worker_forgets_the_history_that_a_restore_has_lost(broker, connect):
         return parcel * 200
 
     program = seq(receive("paid"), run("label", label), run("print"), receive("go"))
-    flow = Workflow(connect(broker, own_process=True), broker, "ship", program).work()
+    flow = Workflow(
+        connect(broker, own_process=True), broker, "ship", program, distinctNames=True
+    ).work()
     flow.start()
     flow.settle()
     broker.back_up()
@@ -54,64 +57,54 @@ def test_a_worker_forgets_the_history_that_a_restore_has_lost(broker, connect):
     assert flow.result()[1] == broker.value("parcels", "r") * 200
 
 
-def test_branches_that_could_swap_their_keys_block_before_the_call(broker, connect):
-    def branch(person):
-        lookup = run("lookup", lambda step: eventually(lambda: person in known))
-        return seq(lookup, run("pay", lambda step: calls.append((person, step.key[-5:]))))
+def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, connect):
+    def pay(step):
+        if not is_restored:
+            raise retry_after(60_000)
+        paid.append(step.run_id)
 
-    def work():
-        program = ["all", branch("ann"), branch("bob")]
-        return Workflow(connect(broker, own_process=True), broker, "pay", program, signals=[])
-
-    known, calls, flow = {"ann"}, [], work()
-    flow.start()
-    broker.back_up()
-    flow.work()
-    eventually(lambda: calls)
-    flow.driver.kill()
-    broker.restore()
-    known = {"bob"}
-    flow = work().work()
-    eventually(lambda: broker.value(flow.queue, "r")["status"] == "blocked")
-    known.add("ann")
-    flow.call("resume", "r")
-    flow.advance(20_000)
-    assert (flow.state(), calls) == (AMBIGUOUS, [("ann", "pay#1")])
-    [alert] = eventually(
-        lambda: [each for each in broker.api("needs")["needs"] if "run blocked" in each["title"]]
-    )
-    assert "queen:accept-keys" in alert["why"] and "resume" not in str(alert)
-    flow.signal("queen:accept-keys")
-    assert flow.result() == flow.execute("started after the restore") == [[True, None]] * 2
-
-
-def test_only_a_number_that_depends_on_lost_history_blocks_a_run(broker, connect):
-    def beside_a_branch(program):
-        return ["all", seq(receive("go"), program), receive("end")]
-
+    paid, is_restored, keyed = [], False, run("pay", pay)
     programs = {
-        "child": beside_a_branch(["call", "c", "other"]),
-        "map": beside_a_branch(["map", 2, None, {}]),
-        "declared": beside_a_branch(run("f")),
-        "join": seq(["all", receive("go"), receive("end")], ["all", run("f"), run("f")], run("f")),
-        "race": seq(["race", receive("go"), receive("never")], run("f")),
-        "maps": seq(receive("go"), ["all", *[["map", 3, None, {"concurrency": 1}]] * 2]),
+        "sequential": seq(receive("go"), keyed),
+        "beside": seq(receive("go"), ["all", keyed, seq(run("a"), run("b"))]),
+        "later": seq(receive("go"), receive("later"), keyed),
+        "keyless": ["all", seq(receive("go"), run("f")), ["sleep", "s", "1d"]],
+        "pending": keyed,
+        "asleep": seq(["sleep", "s", "1d"], keyed),
+        "declared": seq(receive("go"), keyed),
     }
     client = connect(broker, own_process=True)
-    flows = [
-        Workflow(client, broker, name, program, distinctNames=name == "declared").work()
+    flows = {
+        name: Workflow(client, broker, name, program, distinctNames=name == "declared").work()
         for name, program in programs.items()
-    ]
-    for flow in flows:
-        flow.start()
+    }
+    for name, flow in flows.items():
+        flow.start(name)
         flow.settle()
     broker.back_up()
     broker.restore()
-    for flow in flows:
-        flow.push(signal_message("go"), signal_message("end"))
-    assert [flow.state() for flow in flows] == [AMBIGUOUS] * 2 + [("completed", None)] * 4
-    flows[0].call("cancel", "r")
-    assert (flows[0].state()[0], flows[0].record()["pending"]) == ("cancelled", {})
+    is_restored = True
+    for name, flow in flows.items():
+        flow.push(signal_message("go"), run_id=name)
+        flow.settle()
+    flows["pending"].advance(60_000)
+    flows["asleep"].advance(DAY_MS - 60_000)
+    states = [flow.state(name) for name, flow in flows.items()]
+    assert states == [AMBIGUOUS] * 2 + [("running", None)] + [("completed", None)] * 4
+    assert flows["beside"].record("beside")["tail"][-1]["value"] == "b"
+    flow = flows["sequential"]
+    flow.call("resume", "sequential")
+    flow.push({"type": "start"}, signal_message("go"), run_id="new")
+    assert flow.state("sequential") == AMBIGUOUS
+    assert sorted(paid) == ["asleep", "declared", "new", "pending"]
+    eventually(lambda: "queen:accept-keys" in str(broker.api("needs")["needs"]))
+
+    flow.signal("queen:accept-keys", run_id="sequential")
+    broker.put("wf.later.probe", "accepted", True)
+    flows["later"].signal("later", run_id="later")
+    assert flow.state("sequential") == flows["later"].state("later") == ("completed", None)
+    flows["beside"].call("cancel", "beside")
+    assert flows["beside"].state("beside") == ("cancelled", "cancelled")
 
 
 def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):
@@ -123,6 +116,7 @@ def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):
     broker.restore()
     flow.advance(61_000)
     run_id = steps[0].run_id
+    flow.signal("queen:accept-keys", run_id=run_id)  # Needed if it was due before the restore.
     source = flow.queue, run_id, flow.record(run_id)["origin"]
     digits = hashlib.sha256("\0".join(source).encode()).hexdigest()
     uid = uuid.UUID(f"{digits[:12]}8{digits[12:15]}8{digits[15:30]}")

@@ -3,11 +3,14 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from harness.driver import retry_after
 from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, run, seq
 from queen_testing import Broker
 
 TERMINATED = "cancelled", "terminated"
+CANCELLED = "cancelled", "cancelled"
+EXEMPT = {"cancellable": False}
 
 
 def stage_cancel(sdk, broker, queue, flow):
@@ -244,3 +247,107 @@ def test_a_stop_reaches_only_a_run_that_was_started_before_it(deploy):
     assert {flow.state(run_id) for run_id in spared} == {("completed", None)}
     assert {flow.state(run_id) for run_id in stopped} == {TERMINATED}
     assert (executed, flow.keys(".cancel")) == (spared, [])
+
+
+@pytest.mark.parametrize("kind", ["run", "sleep", "receive", "call"])
+@pytest.mark.parametrize("has_loser", [False, True])
+def test_a_cancellation_spares_an_exempt_operation_and_stops_the_next(deploy, kind, has_loser):
+    def refund(step):
+        if errors:
+            raise errors.pop()
+
+    errors, charges = [retry_after(60_000)], []
+    child = deploy(["sleep", "refund", "1m"], child=True)
+    exempt = {
+        "run": run("refund", refund, **EXEMPT),
+        "sleep": ["sleep", "refund", "1m", EXEMPT],
+        "receive": receive("refund", timeout="1m", **EXEMPT),
+        "call": ["call", "refund", child.name, None, EXEMPT],
+    }[kind]
+    first = ["either", run("f"), ["sleep", "loser", "1d"]] if has_loser else run("f")
+    flow = deploy(seq(first, exempt, ["compensate", run("charge", charges.append), run("undo")]))
+    flow.start()
+    flow.settle()
+    flow.call("cancel", "r")
+    assert (flow.state(), flow.record()["format"]) == (("running", None), 3)
+    child.advance(60_010)
+    assert (flow.state(), charges) == (CANCELLED, [])
+    ended = [each["op"] for each in flow.record()["tail"] if "op" in each and "error" not in each]
+    assert ended == ["run:f#1", f"{kind}:refund#1", "run:undo#1"]
+
+
+@pytest.mark.parametrize("asks", [False, True])
+def test_a_cancellation_outlasts_a_restart_unless_the_code_has_asked_for_it(deploy, asks):
+    steps = run("f"), receive("go", **EXEMPT), ["cancelled"] if asks else ["value", 0]
+    flow = deploy(["restart", seq(*steps)])
+    flow.start()
+    flow.settle()
+    flow.call("cancel", "r")
+    flow.signal("go")
+    assert flow.state() == (("running", None) if asks else CANCELLED)
+
+
+@pytest.mark.parametrize("stop", ["terminate", "cancel", "fail"])
+def test_a_stop_reaches_more_queued_children_than_one_transaction_can(deploy, stop):
+    paid = []
+    child = deploy(run("pay", paid.append), child=True, work=None)
+    failure = seq(receive("fail"), ["throw", "non_retryable"])
+    flow = deploy(["all", failure, *[["call", "c", child.name]] * 60])
+    flow.start()
+    flow.settle()
+    flow.signal(stop) if stop == "fail" else flow.call(stop, "r")
+    flow.advance(25_010)
+    assert flow.record()["endedAt"]
+    child.work().settle()
+    assert (paid, len(child.keys("")), child.keys(".index")) == ([], 60, [])
+
+
+@pytest.mark.parametrize("stop", ["terminate", "cancel"])
+def test_a_stop_reaches_a_grandchild_without_the_workers_above_it(deploy, sdk, broker, queue, stop):
+    calls = []
+    pay, undo = (run(name, lambda _, name=name: calls.append(name)) for name in ("pay", "undo"))
+    leaf = Workflow(sdk, broker, f"{queue}-leaf", ["compensate", seq(receive("go"), pay), undo])
+    child = deploy(["call", "c", leaf.work().name], child=True)
+    flow = deploy(["call", "c", child.name])
+    flow.start()
+    leaf_id = child.child_id("c", child_id := flow.child_id("c"))
+    leaf.settle()
+    flow.stop()
+    child.stop()
+    flow.call(stop, "r")
+    leaf.signal("go", run_id=leaf_id)
+    state, expected_calls = (CANCELLED, ["undo"]) if stop == "cancel" else (TERMINATED, [])
+    assert (leaf.state(leaf_id), calls) == (state, expected_calls)
+    assert child.work().state(child_id) == flow.work().state() == state
+    leaf.stop()
+
+
+def test_a_run_fails_only_after_its_child_has_compensated(deploy):
+    child = deploy(["compensate", receive("never"), receive("undone")], child=True)
+    flow = deploy(
+        ["all", ["call", "c", child.name], seq(receive("go"), ["throw", "non_retryable"])]
+    )
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.signal("go")
+    flow.settle()
+    child.advance(60_000)
+    assert flow.state() == ("running", None)
+    child.signal("undone", run_id=child_id)
+    assert (child.state(child_id), flow.state()) == (CANCELLED, ("failed", "non_retryable"))
+
+
+@pytest.mark.parametrize("delay_ms", [0, 60_000], ids=["in time", "behind the grace timer"])
+def test_a_child_that_completes_during_a_cancellation_is_compensated(deploy, broker, delay_ms):
+    child = deploy(receive("go", **EXEMPT), child=True)
+    flow = deploy(seq(["call", "c", child.name], ["compensate", receive("never"), run("refund")]))
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.call("cancel", "r")
+    flow.settle()
+    flow.stop()
+    child.advance(delay_ms)
+    child.signal("go", run_id=child_id)
+    child.settle()
+    assert (flow.work().state(), flow.timers()) == (CANCELLED, 0)
+    assert flow.record()["tail"][-1]["value"] == "refund"

@@ -41,7 +41,7 @@ def test_a_timed_start_is_queued_until_its_time_and_can_be_cancelled(deploy, bro
     flow.call("cancel", "cancelled")
     assert flow.state("cancelled") == ("cancelled", "cancelled")
     flow.advance(8 * DAY_MS)
-    assert (flow.timers(), len(flow.keys(".values"))) == (1, 1)
+    assert (flow.timers(), len(flow.keys(".values")), flow.keys(".index")) == (1, 1, ["timed/r"])
     flow.advance(92 * DAY_MS - 10)
     assert flow.state() == ("queued", None)
     flow.advance(20)
@@ -119,3 +119,54 @@ def test_no_run_starts_after_unschedule_although_it_was_due(deploy, broker):
     flow.call("unschedule", "often")
     flow.work().settle()
     assert flow.keys("") == flow.keys(".schedules") == []
+
+
+def test_scheduled_runs_see_their_due_times_after_an_outage(deploy, broker):
+    flow = deploy(["now"], work=None)
+    flow.call("schedule", "daily", None, every="1d", overlap=True)
+    for _ in range(2):
+        broker.advance(DAY_MS + HOUR_MS)
+    flow.work().settle()
+    first, second = map(flow.result, flow.keys(""))
+    assert second - first == DAY_MS
+    flow.call("unschedule", "daily")
+
+
+def test_a_schedule_records_its_skips_until_it_starts_a_run(deploy, broker):
+    flow = deploy(receive("go"))
+    flow.call("schedule", "daily", None, every="1d")
+    flow.advance(3 * DAY_MS + 10)
+    skips = broker.value(f"{flow.queue}.index", "skipped/daily")
+    assert (skips["count"], [skips["run"]]) == (2, flow.keys(""))
+    flow.signal("go", run_id=skips["run"])
+    flow.advance(DAY_MS)
+    assert "skipped/daily" not in flow.keys(".index")
+    flow.call("unschedule", "daily")
+
+
+@pytest.mark.parametrize("form", ["race", "either"])
+def test_no_function_or_child_starts_after_its_deadline(deploy, broker, form):
+    calls = []
+    child = deploy(run("f", calls.append), child=True)
+    work = run("f", calls.append), ["items", 2, calls.append, {}], ["call", "c", child.name]
+    flow = deploy([form, *work, ["sleep", "deadline", "30s"]], work=None)
+    flow.start()
+    broker.advance(2 * HOUR_MS)
+    assert flow.work().state() == ("completed", None)
+    child.settle()
+    assert (calls, child.keys("")) == ([], [])
+
+
+@pytest.mark.parametrize("days", [range(1, 151), range(150, 0, -1)], ids=["rising", "falling"])
+def test_waiting_operations_hold_up_no_function_child_or_earlier_timer(deploy, days):
+    calls = []
+    child = deploy(run("charge", calls.append), child=True)
+    work = ["all", run("charge", calls.append), ["call", "c", child.name]]
+    flow = deploy(["all", *(seq(["sleep", "due", f"{day}d"], work) for day in days)])
+    flow.start()
+    for day in 1, 2:
+        flow.advance(DAY_MS + 10)
+        child.settle()
+        assert len(calls) == 2 * day
+    flow.push({"type": "terminate"})
+    flow.settle()

@@ -121,3 +121,18 @@ def test_a_patch_that_only_blocked_its_run_can_be_rolled_back_or_corrected(deplo
     old.stop()
     deploy(seq(receive("go"), ["patched", "q", run("f")]), version=3).call("resume", "forward")
     assert old.result("forward") == [received("go"), "f"]
+
+
+def test_a_moved_operation_runs_once_in_every_round(deploy):
+    old = deploy(seq(*[seq(run("charge"), receive("go"))] * 4))
+    old.start()
+    old.signal("go")
+    old.settle()
+    old.stop()
+    new = deploy(seq(*[["moved", "later", run("charge"), receive("go")]] * 4), version=2)
+    for _ in range(3):
+        assert incompatible(new) == {}
+        new.signal("go")
+        new.settle()
+    events = [entry.get("signal") or entry["value"] for entry in new.record()["tail"][1:]]
+    assert events == ["charge", "go"] * 2 + ["go", "charge"] * 2

@@ -8,7 +8,7 @@ from contextlib import closing, suppress
 
 import pytest
 
-from queen_sdk import Signal, StepFailed, declare_workflow, workflow
+from queen_sdk import Cancelled, Signal, StepFailed, declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.replay import Replay
 
@@ -253,3 +253,54 @@ def test_an_abandoned_receive_wins_a_later_race_if_its_signal_came_first(first):
         return (await ctx.race(rivals)).index
 
     assert replay(code, *({"signal": name} for name in ["axyb", "ayxb"][first]))[0].value == first
+
+
+@pytest.mark.parametrize("name_of, blocks", [(lambda person: "pay", True), (str, False)])
+def test_another_python_blocks_a_run_only_if_tasks_would_swap_their_operations(name_of, blocks):
+    def restore(slow_person, record):
+        async def code(ctx, _):
+            async def pay(person):
+                if person == slow_person:  # As a helper of asyncio that needs one more iteration.
+                    await asyncio.sleep(0)
+                await ctx.run(name_of(person), print)
+
+            await asyncio.gather(pay("anna"), pay("ben"))
+
+        with closing(Replay(workflow("w")(code), "r", 1)) as run:
+            run.restore([{"at": 0, "start": True}], record)
+            return run.outcome, run.numbering.snapshot(record["uid"], 0)
+
+    record = new_record("running")
+    if numbering := restore("anna", record)[1]:
+        record["numbering"] = {**numbering, "python": "3.0"}
+    assert restore("anna", record)[0] is None
+    assert ("Python 3.0 finish the run" in str(restore("ben", record)[0])) == blocks
+
+
+def test_a_signal_that_the_loser_of_as_completed_takes_is_reported():
+    async def code(ctx, _):
+        for _ in range(2):
+            await next(asyncio.as_completed([ctx.receive("ok"), ctx.sleep("day", "1d")]))
+
+    entries = {"start": True}, {"op": "sleep:day#1"}, {"signal": "ok"}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.deliver([{"at": 0, **entry} for entry in entries])
+        assert run.operations.signals.missed == ("ok", 2)
+
+
+def test_a_cancelled_map_reports_its_successes():
+    async def code(ctx, _):
+        try:
+            await ctx.map("pay", "abc", print)
+        except Cancelled as error:
+            return list(error.completed.items())
+
+    assert replay(code, {"op": "run:pay#2", "value": 7}, {"cancel": True})[0].value == [[1, 7]]
+
+
+def test_a_race_exempts_its_members_except_from_the_cancellation_of_an_older_sdk():
+    async def code(ctx, _):
+        await ctx.race([ctx.map("f", "a", print), ctx.sleep("s", "1d")], cancellable=False)
+
+    assert replay(code, {"cancel": True, "spares": True}) == (None, ["run:f#1", "sleep:s#1"])
+    assert replay(code, {"cancel": True})[0].status == "cancelled"

@@ -232,7 +232,8 @@ export const retryRun = (run: RunAddress): Action => ({
     const obstacle = retryObstacle(record);
     if (obstacle) return { effects: [`The run cannot be retried: ${display(obstacle)}.`] };
     const ns = queueOf(run.workflow);
-    const value = { ...record, format: 2, status: "queued", error: null, endedAt: null };
+    const format = Math.max(2, record?.format ?? 0);
+    const value = { ...record, format, status: "queued", error: null, endedAt: null };
     return {
       title: `Retry ${display(run.id, 60)}`,
       effects: [retryEffect],

@@ -37,7 +37,7 @@ export async function readRecord(workflow: string, id: string, signal?: AbortSig
   const row = await readKey(queueOf(workflow), id, { exact: true, signal });
   if (!row) return { record: null, keyVersion: 0 };
   if (!isRunRecord(row.value))
-    throw new ApiError(200, "unknown_format", "The key is not a run record of format 1 or 2.");
+    throw new ApiError(200, "unknown_format", "The key is not a run record of format 1 to 3.");
   return { record: row.value, keyVersion: row.version };
 }
 

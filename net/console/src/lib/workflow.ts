@@ -27,7 +27,7 @@ export type JournalEntry = ValueHolder &
 const statuses = ["unstarted", "queued", "running", "blocked", "completed", "failed", "cancelled"] as const;
 
 export type RunRecord = ValueHolder & {
-  format: 1 | 2;
+  format: 1 | 2 | 3;
   uid: string | null;
   status: (typeof statuses)[number];
   version: number | null;
@@ -81,7 +81,7 @@ export const isJournal = (value: unknown): value is JournalEntry[] =>
 /** Any client can write these keys, and a newer SDK may use another format. */
 export const isRunRecord = (value: unknown): value is RunRecord =>
   isObject(value) &&
-  (value.format === 1 || value.format === 2) &&
+  (value.format === 1 || value.format === 2 || value.format === 3) &&
   statuses.some(status => status === value.status) &&
   hasValidError(value) &&
   isJournal(value.tail) &&

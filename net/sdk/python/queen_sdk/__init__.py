@@ -26,7 +26,8 @@ from .worker.worker import Worker
 from .workflows.check import CheckReport, IncompatibleRun
 from .workflows.client import RunStatus, StartResult, WorkflowClient
 from .workflows.context import WorkflowContext
-from .workflows.definition import Workflow, declare_workflow, workflow
+from .workflows.define import declare_workflow, workflow
+from .workflows.definition import Workflow
 from .workflows.errors import Cancelled, RequestRejected, ResultTimeout, RetryRefused, RunEnded
 from .workflows.errors import RunFailed, StepFailed, Suspended
 from .workflows.function_step import AsyncWorkflowStep, WorkflowStep

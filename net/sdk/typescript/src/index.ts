@@ -12,7 +12,8 @@ export {
   TransactionError,
 } from './errors.js'
 export { defineQueue } from './queue-definition.js'
-export { declareWorkflow, defineWorkflow } from './workflow/definition.js'
+export { defineWorkflow } from './workflow/define.js'
+export { declareWorkflow } from './workflow/definition.js'
 export {
   Cancelled,
   RequestRejected,
@@ -88,11 +89,11 @@ export type {
 } from './workflow/client.js'
 export type {
   MapOptions,
+  OperationOptions,
   Responder,
   RunOptions,
   Signal,
   WorkflowContext,
-  WorkflowStep,
 } from './workflow/context.js'
 export type {
   PushTarget,
@@ -102,5 +103,6 @@ export type {
   WorkflowOptions,
 } from './workflow/definition.js'
 export type { PendingOperation, RunError, RunStatus } from './workflow/formats.js'
+export type { WorkflowStep } from './workflow/operation.js'
 export type { RepairOptions, RepairReport } from './workflow/repair.js'
 export type { ScheduleOptions } from './workflow/schedule.js'

@@ -1,12 +1,15 @@
 // Replay and the journal, on plain values.
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { defineWorkflow, NonRetryable } from 'queen-sdk'
+import { wrapCombinators } from '../dist/workflow/combinators.js'
 import { isLarger, parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
 import { ReplayCache } from '../dist/workflow/replay-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
+import { chooseAction } from '../dist/workflow/turn-table.js'
 import { ValueWriter } from '../dist/workflow/values.js'
 import { range } from './support/helpers.mjs'
 
@@ -167,7 +170,7 @@ async function liveValueOf(code, entries) {
   const journal = [{ start: true }, ...entries].map((entry, at) => ({ at, ...entry }))
   for (const entry of journal.slice(1)) await live.deliver([entry])
   const again = new Replay(live.workflow, 'id', 1)
-  await again.restore(journal, { pending: {}, patches: [...live.patches] })
+  await again.restore(journal, { pending: {}, patches: live.patches.adopted })
   assert.deepEqual(again.outcome, live.outcome)
   return live.outcome?.value
 }
@@ -255,4 +258,69 @@ test('a signal that a losing branch took between two rounds is reported', async 
     { at: 2, signal: 'next' },
   ])
   assert.deepEqual(live.operations.signals.missed, { name: 'ok', position: 2 })
+})
+
+test('every turn has the golden action', () => {
+  const file = new URL('../../../../tests/conformance/golden/workflows/turns.json', import.meta.url)
+  for (const { phase, message, byStop } of JSON.parse(readFileSync(file)))
+    for (const [stop, action] of Object.entries(byStop))
+      assert.equal(chooseAction(phase, message, stop === 'none' ? undefined : stop), action)
+})
+
+test('two copies of the SDK restore Promise.race in either order', async () => {
+  const native = Promise.race
+  const wrap = () =>
+    wrapCombinators(['race'], (original, self, members) => original.call(self, members))
+  for (const first of [0, 1]) {
+    const removals = [wrap(), wrap()]
+    removals[first]()
+    assert.notEqual(Promise.race, native)
+    assert.equal(await Promise.race([7]), 7)
+    removals[1 - first]()
+    assert.equal(Promise.race, native)
+  }
+})
+
+test('a signal that the loser of a hand-written race takes is reported', async () => {
+  const first = (...rivals) => new Promise((resolve) => rivals.map((each) => each.then(resolve)))
+  async function code(ctx) {
+    for (const round of range(2)) await first(ctx.receive('ok'), ctx.sleep(`s${round}`, '1d'))
+  }
+  const { operations } = await replay(code, [{ op: 'sleep:s0#1' }, { signal: 'ok' }])
+  assert.deepEqual(operations.signals.missed, { name: 'ok', position: 2 })
+})
+
+test('a cancelled map reports its successes', async () => {
+  const code = (ctx) => ctx.map('pay', 'abc', String).catch(({ completed }) => [...completed])
+  assert.deepEqual(await valueOf(code, [{ op: 'run:pay#2', value: 7 }, { cancel: true }]), [[1, 7]])
+})
+
+test('a race exempts its members, except from the cancellation of an older SDK', async () => {
+  const code = (ctx) =>
+    ctx.race([ctx.map('f', 'a', String), ctx.sleep('s', '1d')], { cancellable: false })
+  assert.equal((await replay(code, [{ cancel: true, spares: true }])).operations.open.size, 2)
+  assert.equal((await replay(code, [{ cancel: true }])).outcome.status, 'cancelled')
+})
+
+test('an unknown option that was once ignored is reported, and blocks no run', async () => {
+  const { outcome, warnings } = await replay(
+    (ctx) => ctx.sleep('s', '1d', { cancelable: false }),
+    [],
+  )
+  assert.equal(outcome.status, 'running')
+  assert.match([...warnings].join(), /unknown option "cancelable"/)
+})
+
+test('a loop adopts a patch that it asks for before its first await', async () => {
+  async function code(ctx) {
+    const answers = []
+    for (const month of range(3)) {
+      answers[month] = ctx.patched('tax')
+      await ctx.sleep('s', '30d')
+    }
+    return answers
+  }
+  const live = await replay(code, [], { 'sleep:s#1': {} })
+  await live.deliver([1, 2, 3].map((at) => ({ at, op: `sleep:s#${at}` })))
+  assert.deepEqual(live.outcome.value, [false, true, true])
 })

@@ -18,11 +18,11 @@ from .errors import result_error, run_error
 from .formats import Verdict, to_stored
 from .function_reads import FunctionReads
 from .function_step import FunctionStep
-from .hints import stops_functions
 from .operation import Function
 from .reads import Send
 from .reporter import Reporter
 from .run import Run
+from .stop import stop_of
 from .threads import FunctionThreads
 from .verdicts import find_violation, is_empty, judge_error, spend_attempt
 
@@ -58,7 +58,7 @@ class Attempt:
         self._threads = threads
         self._reporter = reporter
         self._failures = run.failures(op)
-        self._compensates = run.record["cancelled"]
+        self._cancellation = run.cancellation
         self._record_key = run.resources.records, run.id
         self._context = run.step._context
         self.reads = FunctionReads(self._context, reader)
@@ -69,6 +69,8 @@ class Attempt:
         step: FunctionStep[Any]
         step = FunctionStep(self._context, self._staging, run.step._message, f"{run.uid}:{op}")
         step._run_origin = run.record.get("origin", "")
+        step._needs_consent = run.needs_consent(op)
+        self._step = step
         self._timer: asyncio.TimerHandle | None = None
         self._task = asyncio.get_running_loop().create_task(self._execute(step, start_by))
 
@@ -84,7 +86,7 @@ class Attempt:
 
     def is_stopped_by(self, hint: object) -> bool:
         """Whether the hint aborts this attempt."""
-        return stops_functions(hint, self._compensates)
+        return stop_of(hint, self._cancellation) is not None
 
     def on_hint(self, hint: object) -> None:
         """After a `cancel` it waits for the code, which a compensation must not overtake."""
@@ -170,6 +172,8 @@ class Attempt:
         effects = self._staging.effects
         if verdict is None or self._staging.signal.aborted:
             verdict, effects = Verdict(discarded="aborted"), Effects()
+        elif self._step._was_denied_key:
+            verdict, effects = Verdict(discarded="ambiguous_key"), Effects()
         elif "error" in verdict:
             # A failure that was decided on stale values must be rerun like a success.
             effects = Effects(reads=set(effects.reads))

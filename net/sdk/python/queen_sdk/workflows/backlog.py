@@ -92,8 +92,13 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     run.budget.spend(1)
 
 
-async def take_from_backlog(run: Run, demand: Demand, read: ReadValues, decimals: bool) -> Entry:
-    """The entry for the oldest signal in demand. It must have been added in an earlier turn."""
+async def take_from_backlog(
+    run: Run, demand: Demand, read: ReadValues, decimals: bool
+) -> Entry | None:
+    """The entry for the oldest signal in demand. It must have been added in an earlier turn.
+
+    A request whose caller got `RunEnded` has none.
+    """
     ranges, is_early = demand
     keys = [
         _row_key(run, each["name"], _first_unseen(each) if is_early else each["first"])
@@ -113,9 +118,12 @@ async def take_from_backlog(run: Run, demand: Demand, read: ReadValues, decimals
         if own.get("early"):
             own["early"] -= 1
             return Entry(at=row["at"], signal=IN_ORDER_SIGNAL, value=row["arrival"])
-    owner = _chunk_owner(run, row.pop("arrival"))
+    owner = _chunk_owner(run, arrival := row.pop("arrival"))
     if "stored" in row:
         run.send({"type": "purge", "uid": owner, "pages": 0, "values": f"{owner}/"})
         row["value"] = await load_value(read, run.resources, owner, row, decimals)
         del row["stored"]
+    if "replyTo" in row and arrival < run.record["backlog"].get("endedBelow", 0):
+        run.store_reply(row["replyTo"], {"ended": True})
+        return None
     return cast(Entry, row)

@@ -24,7 +24,7 @@ from .engine import Engine
 from .formats import GROUP, MAX_ID_BYTES, PendingOperation, Record, RunError, Status, has_ended
 from .formats import is_text, queued_record, to_epoch_ms
 from .reads import get_request, value_reader
-from .repair import Repairer, RepairReport
+from .repair import ANY_ERROR, Repairer, RepairReport
 from .requests import await_reply
 from .result import ResultWaiter, despite_outage
 from .schedule import schedule_key
@@ -161,6 +161,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         """Removes a schedule. The runs that it has started continue."""
         transaction: Transaction[Any] = Transaction(self._session)
         transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
+        transaction.kv.delete(self._resources.index, f"skipped/{name}")
         await self._commit(transaction.kv.delete(self._resources.schedules, name))
 
     @operation
@@ -204,7 +205,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     ) -> Any:
         """Sends a signal and returns the reply. Repeating a `key` within an hour gets the same one.
 
-        Raises `RequestRejected`, `RunEnded` or `ResultTimeout`.
+        Raises `RequestRejected`, `RunEnded`, `RunFailed` or `ResultTimeout`.
         """
         timeout_ms, has_key = to_timeout_ms(timeout), key is not None
         if not is_text(key := uuid7() if key is None else wire.to_name(key, "key")):
@@ -221,15 +222,15 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
 
     @operation
     async def cancel(self, id: wire.Partition) -> None:
-        """Aborts the run's functions, and then makes its open operations raise `Cancelled`."""
+        """Aborts the run's functions, and makes its cancellable operations raise `Cancelled`."""
         kv = self._push(run_id := to_run_id(id), {"type": "cancel"}).kv
         await self._commit(kv.put_if_absent(self._resources.hints, run_id, "cancel", forever=True))
 
     @operation
     async def terminate(self, id: wire.Partition) -> None:
-        """Ends the run without calling its code, and cancels its children.
+        """Ends the run and its descendants without calling their code.
 
-        Once it has returned, no function of the run starts or commits.
+        Once it has returned, none of their functions starts, and none of the run's own commits.
         """
         kv = self._push(run_id := to_run_id(id), {"type": "terminate"}).kv
         await self._commit(kv.put(self._resources.hints, run_id, "terminate", forever=True))
@@ -247,14 +248,24 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
 
     @operation
     async def resume_all(
-        self, *, error: str = "", dry_run: bool = False, limit: int = 100, after: str | None = None
+        self,
+        *,
+        error: str = ANY_ERROR,
+        dry_run: bool = False,
+        limit: int = 100,
+        after: str | None = None,
     ) -> RepairReport:
         """`resume` for a page of blocked runs whose error has this code or contains this text."""
         return await self._repairer.repair_all("blocked", error, dry_run, limit, after)
 
     @operation
     async def retry_all(
-        self, *, error: str = "", dry_run: bool = False, limit: int = 100, after: str | None = None
+        self,
+        *,
+        error: str = ANY_ERROR,
+        dry_run: bool = False,
+        limit: int = 100,
+        after: str | None = None,
     ) -> RepairReport:
         """`retry` for a page of the failed runs whose error has this code or contains this text."""
         return await self._repairer.repair_all("failed", error, dry_run, limit, after)

@@ -6,7 +6,7 @@ import math
 from asyncio import Future
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, Protocol, TypeVar, overload
 
 from .. import codec
 from ..durations import Duration, to_millis
@@ -17,14 +17,11 @@ from .definition import In, Out, Workflow
 from .formats import MAX_NAME_BYTES, MAX_PENDING, check_value, is_text, to_epoch_ms, to_stored
 from .formats import truncated
 from .function_step import FunctionStep
-from .operation import AttemptPolicy, Call, Function, Map, Receive, Sleep
-from .operations import RaceResult
+from .operation import AttemptPolicy, Call, Function, Map, OperationRequest, Receive, Sleep
+from .operations import OperationTable, RaceResult
 from .outcomes import Restart
 from .requests import Signal
 from .timeouts import to_timeout_ms
-
-if TYPE_CHECKING:
-    from .replay import Replay
 
 T = TypeVar("T")
 Item = TypeVar("Item")
@@ -33,16 +30,14 @@ _MAX_PROGRESS_BYTES = 4 << 10
 
 
 @functools.lru_cache(maxsize=256, typed=True)  # Every replay passes the same options again.
-def _to_policy(
-    attempts: float, backoff: Backoff | Duration, timeout: Duration, cancellable: bool
-) -> AttemptPolicy:
+def _to_policy(attempts: float, backoff: Backoff | Duration, timeout: Duration) -> AttemptPolicy:
     timeout_ms = to_timeout_ms(timeout)
     if (type(attempts) is not int and attempts != math.inf) or attempts < 1 or timeout_ms < 1:
         raise ValueError("attempts must be a positive integer or math.inf, and timeout above zero")
     if not isinstance(backoff, Backoff):
         longest = max(backoff, Backoff.max, key=lambda delay: to_millis(delay, "backoff"))
         backoff = Backoff(backoff, longest)
-    return AttemptPolicy(attempts, backoff, timeout_ms, cancellable)
+    return AttemptPolicy(attempts, backoff, timeout_ms)
 
 
 def _to_delay_ms(duration: Duration, option: str) -> int:
@@ -54,14 +49,39 @@ def _to_delay_ms(duration: Duration, option: str) -> int:
     return to_millis(duration, option)
 
 
+class _Replay(Protocol):
+    """What a context needs of the replay behind it."""
+
+    workflow: Workflow[Any, Any]
+    operations: OperationTable
+    decimals: bool
+    now_ms: int
+    should_restart: bool
+
+    def read_cancelled(self) -> bool:
+        ...
+
+    def request(self, name: str, request: OperationRequest | Map) -> Future[Any]:
+        ...
+
+    def set_progress(self, progress: Any) -> None:
+        ...
+
+    def patched(self, name: str) -> bool:
+        ...
+
+
 class WorkflowContext:
-    """The durable operations of a run. Each begins when it is called, and returns a future."""
+    """The durable operations of a run. Each begins when it is called, and returns a future.
+
+    With `cancellable=False`, one goes on after a cancellation instead of raising `Cancelled`.
+    """
 
     # The id that the run was started with, and the version of the worker that started it.
     id: str
     version: int
 
-    def __init__(self, replay: "Replay", run_id: str, version: int) -> None:
+    def __init__(self, replay: _Replay, run_id: str, version: int) -> None:
         self._replay = replay
         self.id = run_id
         self.version = version
@@ -74,10 +94,10 @@ class WorkflowContext:
     @property
     def cancelled(self) -> bool:
         """Whether the run has been cancelled, for code that may have caught the `Cancelled`."""
-        return self._replay.cancelled
+        return self._replay.read_cancelled()
 
     def now(self) -> datetime:
-        """The broker's time of the latest event, which is the same on every replay."""
+        """The broker's time of the latest event. A scheduled run begins at its due time."""
         return datetime.fromtimestamp(self._replay.now_ms / 1000, timezone.utc)
 
     @overload
@@ -156,8 +176,8 @@ class WorkflowContext:
             if inspect.iscoroutine(function):
                 function.close()
             raise TypeError("ctx.run() needs a name and a function, such as `lambda step: ...`")
-        policy = _to_policy(attempts, backoff, timeout, cancellable)
-        return self._replay.request(name, Function(function, policy, after=arguments))
+        policy = _to_policy(attempts, backoff, timeout)
+        return self._replay.request(name, Function(function, policy, cancellable, after=arguments))
 
     def map(
         self,
@@ -176,17 +196,23 @@ class WorkflowContext:
             raise TypeError("ctx.map() needs a name, items in a stable order and a function")
         if type(concurrency) is not int or not 1 <= concurrency <= MAX_PENDING:
             raise ValueError(f"concurrency must be a positive integer of at most {MAX_PENDING}")
-        policy = _to_policy(attempts, backoff, timeout, cancellable)
-        return self._replay.request(name, Map(Function(function, policy), list(items), concurrency))
+        policy = _to_policy(attempts, backoff, timeout)
+        return self._replay.request(
+            name, Map(Function(function, policy, cancellable), list(items), concurrency)
+        )
 
-    def sleep(self, name: str, duration: Duration) -> Future[None]:
+    def sleep(self, name: str, duration: Duration, *, cancellable: bool = True) -> Future[None]:
         """Waits until `duration` after `ctx.now()`, without occupying a worker."""
         length_ms = _to_delay_ms(duration, "the length of a sleep")
-        return self._replay.request(name, Sleep(self._replay.now_ms + length_ms, length_ms))
+        return self._replay.request(
+            name, Sleep(self._replay.now_ms + length_ms, cancellable, length_ms)
+        )
 
-    def sleep_until(self, name: str, date: datetime) -> Future[None]:
+    def sleep_until(self, name: str, date: datetime, *, cancellable: bool = True) -> Future[None]:
         """Waits until a date. One that has passed ends the sleep at once."""
-        return self._replay.request(name, Sleep(to_epoch_ms(date, "the end of a sleep")))
+        return self._replay.request(
+            name, Sleep(to_epoch_ms(date, "the end of a sleep"), cancellable)
+        )
 
     def set_progress(self, progress: Any) -> None:
         """Publishes up to 4 KiB for `status`. It adds nothing to the journal."""
@@ -194,26 +220,30 @@ class WorkflowContext:
         self._replay.set_progress(stored)
 
     def patched(self, name: str) -> bool:
-        """False where the run has passed this point without the patch, and True from then on.
+        """False if the run has passed the first place that asks for this name.
 
-        Raise the workflow's `version` too.
+        It is True once the run comes to that place again. Raise the workflow's `version` too.
         """
         if not is_text(name, MAX_NAME_BYTES):
             raise ValueError(f"the name of a patch must be text of 1 to {MAX_NAME_BYTES} bytes")
         return self._replay.patched(name)
 
     @overload
-    def receive(self, names: str | Sequence[str]) -> Future[Signal]:
+    def receive(self, names: str | Sequence[str], *, cancellable: bool = ...) -> Future[Signal]:
         ...
 
     @overload
     def receive(
-        self, names: str | Sequence[str], *, timeout: Duration | None
+        self, names: str | Sequence[str], *, timeout: Duration | None, cancellable: bool = ...
     ) -> Future[Signal | None]:
         ...
 
     def receive(
-        self, names: str | Sequence[str], *, timeout: Duration | None = None
+        self,
+        names: str | Sequence[str],
+        *,
+        timeout: Duration | None = None,
+        cancellable: bool = True,
     ) -> Future[Any]:
         """Consumes the oldest signal with one of the names. At the timeout the result is None."""
         if not isinstance(names, Sequence):  # A set's order, and so the id, varies by process.
@@ -223,17 +253,23 @@ class WorkflowContext:
             self._replay.workflow._mailbox.check_signal(name)
         until = None if timeout is None else self._replay.now_ms + _to_delay_ms(timeout, "timeout")
         joined = truncated("|".join(signals), MAX_NAME_BYTES)
-        return self._replay.request(joined, Receive(signals, until))
+        return self._replay.request(joined, Receive(signals, until, cancellable))
 
-    def call(self, name: str, workflow: Workflow[In, Out], input: In) -> Future[Out]:
+    def call(
+        self, name: str, workflow: Workflow[In, Out], input: In, *, cancellable: bool = True
+    ) -> Future[Out]:
         """Starts a child and returns its result. Raises `StepFailed` if it does not complete."""
         if not isinstance(workflow, Workflow):
             raise TypeError("ctx.call() needs a name, a @workflow and its input")
-        return self._replay.request(name, Call(workflow.name, self._stored_input(workflow, input)))
+        return self._replay.request(
+            name, Call(workflow.name, self._stored_input(workflow, input), cancellable)
+        )
 
-    def race(self, operations: Iterable[Future[Any]]) -> Future[RaceResult]:
+    def race(
+        self, operations: Iterable[Future[Any]], *, cancellable: bool = True
+    ) -> Future[RaceResult]:
         """Ends like the first operation to end, and cancels the others, which consume no signal."""
-        return self._replay.operations.race(list(operations))
+        return self._replay.operations.race(list(operations), cancellable)
 
     def restart(self, input: Any = None) -> Any:
         """`return ctx.restart(input)` continues with an empty journal and unconsumed signals."""

@@ -1,25 +1,22 @@
 """Workflow definitions, and the calls that commit with a step or an outbox."""
 
 import inspect
-from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeAlias, TypeVar
+from collections.abc import Awaitable, Callable
+from typing import Any, Generic, Protocol, TypeAlias, TypeVar
 
 from .. import wire
-from ..durations import Duration, to_whole_seconds
 from ..queues import Queue
 from ..worker.step import StepKv
-from .formats import MAX_ID_BYTES, Resources, is_text, is_workflow_name
-from .mailbox import Mailbox, Schema
-
-if TYPE_CHECKING:
-    from .context import WorkflowContext
+from .formats import MAX_ID_BYTES, Resources, is_text
+from .mailbox import Mailbox
 
 In = TypeVar("In")
 Out = TypeVar("Out")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 
-Code: TypeAlias = Callable[["WorkflowContext", In], Awaitable[Out]]
+# The first argument is a `WorkflowContext`, which itself depends on this module.
+Code: TypeAlias = Callable[[Any, In], Awaitable[Out]]
 
 
 def to_run_id(value: wire.Partition) -> str:
@@ -29,7 +26,7 @@ def to_run_id(value: wire.Partition) -> str:
     return run_id
 
 
-async def _missing_code(ctx: "WorkflowContext", input: Any) -> Any:
+async def missing_code(ctx: Any, input: Any) -> Any:
     """Stands for the code of a workflow that is only declared."""
 
 
@@ -68,7 +65,7 @@ class Workflow(Generic[In, Out]):
         return f"Workflow({self.name!r}, version={self.version})"
 
     def _require_code(self) -> None:
-        if self._code is _missing_code:
+        if self._code is missing_code:
             raise TypeError("this workflow is only declared; worker() and check() need @workflow")
 
     def within(self, target: PushTarget[R]) -> "StagedCalls[In, R]":
@@ -102,41 +99,3 @@ class StagedCalls(Generic[In, R]):
         elif kv is not None:
             kv.put(hints, to_run_id(id), "cancel", forever=True)
         return self._push(id, type="cancel")
-
-
-def workflow(
-    name: str,
-    *,
-    version: int = 1,
-    oldest_version: int = 1,
-    retention: Duration = "7d",
-    input: Schema = None,
-    signals: Mapping[str, Schema] | None = None,
-    distinct_names: bool = False,
-) -> Callable[[Code[In, Out]], Workflow[In, Out]]:
-    """Decorates a function that survives crashes and deployments.
-
-    It is replayed from its journal, so it must be deterministic: I/O, clocks and randomness belong
-    inside `ctx.run`. Schemas are those of `Queue`. With `signals`, other names are rejected.
-    `distinct_names` declares that concurrent branches never share the name of a function or child,
-    so a restore blocks no run.
-    """
-    if not is_workflow_name(name):
-        raise ValueError(
-            'a workflow name must be 1 to 48 of a-z, 0-9, "_" and "-", starting with a letter or '
-            f"digit, not {name!r}"
-        )
-    if {type(version), type(oldest_version)} != {int} or not 1 <= oldest_version <= version:
-        raise ValueError("a workflow needs integers with 1 <= oldest_version <= version")
-    seconds = to_whole_seconds(retention, "retention")
-    mailbox = Mailbox(Resources(name).queue.name, input, signals)
-    return lambda code: Workflow(
-        name, code, version, oldest_version, seconds, mailbox, distinct_names
-    )
-
-
-def declare_workflow(
-    name: str, *, input: Schema = None, signals: Mapping[str, Schema] | None = None
-) -> Workflow[Any, Any]:
-    """Describes a workflow whose code is in another program, for clients and parents."""
-    return workflow(name, input=input, signals=signals)(_missing_code)

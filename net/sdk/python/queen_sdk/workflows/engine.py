@@ -11,6 +11,7 @@ from .definition import Workflow
 from .function_pool import FunctionPool
 from .hints import HintWatcher
 from .replay_cache import ReplayCache, uncached_urls
+from .restore_watch import RestoreWatch
 from .start_window import StartWindow
 from .threads import FunctionThreads
 
@@ -33,6 +34,7 @@ class Engine:
         self.pool = FunctionPool(session, concurrency, functions)
         self.threads = FunctionThreads(session, self.pool.size)
         self.hints = HintWatcher(workflow._resources.hints, self.pool.on_hint)
+        self.restores = RestoreWatch(session, workflow._resources, self.hints)
         self.clock = BrokerClock(session)
         self.window = StartWindow(self.clock)
         caches = uncached_urls.isdisjoint(session.transport.endpoints.urls)

@@ -1,6 +1,7 @@
 """The exceptions of workflows, and their stored form."""
 
 import traceback
+from typing import Any
 
 from ..errors import NonRetryable, PayloadError, QueenError, RetryAfter, describe_error
 from .formats import MAX_ERROR_BYTES, MAX_NAME_BYTES, RunError, quoted, truncated
@@ -24,6 +25,8 @@ class Cancelled(QueenError):
 
     def __init__(self, message: str = "the run was cancelled") -> None:
         super().__init__(message, "cancelled")
+        # From `ctx.map`: the values of the items that had succeeded, by index.
+        self.completed: dict[int, Any] = {}
 
 
 class LostRace(Cancelled):
@@ -34,7 +37,10 @@ class LostRace(Cancelled):
 
 
 class RunFailed(QueenError):
-    """Raised by `result` for a failed run. `reason` is its error's code."""
+    """Raised by `result` for a failed run. `reason` is its error's code.
+
+    `request` raises it if a retry of the run can still complete the request.
+    """
 
     def __init__(self, run_id: str, error: RunError) -> None:
         super().__init__(f"run {quoted(run_id)} failed: {error['message']}", "run_failed")

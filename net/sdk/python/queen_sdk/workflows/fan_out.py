@@ -2,25 +2,23 @@
 
 from collections import deque
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from .errors import LostRace, StepFailed
-from .operation import Map, Operation
-
-if TYPE_CHECKING:
-    from .operations import OperationTable
+from .errors import Cancelled, LostRace, StepFailed
+from .operation import Map, Operation, OperationHost
 
 
 class FanOut:
     """The id of an item is `prefix`, followed by `first` plus its index."""
 
     def __init__(
-        self, table: "OperationTable", whole: Operation, request: Map, prefix: str, first: int
+        self, table: OperationHost, whole: Operation, request: Map, prefix: str, first: int
     ) -> None:
         self._table = table
         self._whole = whole
         self._request = request
         self._results: list[Any] = [None] * len(request.items)
+        self._completed: dict[int, Any] = {}
         self._unstarted = (
             self._create(f"{prefix}{first + index}", index) for index in range(len(request.items))
         )
@@ -42,8 +40,12 @@ class FanOut:
         def on_end() -> None:
             self._running.remove(item)
             if (error := item.exception()) and not isinstance(error, StepFailed):
+                if isinstance(error, Cancelled):
+                    error.completed = dict(sorted(self._completed.items()))
                 return self._table.finish(self._whole, error=error)
             self._results[index] = error or item.result()
+            if not error:
+                self._completed[index] = item.result()
             self.fill()
 
         def on_retry() -> None:
@@ -55,7 +57,6 @@ class FanOut:
 
         request = self._request
         item = self._table.create(op, replace(request.function, before=(request.items[index],)))
-        item.is_order_dependent = self._whole.is_order_dependent and index < request.concurrency
         item.on_end, item.on_retry = (on_end,), on_retry
         return item
 

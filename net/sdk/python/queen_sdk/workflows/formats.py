@@ -10,10 +10,10 @@ from ..errors import PayloadError
 from ..queues import Queue
 from ..round_trip import encode_plain
 
-# A record has this format only while it uses a feature that format 1 lacks.
-RECORD_FORMAT = 2
+# The newest format. A record gets the lowest one whose workers handle it correctly.
+RECORD_FORMAT = 3
 GROUP = "workflow"
-# Continues a run that is blocked with `ambiguous_key`. The code never receives it.
+# Lets a run use `step.key` after a restore. The code never receives it.
 ACCEPT_KEYS_SIGNAL = "queen:accept-keys"
 # The entry that marks the proper place of an `early` signal. The code never receives it.
 IN_ORDER_SIGNAL = "queen:in-order"
@@ -75,7 +75,7 @@ class Verdict(TypedDict, total=False):
     delayMs: int
     ms: int
     # Nothing counts, and the function executes again.
-    discarded: Literal["aborted", "rejected"]
+    discarded: Literal["aborted", "rejected", "ambiguous_key"]
 
 
 class StoredValue(TypedDict):
@@ -101,6 +101,8 @@ class Backlog(TypedDict):
 
     arrivals: int
     ranges: list[BacklogRange]
+    # The requests with a lower arrival number have got `RunEnded`.
+    endedBelow: NotRequired[int]
 
 
 class PendingOperation(TypedDict):
@@ -111,6 +113,12 @@ class PendingOperation(TypedDict):
     failures: NotRequired[int]
     error: NotRequired[RunError]
     child: NotRequired[str]
+    # False if a cancellation of the run does not reach this child.
+    cancellable: NotRequired[bool]
+    # The child has been cancelled. It is in its grace period while it has `until`.
+    cancelled: NotRequired[bool]
+    # After a restore: the function was pending at the restored moment, or waits for consent.
+    key: NotRequired[Literal["kept", "awaited"]]
     attempts: NotRequired[list[FailedAttempt]]
     # Present while the function executes outside a turn.
     task: NotRequired[str]
@@ -144,6 +152,8 @@ class Entry(TypedDict, total=False):
     carried: int
     signal: str
     cancel: bool
+    # With `cancel`: operations of every kind can be exempt, and not only functions.
+    spares: bool
     op: str
     value: Any
     error: RunError
@@ -157,10 +167,23 @@ class Entry(TypedDict, total=False):
     retryFrom: int
     # Only within a replay: it stands for such a failure of this function.
     retried: str
+    # With `retry`: the positions of the requests whose callers got `RunEnded`.
+    endedRequests: list[int]
+    # Only within a replay: their `replyTo`.
+    refused: list[str]
     ms: int
     attempts: list[FailedAttempt]
     # Random, so that it identifies the journal up to this entry.
     mark: str
+
+
+class Numbering(TypedDict):
+    """Which tasks had got which operation ids at a journal position, under a version of Python."""
+
+    python: str
+    uid: str | None
+    position: int
+    digest: int
 
 
 class Record(TypedDict):
@@ -187,10 +210,20 @@ class Record(TypedDict):
     origin: NotRequired[str]
     # The run needs format 2 for the rest of its life.
     extended: NotRequired[bool]
-    # A cancellation waits for tasks and children.
+    # The journal needs a worker that knows this format.
+    minFormat: NotRequired[int]
+    # With `cancelled`, these two store a `Cancellation`.
     cancelling: NotRequired[bool]
+    cancelPending: NotRequired[bool]
+    # The run has started a child, which may outlive it.
+    hasChildren: NotRequired[bool]
+    # The run was terminated after its end, which stops its descendants.
+    terminated: NotRequired[bool]
     backlog: NotRequired[Backlog]
-    # Each patch's name, with the position of the entry from which it applies.
+    # The requests that the code had received when it failed. A retry can still complete them.
+    heldRequests: NotRequired[list[str]]
+    numbering: NotRequired[Numbering]
+    # A patch's name, the entry from which it applies, and the calls after that entry that it skips.
     patches: NotRequired[list[list[Any]]]
     # While blocked: the position of the first entry that the run has not acted on.
     blockedAt: NotRequired[int]
@@ -212,8 +245,10 @@ class Record(TypedDict):
     queuedVersion: NotRequired[int]
     # Such a hint has been deleted, and its messages are still to come.
     hadStaleHint: NotRequired[bool]
-    # The run has lost no history in a restore up to this time, or that loss was accepted.
+    # The record accounts for every restore up to this time.
     checkedAt: NotRequired[int]
+    # A restore may have lost some of the run's calls, so `step.key` needs consent.
+    ambiguousKeys: NotRequired[bool]
     # Its ready functions wait for a worker's capacity, and no `continue` is under way.
     parked: NotRequired[bool]
 
@@ -232,6 +267,7 @@ class Resources:
         self.schedules = f"wf.{workflow}.schedules"
         self.restarts = f"wf.{workflow}.restarts"
         self.probe = f"wf.{workflow}.probe"
+        self.seen = f"wf.{workflow}.seen"
         self.queue: Queue[Any] = Queue(self.records, **QUEUE_OPTIONS)
 
 
@@ -263,7 +299,7 @@ def queued_record(input_bytes: int, at: int | None, previous: Record | None) -> 
     if at is not None:
         record["startAt"] = at
     if at is not None or "again" in record or input_bytes > MAX_INLINE_BYTES:
-        record["format"] = RECORD_FORMAT
+        record["format"] = 2
     return record
 
 
@@ -281,6 +317,36 @@ def awaits_retry(record: Record) -> bool:
     """Whether it is a failed run that `retry` would reopen."""
     in_function = record["error"] is not None and record["error"]["code"] == "step_failed"
     return in_function and not (record["parent"] or "noRetry" in record)
+
+
+def first_uid_of(uid: str) -> str:
+    """The uid before any restart."""
+    return uid.partition(".")[0]
+
+
+def required_format(record: Record) -> int:
+    """The lowest format whose workers handle the record correctly."""
+    pending, is_draining = record["pending"].values(), "cancelling" in record
+    has_task = lacks_timer = False
+    for each in pending:
+        has_task |= "task" in each
+        # Format 2 expects a timer for every child that it has cancelled and waits for.
+        if "child" in each and "until" not in each:
+            lacks_timer |= is_draining or "cancelled" in each
+    needs_three = (
+        "minFormat" in record
+        or "ambiguousKeys" in record
+        or ("cancelPending" in record and record["status"] != "blocked")
+        or len(pending) > MAX_PENDING
+        or lacks_timer
+    )
+    if needs_three and (not has_ended(record) or awaits_retry(record)):
+        return 3
+    has_backlog = "backlog" in record and record["backlog"]["ranges"]
+    if "extended" in record or has_backlog or is_draining or has_task or awaits_retry(record):
+        return 2
+    # The client has chosen the format that the start needs.
+    return record["format"] if record["status"] == "queued" else 1
 
 
 def needs_newer_worker(record: Record, version: int) -> str | None:

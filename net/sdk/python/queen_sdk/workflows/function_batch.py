@@ -120,6 +120,8 @@ class FunctionBatch:
         for count, attempt in enumerate(ended, 1):
             assert attempt.result
             verdict = attempt.result.verdict
+            if verdict.get("discarded") == "ambiguous_key":
+                run.await_consent(attempt.op)
             if "discarded" in verdict or not (combined := self._combine(attempt)):
                 continue
             has_history = "attempts" in run.pending.get(attempt.op, ())

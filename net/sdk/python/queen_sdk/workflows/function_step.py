@@ -4,7 +4,7 @@ import asyncio
 import re
 from typing import Any, NoReturn, TypeAlias
 
-from ..errors import NonRetryable
+from ..errors import NonRetryable, QueenError
 from ..message import Message
 from ..runtime.base import Asyncio, Blocking, Coro, M
 from ..worker.context import WorkerContext
@@ -35,6 +35,8 @@ class FunctionStep(BaseStep[M]):
     ) -> None:
         super().__init__(context, staging, message)
         self._key = key
+        # After a restore, reading `key` discards the attempt, also if the error is caught.
+        self._needs_consent = self._was_denied_key = False
         # Replaces the run's uid in the stable key.
         self._run_origin = ""
         self.kv = _FunctionKv(context, staging)
@@ -42,6 +44,9 @@ class FunctionStep(BaseStep[M]):
     @property
     def key(self) -> str:
         """An idempotency key for other systems: `<uid>:<operation id>` on every attempt."""
+        if self._needs_consent:
+            self._was_denied_key = True
+            raise QueenError("step.key needs consent after a restore", "ambiguous_key")
         return self._key
 
     @property

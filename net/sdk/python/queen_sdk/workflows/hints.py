@@ -17,15 +17,12 @@ _ROWS_PER_RESPONSE = 1000
 _CATCH_UP_SECONDS = 1
 
 
-def stops_functions(hint: object, cancelled: bool) -> bool:
-    """A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`."""
-    return hint == "terminate" or (hint == "cancel" and not cancelled)
-
-
 class HintWatcher:
     """Belongs to the worker's event loop."""
 
     def __init__(self, ns: str, on_hint: Callable[[str, str], None]) -> None:
+        # How often the watch has lost its connection or its place, as a restore makes it do.
+        self.interruptions = 0
         self._ns = ns
         self._hints: dict[str, str] = {}
         self._on_hint = on_hint
@@ -57,6 +54,7 @@ class HintWatcher:
     async def _poll(self, context: WorkerContext, signal: AbortSignal, wait_seconds: float) -> None:
         def on_retry() -> None:
             self._is_current = False
+            self.interruptions += 1
 
         request = watch_request(self._ns, self._after, wait_seconds, prefix="")
         changes = codec.decode((await context.send(request, UNTIL_ABORTED, signal, on_retry)).body)
@@ -65,6 +63,7 @@ class HintWatcher:
         self._is_current = self._after > 0 and len(changes["rows"]) < _ROWS_PER_RESPONSE
         if changes.get("reset"):
             self._hints.clear()
+            self.interruptions += 1
         for row in changes["rows"]:
             if row.get("value") in ("cancel", "terminate"):
                 self._hints[row["key"]] = row["value"]

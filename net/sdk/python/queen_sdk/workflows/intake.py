@@ -1,4 +1,4 @@
-"""What a message does to a run before any workflow code is called. No I/O."""
+"""What each action does to a run before any workflow code is called. No I/O."""
 
 from enum import Enum, auto
 from typing import Any, TypeAlias, cast
@@ -11,10 +11,12 @@ from ..worker.identity import digest, origin_of
 from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
-from .formats import ACCEPT_KEYS_SIGNAL, awaits_retry, byte_size, check_value, has_ended, is_open
+from .formats import awaits_retry, byte_size, check_value, is_open
 from .outcomes import Ending
-from .restore_guard import assign_uid
+from .restore_guard import accept_keys, assign_uid
 from .run import Run
+from .stop import Stop, record_late_stop
+from .turn_table import Action
 
 
 class Next(Enum):
@@ -29,53 +31,67 @@ class Next(Enum):
 Intake: TypeAlias = Next | Entry
 
 
-def take_in(run: Run, message: JsonObject, envelope: Message[Any], hint: object) -> Intake:
-    """Applies a validated message. `hint` is the run's stored hint, if the turn has read it."""
-    kind, record = message["type"], run.record
-    if has_ended(record):
-        return _take_while_failed(run, message, hint) if awaits_retry(record) else Next.NOTHING
-    if kind == "start":
-        if record["uid"] or record.get("startAt") not in (None, message.get("at")):
+def perform(action: Action, run: Run, envelope: Message[Any], stop: Stop | None) -> Intake:
+    """`action` must be the one that the table has chosen for the message."""
+    message, record = envelope.data, run.record
+    match action:
+        case "apply_event":
+            return _apply_event(run, message, stop)
+        case "start":
+            return _start(run, message, envelope)
+        case "start_if_due":
+            return _start_if_due(run)
+        case "keep_for_start":
+            _keep_for_start(run, _signal_entry(run, message))
+        case "keep_for_retry":
+            add_to_backlog(run, _signal_entry(run, message))
+        case "refuse_request":
+            run.store_reply(message["replyTo"], {"ended": True})
             return Next.NOTHING
-        # Signals before this message were sent to the run that it replaces.
-        if "again" in record and not envelope.replay_of:
-            record["tail"] = []
-        record.update({"status": "queued", "parent": message.get("parent")})
-        if parent := record["parent"]:
-            record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])
-        elif origin := origin_of(envelope):
-            record.setdefault("origin", origin)
-    if hint == "terminate" and record["status"] != "unstarted":
-        return _terminate(run)
-    if kind == "start":
-        return _start(run, message, assign_uid(run, message.get("checkedAt"), envelope))
-    if kind == "signal":
-        return _accept_keys(run) if message["name"] == ACCEPT_KEYS_SIGNAL else _signal(run, message)
-    if kind in ("cancel", "terminate"):
-        # The hint of a message from before the client's start has been deleted.
-        is_stale = not hint and ("again" in record or "hadStaleHint" in record)
-        if is_stale or record["status"] == "unstarted":
+        case "deliver_signal":
+            return _signal_entry(run, message)
+        case "accept_keys":
+            accept_keys(record, run.at)
+            return Next.REPLAY if is_open(record) else Next.SAVE
+        case "resume":
+            return _resume(run, stop)
+        case "reopen":
+            run.reopen()
+            return Next.REPLAY
+        case "cancel":
+            if run.cancellation == "none":
+                run.begin_cancelling()
+            return Next.REPLAY
+        case "cancel_start":
+            run.end(Ending("cancelled", run_error("cancelled", Cancelled())))
+        case "cancel_retry":
+            if run.cancellation == "none":
+                run.begin_cancelling()
+            # The client's own message may be a dead letter.
+            run.send({"type": "retry", "uid": run.uid})
+        case "terminate":
+            _terminate(run, message)
+        # A compensation that has failed can still be retried.
+        case "record_cancel" if run.cancellation == "none":
+            record_late_stop(record, "cancel")
+        case "record_terminate" if awaits_retry(record) or "hasChildren" in record:
+            record_late_stop(record, "terminate")
+        case _:
             return Next.NOTHING
-        return _cancel(run) if kind == "cancel" else _terminate(run)
-    if message["uid"] != record["uid"]:
-        return Next.NOTHING
-    return _start_if_due(run) if "input" in record else _take_internal(run, message, hint)
-
-
-def _take_while_failed(run: Run, message: JsonObject, hint: object) -> Intake:
-    """A retry must neither miss a signal nor undo a cancellation. A request has got `RunEnded`."""
-    if "terminate" in (message["type"], hint):
-        run.record["noRetry"] = "it was terminated after it failed"
-    elif "cancel" in (message["type"], hint) and not run.record["cancelled"]:
-        run.record["noRetry"] = "it was cancelled after it failed"
-    elif message["type"] == "signal" and not message.get("replyTo"):
-        add_to_backlog(run, Entry(at=run.at, signal=message["name"], value=message.get("value")))
-    else:
-        return Next.NOTHING
     return Next.SAVE
 
 
-def _start(run: Run, message: JsonObject, uid: str) -> Intake:
+def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
+    record, due_at = run.record, message.get("checkedAt")
+    # Signals before this message were sent to the run that it replaces.
+    if "again" in record and not envelope.replay_of:
+        record["tail"] = []
+    record.update({"status": "queued", "parent": message.get("parent")})
+    if parent := record["parent"]:
+        record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])
+    elif origin := origin_of(envelope):
+        record.setdefault("origin", origin)
+    uid = assign_uid(run, due_at, envelope)
     at = message.get("at") or 0
     try:
         max_bytes = MAX_TIMED_INPUT_BYTES if at else MAX_VALUE_BYTES
@@ -87,7 +103,7 @@ def _start(run: Run, message: JsonObject, uid: str) -> Intake:
     if at > run.now():
         run.postpone_start(uid, message.get("input"), at)
         return Next.SAVE
-    run.start(uid, Entry(value=message.get("input")), run.record["tail"])
+    run.start(uid, Entry(value=message.get("input")), record["tail"], min(run.at, due_at or run.at))
     return Next.REPLAY
 
 
@@ -95,53 +111,38 @@ def _start_if_due(run: Run) -> Intake:
     if run.record["startAt"] > run.now():
         run.set_start_timer()
         return Next.NOTHING
+    run.record["checkedAt"] = run.record["startAt"]
     run.start(run.uid, run.record["input"], run.record["tail"])
     return Next.REPLAY
 
 
-def _accept_keys(run: Run) -> Intake:
-    if not (error := run.record["error"]) or error["code"] != "ambiguous_key":
-        return Next.NOTHING
-    run.record["checkedAt"] = run.at
-    return Next.REPLAY
-
-
-def _signal(run: Run, message: JsonObject) -> Intake:
+def _signal_entry(run: Run, message: JsonObject) -> Entry:
     entry = Entry(at=run.at, signal=message["name"], value=message.get("value"))
     if message.get("replyTo"):
         entry["replyTo"], run.record["extended"] = message["replyTo"], True
-    if is_open(run.record):
-        return entry
+    return entry
+
+
+def _keep_for_start(run: Run, entry: Entry) -> None:
     run.record["tail"].append(entry)
     if byte_size(run.record["tail"]) > MAX_INLINE_BYTES:
         raise NonRetryable(
             f"a run that has not started holds at most {MAX_INLINE_BYTES} bytes of signals; "
             "start it, then resume it"
         )
-    return Next.SAVE
 
 
-def _cancel(run: Run) -> Intake:
-    if not is_open(run.record):
-        run.end(Ending("cancelled", run_error("cancelled", Cancelled())))
-        return Next.SAVE
-    if not (run.record["cancelled"] or "cancelling" in run.record):
-        run.begin_cancelling()
-    return Next.REPLAY
-
-
-def _terminate(run: Run) -> Intake:
+def _terminate(run: Run, message: JsonObject) -> None:
+    if message["type"] == "start" and not run.record["uid"]:
+        run.record["parent"] = message.get("parent")
     ending = Ending("cancelled", run_error("terminated", "the run was terminated"))
     run.step._staging.redeliver = not run.end(ending)
-    return Next.SAVE
 
 
-def _take_internal(run: Run, message: JsonObject, hint: object) -> Intake:
-    kind, op = message["type"], message.get("op")
-    if kind == "continue":
+def _apply_event(run: Run, message: JsonObject, stop: Stop | None) -> Intake:
+    if (kind := message["type"]) == "continue":
         return Next.REPLAY
-    if not op:
-        return _resume(run, hint)
+    op = message["op"]
     if kind != "timer" and message.get("task"):
         if op not in run.pending or message["task"] != run.pending[op].get("task"):
             return Next.NOTHING
@@ -152,16 +153,18 @@ def _take_internal(run: Run, message: JsonObject, hint: object) -> Intake:
         run.end_backoff(op)
     elif op not in run.pending or op.startswith("run:"):
         return Next.NOTHING
-    elif "child" in run.pending[op] and "cancelling" in run.record:
-        run.release_child(op)
-    else:
-        return _complete(run, op, message)
+    elif kind == "result":
+        return _end_call(run, op, message, stop)
+    elif "child" not in run.pending[op]:
+        return _end_timer(run, op, message)
+    elif "until" in run.pending[op]:
+        run.end_grace(op)
     return Next.REPLAY
 
 
-def _resume(run: Run, hint: object) -> Intake:
+def _resume(run: Run, stop: Stop | None) -> Intake:
     """Requests every message again that the run waits for, since any may have been purged."""
-    if hint == "cancel":
+    if stop == "cancel":
         run.send({"type": "cancel"})
     for op, operation in run.pending.items():
         if run.record["status"] == "running":
@@ -178,17 +181,27 @@ def _end_task(run: Run, op: str, verdict: Verdict) -> Intake:
     run.pending[op].pop("reported", None)
     if verdict.get("discarded") == "rejected":
         run.pending[op]["held"] = True
+    elif verdict.get("discarded") == "ambiguous_key":
+        run.await_consent(op)
     # During a cancellation only a success counts, because its effects have committed.
-    if verdict.get("discarded") or (verdict.get("error") and "cancelling" in run.record):
+    if verdict.get("discarded") or (verdict.get("error") and run.cancellation == "draining"):
         return Next.REPLAY
     return run.settle(op, verdict, run.at) or Next.REPLAY
 
 
-def _complete(run: Run, op: str, message: JsonObject) -> Intake:
-    if message["type"] == "result":
-        if message.get("error"):
-            return Entry(at=run.at, op=op, error=message["error"])
-        return Entry(at=run.at, op=op, value=message.get("value"))
+def _end_call(run: Run, op: str, message: JsonObject, stop: Stop | None) -> Intake:
+    """A success always reaches the code. During a cancellation, `Cancelled` replaces an error."""
+    operation, error = run.pending[op], message.get("error")
+    cancels = error and (run.cancellation == "draining" or (stop and error["code"] == "cancelled"))
+    is_replaced = cancels and "child" in operation and operation.get("cancellable", True)
+    if is_replaced or "until" in operation:
+        run.end_grace(op)
+    if error:
+        return Next.REPLAY if is_replaced else Entry(at=run.at, op=op, error=error)
+    return Entry(at=run.at, op=op, value=message.get("value"))
+
+
+def _end_timer(run: Run, op: str, message: JsonObject) -> Intake:
     if not message.get("remainingMs"):
         return Entry(at=run.at, op=op)
     run.restore_timer(op)

@@ -68,6 +68,12 @@ class Observed(asyncio.Future[Any]):
 class _OrderedTask(Observed, asyncio.Task[Any]):
     def __init__(self, coroutine: Any, loop: "ReplayLoop", **options: Any) -> None:
         self._number = next(loop.numbers)
+        # Its place among its parent's tasks. Unlike its number, no other task can change that.
+        self.branch: bytes = b"main"
+        self.children: int = 0
+        if isinstance(parent := asyncio.current_task(loop.as_asyncio), _OrderedTask):
+            parent.children += 1
+            self.branch = b"%x.%d;" % (zlib.crc32(parent.branch), parent.children)
         super().__init__(coroutine, loop=loop.as_asyncio, **options)
 
     def __hash__(self) -> int:
@@ -138,6 +144,11 @@ class ReplayLoop:
         if not hasattr(asyncio.AbstractEventLoop, name):
             raise AttributeError(name)
         return reject
+
+    def current_branch(self) -> bytes:
+        """Identifies the running task, in the same way under every version of Python."""
+        task = asyncio.current_task(self.as_asyncio)
+        return task.branch if isinstance(task, _OrderedTask) else b"callback"
 
     def get_debug(self) -> bool:
         return False

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, TypeAlias
+from typing import Any, ClassVar, Protocol, TypeAlias
 
 from ..worker.options import Backoff
 from .loop import OrderedFuture
@@ -16,7 +16,6 @@ class AttemptPolicy:
     attempts: float
     backoff: Backoff
     timeout_ms: int
-    cancellable: bool
 
 
 @dataclass(slots=True)
@@ -26,6 +25,7 @@ class Function:
     kind: ClassVar[str] = "run"
     function: Callable[..., Any]
     policy: AttemptPolicy
+    cancellable: bool
     # The arguments before and after the step.
     before: tuple[Any, ...] = ()
     after: tuple[Any, ...] = ()
@@ -39,6 +39,7 @@ class Sleep:
 
     kind: ClassVar[str] = "sleep"
     until: int
+    cancellable: bool
     # None if it waits for a date.
     length_ms: int | None = None
 
@@ -50,6 +51,7 @@ class Receive:
     kind: ClassVar[str] = "receive"
     signals: Sequence[str]
     until: int | None
+    cancellable: bool
 
 
 @dataclass(slots=True)
@@ -59,9 +61,16 @@ class Call:
     kind: ClassVar[str] = "call"
     workflow: str
     input: Any
+    cancellable: bool
 
 
 OperationRequest: TypeAlias = Function | Sleep | Receive | Call
+
+
+def due_time_of(request: OperationRequest) -> float:
+    """Infinity for an operation without a timer."""
+    until = request.until if isinstance(request, (Sleep, Receive)) else None
+    return math.inf if until is None else until
 
 
 @dataclass(slots=True)
@@ -84,8 +93,6 @@ class Operation(OrderedFuture):
     end_order = math.inf
     # The position of the journal entry that led to the request.
     position = 0
-    # Another branch could have taken its number, had that branch's operation ended first.
-    is_order_dependent = False
     # They decide the races that it is part of, and advance its `ctx.map`.
     on_end: tuple[Callable[[], None], ...] = ()
     # Called in place of a failure that a retry has dropped.
@@ -104,3 +111,22 @@ class Operation(OrderedFuture):
         for item in self.items:
             item.cancel()
         return super().cancel(msg)
+
+
+class OperationHost(Protocol):
+    """What maps and the signal router need of the `OperationTable` that owns them."""
+
+    open: dict[str, OperationRequest]
+    position: int
+    latest: Operation | None
+
+    def create(self, op: str, request: OperationRequest) -> Operation:
+        ...
+
+    def begin(self, operation: Operation) -> None:
+        ...
+
+    def finish(
+        self, operation: Operation, value: Any = None, error: BaseException | None = None
+    ) -> None:
+        ...

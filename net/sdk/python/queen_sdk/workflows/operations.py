@@ -2,15 +2,16 @@
 
 import asyncio
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from .admission import admit
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
 from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
 from .loop import RaceFuture, ReplayLoop
-from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep
+from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep, due_time_of
 from .signal_router import Receiver, SignalRouter
 
 
@@ -38,8 +39,10 @@ class OperationTable:
         self.signals = SignalRouter()
         # Of the journal entry that was delivered last.
         self.position = -1
-        # Whether any operation has been `is_order_dependent`.
-        self.has_branches = False
+        # The operation that was opened last.
+        self.latest: Operation | None = None
+        # Whether the code has used `cancellable=False` where record format 2 does not know it.
+        self.has_exemptions = False
         self._loop = loop
         self._all: dict[str, Operation] = {}
         self._occurrences: dict[str, int] = {}
@@ -47,23 +50,24 @@ class OperationTable:
     @property
     def active(self) -> Iterable[tuple[str, OperationRequest]]:
         """The open operations that may begin. Later ones wait until these have ended."""
-        if len(self.open) <= MAX_PENDING:
-            return self.open.items()
-        # A `receive` without a timeout works without beginning, and a loop can leave one per round.
-        active: list[tuple[str, OperationRequest]] = []
-        working = 0
-        for op, request in self.open.items():
-            only_listens = isinstance(request, Receive) and request.until is None
-            if not only_listens or len(active) < MAX_PENDING:
-                active.append((op, request))
-            if not only_listens and (working := working + 1) == MAX_PENDING:
-                break
-        return active
+        return (self.open if len(self.open) <= MAX_PENDING else admit(self.open)).items()
 
     @property
-    def order_dependent(self) -> Iterator[str]:
-        """The active operations whose number depends on the order of concurrent branches."""
-        return (op for op, _ in self.active if self._all[op].is_order_dependent)
+    def retained(self) -> Container[str]:
+        """The open operations that stay pending. A timer gives up its place to an earlier one."""
+        if len(self.open) <= MAX_PENDING:
+            return self.open
+        untimed = (op for op, request in self.open.items() if due_time_of(request) == math.inf)
+        return {*admit(self.open), *untimed}
+
+    def find_deadline(self, op: str, timers: Sequence[str]) -> str | None:
+        """The first that it can race. A native race leaves no trace, so any earlier one counts."""
+        for timer in timers:
+            request = self.open[op]
+            is_rival = isinstance(request, Function) and request.deadline is self.open[timer]
+            if is_rival or self._all[timer].position <= self._all[op].position:
+                return timer
+        return None
 
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""
@@ -82,8 +86,7 @@ class OperationTable:
         operation = self.create(f"{prefix}#{occurrence}", request)
         if isinstance(operation, Receiver):
             self.signals.add_receiver(operation, self)
-        elif self.open and not isinstance(request, Sleep):
-            self._note_branches(operation)
+        self.has_exemptions |= not request.cancellable and request.kind != "run"
         self.begin(operation)
         return operation
 
@@ -95,7 +98,7 @@ class OperationTable:
 
     def begin(self, operation: Operation) -> None:
         """Makes it the latest open operation."""
-        operation.position = self.position
+        operation.position, self.latest = self.position, operation
         self._all[operation.id], self.open[operation.id] = operation, operation.request
 
     def end(self, op: str, value: Any = None, error: Exception | None = None) -> None:
@@ -122,10 +125,11 @@ class OperationTable:
         if op in self.open and (on_retry := self._all[op].on_retry):
             on_retry()
 
-    def cancel_all(self) -> None:
-        """Makes every open operation raise `Cancelled`, except compensations."""
+    def cancel_all(self, spares_all_kinds: bool) -> None:
+        """Makes open operations raise `Cancelled`. An older SDK's entry spares only functions."""
         for operation in [*(self._all[op] for op in self.open), *self.signals.parked]:
-            if not isinstance(operation.request, Function) or operation.request.policy.cancellable:
+            request = operation.request
+            if request.cancellable or not (spares_all_kinds or request.kind == "run"):
                 self.finish(operation, error=Cancelled())
 
     def renew_deadline(self, op: str, now_ms: int) -> None:
@@ -134,14 +138,16 @@ class OperationTable:
         if isinstance(request, Function) and request.deadline and request.deadline.length_ms:
             request.deadline.until = now_ms + request.deadline.length_ms
 
-    def race(self, operations: Sequence[object]) -> asyncio.Future[RaceResult]:
+    def race(self, operations: Sequence[object], cancellable: bool) -> asyncio.Future[RaceResult]:
         """The losers end at the moment at which the winner does."""
         rivals = [each for each in operations if isinstance(each, Operation)]
         if not rivals or len(rivals) < len(operations):
             raise TypeError("ctx.race() needs what ctx.run, map, sleep, receive or call returned")
         requests = [part.request for each in rivals for part in (each, *each.items)]
         sleeps = [each for each in requests if isinstance(each, Sleep)]
+        self.has_exemptions |= not cancellable
         for request in requests:
+            request.cancellable = request.cancellable and cancellable
             if sleeps and isinstance(request, Function) and not request.deadline:
                 request.deadline = min(sleeps, key=lambda sleep: sleep.until)
         result = RaceFuture(self._loop)
@@ -181,15 +187,6 @@ class OperationTable:
         """Numbers all items at once, so that no key depends on which ones end first."""
         used = self._occurrences.get(prefix := f"run:{name}", 0)
         self._occurrences[prefix] = used + len(request.items)
-        self._note_branches(whole := self.create(f"map:{name}", request.function))
+        whole = self.create(f"map:{name}", request.function)
         FanOut(self, whole, request, f"{prefix}#", used + 1).fill()
         return whole
-
-    def _note_branches(self, operation: Operation) -> None:
-        """An open operation of an earlier entry belongs to a branch that could have come first."""
-        for oldest in (self._all[op] for op in self.open):
-            if isinstance(oldest, Receiver) and oldest.is_abandoned:
-                continue
-            if oldest.position < self.position:
-                operation.is_order_dependent = self.has_branches = True
-            return

@@ -2,24 +2,31 @@
 
 import asyncio
 from dataclasses import dataclass
+from typing import Literal, TypeAlias
 
 from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_backlog
+from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
 from .errors import run_error
-from .formats import ABANDONMENT_PATCH, MAX_PENDING, Entry, quoted
+from .formats import ABANDONMENT_PATCH, MAX_PENDING, Entry, awaits_retry, quoted
 from .function_batch import FunctionBatch, Ready
-from .hints import stops_functions
 from .journal import Journal, load_entries, load_latest
-from .operation import Function, Receive, Sleep
+from .operation import Function
 from .outcomes import Blocked, Ending, Restart, RunOutcome
 from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
-from .restore_guard import find_ambiguity
+from .restore_guard import accept_keys, find_awaited_key, guard_keys
 from .run import Run
+from .stop import stop_of
+from .turn_table import Action
 from .values import with_values
 
+# What becomes of ready functions. `leave` means that another message of the run follows.
+FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
+
+_MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn.
 _MAX_EXPIRIES = 40
 _JOURNAL_FULL = Blocked(
@@ -35,14 +42,8 @@ _JOURNAL_FULL = Blocked(
 class TurnPlan:
     """What a turn knows before it calls the code."""
 
-    # A client has retried the run.
-    reopened: bool
-    # The message retries a blocked run.
-    is_retry: bool
-    is_cancel: bool
-    may_execute: bool
-    # Another message of the run is known to follow, so ready functions need no `continue`.
-    has_successor: bool
+    action: Action
+    functions: FunctionPlan
 
 
 class Progression:
@@ -58,38 +59,51 @@ class Progression:
         self._read = read
         self._has_executed = False
         self._expiries = 0
-        self._has_checked_keys = False
-        self._ambiguity: Blocked | None = None
+        # The code has failed, but the run waits for its children.
+        self._awaits_children = False
         self._decimals = engine.context.session.decimals
         self._suspended = engine.replays.take(run.uid)
         self._replay = self._suspended.replay if self._suspended else self._new_replay()
 
     @property
     def _outcome(self) -> RunOutcome | None:
-        outcome = self._ambiguity or self._replay.outcome
-        return outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
+        return self._replay.outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
+
+    @property
+    def _is_active(self) -> bool:
+        """Whether the code may get signals and timers, and start functions."""
+        return not self._outcome and self._run.cancellation != "draining"
 
     @property
     def _awaited_backlog(self) -> Demand | None:
         """The waiting signals that the code can take now."""
-        if not self._run.backlog or self._outcome or "cancelling" in self._run.record:
+        if not (self._run.backlog and self._is_active):
             return None
         return find_demand(self._run, self._replay.operations)
 
     async def advance(self, plan: TurnPlan, entry: Entry | None) -> None:
         """Stages the record, and then caches or unwinds the code."""
-        run, is_kept = self._run, False
+        run, engine, is_kept = self._run, self._engine, False
         try:
+            is_guarded = not engine.workflow._distinct_names
+            if is_guarded and (restored_at := await engine.restores.read(self._send)):
+                await guard_keys(run, restored_at, self._send)
+            elif "ambiguousKeys" in run.record:
+                accept_keys(run.record, run.now())
             await self._restore()
-            if plan.reopened:
+            if plan.action == "reopen":
                 await self._drop_failures()
-            if plan.is_cancel and "cancelling" in run.record and run.has_task:
-                await self._cancel_unless_compensating()
+            elif plan.action == "cancel":
+                await self._take_cancel()
             await self._deliver(plan, entry)
-            if self._replay.operations.has_branches:
-                await self._check_keys()
+            if "hasChildren" in run.record:
+                self._note_exempt_children()
+            outcome = self._replay.outcome
+            has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
+            if has_failed and run.cancellation != "draining":
+                self._awaits_children = not await drain_for_failure(run, engine.services.reader)
             dropped_all = not run.has_task or await self._drop_tasks()
-            restarts = isinstance(self._replay.outcome, Restart)
+            restarts = isinstance(outcome, Restart)
             latest = await load_latest(self._read, run.resources, run.record) if restarts else []
             if not (self._conclude(plan, latest) and dropped_all):
                 run.request_turn()
@@ -136,26 +150,82 @@ class Progression:
         if "replied" in record and not self._replay.outcome:
             record["replied"] = min(record["replied"], len(self._replay.requests.replies))
 
-    async def _check_keys(self) -> None:
-        """An operation that is pending has its number for good."""
-        run = self._run
-        if self._has_checked_keys or self._engine.workflow._distinct_names:
-            return
-        new = [op for op in self._replay.operations.order_dependent if op not in run.pending]
-        if new and not (self._outcome or "cancelling" in run.record):
-            self._has_checked_keys = True
-            if error := await find_ambiguity(run, new[0], self._send):
-                self._ambiguity = Blocked(error)
-
     async def _drop_failures(self) -> None:
         """If the run cannot be retried, it fails again, and its record gets the reason."""
         outcome = self._replay.outcome
         op = outcome.error.get("op") if isinstance(outcome, Ending) and outcome.error else None
-        if op and not self._replay.retry_obstacle(op):
-            ops, first = self._replay.latest_failures[:MAX_PENDING], self._replay.failures_from
-            self._run.append(Entry(at=self._run.now(), retry=ops, retryFrom=first))
-            self._discard_replay()
-            await self._restore()
+        if not op or self._replay.retry_obstacle(op):
+            return
+        record, replay = self._run.record, self._replay
+        unconsumed, announced = replay.operations.signals.unconsumed, record.pop("heldRequests", ())
+        if any(each["replyTo"] not in announced for each in replay.requests.held(unconsumed)):
+            record["noRetry"] = "it would complete a request whose caller got RunEnded"
+            return
+        ops = replay.latest_failures[:MAX_PENDING]
+        entry = Entry(at=self._run.now(), retry=ops, retryFrom=replay.failures_from)
+        if ended := replay.requests.positions_of(unconsumed):
+            entry["endedRequests"], record["minFormat"] = ended, 3
+        self._run.append(entry)
+        record.pop("numbering", None)  # It has been checked, and the retry changes the history.
+        self._discard_replay()
+        await self._restore()
+
+    def _prepare_for_retry(self, op: str) -> None:
+        """Lets the callers of open requests know whether a retry can complete them."""
+        record, replay = self._run.record, self._replay
+        if obstacle := replay.retry_obstacle(op):
+            record.setdefault("noRetry", obstacle)
+        if not awaits_retry(record):
+            return
+        unconsumed = replay.operations.signals.unconsumed
+        held = [each["replyTo"] for each in replay.requests.held(unconsumed)]
+        if len(held) > (limit := _MAX_HELD_REQUESTS):
+            record["noRetry"] = f"it had received more than {limit} requests without answering"
+        elif held:
+            record["heldRequests"] = held
+        # An older worker would apply the waiting requests after a retry.
+        if self._run.backlog or any("replyTo" in each for each in unconsumed):
+            record["minFormat"] = 3
+
+    async def _take_cancel(self) -> None:
+        run = self._run
+        # An older SDK counted a cancellation as received once it was in the journal.
+        if run.cancellation == "received" and self._replay.unreceived_cancel:
+            run.begin_cancelling()
+        if run.cancellation == "draining" and run.has_task:
+            await self._cancel_unless_compensating()
+
+    async def _advance_cancellation(self) -> None:
+        run = self._run
+        if run.cancellation == "draining":
+            self._note_exempt_children()
+            await drain_for_cancellation(run, self._engine.services.reader)
+            if run.is_drained():
+                self._replay.deliver([run.append(self._cancel_entry())])
+        self._repeat_cancel()
+
+    def _repeat_cancel(self) -> None:
+        """Until the code has received the cancellation, new operations end before they begin."""
+        run, replay = self._run, self._replay
+        if run.cancellation != "pending" or isinstance(replay.outcome, Blocked):
+            return
+        has_cancellable = any(each.cancellable for each in replay.operations.open.values())
+        if replay.unreceived_cancel and has_cancellable and not replay.outcome:
+            replay.deliver([run.append(self._cancel_entry())])
+        if not replay.unreceived_cancel:
+            run.set_cancellation("received")
+
+    def _cancel_entry(self) -> Entry:
+        return Entry(at=self._run.now(), cancel=True, spares=True)
+
+    def _note_exempt_children(self) -> None:
+        """A `ctx.race` or new code can exempt a child from cancellation after its start."""
+        for op, operation in self._run.pending.items():
+            request = self._replay.operations.open.get(op)
+            if request and "child" in operation and "cancelled" not in operation:
+                operation.pop("cancellable", None)
+                if not request.cancellable:
+                    operation["cancellable"] = False
 
     async def _cancel_unless_compensating(self) -> None:
         """A cancellation waits for tasks only so that no compensation overtakes them."""
@@ -168,14 +238,13 @@ class Progression:
         # The code must first get the result of a task that has committed.
         if None in await self._read_permits(tasks):
             return
-        self._replay.deliver([entry := Entry(at=run.now(), cancel=True)])
+        self._replay.deliver([entry := self._cancel_entry()])
         if not (isinstance(self._outcome, Ending) and self._outcome.status == "cancelled"):
             self._discard_replay()
             return await self._restore()
         run.append(entry)
         for op in tasks:
             run.drop_task(op, has_permit=True)
-        del run.record["cancelling"]
         run.step.kv.delete(run.resources.hints, run.id)
 
     async def _read_permits(self, ops: list[str]) -> list[object]:
@@ -197,24 +266,22 @@ class Progression:
             del run.pending[entry["op"]]
         elif entry:
             replay.deliver([run.append(entry)])
-        if "cancelling" in run.record and not run.has_outside_work():
-            del run.record["cancelling"]
-            replay.deliver([run.append(Entry(at=run.now(), cancel=True))])
+        if run.cancellation != "none":
+            await self._advance_cancellation()
         if run.backlog and not defers:
             await self._drain_backlog()
-        if replay.operations.has_branches:
-            await self._check_keys()
         # The code may poll for the deferred signal after its next function.
-        may_execute = plan.may_execute and not (defers and self._awaited_backlog)
+        may_execute = plan.functions == "execute" and not (defers and self._awaited_backlog)
         ready = self._ready_functions() if may_execute else []
         if ready and await engine.pool.await_capacity(run.id):
             window, reader = engine.window, engine.services.reader
             start_by = window.current(run) or await window.renew(run, reader, self._send)
-            is_stopped = stops_functions(engine.hints.get(run.id), run.record["cancelled"])
+            is_stopped = stop_of(engine.hints.get(run.id), run.cancellation)
             if start_by and not is_stopped and engine.pool.capacity(run.id):
                 self._has_executed = True
                 batch = FunctionBatch(engine, run, self._reporter, self._send)
                 replay.deliver(await batch.execute(ready, start_by))
+                self._repeat_cancel()
         if run.backlog and not defers:
             await self._drain_backlog()
 
@@ -222,20 +289,19 @@ class Progression:
         run = self._run
         # Each signal deletes its key, and may need a page.
         while (demand := self._awaited_backlog) and run.budget.try_spend(2):
-            entry = await take_from_backlog(run, demand, self._read, self._decimals)
-            self._expire_before(entry["at"])
-            self._replay.deliver([run.append(entry)])
+            if entry := await take_from_backlog(run, demand, self._read, self._decimals):
+                self._expire_before(entry["at"])
+                self._replay.deliver([run.append(entry)])
+                self._repeat_cancel()
 
     def _expire_before(self, time_ms: int) -> None:
         """A timer that is set late, as after an outage, must still precede later signals."""
         run = self._run
-        while self._expiries < _MAX_EXPIRIES and not (self._outcome or "cancelling" in run.record):
+        while self._expiries < _MAX_EXPIRIES and self._is_active:
             first = Entry(at=time_ms)
             for op, request in self._replay.operations.active:
-                if isinstance(request, (Sleep, Receive)) and (at := request.until) is not None:
-                    at = run.pending[op].get("until", at) if op in run.pending else at
-                    if at < first["at"]:
-                        first = Entry(at=at, op=op)
+                if (at := run.due_time(op, request)) < first["at"]:
+                    first = Entry(at=int(at), op=op)
             if "op" not in first:
                 return
             self._expiries += 1
@@ -256,7 +322,7 @@ class Progression:
         """
         run, outcome = self._run, self._outcome
         has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
-        if "cancelling" in run.record or (outcome and not has_failed):
+        if run.cancellation == "draining" or (outcome and not has_failed):
             return True
         tasks = (
             op for op, each in run.pending.items() if "task" in each and "reported" not in each
@@ -269,45 +335,57 @@ class Progression:
 
     def _ready_functions(self) -> Ready:
         run, operations = self._run, self._replay.operations
-        if self._outcome or "cancelling" in run.record or not run.budget.fits_functions:
+        if not (self._is_active and run.budget.fits_functions):
             return []
         # A task or a child is dropped durably before the functions start that compensate for it.
         if run.has_outside_work(apart_from=operations.open):
             return []
-        return [
-            (op, request)
-            for op, request in operations.active
-            if isinstance(request, Function) and run.is_ready(op)
-        ]
+        # A function does not start after its deadline. That timer's turn comes first.
+        overdue = run.overdue_timers(operations) if len(operations.open) > 1 else []
+        ready, deadline = [], ""
+        for op, request in operations.active:
+            if isinstance(request, Function) and run.is_ready(op):
+                if timer := operations.find_deadline(op, overdue):
+                    deadline = timer
+                else:
+                    ready.append((op, request))
+        if deadline in run.pending:  # In case the timer is lost. A duplicate is ignored.
+            run.send({"type": "timer", "uid": run.uid, "op": deadline})
+        return ready
 
     def _conclude(self, plan: TurnPlan, latest: list[Entry]) -> bool:
         """Returns False if the run needs another turn at once."""
         run, replay, outcome = self._run, self._replay, self._outcome
         # A patch that has only blocked the run must not prevent a rollback.
         if self._has_executed or not isinstance(outcome, Blocked):
-            self._record_patches()
+            self._record_code_features()
         if isinstance(outcome, Blocked):
             first_new = run.journal.length - 1 if self._has_executed else replay.first_new
             run.record["blockedAt"] = max(0, first_new)
             self._reporter.report_run("blocked", outcome.error, replay.exception)
-            run.block(outcome.error, plan.is_retry)
+            run.block(outcome.error, plan.action == "resume")
             return True
         if (missed := replay.operations.signals.missed) and missed[1] >= replay.first_new:
             self._reporter.warn(
-                f"a losing branch took the signal {quoted(missed[0])} before the code waited for "
-                "it again; race the receive itself, or keep one branch across rounds"
+                f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "
+                "race, and a later one still waits; use ctx.race, or keep one receive across rounds"
             )
         if replay.progress:
             [run.record["progress"]] = replay.progress
         if isinstance(outcome, Restart):
             replay.requests.abandon_except(replay.carried_entries)
         has_replied = run.reply(replay.requests.replies)
-        if "cancelling" in run.record:
+        if run.cancellation == "draining":
             return has_replied
         if outcome is None:
-            if not run.wait_for(replay.operations) or not has_replied or self._awaited_backlog:
+            is_complete = run.wait_for(replay.operations) and has_replied
+            # The other operations go on, and only the consent ends this block, so it has no retry.
+            if "ambiguousKeys" in run.record:
+                if error := find_awaited_key(run.record, self._engine.workflow.name):
+                    run.record.update({"status": "blocked", "error": error})
+            if not is_complete or self._awaited_backlog:
                 return False
-            return plan.has_successor or not run.has_ready_function or self._park()
+            return plan.functions == "leave" or not run.has_ready_function or self._park()
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:
@@ -315,14 +393,14 @@ class Progression:
         return False
 
     def _end(self, ending: Ending) -> bool:
-        if ending.status == "failed" and self._run.has_task:
-            return True  # The task's result brings the next turn.
+        if ending.status == "failed" and (self._run.has_task or self._awaits_children):
+            return True  # A result or a timer brings the next turn.
         if not self._run.end(ending):
             return False
         if ending.status == "failed" and (error := ending.error):
             self._reporter.report_run("failed", error, self._replay.exception)
-            if "op" in error and (obstacle := self._replay.retry_obstacle(error["op"])):
-                self._run.record["noRetry"] = obstacle
+            if "op" in error:
+                self._prepare_for_retry(error["op"])
         return True
 
     def _park(self) -> bool:
@@ -332,12 +410,19 @@ class Progression:
             self._engine.pool.parked.add(self._run)
         return must_park
 
-    def _record_patches(self) -> None:
-        record, patches = self._run.record, self._replay.patches
-        if patches and (added := list(patches)[len(record.get("patches", ())) :]):
-            record["patches"] = [list(each) for each in patches.items()]
-            record["extended"] = True
-            if added != [ABANDONMENT_PATCH]:
+    def _record_code_features(self) -> None:
+        record, replay = self._run.record, self._replay
+        if numbering := replay.numbering.snapshot(record["uid"], replay.operations.position):
+            record["numbering"] = numbering
+        else:
+            record.pop("numbering", None)
+        if replay.operations.has_exemptions:
+            record["minFormat"] = 3
+        if added := replay.patches.adopted[len(record.get("patches", ())) :]:
+            record["patches"], record["extended"] = replay.patches.adopted, True
+            if any(len(patch) > 2 for patch in added):
+                record["minFormat"] = 3
+            if any(patch[0] != ABANDONMENT_PATCH for patch in added):
                 record["patchVersion"] = self._engine.workflow.version
 
     def _save(self) -> bool:

@@ -12,10 +12,11 @@ async def purge(run: Run, message: JsonObject, send: Send) -> None:
     """Deletes as many keys as one transaction can, and requests a turn for the rest."""
     uid, pages, prefix = message["uid"], message["pages"], message.get("values")
     current = run.record["uid"] or ""
-    # A run keeps its journal until it has ended, for any sender.
-    if not has_ended(run.record) and (uid == current or (prefix and current.startswith(prefix))):
-        return
-    if message.get("remainingMs"):
+    # A record needs its data until it expires. The message may belong to an end before a retry.
+    if uid == current or (prefix and current.startswith(prefix)):
+        if has_ended(run.record):
+            run.schedule_purge()
+    elif message.get("remainingMs"):
         run.schedule(message, message["remainingMs"])
     elif pages:
         for number in range(kept := max(0, pages - _KEYS_PER_TURN), pages):

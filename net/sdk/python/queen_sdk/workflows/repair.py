@@ -14,6 +14,13 @@ from .reads import get_request, kv_request
 _MAX_LIMIT = 1000
 
 
+class _Omitted(str):
+    """Tells the default from an empty filter, which must not select every run."""
+
+
+ANY_ERROR = _Omitted()
+
+
 @dataclass(frozen=True)
 class RefusedRun:
     """A failed run that cannot be retried."""
@@ -68,7 +75,9 @@ class Repairer:
                 raise RetryRefused(run_id, obstacle)
             if dry_run:
                 return
-            record.update(format=RECORD_FORMAT, status="queued", error=None, endedAt=None)
+            record.update(
+                format=max(2, record["format"]), status="queued", error=None, endedAt=None
+            )
             ns, transaction = self._resources.records, self._wake(run_id, record)
             transaction.kv.put(
                 ns, run_id, record, forever=True, expect=row["version"], required=True
@@ -81,6 +90,8 @@ class Repairer:
         self, status: str, text: str, dry_run: bool, limit: int, after: str | None
     ) -> RepairReport:
         """Retries `failed` runs, or resumes `blocked` ones."""
+        if text is not ANY_ERROR and not (isinstance(text, str) and text):
+            raise ValueError("error must be text that is not empty; omit it to select every run")
         if type(limit) is not int or not 1 <= limit <= _MAX_LIMIT:
             raise ValueError(f"limit must be a positive integer of at most {_MAX_LIMIT}")
         scan = {"op": "getPrefix", "ns": self._resources.index, "prefix": f"{status}/"}

@@ -10,12 +10,15 @@ from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
 from .errors import StepFailed, Suspended, run_error
-from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Record, quoted
+from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
 from .loop import ReplayLoop
+from .numbering import NumberingDigest
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
 from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
+from .patches import Patches
 from .requests import Requests, require_workflow_code
+from .stop import cancellation_of
 
 _MAX_PATCHES = 50
 # A loop with a bare `except` would catch `Suspended` forever, and hang the worker.
@@ -24,13 +27,19 @@ _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O i
 
 
 def _without_retried(entries: Sequence[Entry]) -> Sequence[Entry]:
-    """Replaces the failures that a later `retry` entry has dropped."""
+    """Replaces the failures and requests that a later `retry` entry has dropped."""
     kept, first = list(entries), len(entries)
     for position, entry in reversed(list(enumerate(entries))):
         first = min(first, entry.get("retryFrom", first))
         if position >= first and "error" in entry and entry["op"].startswith("run:"):
             advice = entry.get("shouldRestart", False)
             kept[position] = Entry(at=entry["at"], shouldRestart=advice, retried=entry["op"])
+        if positions := entry.get("endedRequests"):
+            kept[position] = entry.copy()
+            kept[position]["refused"] = [entries[ended]["replyTo"] for ended in positions]
+            for ended in positions:
+                kept[ended] = entries[ended].copy()
+                del kept[ended]["signal"]
     return kept
 
 
@@ -45,17 +54,21 @@ class Replay:
         self.decimals = decimals
         self.operations = OperationTable(self._loop)
         self.requests = Requests(decimals)
-        # By name, the position of the entry from which each patch applies.
-        self.patches: dict[str, int] = {}
+        self.patches = Patches()
+        self.numbering = NumberingDigest()
         # The latest progress, if the code has set one.
         self.progress: tuple[Any, ...] = ()
-        self.cancelled = False
+        # A `cancel` entry that the code is not known to have received.
+        self.unreceived_cancel: Entry | None = None
+        # The position of the latest `cancel` entry that was applied.
+        self._cancel_position: int | None = None
         # The functions that have failed since the code last requested an operation.
         self.latest_failures: list[str] = []
         # The position of the first of them.
         self.failures_from = 0
+        self._replies_before_failures = 0
         self._failed_beside_child = False
-        # Nothing has followed from the entries at this position and later.
+        # The first entry that no turn has acted on. From there on, the code may take a new path.
         self.first_new = 0
         self.now_ms = 0
         self.should_restart = False
@@ -64,8 +77,7 @@ class Replay:
         self._run_id = run_id
         self._version = version
         self._outcome: RunOutcome | None = None
-        # A cancellation that arrived after the code had ended.
-        self._missed: list[Entry] = []
+        self._stored_numbering: Numbering | None = None
         self._closed = False
         self._suspensions = 0
 
@@ -79,7 +91,8 @@ class Replay:
     @property
     def carried_entries(self) -> list[Entry]:
         """What a restart must keep."""
-        return self.operations.signals.unconsumed + self._missed
+        signals = self.operations.signals.unconsumed
+        return [*signals, self.unreceived_cancel] if self.unreceived_cancel else signals
 
     def retry_obstacle(self, op: str) -> str | None:
         """Why the run could not continue if the failure of `op` were dropped."""
@@ -87,6 +100,8 @@ class Replay:
             return "the operation that failed is a child"
         if op not in self.latest_failures:
             return "its code went on after the failure, and may have compensated"
+        if len(self.requests.replies) > self._replies_before_failures:
+            return "its code answered a request after the failure"
         return "it had an open child when it failed" if self._failed_beside_child else None
 
     def restore(self, entries: Sequence[Entry], record: Record) -> None:
@@ -94,17 +109,19 @@ class Replay:
         pending = record["pending"]
         last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
         is_retried = bool(entries) and "retry" in entries[-1]
-        has_acted = pending or record["cancelled"] or "cancelling" in record or is_retried
+        has_acted = pending or cancellation_of(record) != "none" or is_retried
         self.first_new = self.operations.position + 1 + (len(entries) if has_acted else last_result)
         if "blockedAt" in record and record["status"] == "blocked":
             results = (i for i, each in enumerate(entries) if each.get("op", "").startswith("run:"))
             self.first_new = max(
                 record["blockedAt"], self.operations.position + 1 + max(results, default=-1)
             )
-        self.patches = {name: position for name, position in record.get("patches", ())}
+        self.patches.adopted = record.get("patches", [])
         if self._version < (oldest := self.workflow.oldest_version):
             text = f"the run has version {self._version}, but oldest_version is {oldest}"
             return self._block("version_too_old", text)
+        stored = record.get("numbering")
+        self._stored_numbering = stored if stored and stored["uid"] == record["uid"] else None
         if entries:
             self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
         for op in pending:
@@ -126,6 +143,8 @@ class Replay:
                     return
                 self._apply(entry, value)
                 self._run_until_idle()
+                if self._stored_numbering:
+                    self._check_numbering(self._stored_numbering)
 
     def request(self, name: str, request: OperationRequest | Map) -> asyncio.Future[Any]:
         """Opens an operation for the code."""
@@ -140,7 +159,18 @@ class Replay:
             self._block("error", ambiguity)
         if not self._outcome and self.latest_failures:
             self.latest_failures, self._failed_beside_child = [], False
-        return self.operations.add(name, request)
+        # The code reacts to the `cancel` entry, so it has caught `Cancelled`.
+        if self.operations.position == self._cancel_position:
+            self.unreceived_cancel = None
+        operation = self.operations.add(name, request)
+        self.numbering.add(kind, name, self._loop.current_branch())
+        return operation
+
+    def read_cancelled(self) -> bool:
+        """Code that sees True has received the cancellation. A function does not count."""
+        if self._cancel_position is not None and replaying.get():
+            self.unreceived_cancel = None
+        return self._cancel_position is not None
 
     def set_progress(self, progress: Any) -> None:
         """See `WorkflowContext`."""
@@ -150,20 +180,14 @@ class Replay:
     def patched(self, name: str) -> bool:
         """See `WorkflowContext`."""
         require_workflow_code("ctx.patched()")
-        if name not in self.patches and len(self.patches) >= _MAX_PATCHES:
+        if not self.patches.find(name) and len(self.patches.adopted) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
-        return self._applies(name)
+        position = self.operations.position
+        return self.patches.applies_here(name, position, position >= self.first_new)
 
     def _skips_abandoned(self) -> bool:
-        return self._applies(ABANDONMENT_PATCH)
-
-    def _applies(self, name: str) -> bool:
-        if name in self.patches:
-            return self.patches[name] <= self.operations.position
-        if self.operations.position < self.first_new:
-            return False
-        self.patches[name] = self.operations.position
-        return True
+        position = self.operations.position
+        return self.patches.applies(ABANDONMENT_PATCH, position, position >= self.first_new)
 
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
@@ -186,15 +210,19 @@ class Replay:
             if "error" in entry and op.startswith("run:"):
                 if not self.latest_failures:
                     self.failures_from = self.operations.position
+                    self._replies_before_failures = len(self.requests.replies)
                 self.latest_failures.append(op)
                 active = self.operations.active
                 self._failed_beside_child |= any(isinstance(each, Call) for _, each in active)
         elif entry.get("signal") == IN_ORDER_SIGNAL:
             self.operations.signals.put_in_order(value)
         elif "signal" in entry:
-            self.operations.signals.add_signal(entry, self.requests.to_signal(entry, value))
-        elif "cancel" in entry and self._outcome:
-            self._missed.append(entry)
+            signal = self.requests.to_signal(entry, value, self.operations.position)
+            self.operations.signals.add_signal(entry, signal)
+        elif "cancel" in entry:
+            self.unreceived_cancel = entry
+        elif "refused" in entry:
+            self.requests.replies += [(reply_to, {"ended": True}) for reply_to in entry["refused"]]
         if self._outcome or (op and op not in self.operations.open):
             return
         self.now_ms = entry["at"]
@@ -202,8 +230,10 @@ class Replay:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
         elif "cancel" in entry:
-            self.cancelled = True
-            self.operations.cancel_all()
+            self._cancel_position = self.operations.position
+            self.operations.cancel_all("spares" in entry)
+            if not self.operations.open:  # Whatever the code was waiting for has raised.
+                self.unreceived_cancel = None
         elif "start" in entry:
             self._loop.create_task(self._call(value))
         elif "retried" in entry:
@@ -229,6 +259,11 @@ class Replay:
                 return
             self.exception, outcome = error, outcome_of_error(error)
         self._outcome = self._outcome or outcome
+
+    def _check_numbering(self, stored: Numbering) -> None:
+        if stored["position"] == self.operations.position:
+            if reason := self.numbering.find_mismatch(stored):
+                self._block("mismatch", reason)
 
     def _expect_requested(self, op: str) -> None:
         if not self.operations.was_requested(op):

@@ -11,8 +11,8 @@ from ..errors import HttpError, NetworkError
 from ..session import Session, replaying
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_transient
 from ..transport.transport import Request
-from .errors import RequestRejected, ResultTimeout, RunEnded
-from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, has_ended, quoted
+from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
+from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
 from .formats import to_stored, truncated
 from .reads import value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
@@ -64,13 +64,14 @@ class Requests:
     def __init__(self, decimals: bool) -> None:
         self.decimals = decimals
         self.replies: list[tuple[str, JsonObject]] = []
-        self._unanswered: dict[int, Entry] = {}
+        # With their positions in the journal.
+        self._unanswered: dict[int, tuple[Entry, int]] = {}
 
-    def to_signal(self, entry: Entry, value: Any) -> Signal:
+    def to_signal(self, entry: Entry, value: Any, position: int) -> Signal:
         """`value` is the output of the signal's schema."""
         signal = Signal(entry["signal"], value)
         if "replyTo" in entry:
-            self._unanswered[id(entry)] = entry
+            self._unanswered[id(entry)] = entry, position
             object.__setattr__(signal, "_request", (self, entry))
         return signal
 
@@ -79,12 +80,22 @@ class Requests:
         if self._unanswered.pop(id(entry), None):
             self.replies.append((entry["replyTo"], reply))
 
+    def held(self, unconsumed: Sequence[Entry]) -> list[Entry]:
+        """The requests that the code has received and not answered."""
+        waiting = {entry.get("replyTo") for entry in unconsumed}
+        return [entry for entry, _ in self._unanswered.values() if entry["replyTo"] not in waiting]
+
+    def positions_of(self, unconsumed: Sequence[Entry]) -> list[int]:
+        """The journal positions of the requests among the signals that were not received."""
+        # A signal that left the backlog early is a copy, and a key can return after an hour.
+        waiting = {(entry.get("replyTo"), entry["at"]) for entry in unconsumed}
+        requests = self._unanswered.values()
+        return [position for each, position in requests if (each["replyTo"], each["at"]) in waiting]
+
     def abandon_except(self, carried: Sequence[Entry]) -> None:
         """After a restart, the code can only answer the requests that are carried over."""
-        kept = {entry.get("replyTo") for entry in carried}
-        for entry in list(self._unanswered.values()):
-            if entry["replyTo"] not in kept:
-                self.answer(entry, {"ended": True})
+        for entry in self.held(carried):
+            self.answer(entry, {"ended": True})
 
 
 async def await_reply(
@@ -125,6 +136,8 @@ async def await_reply(
                 raise RequestRejected(reply["rejected"])
             if reply is not None and "ended" not in reply:
                 return reply.get("value")
+            if record and awaits_retry(record) and reply_to in record.get("heldRequests", ()):
+                raise RunFailed(run_id, record["error"])
             if reply or (record and has_ended(record)):
                 raise RunEnded(run_id)
             if time.monotonic() >= deadline:

@@ -1,17 +1,17 @@
 """Keeps a restore from giving a `step.key` to another call.
 
-Operations with one name are numbered in the order of their requests. Between concurrent branches,
-that order follows from the journal. If a restore has lost part of it, a branch could get a key that
-another one has used. No naming scheme prevents that in every program, so such a run blocks first.
+The key is a position in the run. A restore loses history, so that position may have been used for
+another call. A function that reads the key then waits for the operator's consent.
 """
 
 import hashlib
+from datetime import datetime
 from typing import Any
 
 from ..message import Message
 from .errors import run_error
-from .formats import ACCEPT_KEYS_SIGNAL, Resources, RunError
-from .reads import Send, kv_request, watch_request
+from .formats import Record, RunError, to_epoch_ms
+from .reads import Send, get_request
 from .run import Run
 
 
@@ -30,27 +30,52 @@ def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
     return f"{digits[:8]}-{digits[8:12]}-8{digits[12:15]}-8{digits[15:18]}-{digits[18:30]}"
 
 
-async def _read_latest_version(resources: Resources, send: Send) -> int:
-    """A watch that matches no key returns it."""
-    changes = await send(watch_request(resources.probe, 0, 0, key="absent"))
-    if changes["next"]:
-        return int(changes["next"])
-    # The watch has no index yet, or no key has ever been written.
-    put = {"op": "put", "ns": resources.probe, "key": "version", "value": 0, "ttlSeconds": 1}
-    return int((await send(kv_request(put)))["results"][0]["version"])
-
-
-async def find_ambiguity(run: Run, op: str, send: Send) -> RunError | None:
-    """Why an operation whose number depends on the order of branches must not begin, if so."""
-    checked_at = run.record.get("checkedAt") or run.record["startedAt"] or 0
-    # A restore raises versions to its time in microseconds, and they grow more slowly than time.
-    if await _read_latest_version(run.resources, send) / 1000 <= checked_at:
-        run.record["checkedAt"] = max(checked_at, run.at)
-        return None
-    run.record["extended"] = True
-    return run_error(
-        "ambiguous_key",
-        f"the broker was restored, and a concurrent branch may have used the key of {op} for "
-        f"another call; check that in the other system, then send the signal {ACCEPT_KEYS_SIGNAL} "
-        "or terminate the run",
+def _note_restore(record: Record, restored_at: int) -> None:
+    """Call it before the turn changes the pending operations."""
+    checked_at = record.get("checkedAt") or record["startedAt"] or 0
+    if "ambiguousKeys" in record or restored_at <= checked_at:
+        return
+    # An older worker may have taken turns since the restore.
+    restored = {op: each for op, each in record["pending"].items() if each["since"] < restored_at}
+    sleeps = sum(
+        op.startswith("sleep:") and each["until"] > restored_at for op, each in restored.items()
     )
+    if 0 < sleeps == len(record["pending"]):
+        return
+    record["ambiguousKeys"] = True
+    for op, operation in restored.items():
+        if op.startswith("run:"):
+            operation["key"] = "kept"
+
+
+def accept_keys(record: Record, at: int) -> None:
+    """Applies a consent that was given at that time."""
+    record.pop("ambiguousKeys", None)
+    record["checkedAt"] = max(at, record.get("checkedAt", 0))
+    for operation in record["pending"].values():
+        operation.pop("key", None)
+
+
+async def guard_keys(run: Run, restored_at: int, send: Send) -> None:
+    """Decides whether the run's keys need consent. The whole workflow may have got it already."""
+    _note_restore(record := run.record, restored_at)
+    record["checkedAt"] = max(restored_at, run.now())
+    if "ambiguousKeys" in record:
+        [row] = (await send(get_request(run.resources.probe, "accepted")))["results"]
+        accepted_at = to_epoch_ms(datetime.fromisoformat(row["updatedAt"])) if row["found"] else 0
+        # Just after a restore, versions can be ahead of the clock.
+        if accepted_at and max(accepted_at, row["version"] // 1000) >= restored_at:
+            accept_keys(record, record["checkedAt"])
+
+
+def find_awaited_key(record: Record, workflow: str) -> RunError | None:
+    """Why the run is shown as blocked, if one of its functions waits for consent."""
+    for op, operation in record["pending"].items():
+        if operation.get("key") == "awaited":
+            return run_error(
+                "ambiguous_key",
+                f"the broker was restored, and the key of {op} may have been used for another "
+                'call; check that in the other system, then run "queenctl workflow accept-keys '
+                f'{workflow} <id>" or terminate the run',
+            )
+    return None

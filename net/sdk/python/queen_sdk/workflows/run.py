@@ -12,13 +12,15 @@ from ..worker.step import AsyncStep
 from .broker_clock import Now
 from .budget import Budget
 from .definition import Workflow
-from .formats import RECORD_FORMAT, BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
-from .formats import RunError, Verdict, byte_size, has_ended, is_open
+from .formats import BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
+from .formats import RunError, Verdict, byte_size, first_uid_of, has_ended, is_open, required_format
 from .journal import MAX_TAIL_BYTES, Journal, paginate
-from .operation import Call, Function, OperationRequest
+from .operation import Call, Function, OperationRequest, due_time_of
 from .operations import OperationTable
 from .outcomes import Ending
 from .requests import reply_key
+from .run_index import index_rows
+from .stop import Cancellation, Stop, cancellation_of, set_cancellation
 from .values import ValueWriter
 
 _TIMER_HORIZON_MS = 90 * 86_400_000
@@ -34,16 +36,6 @@ _MAX_CARRIED_PAGES = 36
 _KEPT_RESTARTS = 10
 # When another worker may take a parked run. The delay grows with the wait.
 _MIN_PARK_MS, _MAX_PARK_MS = 1000, 30_000
-
-
-def _index_keys(run_id: str, record: Record) -> dict[str, JsonObject | None]:
-    keys: dict[str, JsonObject | None] = {}
-    if is_open(record):
-        keys[f"open/{record['version']}/{run_id}"] = None
-    if record["status"] in ("blocked", "failed") and (error := record["error"]):
-        summary = present({name: error.get(name) for name in ("code", "message", "op")})
-        keys[f"{record['status']}/{run_id}"] = summary
-    return keys
 
 
 def _remove(fields: object, *names: str) -> None:
@@ -75,12 +67,15 @@ class Run:
         self.clock: Now | None = None
         # The `time.monotonic()` before this turn extended its lease, if it has.
         self.extended_at = -math.inf
+        # Likewise before it read the stops of the run's ancestors, if it has any.
+        self.ancestors_read_at = math.inf
+        # Change it with `set_cancellation`.
+        self.cancellation = cancellation_of(record)
         # The trace context of the turn's message. Passing it on makes the turns' spans siblings.
         self.headers: dict[str, str] | None = None
         self._workflow = workflow
         self._options = step._context.options
-        self._indexed = _index_keys(run_id, record)
-        self._child_hints: list[tuple[str, str]] = []
+        self._indexed = index_rows(record, at)
         self._appended = False
 
     @property
@@ -92,7 +87,7 @@ class Run:
     @property
     def first_uid(self) -> str:
         """The uid before any restart."""
-        return self.uid.partition(".")[0]
+        return first_uid_of(self.uid)
 
     @property
     def backlog(self) -> list[BacklogRange]:
@@ -114,9 +109,29 @@ class Run:
         return max(self.at, self.clock()) if self.clock else self.at
 
     def is_ready(self, op: str) -> bool:
-        """Whether the operation is a function that is neither in a backoff nor executing."""
-        operation = self.pending.get(op, ())
-        return op.startswith("run:") and "until" not in operation and "task" not in operation
+        """Whether the operation is a function that is not executing, and waits for nothing."""
+        operation = self.pending.get(op)
+        waits = operation and (
+            "until" in operation or "task" in operation or operation.get("key") == "awaited"
+        )
+        return op.startswith("run:") and not waits
+
+    def needs_consent(self, op: str) -> bool:
+        """Whether the function may not read `step.key`, because of a restore."""
+        if "ambiguousKeys" not in self.record:
+            return False
+        return op not in self.pending or self.pending[op].get("key") != "kept"
+
+    def due_time(self, op: str, request: OperationRequest) -> float:
+        """When a sleep or a timeout ends. A change of the code does not move its timer."""
+        if (time_ms := due_time_of(request)) == math.inf or op not in self.pending:
+            return time_ms
+        return self.pending[op].get("until", time_ms)
+
+    def overdue_timers(self, operations: OperationTable) -> list[str]:
+        """The sleeps and timeouts whose time has passed, but which are not in the journal yet."""
+        now = self.now()
+        return [op for op, request in operations.active if self.due_time(op, request) <= now]
 
     def failures(self, op: str) -> int:
         """The attempts that a function has spent."""
@@ -129,15 +144,26 @@ class Run:
             "child" in each or ("task" in each and "reported" not in each) for each in others
         )
 
-    def start(self, uid: str, input: Entry, carried: Sequence[Entry]) -> None:
+    def is_drained(self) -> bool:
+        """Whether a cancellation has no task or child left to wait for."""
+        exempt = {op for op, each in self.pending.items() if not each.get("cancellable", True)}
+        return not self.has_outside_work(apart_from=exempt)
+
+    def set_cancellation(self, state: Cancellation) -> None:
+        """Also stores it in the record."""
+        self.cancellation = state
+        set_cancellation(self.record, state)
+
+    def start(self, uid: str, input: Entry, carried: Sequence[Entry], start_at: int = 0) -> None:
         """Begins a journal with the input, followed by the carried entries."""
-        record, at = self.record, max(self.at, self.journal.last["at"])
+        record, at = self.record, max(start_at or self.at, self.journal.last["at"])
         first = cast(Entry, {"at": at, "start": True, **input})
         if is_open(record) and carried:
             first["carried"] = len(carried)
         record.update({"uid": uid, "status": "running", "version": self._workflow.version})
-        record.update({"pages": 0, "tail": [], "cancelled": False})
-        _remove(record, "patches", "patchVersion", "replied")
+        record.update({"pages": 0, "tail": []})
+        self.set_cancellation("none")
+        _remove(record, "patches", "patchVersion", "replied", "numbering")
         self._leave_queue()
         record["startedAt"] = record["startedAt"] or at
         self.journal = Journal()
@@ -152,7 +178,6 @@ class Run:
         self._leave_queue()
         self.record["input"] = Entry(stored=self.values.store_encoded(uid, encode(input)))
         self.record.update({"uid": uid, "startAt": start_at, "extended": True})
-        self.record["checkedAt"] = self.at
         self.set_start_timer()
 
     def set_start_timer(self) -> None:
@@ -179,6 +204,8 @@ class Run:
 
     def reopen(self) -> None:
         """Takes up a failed run that a client has queued again."""
+        if backlog := self.record.get("backlog"):
+            backlog["endedBelow"] = backlog["arrivals"]
         self.record["status"] = "running"
         self._cancel_timer("purge")
 
@@ -201,7 +228,8 @@ class Run:
             entry["shouldRestart"] = True
         if "op" in entry:
             self.pending.pop(entry["op"], None)
-        self.record["cancelled"] |= "cancel" in entry
+        if "cancel" in entry:
+            self.set_cancellation("pending")
         if "retry" in entry or "replyTo" in entry or self.journal.exceeds_format_one:
             self.record["extended"] = True
         return entry
@@ -217,9 +245,14 @@ class Run:
 
     def wait_for(self, operations: OperationTable) -> bool:
         """Makes the active operations the pending ones. False if that needs another turn."""
-        return self._abandon_except(operations.open) and all(
-            op in self.pending or self._begin(op, request) for op, request in operations.active
-        )
+        if not self._abandon_except(operations.retained):
+            return False
+        overdue = self.overdue_timers(operations) if len(operations.open) > 1 else []
+        for op, request in operations.active:
+            is_late = isinstance(request, Call) and operations.find_deadline(op, overdue)
+            if not (op in self.pending or is_late or self._begin(op, request)):
+                return False
+        return True
 
     def request_turn(self) -> None:
         """Stages a `continue`."""
@@ -256,6 +289,11 @@ class Run:
         if op.startswith("run:") and "until" in self.pending.get(op, ()):
             del self.pending[op]["until"]
             self._cancel_timer(op)
+
+    def await_consent(self, op: str) -> None:
+        """For a function that was denied `step.key`. The consent may have arrived since."""
+        if self.needs_consent(op):
+            self.pending.setdefault(op, {"since": self.at})["key"] = "awaited"
 
     def begin_task(self, op: str, token: str) -> None:
         """Stages a task's permit and watchdog."""
@@ -296,49 +334,59 @@ class Run:
             self.send(message)
 
     def begin_cancelling(self) -> None:
-        """Asks tasks and children to stop. A child gets the worker's grace period."""
-        self.record["cancelling"] = True
+        """The hint aborts the run's tasks, also if the sender of the message has written none."""
+        self.set_cancellation("draining")
         if self.has_task:
             self.step.kv._put_if_absent(self.resources.hints, self.id, "cancel")
-        for op, operation in self.pending.items():
-            if "child" in operation:
-                self._cancel_child(op, operation["child"])
-                operation["until"] = self.now() + round(self._options.grace_seconds * 1000)
-                self.restore_timer(op)
 
-    def release_child(self, op: str) -> None:
-        """Stops waiting for a child that has been cancelled."""
+    def begin_grace(self, op: str) -> None:
+        """Cancels a child, and gives it the worker's grace period to end."""
+        self._stop_child(op, self.pending[op]["child"], "cancel")
+        until = self.now() + round(self._options.grace_seconds * 1000)
+        self.pending[op].update({"cancelled": True, "until": until})
+        self.restore_timer(op)
+
+    def end_grace(self, op: str) -> None:
+        """For a cancelled child that has ended, or whose time is up."""
         self._cancel_timer(op)
-        del self.pending[op]
+        self.pending[op]["cancelled"] = True
+        self.pending[op].pop("until", None)
+
+    def store_reply(self, reply_to: str, reply: JsonObject) -> None:
+        """Stages the key that the caller of `request` polls."""
+        key = reply_key(self.id, reply_to)
+        self.step.kv.put(self.resources.replies, key, reply, ttl=_REPLY_TTL)
 
     def reply(self, replies: Sequence[tuple[str, JsonObject]]) -> bool:
         """Stores the replies that are new. Returns False if that needs another turn."""
         for reply_to, reply in replies[self.record.get("replied", 0) :]:
             if not self.budget.try_spend(1, byte_size(reply)):
                 return False
-            key = reply_key(self.id, reply_to)
-            self.step.kv.put(self.resources.replies, key, reply, ttl=_REPLY_TTL)
+            self.store_reply(reply_to, reply)
             self.record["replied"] = self.record.get("replied", 0) + 1
         return True
 
     def block(self, error: RunError, was_retry: bool) -> None:
         """Other messages than a retry leave the next retry alone, so they cannot postpone it."""
-        record, was_blocked = self.record, self.record["status"] == "blocked"
+        record = self.record
         record.update({"status": "blocked", "error": error})
-        if was_retry or not was_blocked:
-            record["retries"] = record.get("retries", 0) + 1 if was_blocked else 0
+        if was_retry or "retries" not in record:
+            record["retries"] = record.get("retries", -1) + 1
             delay_ms = backoff_ms(10_000, 3_600_000, record["retries"] + 1, 0)
             self.schedule({"type": "retry", "uid": self.uid}, delay_ms)
 
     def end(self, ending: Ending) -> bool:
         """Returns False, and leaves the run open, if that needs another turn."""
         record = self.record
-        if not self._abandon_except():
+        code = ending.error and ending.error["code"]
+        terminates = ending.status == "failed" or code == "terminated"
+        if not self._abandon_except(stop="terminate" if terminates else "cancel"):
             return False
         if record["parent"] and not self.budget.try_spend(size=byte_size(ending.value)):
             return False
         self._leave_queue()
-        _remove(record, "cancelling")
+        if self.cancellation == "draining":
+            self.set_cancellation("none")
         record.update({"status": ending.status, "error": ending.error, "endedAt": self.now()})
         if not ending.error:
             cast(JsonObject, record).update(self.store(Entry(value=ending.value), self.uid))
@@ -376,27 +424,31 @@ class Run:
 
     def save(self) -> None:
         """Stages the record and the keys that follow from it."""
-        record, retention = self.record, self._workflow._retention_seconds
-        if record["endedAt"]:
-            retention = max(1, retention - max(0, self.now() - record["endedAt"]) // 1000)
+        record = self.record
         self._seal()
-        may_have_values = "extended" in record or bool(self.backlog)
-        if may_have_values or record.keys() & {"cancelling", "again", "startAt"} or self.has_task:
-            record["format"] = RECORD_FORMAT
-        elif record["status"] != "queued":  # A queued record keeps the format that its start needs.
-            record["format"] = 1
-        if has_ended(record) and record["uid"]:
-            if purge := self._purge_message(self.first_uid if may_have_values else None):
-                self.schedule(purge, retention * 1000)
-        expires = has_ended(record) or record["status"] == "unstarted"
-        lifetime: JsonObject = {"ttl": f"{retention}s"} if expires else {"forever": True}
+        record["format"] = required_format(record)
+        lifetime: JsonObject = {"forever": True}
+        if has_ended(record) or record["status"] == "unstarted":
+            lifetime = {"ttl": f"{max(1, self._retention_left_seconds())}s"}
+            self.schedule_purge()
         self._update_index(lifetime)
-        # A child without a hint is still cancelled by its message.
-        for ns, child_id in self._child_hints:
-            if self.budget.try_spend(1):
-                self.step.kv._put_if_absent(ns, child_id, "cancel")
         self._trim_failures()
         self.step.state, self.step._staging.state_expiry = record, expiry_fields(**lifetime)
+
+    def schedule_purge(self) -> None:
+        """Deletes the pages and chunks of an ended run when its record expires.
+
+        A record outlasts this worker's retention if another had a longer one. The delay then grows.
+        """
+        if not self.record["uid"]:
+            return
+        may_have_values = "extended" in self.record or self.backlog
+        if purge := self._purge_message(self.first_uid if may_have_values else None):
+            self.schedule(purge, max(1, abs(self._retention_left_seconds())) * 1000)
+
+    def _retention_left_seconds(self) -> int:
+        elapsed_ms = max(0, self.now() - self.record["endedAt"]) if self.record["endedAt"] else 0
+        return self._workflow._retention_seconds - elapsed_ms // 1000
 
     def _purge_message(self, values: str | None) -> JsonObject | None:
         pages = self.record["pages"]
@@ -422,14 +474,12 @@ class Run:
         self.record.update({"tail": [], "pages": self.record["pages"] + len(pages)})
 
     def _update_index(self, lifetime: JsonObject) -> None:
-        keys = _index_keys(self.id, self.record)
-        for key in self._indexed.keys() - keys.keys():
-            self.step.kv.delete(self.resources.index, key)
-        for key, error in keys.items():
-            if (key, error) not in self._indexed.items():
-                started: JsonObject = {"startedAt": self.record["startedAt"]}
-                row = {"at": self.at, "error": error} if error else started
-                self.step.kv.put(self.resources.index, key, row, **lifetime)
+        rows = index_rows(self.record, self.at)
+        for prefix in self._indexed.keys() - rows.keys():
+            self.step.kv.delete(self.resources.index, f"{prefix}/{self.id}")
+        for prefix, (value, revision) in rows.items():
+            if prefix not in self._indexed or self._indexed[prefix][1] != revision:
+                self.step.kv.put(self.resources.index, f"{prefix}/{self.id}", value, **lifetime)
 
     def _begin(self, op: str, request: OperationRequest) -> bool:
         """Returns False if the operation does not fit the turn."""
@@ -445,6 +495,9 @@ class Run:
             start = {"type": "start", "input": request.input, "parent": parent}
             self.send_to_child(op, request.workflow, start)
             self.pending[op] = {"since": since, "child": request.workflow}
+            if not request.cancellable:
+                self.pending[op]["cancellable"] = False
+            self.record["hasChildren"] = True
         elif isinstance(request, Function) or request.until is None:
             self.pending[op] = {"since": since}
         elif self.budget.try_spend(timers=1):
@@ -452,23 +505,26 @@ class Run:
             self.restore_timer(op)
         return op in self.pending
 
-    def _abandon_except(self, kept: Container[str] = ()) -> bool:
+    def _abandon_except(self, kept: Container[str] = (), stop: Stop = "cancel") -> bool:
         """Returns False if some operations are left for the next turn."""
         self._unblock()
         if self.record.pop("parked", False):
             self._cancel_timer("continue")
+        # A cancellation that ends the code through another branch must not reach an exempt child.
+        spares = not kept and stop == "cancel" and self.cancellation != "none"
         for op in [op for op in self.pending if op not in kept]:
             if kept and "task" in self.pending[op]:  # While the code runs, it needs `drop_task`.
                 continue
-            if not self.budget.try_spend("task" in self.pending[op], timers=1):
+            writes_key = "task" in self.pending[op] or "child" in self.pending[op]
+            if not self.budget.try_spend(writes_key, timers=1):
                 return False
             operation = self.pending.pop(op)
             if "task" in operation:
                 self._revoke_permit(op)
             if "until" in operation:
                 self._cancel_timer(op)
-            if "child" in operation:
-                self._cancel_child(op, operation["child"])
+            if "child" in operation and (operation.get("cancellable", True) or not spares):
+                self._stop_child(op, operation["child"], stop)
         return True
 
     def _leave_queue(self) -> None:
@@ -480,9 +536,14 @@ class Run:
         self.step.kv.delete(self.resources.tasks, f"{self.uid}:{op}")
         self._cancel_timer(op)
 
-    def _cancel_child(self, op: str, workflow: str) -> None:
-        self.send_to_child(op, workflow, {"type": "cancel"})
-        self._child_hints.append((Resources(workflow).hints, f"{self.uid}:{op}"))
+    def _stop_child(self, op: str, workflow: str, stop: Stop) -> None:
+        hint = Resources(workflow).hints, f"{self.uid}:{op}"
+        self.record["hasChildren"] = True
+        self.send_to_child(op, workflow, {"type": stop})
+        if stop == "cancel":
+            self.step.kv._put_if_absent(*hint, stop)
+        else:
+            self.step.kv.put(*hint, stop, forever=True)
 
     def _unblock(self) -> None:
         if self.record["status"] == "blocked":

@@ -7,7 +7,7 @@ from typing import Any
 from ..message import Message
 from ..worker.step import AsyncStep
 from .formats import MAX_NAME_BYTES, Resources, byte_size, has_ended, is_text, queued_record, quoted
-from .formats import RECORD_FORMAT, to_epoch_ms
+from .formats import to_epoch_ms
 from .reads import ReadValues
 
 
@@ -29,17 +29,24 @@ async def start_scheduled(
     # The commit depends on this read, so no run starts after `unschedule`.
     if (last := await step.kv.get(resources.schedules, name)) is None:
         return f"skipped {quoted(run_id)}, because its schedule has been removed"
-    if last and not message.data.get("overlap"):
-        [previous] = await read(resources.records, [last])
-        if previous and not has_ended(previous):
-            return f"skipped {quoted(run_id)}, because {quoted(last)} is {previous['status']}"
     existing = await step.kv.get(resources.records, run_id)
     if existing and existing["status"] != "unstarted":
         return f"skipped {quoted(run_id)}, because it exists"
+    due_at, skip_key = to_epoch_ms(datetime.fromisoformat(due)), f"skipped/{name}"
+    if last and not message.data.get("overlap"):
+        [previous] = await read(resources.records, [last])
+        if previous and not has_ended(previous):
+            skips = await step.kv.get(resources.index, skip_key)
+            if not skips or skips["run"] != last:
+                skips = {"at": due_at, "count": 0, "run": last}
+            skips["count"] += 1
+            step.kv.put(resources.index, skip_key, skips, forever=True)
+            return f"skipped {quoted(run_id)}, because {quoted(last)} is {previous['status']}"
+    step.kv.delete(resources.index, skip_key)
     record = queued_record(byte_size(input), None, existing)
-    record["format"] = RECORD_FORMAT  # An older SDK would give the run another uid.
+    record["format"] = 2  # An older SDK would give the run another uid.
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
-    start = {"type": "start", "input": input, "checkedAt": to_epoch_ms(datetime.fromisoformat(due))}
+    start = {"type": "start", "input": input, "checkedAt": due_at}
     step.push(resources.queue, start, partition=run_id)
     return None

@@ -10,14 +10,11 @@ import itertools
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .formats import Entry
 from .loop import Abandonable
-from .operation import Operation, Receive
-
-if TYPE_CHECKING:
-    from .operations import OperationTable
+from .operation import Operation, OperationHost, Receive
 
 
 @dataclass(slots=True)
@@ -54,7 +51,7 @@ class SignalRouter:
     """`skips_abandoned` is false for the part of a journal that an older SDK wrote."""
 
     # Set with the first receiver, so that other replays have no reference cycle.
-    _table: "OperationTable"
+    _table: OperationHost
 
     def __init__(self) -> None:
         # Abandoned receivers whose timeout has passed.
@@ -64,6 +61,8 @@ class SignalRouter:
         self._receivers: list[Receiver] = []
         # Orders the arrivals of signals and the ends of operations.
         self.clock = itertools.count()
+        # A signal that went to a `receive` which the code had passed, and the latest operation.
+        self._taken_late: tuple[str, Operation] | None = None
         # The name of the signal that a losing branch took last.
         self._taken_by_loser: str | None = None
         # Such a name, and the position at which other code began to wait for it.
@@ -87,7 +86,7 @@ class SignalRouter:
         names = {name for each in abandoned for name in each.request.signals}
         return names - {each.entry["signal"] for each in self._signals}
 
-    def add_receiver(self, receiver: Receiver, table: "OperationTable") -> None:
+    def add_receiver(self, receiver: Receiver, table: OperationHost) -> None:
         """It gets a signal only in `match`."""
         self._table, receiver.router = table, self
         self._receivers.append(receiver)
@@ -109,10 +108,16 @@ class SignalRouter:
         """Gives the oldest awaited signal to its earliest `receive`. True if one has ended."""
         if not (self._receivers or self.parked):
             return False
+        # Nothing has followed from that signal, as when it reaches the loser of `as_completed`.
+        if self._taken_late and self._taken_late[1] is self._table.latest:
+            self._taken_by_loser = self._taken_late[0]
+        self._taken_late = None
         self._unpark()
         self._receivers = [each for each in self._receivers if each.id in self._table.open]
         for arrival in self._signals:
             if receiver := self._choose_receiver(arrival, skips_abandoned):
+                if (latest := self._table.latest) and receiver.position < latest.position:
+                    self._taken_late = arrival.entry["signal"], latest
                 self._consume(receiver, arrival)
                 return True
         if self._taken_by_loser:

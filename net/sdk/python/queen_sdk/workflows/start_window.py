@@ -2,6 +2,7 @@
 
 A turn may start functions for one window after a read that found no termination, and only while it
 holds the lease. So `terminate` can return once a turn has ended the run, or else after one window.
+A child reads the stops of its ancestors too, so a run with children takes the whole window.
 """
 
 import asyncio
@@ -19,6 +20,7 @@ from .broker_clock import BrokerClock
 from .formats import has_ended
 from .reads import Send, get_request, kv_request
 from .run import Run
+from .stop_reader import read_inherited_stop
 
 _WINDOW_SECONDS = 1
 # Leaves the turn time to start its functions.
@@ -56,7 +58,7 @@ class StartWindow:
         listing = self._listings.get(run.id[0])
         if not listing or listing.ids is None or run.id in listing.ids or self._may_lose_lease(run):
             return None
-        return _window_from(listing.sent_at)
+        return _window_from(min(listing.sent_at, run.ancestors_read_at))
 
     async def renew(self, run: Run, reader: Reader, send: Send) -> float | None:
         """The end of a new window, or None if no function may start."""
@@ -69,6 +71,8 @@ class StartWindow:
         for _ in range(_MAX_READS):
             sent_at = time.monotonic()
             if self._may_lose_lease(run) and not await self._clock.read(send, *lease):
+                return None
+            if await read_inherited_stop(reader, step.signal, run.record["parent"]) == "terminate":
                 return None
             if (await reader.read([hint], step.signal))[hint].value == b'"terminate"':
                 return None
@@ -103,6 +107,6 @@ async def await_termination(session: Session, ns: str, run_id: str) -> None:
         with suppress(QueenError):
             request = replace(get_request(ns, run_id), timeout_seconds=_WINDOW_SECONDS)
             [row] = (await session.request(request, SINGLE_ATTEMPT))["results"]
-            if row["found"] and has_ended(row["value"]):
+            if row["found"] and has_ended(row["value"]) and "hasChildren" not in row["value"]:
                 return
         await session.runtime.sleep(min(seconds, backoff_ms(4, 250, next(polls), 0) / 1000))

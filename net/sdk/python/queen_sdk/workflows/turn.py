@@ -14,17 +14,24 @@ from ..worker.step import AsyncStep
 from .dead_start import find_dead_start
 from .definition import Workflow
 from .engine import Engine
-from .formats import MAX_ID_BYTES, RECORD_FORMAT, Record, has_ended, is_text, needs_newer_worker
-from .formats import awaits_retry, new_record, quoted, to_epoch_ms
-from .hints import stops_functions
-from .intake import Next, take_in
+from .formats import MAX_ID_BYTES, RECORD_FORMAT, Record, is_text, needs_newer_worker
+from .formats import new_record, quoted, to_epoch_ms
+from .intake import Next, perform
 from .messages import parse_message
-from .progression import Progression, TurnPlan
+from .progression import FunctionPlan, Progression, TurnPlan
 from .purge import purge
 from .reporter import Reporter
 from .run import Run
 from .schedule import start_scheduled
+from .stop import Stop
+from .stop_reader import StopReader
+from .turn_table import Action, choose_action, kind_of, phase_of
 from .values import load_value
+
+# Applying one of these twice has an effect, and a seek of the consumer group delivers them again.
+_APPLIED_ONCE = "start", "signal", "cancel", "terminate"
+# How much longer than the workflow's retention the id of such a message is kept.
+_SEEN_MARGIN_SECONDS = 7 * 86_400
 
 
 def _to_record(state: object, run_id: str, workflow: Workflow[Any, Any]) -> Record:
@@ -65,79 +72,90 @@ class Turn:
 
     async def take(self) -> None:
         """Stages everything that follows from the message."""
-        run, record, kind = self._run, self._run.record, self._payload["type"]
+        run, engine, kind = self._run, self._engine, self._payload["type"]
         self._staging.identifies_outputs = kind == "schedule"
         if kind == "purge":
             return await purge(run, self._payload, self._send)
         if kind == "schedule":
             return await self._start_scheduled()
-        stops, hint = kind in ("cancel", "terminate"), None
-        if owns_hint := stops or "cancelling" in record:
-            hint = await self._step.kv.get(run.resources.hints, run.id)
-        elif self._engine.hints.may_have(run.id):
-            [hint] = await self._read(run.resources.hints, [run.id])
-        if record["status"] == "queued" and not record["uid"] and kind != "start":
-            hint = await self._drop_if_stale(hint)
-        # A termination calls no code, so a worker of any version can apply it.
-        if "terminate" not in (kind, hint):
-            if reason := needs_newer_worker(record, self._engine.workflow.version):
-                raise RetryAfter("1s", reason)
-            if kind == "signal" and (not has_ended(record) or awaits_retry(record)):
-                self._validate_signal()
-            if kind == "retry" and not await self._prepare_retry():
-                return
-        if stops and record["status"] == "unstarted":
-            await self._queue_if_stalled()
-        await self._apply(hint)
-        # A hint stays until it has had its effect, and a cancellation never deletes a termination.
-        is_applied = (
-            kind == hint if hint == "terminate" else owns_hint and "cancelling" not in record
-        )
-        if hint and (is_applied or has_ended(record)) and not self._staging.redeliver:
-            self._step.kv.delete(run.resources.hints, run.id)
+        run.clock = engine.clock.recent
+        may_have_hint = engine.hints.may_have(run.id)
+        may_be_stopped = may_have_hint or run.record["parent"] or run.cancellation == "draining"
+        if kind == "continue" and run.clock and not may_be_stopped:  # Most turns need no read.
+            await self._perform(self._choose(None), None)
+        else:
+            await self._take_with_reads(kind, may_have_hint)
         await run.values.flush(self._send)
 
-    async def _apply(self, hint: object) -> None:
-        run, engine, message = self._run, self._engine, self._message
-        assert message.lease_id is not None
-        run.clock = engine.clock.recent
+    async def _take_with_reads(self, kind: str, may_have_hint: bool) -> None:
+        run, message, is_marked = self._run, self._message, kind in _APPLIED_ONCE
+        seen_key = str(message.replay_of["messageId"]) if message.replay_of else message.id
+        awaits_start = run.record["status"] == "queued" and "again" not in run.record
+        may_be_repeat = is_marked and not (kind == "start" and awaits_start)
+        if may_be_repeat and any(await self._read(run.resources.seen, [seen_key])):
+            return self._reporter.warn(f"a {kind} message was delivered again, and ignored")
+        stops = StopReader(run, self._payload, self._engine.services.reader)
+        stop = await stops.read(may_have_hint, self._read)
+        if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
+            await self._queue_if_stalled()
+        is_stale = stops.is_message_stale or (kind == "retry" and await self._is_late_watchdog())
+        action = self._choose(stop, is_stale)
+        if action in ("keep_for_start", "keep_for_retry", "deliver_signal"):
+            self._validate_signal()
         if not run.clock:
-            sent_at, lease_seconds = time.monotonic(), engine.context.options.lease_seconds
-            if clock := await engine.clock.read(self._send, message.lease_id, lease_seconds):
-                run.clock, run.extended_at = clock, sent_at
-        if (plan := self._plan(hint)).reopened:
-            run.reopen()
-        intake = take_in(run, self._payload, message, hint)
+            await self._read_clock()
+        run.budget.spend(int(is_marked))
+        await self._perform(action, stop)
+        stops.update_hint()
+        if is_marked and not self._staging.redeliver:
+            seconds = self._engine.workflow._retention_seconds + _SEEN_MARGIN_SECONDS
+            self._step.kv.put(run.resources.seen, seen_key, True, ttl=f"{seconds}s")
+
+    def _choose(self, stop: Stop | None, is_stale: bool = False) -> Action:
+        """Releases a run that needs newer code, except for a termination, which calls none."""
+        record, version = self._run.record, self._engine.workflow.version
+        action = choose_action(
+            phase_of(record), "stale" if is_stale else kind_of(self._payload, record), stop
+        )
+        if action != "terminate" and (reason := needs_newer_worker(record, version)):
+            raise RetryAfter("1s", reason)
+        return action
+
+    async def _perform(self, action: Action, stop: Stop | None) -> None:
+        run = self._run
+        if action == "repeat_result":
+            return await self._repeat_result()
+        if action == "ignore" and self._payload["type"] == "start":
+            self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
+        plan = TurnPlan(action, self._plan_functions(action, stop))
+        intake = perform(action, run, self._message, stop)
         if intake is Next.SAVE:
             run.save()
-        elif intake is not Next.NOTHING or plan.reopened:
-            progression = Progression(engine, run, self._reporter, self._send, self._read)
+        elif intake is not Next.NOTHING:
+            progression = Progression(self._engine, run, self._reporter, self._send, self._read)
             await progression.advance(plan, None if isinstance(intake, Next) else intake)
-        elif self._payload["type"] == "start":
-            self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
 
-    def _plan(self, hint: object) -> TurnPlan:
-        record, kind = self._run.record, self._payload["type"]
-        # A task's effects have committed, so no other function may make its result a dead letter.
-        # And a watchdog revokes the permit durably before the function executes again.
-        waits = self._follows_results or bool(self._payload.get("task"))
-        # The turns before a cancellation may have counted on it, and staged no `continue`.
-        cancels = kind == "cancel" or "cancelling" in record
-        # While a hint is stored, its message is still to come.
-        awaits_cancel = not cancels and stops_functions(hint, record["cancelled"])
-        has_continued = (
-            waits
-            and record["status"] == "running"
-            and "parked" not in record
-            and self._run.has_ready_function
-        )
-        return TurnPlan(
-            reopened=record["status"] == "queued" and bool(record["uid"]) and "input" not in record,
-            is_retry=kind == "retry" and not self._payload.get("op"),
-            is_cancel=kind == "cancel",
-            may_execute=not (waits or awaits_cancel),
-            has_successor=awaits_cancel or (has_continued and not cancels),
-        )
+    def _plan_functions(self, action: Action, stop: Stop | None) -> FunctionPlan:
+        """Call it before the action changes the record."""
+        run = self._run
+        # The `cancel` message is still to come, and its turn goes on with the run.
+        if stop and action != "cancel":
+            return "leave"
+        # A task's result or watchdog commits alone, so that no function can make it a dead letter.
+        if not (self._follows_results or self._payload.get("task")):
+            return "execute"
+        # A turn that leaves a function ready has sent `continue`, except in these cases.
+        if action == "cancel" or run.cancellation == "draining":
+            return "request_turn"
+        if "parked" in run.record or run.record["status"] != "running":
+            return "request_turn"
+        return "leave" if run.has_ready_function else "request_turn"
+
+    async def _read_clock(self) -> None:
+        assert self._message.lease_id is not None
+        sent_at, seconds = time.monotonic(), self._engine.context.options.lease_seconds
+        if clock := await self._engine.clock.read(self._send, self._message.lease_id, seconds):
+            self._run.clock, self._run.extended_at = clock, sent_at
 
     async def _send(self, request: Request) -> Any:
         response = await self._step._context.send(request, UNTIL_ABORTED, self._staging.signal)
@@ -148,37 +166,20 @@ class Turn:
         reads = (self._staging.host.read((ns, key), self._staging) for key in keys)
         return [self._session.decode(each or b"null") for each in await asyncio.gather(*reads)]
 
-    async def _drop_if_stale(self, hint: object) -> Any:
-        """A hint from before the client queued the run was meant for an id that had none."""
-        run, step = self._run, self._step
-        hint_key, record_key = (run.resources.hints, run.id), (run.resources.records, run.id)
-        hint = hint and await step.kv.get(*hint_key)
-        rows = await self._engine.services.reader.read([hint_key, record_key], step.signal)
-        queued_version = run.record.setdefault("queuedVersion", rows[record_key].version)
-        if not hint or rows[hint_key].version >= queued_version:
-            return hint
-        step.kv.delete(*hint_key)
-        run.record["hadStaleHint"] = True
-        run.save()
-        return None
-
     async def _start_scheduled(self) -> None:
         resources = self._run.resources
         if skipped := await start_scheduled(resources, self._message, self._step, self._read):
             self._reporter.warn(skipped)
 
-    async def _prepare_retry(self) -> bool:
-        """Returns False if the message needs nothing more."""
-        run, record, uid = self._run, self._run.record, self._payload["uid"]
-        # Without its permit the task has committed, and its result follows the watchdog.
-        if token := self._payload.get("task"):
-            key = f"{uid}:{self._payload.get('op')}"
-            return bool(await self._step.kv.get(run.resources.tasks, key) == token)
-        if not (has_ended(record) and record["parent"] and record["parent"]["uid"] == uid):
-            return True
+    async def _is_late_watchdog(self) -> bool:
+        """Without its permit the task has committed, and its result follows the watchdog."""
+        token, key = self._payload.get("task"), f"{self._payload['uid']}:{self._payload.get('op')}"
+        return bool(token and await self._step.kv.get(self._run.resources.tasks, key) != token)
+
+    async def _repeat_result(self) -> None:
+        run, record = self._run, self._run.record
         owner, decimals = record["uid"] or "", self._session.decimals
         run.report_to_parent(await load_value(self._read, run.resources, owner, record, decimals))
-        return False
 
     async def _queue_if_stalled(self) -> None:
         """A run whose start is a dead letter ends like a queued one, and reports to its parent."""

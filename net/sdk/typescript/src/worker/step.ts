@@ -139,6 +139,8 @@ export class StagedStep implements Step<unknown> {
   identifiesOutputs = true
   /** Replaces the run's uid in the stable keys of nested steps. */
   runOrigin?: string
+  /** Called, and may throw, when the application reads `key`. */
+  onKeyRead?: () => void
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
@@ -188,6 +190,7 @@ export class StagedStep implements Step<unknown> {
     return this.#stateId && (this.storedState?.json ?? this.settings.state!.initialJson)
   }
   get key(): string {
+    this.onKeyRead?.()
     return (
       this.nestedKey ??
       `${this.settings.group}:${this.message.replayOf?.messageId ?? this.message.id}`

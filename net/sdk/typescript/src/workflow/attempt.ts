@@ -13,16 +13,15 @@ import { Execution, type ExecutionResult } from '../worker/execution.js'
 import { OutageWatch } from '../worker/outage-watch.js'
 import type { AbortReason, KeySource, StagedStep } from '../worker/step.js'
 import type { StoredKey } from '../worker/stored-key.js'
-import type { AttemptPolicy } from './context.js'
 import { findRejection } from './dry-run.js'
 import { toDetailedError, toResultError, toRunError } from './errors.js'
 import { type RunError, toStored, type Verdict } from './formats.js'
-import { stopsFunctions } from './hints.js'
-import type { FunctionRequest } from './operation.js'
+import type { AttemptPolicy, FunctionRequest } from './operation.js'
 import { readKey, type Send } from './reads.js'
 import type { Reporter } from './reporter.js'
 import type { Run } from './run.js'
 import { exceededBudget } from './shared-effects.js'
+import { type Cancellation, stopOf } from './stop.js'
 
 /** How an attempt ended, and what commits with that. */
 export interface AttemptResult {
@@ -62,7 +61,8 @@ export class Attempt {
   readonly #execution: Execution
   readonly #span?: StepSpan
   readonly #failures: number
-  readonly #compensates: boolean
+  readonly #cancellation: Cancellation
+  #needsConsent = false
   #reads?: Map<KeyId, StoredKey>
   #outages?: OutageWatch
   #returned: Verdict = {}
@@ -76,9 +76,10 @@ export class Attempt {
   ) {
     this.#parent = run.step
     this.#failures = run.record.pending[op]?.failures ?? 0
-    this.#compensates = run.record.cancelled
+    this.#cancellation = run.cancellation
     const { host } = run.step
     const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id))
+    if (run.needsConsent(op)) step.onKeyRead = this.#withholdKey.bind(this)
     const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)
     this.#execution = new Execution(
@@ -98,7 +99,7 @@ export class Attempt {
   }
 
   isStoppedBy(hint: unknown): boolean {
-    return stopsFunctions(hint, this.#compensates)
+    return stopOf(hint, this.#cancellation) !== undefined
   }
 
   onHint(hint: unknown): void {
@@ -119,6 +120,12 @@ export class Attempt {
     if (!error) return
     this.reporter.warn(`${this.op} failed`, error)
     this.result = { verdict: { error, ms: verdict.ms }, effects: readsOnly(effects) }
+  }
+
+  /** The attempt is discarded, also if the function catches the error. */
+  #withholdKey(): never {
+    this.#needsConsent = true
+    throw new QueenError("step.key needs the operator's consent after a restore", 'AMBIGUOUS_KEY')
   }
 
   #watchedRead(id: KeyId): ReturnType<KeySource> {
@@ -146,6 +153,7 @@ export class Attempt {
     if (this.result) return
     if (cancelled === 'cancelled') return this.#awaitReturn()
     if (cancelled) return this.#end(discarded('aborted'))
+    if (this.#needsConsent) return this.#end(discarded('ambiguous_key'))
     const error = !isEmpty(effects) && this.#violation(effects)
     if (error) return this.#end({ verdict: { error }, effects: noEffects() })
     const verdict = failure

@@ -73,12 +73,15 @@ export function findDemand({ record }: Run, { signals }: OperationTable): Demand
   return ranges.length > 0 ? { ranges, isEarly: true } : undefined
 }
 
-/** Returns the entry for the oldest signal in demand. It must have been added in an earlier turn. */
+/**
+ * Returns the entry for the oldest signal in demand, which must have been added in an earlier turn.
+ * A request whose caller got `RunEnded` has none.
+ */
 export async function takeFromBacklog(
   run: Run,
   { ranges, isEarly }: Demand,
   read: ReadValue,
-): Promise<Entry> {
+): Promise<Entry | undefined> {
   const { resources, record } = run
   const load = async (range: BacklogRange) => {
     const key = rowKey(run, range.name, range.first + (isEarly ? (range.early ?? 0) : 0))
@@ -102,6 +105,10 @@ export async function takeFromBacklog(
   }
   const owner = chunkOwner(run, row.arrival)
   if (row.stored) run.send({ type: 'purge', uid: owner, pages: 0, values: `${owner}/` })
+  if (row.replyTo && row.arrival < (record.backlog!.endedBelow ?? 0)) {
+    run.storeReply(row.replyTo, { ended: true })
+    return undefined
+  }
   const value = await loadValue(read, resources, owner, row)
   const early = isEarly ? row.arrival : undefined
   return { at: row.at, signal: row.signal, replyTo: row.replyTo, value, early }

@@ -4,6 +4,7 @@
 // `await` nest like brackets, and each later `await` happens in the continuation of the previous one.
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
+import { wrapCombinators } from './combinators.js'
 
 /** One synchronous stretch of code. */
 interface Continuation {
@@ -96,18 +97,12 @@ const hooks = {
 
 function startTracing(): () => void {
   const stopHooks = promiseHooks.createHook(hooks) as () => void
-  if (Object.isFrozen(Promise)) return stopHooks
-  const combinators = Promise as unknown as Record<string, (members: unknown) => Promise<unknown>>
-  const originals = { all: combinators.all!, allSettled: combinators.allSettled! }
-  for (const [name, original] of Object.entries(originals)) {
-    const wrapper = function (this: unknown, members: unknown) {
-      return noteCombinator(original.call(this, members))
-    }
-    combinators[name] = wrapper
-  }
+  const unwrap = wrapCombinators(['all', 'allSettled'], (original, self, members) =>
+    noteCombinator(original.call(self, members)),
+  )
   return () => {
     stopHooks()
-    Object.assign(combinators, originals)
+    unwrap()
   }
 }
 

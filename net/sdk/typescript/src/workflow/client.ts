@@ -36,6 +36,7 @@ import { readRow } from './reads.js'
 import { Repairer, type RepairOptions, type RepairReport } from './repair.js'
 import { ReplayCache } from './replay-cache.js'
 import { awaitReply } from './requests.js'
+import { RestoreWatch } from './restore-watch.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
 import { awaitTermination, StartWindow } from './start-window.js'
@@ -123,12 +124,14 @@ export class WorkflowClient<
     const { queue, records, hints } = workflow.resources
     const pool = new FunctionPool(concurrency, functions, transport)
     const clock = new BrokerClock(transport)
+    const watcher = new HintWatcher(hints, (id, hint) => pool.onHint(id, hint))
     const shared = {
       workflow,
       transport,
       pool,
       results: this.#results,
-      hints: new HintWatcher(hints, (id, hint) => pool.onHint(id, hint)),
+      hints: watcher,
+      restores: new RestoreWatch(transport, workflow.resources, watcher),
       // Under the test broker every turn replays, which exposes code that is not deterministic.
       replays: new ReplayCache(transport.probe ? 0 : undefined),
       clock,
@@ -194,12 +197,13 @@ export class WorkflowClient<
 
   /** Removes a schedule. The runs that it has started continue. */
   async unschedule(name: string): Promise<void> {
-    const { queue, schedules } = this.workflow.resources
+    const { queue, schedules, index } = this.workflow.resources
     await new Transaction(this.context)
       .timer(queue)
       .key(scheduleKey(name))
       .cancel()
       .kv.delete(schedules, name)
+      .kv.delete(index, `skipped/${name}`)
       .commit()
   }
 
@@ -236,7 +240,7 @@ export class WorkflowClient<
     await this.#signal(id, name, value, transactionId)
   }
 
-  /** Sends a signal and waits for the code's reply. Throws `RequestRejected`, `RunEnded` or `ResultTimeout`. */
+  /** Sends a signal and waits for the code's reply. Throws `RequestRejected`, `RunEnded`, `RunFailed` or `ResultTimeout`. */
   async request<N extends keyof Signals & string>(
     id: Name,
     name: N,
@@ -259,7 +263,7 @@ export class WorkflowClient<
     )
   }
 
-  /** Aborts the run's functions, and then makes its open operations throw `Cancelled`, once. */
+  /** Aborts the run's functions, and then makes its cancellable operations throw `Cancelled`. */
   async cancel(id: Name): Promise<void> {
     const key = toRunId(id)
     await this.#push(key, { type: 'cancel' })
@@ -268,8 +272,8 @@ export class WorkflowClient<
   }
 
   /**
-   * Ends the run without calling its code, and cancels its children. Once it has returned,
-   * no function of the run starts or commits.
+   * Ends the run and its descendants without calling their code. Once it has returned, none of
+   * their functions starts, and none of the run's own commits.
    */
   async terminate(id: Name): Promise<void> {
     const key = toRunId(id)

@@ -3,14 +3,17 @@ import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { integerAtLeast, rejectUnknown, toList } from '../support/options.js'
 import { truncateBytes } from '../support/text.js'
 import { toBackoff } from '../worker/options.js'
-import type { Step } from '../worker/step.js'
 import { type SignalSchemas, Workflow } from './definition.js'
 import type { StepFailed } from './errors.js'
 import { isOperationName, limits, toStored, toTime } from './formats.js'
-import type { Replay } from './replay.js'
+import type { AttemptPolicy, OperationRequest, WorkflowStep } from './operation.js'
+import type { MapRequest, OperationTable } from './operations.js'
 
-/** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
-export type WorkflowStep = Omit<Step, 'state' | 'once'>
+/** Options of `ctx.sleep`, `sleepUntil`, `receive`, `call` and `race`. */
+export interface OperationOptions {
+  /** False for a compensation: it goes on after a cancellation, instead of throwing `Cancelled`. */
+  cancellable?: boolean
+}
 
 /** Options of `ctx.run`. */
 export interface RunOptions {
@@ -43,12 +46,17 @@ export type Signal<Signals extends SignalSchemas, N extends keyof Signals> = {
   [K in N]: { name: K; value: StandardSchemaV1.InferOutput<Signals[K]> }
 }[N]
 
-export interface AttemptPolicy {
-  attempts: number
-  initialMillis: number
-  maxMillis: number
-  timeoutMillis: number
-  cancellable: boolean
+/** The replay behind a context. */
+export interface ContextHost {
+  readonly workflow: Workflow
+  readonly operations: OperationTable
+  readonly now: number
+  readonly shouldRestart: boolean
+  readCancelled(): boolean
+  request<T>(name: string, request: OperationRequest | MapRequest): Promise<T>
+  setProgress(progress: unknown): void
+  patched(name: string): boolean
+  warn(text: string): void
 }
 
 function toPolicy(options: RunOptions): AttemptPolicy {
@@ -61,7 +69,6 @@ function toPolicy(options: RunOptions): AttemptPolicy {
         : integerAtLeast(1, options.attempts ?? 5, 'attempts'),
     initialMillis,
     maxMillis,
-    cancellable: options.cancellable ?? true,
     timeoutMillis: integerAtLeast(
       1,
       toTimerMillis(options.timeout ?? '5m', 'timeout'),
@@ -90,10 +97,10 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
   readonly id: string
   /** The version of the worker that started the run. */
   readonly version: number
-  readonly #replay: Replay
+  readonly #replay: ContextHost
 
   /** @internal */
-  constructor(replay: Replay, id: string, version: number) {
+  constructor(replay: ContextHost, id: string, version: number) {
     this.#replay = replay
     this.id = id
     this.version = version
@@ -106,10 +113,10 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
 
   /** Whether the run has been cancelled, for code that may have caught the `Cancelled`. */
   get cancelled(): boolean {
-    return this.#replay.cancelled
+    return this.#replay.readCancelled()
   }
 
-  /** The broker's time of the latest event, which is the same on every replay. */
+  /** The broker's time of the latest event, the same on every replay. A scheduled run begins at its due time. */
   now(): Date {
     return new Date(this.#replay.now)
   }
@@ -124,6 +131,7 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
       kind: 'run',
       fn,
       policy: options ? toPolicy(options) : defaultPolicy,
+      cancellable: options?.cancellable ?? true,
     })
   }
 
@@ -143,20 +151,34 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
       kind: 'map',
       fn: (index, step) => fn(list[index]!, step),
       policy: toPolicy(options),
+      cancellable: options.cancellable ?? true,
       count: list.length,
       concurrency,
     })
   }
 
   /** Waits until `duration` after `ctx.now()`, without occupying a worker. */
-  sleep(name: string, duration: Duration): Promise<void> {
+  sleep(name: string, duration: Duration): Promise<void>
+  sleep(name: string, duration: Duration, options: OperationOptions): Promise<void>
+  sleep(name: string, duration: Duration, options?: OperationOptions): Promise<void> {
     const length = toDelay(duration, 'the length of a sleep')
-    return this.#replay.request(name, { kind: 'sleep', until: this.#replay.now + length, length })
+    return this.#replay.request(name, {
+      kind: 'sleep',
+      until: this.#replay.now + length,
+      length,
+      cancellable: this.#isCancellable(options, 'sleep'),
+    })
   }
 
   /** Waits until a date. One that has passed ends the sleep at once. */
-  sleepUntil(name: string, date: Date): Promise<void> {
-    return this.#replay.request(name, { kind: 'sleep', until: toTime(date, 'the end of a sleep') })
+  sleepUntil(name: string, date: Date): Promise<void>
+  sleepUntil(name: string, date: Date, options: OperationOptions): Promise<void>
+  sleepUntil(name: string, date: Date, options?: OperationOptions): Promise<void> {
+    return this.#replay.request(name, {
+      kind: 'sleep',
+      until: toTime(date, 'the end of a sleep'),
+      cancellable: this.#isCancellable(options, 'sleepUntil'),
+    })
   }
 
   /** Publishes up to 4 KiB for `status()`. It adds nothing to the journal. */
@@ -164,7 +186,10 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     this.#replay.setProgress(toStored(progress, 'the progress', limits.progressBytes))
   }
 
-  /** False where the run has passed this point without the patch, and true from then on. Raise `version` too. */
+  /**
+   * False if the run has passed the first place that asks for this name, until it comes to that place
+   * again. From then on it is true. Raise `version` too.
+   */
   patched(name: string): boolean {
     if (!isOperationName(name))
       throw new TypeError(`the name of a patch must be text of 1 to ${limits.nameBytes} bytes`)
@@ -179,6 +204,14 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     names: N | readonly N[],
     options: { timeout?: Duration },
   ): Promise<(Signal<Signals, N> & Responder) | undefined>
+  receive<N extends keyof Signals & string>(
+    names: N | readonly N[],
+    options: OperationOptions & { timeout?: never },
+  ): Promise<Signal<Signals, N> & Responder>
+  receive<N extends keyof Signals & string>(
+    names: N | readonly N[],
+    options: OperationOptions & { timeout?: Duration },
+  ): Promise<(Signal<Signals, N> & Responder) | undefined>
   receive<N extends keyof Signals & string>(names: N | readonly N[]): Promise<Signal<Signals, N>>
   receive<N extends keyof Signals & string>(
     names: N | readonly N[],
@@ -186,15 +219,20 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
   ): Promise<Signal<Signals, N> | undefined>
   receive(
     names: string | readonly string[],
-    options: { timeout?: Duration } = {},
+    options: OperationOptions & { timeout?: Duration } = {},
   ): Promise<unknown> {
-    rejectUnknown(options, ['timeout'], 'ctx.receive()')
+    rejectUnknown(options, ['timeout', 'cancellable'], 'ctx.receive()')
     const signals = [...toList(names)]
     for (const name of signals) this.#replay.workflow.assertSignal(name)
-    const { timeout } = options
+    const { timeout, cancellable } = options
     const until = timeout === undefined ? undefined : this.#replay.now + toDelay(timeout, 'timeout')
     const name = truncateBytes(signals.join('|'), limits.nameBytes)
-    return this.#replay.request(name, { kind: 'receive', signals, until })
+    return this.#replay.request(name, {
+      kind: 'receive',
+      signals,
+      until,
+      cancellable: cancellable ?? true,
+    })
   }
 
   /** Starts a child run and resolves with its result. Throws `StepFailed` if it fails or is cancelled. */
@@ -202,6 +240,18 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
     name: string,
     workflow: Workflow<Input, Output, S>,
     input: NoInfer<Input>,
+  ): Promise<Output>
+  call<Input, Output, S extends SignalSchemas>(
+    name: string,
+    workflow: Workflow<Input, Output, S>,
+    input: NoInfer<Input>,
+    options: OperationOptions,
+  ): Promise<Output>
+  call<Input, Output, S extends SignalSchemas>(
+    name: string,
+    workflow: Workflow<Input, Output, S>,
+    input: NoInfer<Input>,
+    options?: OperationOptions,
   ): Promise<Output> {
     if (!(workflow instanceof Workflow))
       throw new TypeError('ctx.call() needs a name and the result of defineWorkflow()')
@@ -209,18 +259,37 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
       kind: 'call',
       workflow: workflow.name,
       input: toStored(input, "the child's input"),
+      cancellable: this.#isCancellable(options, 'call'),
     })
   }
 
   /** Ends like the first of these operations to end, and cancels the others. A losing `receive` consumes nothing. */
   race<const T extends readonly Promise<unknown>[]>(
     operations: T,
+  ): Promise<{ index: number; value: Awaited<T[number]> }>
+  race<const T extends readonly Promise<unknown>[]>(
+    operations: T,
+    options: OperationOptions,
+  ): Promise<{ index: number; value: Awaited<T[number]> }>
+  race<const T extends readonly Promise<unknown>[]>(
+    operations: T,
+    options?: OperationOptions,
   ): Promise<{ index: number; value: Awaited<T[number]> }> {
-    return this.#replay.operations.race(operations)
+    return this.#replay.operations.race(operations, this.#isCancellable(options, 'race'))
   }
 
   /** `return ctx.restart(input)` continues with an empty journal. Unconsumed signals carry over. */
   restart(input?: unknown): Promise<never> {
     return Promise.resolve(new Restart(toStored(input, 'the input')) as never)
+  }
+
+  /** These calls once ignored their options, so an unknown one must not block the open runs. */
+  #isCancellable(options: OperationOptions | undefined, call: string): boolean {
+    for (const name of Object.keys(options ?? {}))
+      if (name !== 'cancellable')
+        this.#replay.warn(
+          `unknown option "${name}" in ctx.${call}(); its only option is cancellable`,
+        )
+    return options?.cancellable ?? true
   }
 }

@@ -5,7 +5,6 @@ import { type Duration, toSeconds } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
 import { StagedStep, type StepKv } from '../worker/step.js'
-import type { WorkflowContext } from './context.js'
 import {
   acceptKeysSignal,
   forever,
@@ -31,7 +30,7 @@ export interface WorkflowOptions<Parsed, Input, Signals> {
   oldestVersion?: number
   /** How long an ended run is kept, and its id stays taken. Default `'7d'`. */
   retention?: Duration
-  /** Declares that concurrent branches never share the name of a function or child, so a restore blocks no run. */
+  /** Declares that the name of a function determines its call, so `step.key` needs no consent after a restore. */
   distinctNames?: boolean
   input?: StandardSchemaV1<Input, Parsed>
   /** If present, other signals are rejected. */
@@ -86,8 +85,8 @@ export class Workflow<
   readonly resources: Resources
   /** @internal The queue, with a schema that checks the input or value in an outgoing message. */
   readonly mailbox: QueueDefinition
-  /** @internal */
-  readonly code: (ctx: WorkflowContext, input: unknown) => unknown
+  /** @internal `ctx` is a `WorkflowContext`, which itself depends on this class. */
+  readonly code: (ctx: unknown, input: unknown) => unknown
   readonly name: string
   readonly #input?: StandardSchemaV1
   readonly #signals?: Map<string, StandardSchemaV1>
@@ -182,23 +181,6 @@ export class Workflow<
     if (message.type !== 'signal') return valid
     return this.#signals?.get(message.name)?.['~standard'].validate(message.value) ?? valid
   }
-}
-
-/**
- * Describes a function that survives crashes and deployments. It is replayed from its journal, so
- * it must be deterministic: I/O, clocks and randomness belong inside `ctx.run`.
- */
-export function defineWorkflow<
-  Parsed = void,
-  Output = unknown,
-  Signals extends SignalSchemas = SignalSchemas,
-  Input = Parsed,
->(
-  name: string,
-  options: WorkflowOptions<Parsed, Input, Signals>,
-  code: (ctx: WorkflowContext<Signals>, input: Parsed) => Promise<Output>,
-): Workflow<Input, Output, Signals> {
-  return new Workflow(name, options, code as Workflow['code'])
 }
 
 /** Describes a workflow whose code is in another program, for clients and parents. */

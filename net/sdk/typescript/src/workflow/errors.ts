@@ -25,6 +25,9 @@ export class StepFailed extends QueenError {
 
 /** Thrown by the open operations of a cancelled run, and by `result()` if the run ended that way. */
 export class Cancelled extends QueenError {
+  /** From `ctx.map`: the values of the items that had succeeded, by index. */
+  readonly completed = new Map<number, unknown>()
+
   constructor(message = 'the run was cancelled') {
     super(message, 'CANCELLED')
   }
@@ -39,7 +42,7 @@ export class LostRace extends Cancelled {
   }
 }
 
-/** Thrown by `result()` for a run that has failed. */
+/** Thrown by `result()` for a run that has failed, and by `request()` if a retry can still complete the request. */
 export class RunFailed extends QueenError {
   /** The code of the run's error, such as `step_failed` or `invalid_input`. */
   readonly reason: string

@@ -1,10 +1,9 @@
-import { LostRace, StepFailed } from './errors.js'
-import type { Operation } from './operation.js'
-import type { OperationTable } from './operations.js'
+import { Cancelled, LostRace, StepFailed } from './errors.js'
+import type { Operation, OperationHost } from './operation.js'
 
 /** Keeps `concurrency` items of a `ctx.map` open, and ends `whole` with their results. */
 export function fanOut(
-  table: OperationTable,
+  table: OperationHost,
   whole: Operation,
   count: number,
   concurrency: number,
@@ -17,10 +16,10 @@ export function fanOut(
 
   function create(index: number): Operation {
     const item = itemAt(index)
-    item.isOrderDependent = whole.isOrderDependent && index < concurrency
     item.onEnd = [
       (value, error) => {
         running.delete(item)
+        if (error instanceof Cancelled && !whole.hasEnded) reportCompleted(error)
         if (error && !(error instanceof StepFailed)) return table.finish(whole, undefined, error)
         results[index] = error ?? value
         fill()
@@ -35,6 +34,12 @@ export function fanOut(
     }
     item.onRetry = requeue
     return item
+  }
+
+  function reportCompleted({ completed }: Cancelled): void {
+    results.forEach((result, index) => {
+      if (!(result instanceof StepFailed)) completed.set(index, result)
+    })
   }
 
   function fill(): void {

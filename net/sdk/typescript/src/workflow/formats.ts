@@ -21,16 +21,17 @@ export const limits = {
   recordBytes: 60 << 10,
   pending: 128,
   patches: 50,
+  heldRequests: 20,
   journal: { entries: 50_000, bytes: 64 << 20 },
   /** An SDK that only knows format 1 fails a run not far beyond this. */
   formatOneJournal: { entries: 750, bytes: 768 << 10 },
   restart: { entries: 200, bytes: 256 << 10 },
 }
 
-/** A record has this format only while it uses a feature that format 1 lacks. */
-export const recordFormat = 2
+/** The newest format. A record gets the lowest one whose workers handle it correctly. */
+export const recordFormat = 3
 export const workflowGroup = 'workflow'
-/** Continues a run that is blocked with `ambiguous_key`. The code never receives it. */
+/** Lets a run use `step.key` after a restore. The code never receives it. */
 export const acceptKeysSignal = 'queen:accept-keys'
 /** The entry that marks the proper place of an `early` signal. The code never receives it. */
 export const inOrderSignal = 'queen:in-order'
@@ -68,6 +69,12 @@ export interface PendingOperation {
   error?: RunError
   /** The workflow of a child. */
   child?: string
+  /** A cancellation of the run does not reach this child. */
+  cancellable?: false
+  /** The child has been cancelled. It is in its grace period while it has `until`. */
+  cancelled?: true
+  /** After a restore: the function was pending at the restored moment, or waits for consent. */
+  key?: 'kept' | 'awaited'
   /** The latest failed attempts of a function. */
   attempts?: FailedAttempt[]
   /** Present while the function executes outside a turn. */
@@ -119,10 +126,14 @@ export interface Entry extends ValueHolder {
   /** The arrival number of a signal that has left the backlog early, for an abandoned `receive`. */
   early?: number
   cancel?: true
+  /** With `cancel`: operations of every kind can be exempt, and not only functions. */
+  spares?: true
   /** The first 128 of the functions whose failures no longer count. */
   retry?: string[]
   /** The position of the first of those failures. */
   retryFrom?: number
+  /** With `retry`: the positions of the requests whose callers got `RunEnded`. */
+  endedRequests?: number[]
   op?: string
   error?: RunError
   ms?: number
@@ -141,6 +152,9 @@ export interface BacklogRange {
   early?: number
 }
 
+/** It applies from the entry at `position` on, except to the first `skipped` calls after that entry. */
+export type Patch = [name: string, position: number, skipped?: number]
+
 export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
 
 export interface RunRecord extends RunStatus, ValueHolder {
@@ -158,11 +172,20 @@ export interface RunRecord extends RunStatus, ValueHolder {
   origin?: string
   /** The run needs format 2 for the rest of its life. */
   extended?: true
-  /** A cancellation waits for tasks and children. */
+  /** The journal needs a worker that knows this format. */
+  minFormat?: number
+  /** With `cancelled`, these two store a `Cancellation`. */
   cancelling?: true
-  backlog?: { arrivals: number; ranges: BacklogRange[] }
-  /** Each patch, with the position of the entry from which it applies. */
-  patches?: [name: string, position: number][]
+  cancelPending?: true
+  /** The run has started a child, which may outlive it. */
+  hasChildren?: true
+  /** The run was terminated after its end, which stops its descendants. */
+  terminated?: true
+  /** The requests with an arrival number below `endedBelow` have got `RunEnded`. */
+  backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number }
+  /** The requests that the code had received when it failed. A retry can still complete them. */
+  heldRequests?: string[]
+  patches?: Patch[]
   /** While blocked: the position of the first entry that the run has not acted on. */
   blockedAt?: number
   /** The lowest version of code that knows the patches. */
@@ -183,8 +206,10 @@ export interface RunRecord extends RunStatus, ValueHolder {
   queuedVersion?: number
   /** Such a hint has been deleted, and its messages are still to come. */
   hadStaleHint?: true
-  /** The run has lost no history in a restore up to this time, or that loss was accepted. */
+  /** The record accounts for every restore up to this time. */
   checkedAt?: number
+  /** A restore may have lost some of the run's calls, so `step.key` needs consent. */
+  ambiguousKeys?: true
   /** Its ready functions wait for a worker's capacity, and no `continue` is under way. */
   parked?: true
 }
@@ -197,10 +222,8 @@ export interface Verdict {
   delayMs?: number
   ms?: number
   /** Nothing counts, and the function executes again. */
-  discarded?: 'aborted' | 'rejected'
+  discarded?: 'aborted' | 'rejected' | 'ambiguous_key'
 }
-
-export type Hint = 'cancel' | 'terminate'
 
 export type RunMessage =
   | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number; checkedAt?: number }
@@ -229,6 +252,7 @@ export interface Resources {
   schedules: string
   restarts: string
   probe: string
+  seen: string
 }
 
 export const resourcesOf = (workflow: string): Resources => ({
@@ -251,6 +275,7 @@ export const resourcesOf = (workflow: string): Resources => ({
   schedules: `wf.${workflow}.schedules`,
   restarts: `wf.${workflow}.restarts`,
   probe: `wf.${workflow}.probe`,
+  seen: `wf.${workflow}.seen`,
 })
 
 export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
@@ -276,8 +301,7 @@ export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRe
   if (previous && hasEnded(previous))
     Object.assign(record, { again: true, generation: (previous.generation ?? 0) + 1 })
   else if (previous) Object.assign(record, previous, { status: 'queued' })
-  if (at !== undefined || record.again || isLarger(input, limits.inlineBytes))
-    record.format = recordFormat
+  if (at !== undefined || record.again || isLarger(input, limits.inlineBytes)) record.format = 2
   return record
 }
 
@@ -319,6 +343,34 @@ export const hasEnded = ({ status }: RunStatus): boolean =>
 /** A failed run that `retry` would reopen. */
 export const awaitsRetry = ({ status, error, parent, noRetry }: RunRecord): boolean =>
   status === 'failed' && error?.code === 'step_failed' && !parent && !noRetry
+
+/** The uid before any restart. */
+export const firstUidOf = (uid: string): string => uid.split('.')[0]!
+
+/** The lowest format whose workers handle the record correctly. */
+export function requiredFormat(record: RunRecord): number {
+  const { status, cancelling } = record
+  const pending = Object.values(record.pending)
+  // Format 2 expects a timer for every child that it has cancelled and waits for.
+  const lacksTimer = ({ child, cancelled, until }: PendingOperation) =>
+    child && (cancelling ?? cancelled) && until === undefined
+  const needsThree =
+    record.minFormat ||
+    record.ambiguousKeys ||
+    (record.cancelPending && status !== 'blocked') ||
+    pending.length > limits.pending ||
+    pending.some(lacksTimer)
+  if (needsThree && (!hasEnded(record) || awaitsRetry(record))) return 3
+  const needsTwo =
+    record.extended ||
+    record.backlog?.ranges.length ||
+    cancelling ||
+    awaitsRetry(record) ||
+    pending.some(({ task }) => task)
+  if (needsTwo) return 2
+  // The client has chosen the format that the start needs.
+  return status === 'queued' ? record.format : 1
+}
 
 /** Why code of this version must leave the run to another worker, if it must. */
 export function needsNewerWorker(record: RunRecord, version: number): string | undefined {

@@ -12,7 +12,7 @@ import type { Reporter } from './reporter.js'
 import type { Run } from './run.js'
 import { SharedEffects } from './shared-effects.js'
 import { Task } from './task.js'
-import type { TurnContext } from './turn.js'
+import type { TurnContext } from './turn-context.js'
 
 export type Ready = [op: string, request: FunctionRequest][]
 
@@ -113,6 +113,7 @@ export class FunctionBatch {
     for (const attempt of ended) {
       later--
       const { verdict } = attempt.result!
+      if (verdict.discarded === 'ambiguous_key') run.awaitConsent(attempt.op)
       if (verdict.discarded || this.#conflicts(attempt)) continue
       if (this.#absorb(attempt, this.#holds ? 0 : later)) {
         const entry = run.settle(attempt.op, verdict, run.now())

@@ -3,8 +3,8 @@ import { sharedController, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
 import type { BackgroundWork } from '../worker/worker.js'
 import type { Attempt } from './attempt.js'
-import type { Hint } from './formats.js'
 import { ParkedRuns } from './parked-runs.js'
+import type { Stop } from './stop.js'
 
 export const functionsPerSlot = 16
 /** After this, a turn gives up its slot, which the results of tasks need too. */
@@ -83,7 +83,7 @@ export class FunctionPool implements BackgroundWork {
     this.parked.wakeNext()
   }
 
-  onHint(id: string, hint: Hint): void {
+  onHint(id: string, hint: Stop): void {
     this.#byRun.get(id)?.forEach((attempt) => attempt.onHint(hint))
   }
 

@@ -1,32 +1,30 @@
 import type { Session } from '../worker/session.js'
 import type { Companion } from '../worker/worker.js'
-import type { Hint } from './formats.js'
 import { type Changes, longPollMillis, watchRequest } from './reads.js'
+import type { Stop } from './stop.js'
 
 /** A response with this many rows may be incomplete. */
 const rowsPerResponse = 1000
 const catchUpMillis = 1000
-
-/** A repeated `cancel` must not interrupt the compensation of a run that is `cancelled`. */
-export const stopsFunctions = (hint: unknown, cancelled: boolean): boolean =>
-  hint === 'terminate' || (hint === 'cancel' && !cancelled)
 
 /**
  * Follows a workflow's cancellation hints. A `cancel` or `terminate` message waits behind the run's
  * other messages, and may go to another worker, so only its hint can stop functions at once.
  */
 export class HintWatcher implements Companion {
-  readonly #hints = new Map<string, Hint>()
+  /** How often the watch has lost its connection or its place, as a restore makes it do. */
+  interruptions = 0
+  readonly #hints = new Map<string, Stop>()
   #after = 0
   #isCurrent = false
 
   constructor(
     private readonly ns: string,
-    private readonly onHint: (id: string, hint: Hint) => void,
+    private readonly onHint: (id: string, hint: Stop) => void,
   ) {}
 
   /** May be out of date. */
-  get(id: string): Hint | undefined {
+  get(id: string): Stop | undefined {
     return this.#hints.get(id)
   }
 
@@ -46,7 +44,10 @@ export class HintWatcher implements Companion {
 
   async #poll(session: Session, signal: AbortSignal, waitMillis: number): Promise<void> {
     const request = watchRequest({ ns: this.ns, prefix: '' }, this.#after, waitMillis)
-    const onRetry = () => (this.#isCurrent = false)
+    const onRetry = () => {
+      this.#isCurrent = false
+      this.interruptions++
+    }
     const { rows, next, reset } = await session.send<Changes<unknown>>({
       ...request,
       signal,
@@ -55,7 +56,10 @@ export class HintWatcher implements Companion {
     this.#after = next
     // While the broker builds the index for a first watch, it returns no rows and no version.
     this.#isCurrent = next > 0 && rows.length < rowsPerResponse
-    if (reset) this.#hints.clear()
+    if (reset) {
+      this.#hints.clear()
+      this.interruptions++
+    }
     for (const { key, value } of rows) {
       if (value === 'cancel' || value === 'terminate') {
         this.#hints.set(key, value)

@@ -1,94 +1,111 @@
-// What a message does to a run before any workflow code is called. No I/O.
+// What each action does to a run before any workflow code is called. No I/O.
 import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
 import { digest, originOf } from '../worker/identity.js'
 import { addToBacklog } from './backlog.js'
 import { Cancelled, toRunError } from './errors.js'
 import {
-  acceptKeysSignal,
   awaitsRetry,
   byteSize,
   type Entry,
-  hasEnded,
   isOpen,
   limits,
   type MessageOf,
-  type RunMessage,
   toStored,
 } from './formats.js'
-import { assignUid } from './restore-guard.js'
+import { acceptKeys, assignUid } from './restore-guard.js'
 import type { Run } from './run.js'
+import { recordLateStop, type Stop } from './stop.js'
+import type { Action, TurnMessage } from './turn-table.js'
 
 export type Intake =
   /** The record is unchanged. */
-  | { next: 'nothing'; warning?: string }
+  | { next: 'nothing' }
   /** The record has changed, and no code runs. */
   | { next: 'save' }
   | { next: 'replay'; entry?: Entry }
+
+type RunEvent = MessageOf<'continue' | 'retry' | 'timer' | 'result'>
 
 const nothing: Intake = { next: 'nothing' }
 const save: Intake = { next: 'save' }
 const replay = (entry?: Entry): Intake => ({ next: 'replay', entry })
 
-/** `hint` is the run's stored hint, if the turn has read it. */
-export function takeIn(
+/** `action` must be the one that the table has chosen for the message. */
+export function perform(
+  action: Exclude<Action, 'repeat_result'>,
   run: Run,
-  message: Exclude<RunMessage, MessageOf<'purge' | 'schedule'>>,
   envelope: Message,
-  hint: unknown,
+  stop: Stop | undefined,
 ): Intake {
   const { record } = run
-  if (message.type === 'start') {
-    const isExpected = record.startAt === undefined || record.startAt === message.at
-    if (record.uid || hasEnded(record) || !isExpected)
-      return {
-        next: 'nothing',
-        warning: `a start was ignored, because the run is ${record.status}`,
-      }
-    // Signals before this message were sent to the run that it replaces.
-    if (record.again && !envelope.replayOf) record.tail = []
-    const { parent = null } = message
-    Object.assign(record, { status: 'queued', parent })
-    record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
-  }
-  if (hasEnded(record)) return awaitsRetry(record) ? takeWhileFailed(run, message, hint) : nothing
-  if (hint === 'terminate' && record.status !== 'unstarted') return terminate(run)
-  // The hint of a message from before the client's start has been deleted.
-  const isStale = record.status === 'unstarted' || ((record.again ?? record.hadStaleHint) && !hint)
-  switch (message.type) {
+  const message = envelope.data as TurnMessage
+  switch (action) {
+    case 'ignore':
+      return nothing
     case 'start':
-      return start(run, message, assignUid(run, message, envelope))
-    case 'signal': {
-      const { name, value, replyTo } = message
-      if (name === acceptKeysSignal) return acceptKeys(run)
-      return signal(run, { at: run.at, signal: name, value, replyTo: replyTo ?? undefined })
-    }
+      return start(run, message as MessageOf<'start'>, envelope)
+    case 'start_if_due':
+      return startIfDue(run)
+    case 'keep_for_start':
+      return keepForStart(run, signalEntry(run, message))
+    case 'keep_for_retry':
+      addToBacklog(run, signalEntry(run, message))
+      return save
+    case 'refuse_request':
+      run.storeReply(signalEntry(run, message).replyTo!, { ended: true })
+      return nothing
+    case 'deliver_signal':
+      return replay(signalEntry(run, message))
+    case 'apply_event':
+      return applyEvent(run, message as RunEvent, stop)
+    case 'accept_keys':
+      acceptKeys(record, run.at)
+      return isOpen(record) ? replay() : save
+    case 'resume':
+      return resume(run, stop)
+    case 'reopen':
+      run.reopen()
+      return replay()
     case 'cancel':
-      return isStale ? nothing : cancel(run)
+      if (run.cancellation === 'none') run.beginCancelling()
+      return replay()
+    case 'cancel_start':
+      run.end({ status: 'cancelled', error: toRunError('cancelled', new Cancelled()) })
+      return save
+    case 'cancel_retry':
+      if (run.cancellation === 'none') run.beginCancelling()
+      // The client's own message may be a dead letter.
+      run.send({ type: 'retry', uid: run.uid })
+      return save
     case 'terminate':
-      return isStale ? nothing : terminate(run)
-    default:
-      if (message.uid !== record.uid) return nothing
-      return record.input ? startIfDue(run) : takeInternal(run, message, hint)
+      return terminate(run, message)
+    case 'record_cancel':
+      // A compensation that has failed can still be retried.
+      if (run.cancellation !== 'none') return nothing
+      recordLateStop(record, 'cancel')
+      return save
+    case 'record_terminate':
+      if (!awaitsRetry(record) && !record.hasChildren) return nothing
+      recordLateStop(record, 'terminate')
+      return save
   }
 }
 
-/** A retry must neither miss a signal nor undo a cancellation. A request has got `RunEnded`. */
-function takeWhileFailed(run: Run, message: RunMessage, hint: unknown): Intake {
-  const { record } = run
-  const requests = [message.type, hint]
-  if (requests.includes('terminate')) record.noRetry = 'it was terminated after it failed'
-  else if (requests.includes('cancel') && !record.cancelled)
-    record.noRetry = 'it was cancelled after it failed'
-  else if (message.type === 'signal' && !message.replyTo)
-    addToBacklog(run, { at: run.at, signal: message.name, value: message.value })
-  else return nothing
-  return save
+function signalEntry({ at }: Run, message: TurnMessage): Entry {
+  const { name, value, replyTo } = message as MessageOf<'signal'>
+  return { at, signal: name, value, replyTo: replyTo ?? undefined }
 }
 
-function start(run: Run, message: MessageOf<'start'>, uid: string): Intake {
-  const { input, at } = message
-  const early = run.record.tail
+function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake {
+  const { record } = run
+  const { input, at, parent = null, checkedAt: dueAt } = message
+  // Signals before this message were sent to the run that it replaces.
+  if (record.again && !envelope.replayOf) record.tail = []
+  Object.assign(record, { status: 'queued', parent })
+  record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
+  const uid = assignUid(run, message, envelope)
+  const early = record.tail
   try {
     toStored(input, 'the input', at ? limits.timedInputBytes : limits.valueBytes)
   } catch (error) {
@@ -100,7 +117,7 @@ function start(run: Run, message: MessageOf<'start'>, uid: string): Intake {
     run.postponeStart(uid, input, at)
     return save
   }
-  run.start(uid, { value: input }, early)
+  run.start(uid, { value: input }, early, Math.min(run.at, dueAt ?? Infinity))
   return replay()
 }
 
@@ -110,18 +127,12 @@ function startIfDue(run: Run): Intake {
     run.setStartTimer()
     return nothing
   }
+  run.record.checkedAt = startAt
   run.start(run.uid, input!, tail)
   return replay()
 }
 
-function acceptKeys(run: Run): Intake {
-  if (run.record.error?.code !== 'ambiguous_key') return nothing
-  run.record.checkedAt = run.at
-  return replay()
-}
-
-function signal({ record }: Run, entry: Entry): Intake {
-  if (isOpen(record)) return replay(entry)
+function keepForStart({ record }: Run, entry: Entry): Intake {
   record.tail.push(entry)
   if (entry.replyTo) record.extended = true
   if (byteSize(record.tail) <= limits.inlineBytes) return save
@@ -130,30 +141,16 @@ function signal({ record }: Run, entry: Entry): Intake {
   )
 }
 
-function cancel(run: Run): Intake {
-  const { record } = run
-  if (!isOpen(record)) {
-    run.end({ status: 'cancelled', error: toRunError('cancelled', new Cancelled()) })
-    return save
-  }
-  if (!record.cancelled && !record.cancelling) run.beginCancelling()
-  return replay()
-}
-
-function terminate(run: Run): Intake {
+function terminate(run: Run, message: TurnMessage): Intake {
+  if (message.type === 'start' && !run.record.uid) run.record.parent = message.parent ?? null
   const error = toRunError('terminated', 'the run was terminated')
   run.step.redeliver = !run.end({ status: 'cancelled', error })
   return save
 }
 
-function takeInternal(
-  run: Run,
-  message: MessageOf<'continue' | 'retry' | 'timer' | 'result'>,
-  hint: unknown,
-): Intake {
+function applyEvent(run: Run, message: RunEvent, stop: Stop | undefined): Intake {
   if (message.type === 'continue') return replay()
-  const { op } = message
-  if (!op) return resume(run, hint)
+  const op = message.op!
   const operation = run.pending(op)
   if (message.type !== 'timer' && message.task) {
     if (message.task !== operation?.task) return nothing
@@ -166,22 +163,29 @@ function takeInternal(
     return replay()
   }
   if (!operation || op.startsWith('run:')) return nothing
-  if (operation.child && run.record.cancelling) {
-    run.releaseChild(op)
+  if (message.type === 'result') return endCall(run, message, stop)
+  if (operation.child) {
+    if (operation.until !== undefined) run.endGrace(op)
     return replay()
   }
-  const { at } = run
-  if (message.type === 'result')
-    return replay({ at, op, value: message.value, error: message.error ?? undefined })
-  if (!message.remainingMs) return replay({ at, op })
+  if (!message.remainingMs) return replay({ at: run.at, op })
   run.restoreTimer(op)
   return nothing
 }
 
+/** A success always reaches the code. During a cancellation, `Cancelled` replaces a child's error. */
+function endCall(run: Run, { op, value, error }: MessageOf<'result'>, stop?: Stop): Intake {
+  const { child, cancellable, until } = run.pending(op)!
+  const cancels = run.cancellation === 'draining' || (stop && error?.code === 'cancelled')
+  const isReplaced = error && child && cancellable !== false && cancels
+  if (isReplaced || until !== undefined) run.endGrace(op)
+  return isReplaced ? replay() : replay({ at: run.at, op, value, error: error ?? undefined })
+}
+
 /** Requests every message again that the run waits for, because any of them may have been purged. */
-function resume(run: Run, hint: unknown): Intake {
+function resume(run: Run, stop: Stop | undefined): Intake {
   const { uid, record } = run
-  if (hint === 'cancel') run.send({ type: 'cancel' })
+  if (stop === 'cancel') run.send({ type: 'cancel' })
   for (const [op, { child }] of Object.entries(record.pending)) {
     if (record.status === 'running') run.endBackoff(op)
     run.restoreTimer(op)
@@ -196,7 +200,8 @@ function endTask(run: Run, message: MessageOf<'result'>): Intake {
   delete operation.task
   delete operation.reported
   if (message.discarded === 'rejected') operation.held = true
+  if (message.discarded === 'ambiguous_key') run.awaitConsent(message.op)
   // During a cancellation only a success counts, because its effects have committed.
-  if (message.discarded || (message.error && run.record.cancelling)) return replay()
+  if (message.discarded || (message.error && run.cancellation === 'draining')) return replay()
   return replay(run.settle(message.op, message, run.at))
 }

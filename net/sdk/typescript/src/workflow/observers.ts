@@ -4,13 +4,10 @@
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
 import { noteCombinator, untraced } from './branches.js'
-
-type Combinator = (this: unknown, members: Iterable<unknown>) => Promise<unknown>
+import { type Combinator, wrapCombinators } from './combinators.js'
 
 const byPromise = new WeakMap<object, Observers>()
-const combinators = Promise as unknown as Record<'race' | 'any', Combinator>
-const originals = { race: combinators.race, any: combinators.any }
-const canWrap = !Object.isFrozen(Promise)
+let unwrap: (() => void) | undefined
 let stopHook: (() => void) | undefined
 
 function observersOf(promise: unknown): Observers | undefined {
@@ -37,28 +34,24 @@ export class Observers {
   }
 }
 
-const wrap = (name: keyof typeof originals): Combinator =>
-  function (iterable) {
-    if (!handlerScope.getStore() || !iterable?.[Symbol.iterator])
-      return originals[name].call(this, iterable)
-    const watched: Observers[] = []
-    function* members() {
-      // Only one member can win, and the others must not take a signal.
-      let hasCaughtUp = false
-      for (const member of iterable) {
-        const observers = observersOf(member)
-        if (observers) watched.push(observers)
-        hasCaughtUp ||= observers?.catchUp?.() ?? false
-        yield member
-      }
+function observeRace(original: Combinator, self: unknown, iterable: Iterable<unknown>) {
+  if (!handlerScope.getStore() || !iterable?.[Symbol.iterator]) return original.call(self, iterable)
+  const watched: Observers[] = []
+  function* members() {
+    // Only one member can win, and the others must not take a signal.
+    let hasCaughtUp = false
+    for (const member of iterable) {
+      const observers = observersOf(member)
+      if (observers) watched.push(observers)
+      hasCaughtUp ||= observers?.catchUp?.() ?? false
+      yield member
     }
-    const result = noteCombinator(originals[name].call(this, members()), true)
-    const release = () => watched.forEach((observers) => observers.released++)
-    if (watched.length > 0) untraced(() => result.then(release, release))
-    return result
   }
-
-const wrappers = { race: wrap('race'), any: wrap('any') }
+  const result = noteCombinator(original.call(self, members()), true)
+  const release = () => watched.forEach((observers) => observers.released++)
+  if (watched.length > 0) untraced(() => result.then(release, release))
+  return result
+}
 
 /** Call it before workflow code runs that has a promise with `Observers`. */
 export function countObservers(): void {
@@ -70,18 +63,12 @@ export function countObservers(): void {
 
 /** Call it before any workflow code runs. */
 export function watchRaces(): void {
-  if (!canWrap) return
-  originals.race = combinators.race
-  originals.any = combinators.any
-  combinators.race = wrappers.race
-  combinators.any = wrappers.any
+  unwrap = wrapCombinators(['race', 'any'], observeRace)
 }
 
 /** Undoes both, once no workflow code runs. */
 export function stopWatching(): void {
   stopHook?.()
   stopHook = undefined
-  if (!canWrap) return
-  combinators.race = originals.race
-  combinators.any = originals.any
+  unwrap?.()
 }

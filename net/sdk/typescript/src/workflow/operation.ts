@@ -1,7 +1,21 @@
+import type { Step } from '../worker/step.js'
 import { noteOperation } from './branches.js'
-import type { AttemptPolicy, WorkflowStep } from './context.js'
 
-export interface FunctionRequest {
+/** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
+export type WorkflowStep = Omit<Step, 'state' | 'once'>
+
+export interface AttemptPolicy {
+  attempts: number
+  initialMillis: number
+  maxMillis: number
+  timeoutMillis: number
+}
+
+interface BaseRequest {
+  cancellable: boolean
+}
+
+export interface FunctionRequest extends BaseRequest {
   kind: 'run'
   fn: (step: WorkflowStep) => unknown
   policy: AttemptPolicy
@@ -9,24 +23,30 @@ export interface FunctionRequest {
   deadline?: SleepRequest
 }
 
-interface SleepRequest {
+interface SleepRequest extends BaseRequest {
   kind: 'sleep'
   until: number
   /** Absent if it waits for a date. */
   length?: number
 }
 
-export interface ReceiveRequest {
+export interface ReceiveRequest extends BaseRequest {
   kind: 'receive'
   signals: string[]
   until?: number
 }
 
-export type OperationRequest =
-  | FunctionRequest
-  | SleepRequest
-  | ReceiveRequest
-  | { kind: 'call'; workflow: string; input: unknown }
+interface CallRequest extends BaseRequest {
+  kind: 'call'
+  workflow: string
+  input: unknown
+}
+
+export type OperationRequest = FunctionRequest | SleepRequest | ReceiveRequest | CallRequest
+
+/** Infinity for an operation without a timer. */
+export const dueTimeOf = (request: OperationRequest): number =>
+  ('until' in request ? request.until : undefined) ?? Infinity
 
 /** One request of the code, and the promise that the code got for it. */
 export class Operation<Request extends OperationRequest = OperationRequest> {
@@ -40,8 +60,6 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   endOrder = Infinity
   /** The position of the journal entry that led to the request. */
   position = 0
-  /** Another branch could have taken its number, had that branch's operation ended first. */
-  isOrderDependent = false
   /** Decides the races that it is part of, and advances its `ctx.map`. */
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */
@@ -57,4 +75,23 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   get hasEnded(): boolean {
     return this.endOrder < Infinity
   }
+
+  /** Whether the timer can be its deadline. A native race leaves no trace, so any earlier one can. */
+  mayRace(timer: Operation): boolean {
+    const request: OperationRequest = this.request
+    return (
+      timer.position <= this.position ||
+      (request.kind === 'run' && request.deadline === timer.request)
+    )
+  }
+}
+
+/** What maps and the signal router need of the table that owns them. */
+export interface OperationHost {
+  readonly open: Map<string, Operation>
+  readonly position: number
+  readonly latest?: Operation
+  tick(): number
+  begin(operation: Operation): void
+  finish(operation: Operation, value: unknown, error?: Error): void
 }

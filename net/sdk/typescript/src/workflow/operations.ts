@@ -1,12 +1,19 @@
+import { admit } from './admission.js'
 import { noteOperation, untraced } from './branches.js'
-import type { WorkflowStep } from './context.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
 import { isOperationName, limits } from './formats.js'
-import { type FunctionRequest, Operation, type OperationRequest } from './operation.js'
+import {
+  dueTimeOf,
+  type FunctionRequest,
+  Operation,
+  type OperationHost,
+  type OperationRequest,
+  type WorkflowStep,
+} from './operation.js'
 import { Receiver, SignalRouter } from './signal-router.js'
 
-export interface MapRequest extends Pick<FunctionRequest, 'policy'> {
+export interface MapRequest extends Pick<FunctionRequest, 'policy' | 'cancellable'> {
   kind: 'map'
   fn: (index: number, step: WorkflowStep) => unknown
   count: number
@@ -20,14 +27,16 @@ const source = Symbol('operation')
 type Issued = Promise<unknown> & { [source]?: { table: OperationTable; operation: Operation } }
 
 /** The operations that one replay has requested. */
-export class OperationTable {
+export class OperationTable implements OperationHost {
   /** In the order of their requests. */
   readonly open = new Map<string, Operation>()
   readonly signals: SignalRouter
   /** Of the journal entry that was delivered last. */
   position = -1
-  /** Whether any operation has been `isOrderDependent`. */
-  hasBranches = false
+  /** The operation that was opened last. */
+  latest?: Operation
+  /** Whether the code has used `cancellable: false` where record format 2 does not know it. */
+  hasExemptions = false
   readonly #requestedIds: string[] = []
   /** By name. */
   readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
@@ -39,16 +48,20 @@ export class OperationTable {
 
   /** The open operations that may begin. Later ones wait until these have ended. */
   get active(): Iterable<Operation> {
-    if (this.open.size <= limits.pending) return this.open.values()
-    // A `receive` without a timeout works without beginning, and a loop can leave one in every round.
-    const active: Operation[] = []
-    let working = 0
-    for (const operation of this.open.values()) {
-      const onlyListens = operation instanceof Receiver && operation.request.until === undefined
-      if (!onlyListens || active.length < limits.pending) active.push(operation)
-      if (!onlyListens && ++working === limits.pending) break
-    }
-    return active
+    return this.open.size <= limits.pending ? this.open.values() : admit(this.open.values())
+  }
+
+  /** The open operations that stay pending. A timer gives up its place to an earlier one. */
+  get retained(): ReadonlyMap<string, Operation> {
+    if (this.open.size <= limits.pending) return this.open
+    const active = new Set(this.active)
+    return new Map(
+      [...this.open].filter(([, each]) => active.has(each) || dueTimeOf(each.request) === Infinity),
+    )
+  }
+
+  get hasCancellable(): boolean {
+    return [...this.open.values()].some(({ request }) => request.cancellable)
   }
 
   /** Orders the ends of operations and the arrivals of signals. */
@@ -66,13 +79,14 @@ export class OperationTable {
     const operation =
       request.kind === 'receive' ? new Receiver(id, request) : new Operation(id, request)
     if (operation instanceof Receiver) this.signals.addReceiver(operation)
-    else if (request.kind !== 'sleep') this.#noteBranches(operation)
+    this.hasExemptions ||= !request.cancellable && request.kind !== 'run'
     this.begin(operation)
     return this.#issue(operation)
   }
 
   begin(operation: Operation): void {
     operation.position = this.position
+    this.latest = operation
     this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)
   }
@@ -97,9 +111,10 @@ export class OperationTable {
     operation.onEnd?.forEach((listener) => listener(value, error))
   }
 
-  cancelAll(): void {
+  /** Without `sparesAllKinds`, as in the entries of older SDKs, only functions can be exempt. */
+  cancelAll(sparesAllKinds: boolean): void {
     for (const operation of [...this.open.values(), ...this.signals.parked])
-      if (operation.request.kind !== 'run' || operation.request.policy.cancellable)
+      if (operation.request.cancellable || (!sparesAllKinds && operation.request.kind !== 'run'))
         this.finish(operation, undefined, new Cancelled())
   }
 
@@ -110,7 +125,10 @@ export class OperationTable {
       request.deadline.until = now + request.deadline.length
   }
 
-  race<T>(promises: readonly Promise<unknown>[]): Promise<{ index: number; value: T }> {
+  race<T>(
+    promises: readonly Promise<unknown>[],
+    cancellable: boolean,
+  ): Promise<{ index: number; value: T }> {
     const rivals = promises.flatMap((promise?: Issued) =>
       promise?.[source]?.table === this ? promise[source].operation : [],
     )
@@ -118,6 +136,8 @@ export class OperationTable {
       throw new TypeError(
         'ctx.race() needs the promises that ctx.run, map, sleep, receive or call returned',
       )
+    for (const { request } of rivals) request.cancellable &&= cancellable
+    this.hasExemptions ||= !cancellable
     const [deadline] = rivals
       .flatMap(({ request }) => (request.kind === 'sleep' ? request : []))
       .sort((a, b) => a.until - b.until)
@@ -160,19 +180,29 @@ export class OperationTable {
   }
 
   /** Numbers all items at once, so that no key depends on which ones end first. */
-  #addMap(name: string, { fn, policy, count, concurrency }: MapRequest): Promise<unknown> {
+  #addMap(
+    name: string,
+    { fn, policy, cancellable, count, concurrency }: MapRequest,
+  ): Promise<unknown> {
     const first = (this.#countsOf(name, 'map').run += count) - count + 1
-    const whole = new Operation<FunctionRequest>(`map:${name}`, { kind: 'run', fn: ignore, policy })
+    const whole = new Operation<FunctionRequest>(`map:${name}`, {
+      kind: 'run',
+      fn: ignore,
+      policy,
+      cancellable,
+    })
     const itemAt = (index: number) =>
       new Operation(`run:${name}#${first + index}`, {
         kind: 'run',
         fn: (step: WorkflowStep) => fn(index, step),
         policy,
+        get cancellable() {
+          return whole.request.cancellable
+        },
         get deadline() {
           return whole.request.deadline
         },
       })
-    this.#noteBranches(whole)
     fanOut(this, whole, count, concurrency, itemAt)
     return this.#issue(whole)
   }
@@ -186,14 +216,5 @@ export class OperationTable {
       )
     this.#occurrences.set(name, (counts = { run: 0, sleep: 0, receive: 0, call: 0 }))
     return counts
-  }
-
-  /** An open operation from an earlier entry belongs to a branch that could have come first. */
-  #noteBranches(operation: Operation): void {
-    for (const oldest of this.open.values()) {
-      if (oldest instanceof Receiver && oldest.observers.areGone) continue
-      if (oldest.position < this.position) operation.isOrderDependent = this.hasBranches = true
-      return
-    }
   }
 }

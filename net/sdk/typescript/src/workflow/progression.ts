@@ -1,30 +1,27 @@
 import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
+import { drainForCancellation, drainForFailure } from './children.js'
 import { toRunError } from './errors.js'
-import { abandonmentPatch, type Entry, limits } from './formats.js'
+import { abandonmentPatch, awaitsRetry, type Entry, limits } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
-import { stopsFunctions } from './hints.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
-import { findAmbiguity } from './restore-guard.js'
+import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
 import type { Run } from './run.js'
-import type { TurnContext } from './turn.js'
+import { stopOf } from './stop.js'
+import type { TurnContext } from './turn-context.js'
+import type { Action } from './turn-table.js'
 import { withValues } from './values.js'
 
 /** What a turn knows before it calls the code. */
 export interface TurnPlan {
+  action: Action
   entry?: Entry
-  /** A client has retried the run. */
-  reopened: boolean
-  /** The message retries a blocked run. */
-  isRetry: boolean
-  isCancel: boolean
-  mayExecute: boolean
-  /** Another message of the run is known to follow, so ready functions need no `continue`. */
-  hasSuccessor: boolean
+  /** What becomes of ready functions. `leave` means that another message of the run follows. */
+  functions: 'execute' | 'request_turn' | 'leave'
 }
 
 const journalFull: Outcome = {
@@ -44,8 +41,8 @@ export class Progression {
   #hasExecuted = false
   #bringsSignals = false
   #expiries = 0
-  #hasCheckedKeys = false
-  #ambiguity?: Outcome
+  /** The code has failed, but the run waits for its children. */
+  #awaitsChildren = false
 
   constructor(
     private readonly context: TurnContext,
@@ -57,21 +54,30 @@ export class Progression {
   ) {}
 
   get #outcome(): Outcome {
-    const outcome = this.#ambiguity ?? this.#replay.outcome
+    const { outcome } = this.#replay
     return outcome.status === 'running' && this.run.journal!.isFull ? journalFull : outcome
+  }
+
+  /** Whether the code may get signals and timers, and start functions. */
+  get #isActive(): boolean {
+    return this.#outcome.status === 'running' && this.run.cancellation !== 'draining'
   }
 
   /** The waiting signals that the code can take now. */
   get #awaitedBacklog() {
     const demand = this.run.record.backlog && findDemand(this.run, this.#replay.operations)
-    return demand && this.#outcome.status === 'running' && !this.run.record.cancelling
-      ? demand
-      : undefined
+    return demand && this.#isActive ? demand : undefined
   }
 
   async advance(plan: TurnPlan): Promise<void> {
     const { run } = this
     const { record } = run
+    const { restores, workflow } = this.context
+    const restoredAt = workflow.distinctNames
+      ? 0
+      : (restores.recent ?? (await restores.read(this.send)))
+    if (restoredAt) await guardKeys(run, restoredAt, this.send)
+    else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.context.replays.take(run.uid)
     this.#bringsSignals = Boolean(plan.entry?.signal ?? record.backlog)
     const isUsable = suspended && (suspended.replay.takesSignals || !this.#bringsSignals)
@@ -80,8 +86,8 @@ export class Progression {
       this.#replay = suspended.replay
       this.#replay.resume(record)
     } else await this.#restore(suspended)
-    if (plan.reopened) await this.#dropFailures()
-    if (plan.isCancel && record.cancelling && run.hasTask) await this.#cancelUnlessCompensating()
+    if (plan.action === 'reopen') await this.#dropFailures()
+    if (plan.action === 'cancel') await this.#takeCancel()
     const replay = this.#replay
     // Changed code may give fewer replies for the same journal.
     if (record.replied && replay.outcome.status === 'running')
@@ -95,20 +101,17 @@ export class Progression {
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#mayOvertakeBacklog(entry.op)) delete record.pending[entry.op]
     else if (entry) await replay.deliver([run.append(entry)])
-    if (record.cancelling && !run.hasOutsideWork()) {
-      record.cancelling = undefined
-      await replay.deliver([run.append({ at: run.now(), cancel: true })])
-    }
+    if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
-    if (replay.operations.hasBranches) await this.#checkKeys()
     // The code may poll for the deferred signal after its next function.
-    const ready = plan.mayExecute && !(defers && this.#awaitedBacklog) ? this.#readyFunctions() : []
+    const mayExecute = plan.functions === 'execute' && !(defers && this.#awaitedBacklog)
+    const ready = mayExecute ? this.#readyFunctions() : []
     if (ready.length > 0 && !this.context.pool.mustPark(run.id)) {
       const { pool, hints, window } = this.context
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
       const startBy =
         window.current(run) ?? (await window.renew(run, this.message.leaseId!, this.send))
-      if (pool.capacity(run.id) > 0 && !stopsFunctions(hints.get(run.id), record.cancelled)) {
+      if (pool.capacity(run.id) > 0 && !stopOf(hints.get(run.id), run.cancellation)) {
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
         this.#hasExecuted = true
         if (record.parked) pool.parked.delete(run.id)
@@ -121,10 +124,13 @@ export class Progression {
           batch.release()
         }
         await replay.deliver(results)
+        if (run.cancellation === 'pending') await this.#repeatCancel()
       }
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
-    if (replay.operations.hasBranches) await this.#checkKeys()
+    if (record.hasChildren) this.#noteExemptChildren()
+    if (replay.outcome.status === 'failed' && run.cancellation !== 'draining')
+      this.#awaitsChildren = !(await drainForFailure(run))
     const droppedAll = !run.hasTask || (await this.#dropTasks())
     const restarts = replay.outcome.status === 'restarting'
     const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
@@ -162,30 +168,93 @@ export class Progression {
     await this.#replay.restore(entries, record)
   }
 
-  /** An operation that is pending has its number for good. */
-  async #checkKeys(): Promise<void> {
-    const { run } = this
-    if (this.#hasCheckedKeys || this.context.workflow.distinctNames) return
-    if (this.#outcome.status !== 'running' || run.record.cancelling) return
-    const operation = [...this.#replay.operations.active].find(
-      ({ id, isOrderDependent }) => isOrderDependent && !run.pending(id),
-    )
-    if (!operation) return
-    this.#hasCheckedKeys = true
-    const error = await findAmbiguity(run, operation.id, this.send)
-    this.#ambiguity = error && { status: 'blocked', error }
-  }
-
   /** If the run cannot be retried, it fails again, and its record gets the reason. */
   async #dropFailures(): Promise<void> {
     const replay = this.#replay
     const { outcome } = replay
     if (outcome.status !== 'failed' || !outcome.error.op || replay.retryObstacle(outcome.error.op))
       return
+    const { record } = this.run
+    const { unconsumed } = replay.operations.signals
+    if (
+      replay.requests
+        .held(unconsumed)
+        .some(({ replyTo }) => !record.heldRequests?.includes(replyTo!))
+    ) {
+      record.noRetry = 'it would complete a request whose caller got RunEnded'
+      return
+    }
+    record.heldRequests = undefined
     const retry = replay.latestFailures.slice(0, limits.pending)
-    this.run.append({ at: this.run.now(), retry, retryFrom: replay.failuresFrom })
+    const entry: Entry = { at: this.run.now(), retry, retryFrom: replay.failuresFrom }
+    const ended = replay.requests.positionsOf(unconsumed)
+    if (ended.length > 0) {
+      entry.endedRequests = ended
+      record.minFormat = 3
+    }
+    this.run.append(entry)
     replay.close()
     await this.#restore()
+  }
+
+  /** Lets the callers of open requests know whether a retry can complete them. */
+  #prepareForRetry(op: string): void {
+    const { record } = this.run
+    const { operations, requests } = this.#replay
+    record.noRetry ??= this.#replay.retryObstacle(op)
+    if (!awaitsRetry(record)) return
+    const { unconsumed } = operations.signals
+    const held = requests.held(unconsumed).map(({ replyTo }) => replyTo!)
+    if (held.length > limits.heldRequests)
+      record.noRetry = `it had received more than ${limits.heldRequests} requests without answering`
+    else if (held.length > 0) record.heldRequests = held
+    // An older worker would apply the waiting requests after a retry.
+    if (unconsumed.some(({ replyTo }) => replyTo) || record.backlog?.ranges.length)
+      record.minFormat = 3
+  }
+
+  async #takeCancel(): Promise<void> {
+    const { run } = this
+    // An older SDK counted a cancellation as received once it was in the journal.
+    if (run.cancellation === 'received' && this.#replay.unreceivedCancel) run.beginCancelling()
+    if (run.cancellation === 'draining' && run.hasTask) await this.#cancelUnlessCompensating()
+  }
+
+  async #advanceCancellation(): Promise<void> {
+    const { run } = this
+    if (run.cancellation === 'draining') {
+      this.#noteExemptChildren()
+      await drainForCancellation(run)
+      if (run.isDrained) await this.#replay.deliver([run.append(this.#cancelEntry())])
+    }
+    await this.#repeatCancel()
+  }
+
+  /** Cancels the new operations of code that has not received the cancellation, before they begin. */
+  async #repeatCancel(): Promise<void> {
+    const { run } = this
+    const replay = this.#replay
+    if (run.cancellation !== 'pending' || replay.outcome.status === 'blocked') return
+    if (
+      replay.unreceivedCancel &&
+      replay.outcome.status === 'running' &&
+      replay.operations.hasCancellable
+    )
+      await replay.deliver([run.append(this.#cancelEntry())])
+    if (!replay.unreceivedCancel) run.cancellation = 'received'
+  }
+
+  #cancelEntry(): Entry {
+    return { at: this.run.now(), cancel: true, spares: true }
+  }
+
+  /** A `ctx.race` or new code can exempt a child from cancellation after its start. */
+  #noteExemptChildren(): void {
+    for (const [op, operation] of Object.entries(this.run.record.pending)) {
+      const request = operation.child && this.#replay.operations.open.get(op)?.request
+      if (request && !operation.cancelled)
+        operation.cancellable = request.cancellable ? undefined : false
+    }
   }
 
   /** A cancellation waits for tasks so that no compensation overtakes them. Without one it need not. */
@@ -198,7 +267,7 @@ export class Progression {
     if (!run.budget.trySpend(tasks.length, 0, tasks.length)) return
     // The code must first get the result of a task that has committed.
     if ((await this.#readPermits(tasks)).includes(undefined)) return
-    const entry: Entry = { at: run.now(), cancel: true }
+    const entry = this.#cancelEntry()
     await this.#replay.deliver([entry])
     if (this.#outcome.status !== 'cancelled') {
       this.#replay.close()
@@ -206,7 +275,6 @@ export class Progression {
     }
     run.append(entry)
     for (const op of tasks) run.dropTask(op, true)
-    record.cancelling = undefined
     step.kv.delete(resources.hints, run.id)
   }
 
@@ -220,8 +288,10 @@ export class Progression {
     // Each signal deletes its key, and may need a page.
     for (let demand; (demand = this.#awaitedBacklog) && run.budget.trySpend(2);) {
       const entry = await takeFromBacklog(run, demand, this.read)
+      if (!entry) continue
       await this.#expireBefore(entry.at)
       await this.#replay.deliver([run.append(entry)])
+      await this.#repeatCancel()
     }
   }
 
@@ -229,11 +299,11 @@ export class Progression {
   async #expireBefore(time: number): Promise<void> {
     const { run } = this
     for (; this.#expiries < maxExpiries; this.#expiries++) {
-      if (this.#outcome.status !== 'running' || run.record.cancelling) return
+      if (!this.#isActive) return
       let first: Entry = { at: time }
-      for (const { id, request } of this.#replay.operations.active) {
-        const at = 'until' in request ? (run.pending(id)?.until ?? request.until) : undefined
-        if (at !== undefined && at < first.at) first = { at, op: id }
+      for (const operation of this.#replay.operations.active) {
+        const at = run.dueTime(operation)
+        if (at < first.at) first = { at, op: operation.id }
       }
       if (!first.op) return
       await this.#replay.deliver([run.append(first)])
@@ -254,7 +324,8 @@ export class Progression {
   async #dropTasks(): Promise<boolean> {
     const { run } = this
     const { status } = this.#outcome
-    if (run.record.cancelling || (status !== 'running' && status !== 'failed')) return true
+    if (run.cancellation === 'draining' || (status !== 'running' && status !== 'failed'))
+      return true
     const unwanted = Object.entries(run.record.pending).filter(
       ([op, { task, reported }]) =>
         task && !reported && (status === 'failed' || !this.#replay.operations.open.has(op)),
@@ -269,29 +340,67 @@ export class Progression {
     const { run } = this
     const { operations } = this.#replay
     const ready: Ready = []
-    if (this.#outcome.status !== 'running' || run.record.cancelling || !run.budget.fitsFunctions)
-      return ready
+    if (!this.#isActive || !run.budget.fitsFunctions) return ready
     // A task or a child is dropped durably before the functions start that compensate for it.
-    if (run.hasOutsideWork(operations.open)) return ready
-    for (const { id, request } of operations.active)
-      if (request.kind === 'run' && run.isReady(id)) ready.push([id, request])
+    if (run.hasAbandonedWork(operations.open)) return ready
+    // A function does not start after its deadline. That timer's turn comes first.
+    const overdue = operations.open.size > 1 ? run.overdueTimers(operations) : []
+    let deadline: string | undefined
+    for (const operation of operations.active) {
+      const { id, request } = operation
+      if (request.kind !== 'run' || !run.isReady(id)) continue
+      const timer = overdue.find((each) => operation.mayRace(each))
+      if (timer) deadline = timer.id
+      else ready.push([id, request])
+    }
+    // In case the timer is lost. A duplicate is ignored.
+    if (deadline && run.pending(deadline)) run.send({ type: 'timer', uid: run.uid, op: deadline })
     return ready
   }
 
   /** Returns false if the run needs another turn at once. */
-  #conclude({ isRetry, hasSuccessor }: TurnPlan, latest: Entry[]): boolean {
+  #conclude({ action, functions }: TurnPlan, latest: Entry[]): boolean {
     const { run, reporter } = this
     const { record } = run
     const replay = this.#replay
     const outcome = this.#outcome
     // A patch that has only blocked the run must not prevent a rollback.
-    if (outcome.status !== 'blocked' || this.#hasExecuted) this.#recordPatches()
+    if (outcome.status !== 'blocked' || this.#hasExecuted) this.#recordCodeFeatures()
     if (outcome.status === 'blocked') {
       record.blockedAt = this.#hasExecuted ? run.journal!.length - 1 : Math.max(0, replay.firstNew)
       reporter.reportRun('blocked', outcome.error, replay.exception)
-      run.block(outcome.error, isRetry)
+      run.block(outcome.error, action === 'resume')
       return true
     }
+    this.#logWarnings()
+    if (replay.progress !== undefined) record.progress = replay.progress
+    if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
+    const hasReplied = run.reply(replay.requests.replies)
+    if (run.cancellation === 'draining') return hasReplied
+    if (outcome.status === 'running') {
+      const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
+      // The other operations go on, and only the consent ends this block, so it needs no retry.
+      const error = record.ambiguousKeys && findAwaitedKey(record, this.context.workflow.name)
+      if (error) Object.assign(record, { status: 'blocked', error })
+      return isComplete && (functions === 'leave' || !run.hasReadyFunction || this.#park())
+    }
+    if (!hasReplied) return false
+    if (outcome.status === 'restarting') {
+      run.restart(outcome.input, replay.carriedEntries, latest)
+      return false
+    }
+    if (outcome.status === 'failed' && (run.hasTask || this.#awaitsChildren)) return true
+    if (!run.end(outcome)) return false
+    if (outcome.error?.op) this.#prepareForRetry(outcome.error.op)
+    if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
+    return true
+  }
+
+  #logWarnings(): void {
+    const { reporter } = this
+    const replay = this.#replay
+    replay.warnings?.forEach((text) => reporter.warn(text))
+    replay.warnings = undefined
     const { branchError } = replay
     if (branchError)
       reporter.warn('a concurrent branch threw', toRunError('error', branchError), branchError)
@@ -299,26 +408,8 @@ export class Progression {
     const { missed } = replay.operations.signals
     if (missed && missed.position >= replay.firstNew)
       reporter.warn(
-        `a losing branch took the signal ${JSON.stringify(missed.name)} before the code waited for it again; race the receive itself, or keep one branch across rounds`,
+        `the signal ${JSON.stringify(missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`,
       )
-    if (replay.progress !== undefined) record.progress = replay.progress
-    if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
-    const hasReplied = run.reply(replay.requests.replies)
-    if (record.cancelling) return hasReplied
-    if (outcome.status === 'running') {
-      const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
-      return isComplete && (hasSuccessor || !run.hasReadyFunction || this.#park())
-    }
-    if (!hasReplied) return false
-    if (outcome.status === 'restarting') {
-      run.restart(outcome.input, replay.carriedEntries, latest)
-      return false
-    }
-    if (outcome.status === 'failed' && run.hasTask) return true
-    if (!run.end(outcome)) return false
-    if (outcome.error?.op) record.noRetry = replay.retryObstacle(outcome.error.op)
-    if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
-    return true
   }
 
   /** Returns false if the ready functions need not wait for tasks. */
@@ -330,13 +421,15 @@ export class Progression {
     return true
   }
 
-  #recordPatches(): void {
+  #recordCodeFeatures(): void {
     const { record } = this.run
-    const { patches } = this.#replay
-    if (!patches || patches.size === record.patches?.length) return
-    const added = [...patches.keys()].slice(record.patches?.length)
-    record.patches = [...patches]
-    if (added.some((name) => name !== abandonmentPatch))
+    const { patches, operations } = this.#replay
+    if (operations.hasExemptions) record.minFormat = 3
+    const added = patches.adopted.slice(record.patches?.length)
+    if (added.length === 0) return
+    record.patches = patches.adopted
+    if (added.some(([, , skipped]) => skipped)) record.minFormat = 3
+    if (added.some(([name]) => name !== abandonmentPatch))
       record.patchVersion = this.context.workflow.version
     record.extended = true
   }

@@ -9,9 +9,11 @@ const keysPerTurn = 50
 export async function purge(run: Run, message: MessageOf<'purge'>, send: Send): Promise<void> {
   const { uid, pages, values: prefix, remainingMs } = message
   const { record, resources, step } = run
-  // A run keeps its journal until it has ended, for any sender.
-  if (!hasEnded(record) && (uid === record.uid || (prefix && record.uid?.startsWith(prefix))))
+  // A record needs its data until it expires. The message may belong to an end before a retry.
+  if (uid === record.uid || (prefix && record.uid?.startsWith(prefix))) {
+    if (hasEnded(record)) run.schedulePurge()
     return
+  }
   if (remainingMs) return run.schedule(message, remainingMs)
   if (pages > 0) {
     const kept = Math.max(0, pages - keysPerTurn)

@@ -73,7 +73,7 @@ export class Repairer {
       if (dryRun) return
       const queued = {
         ...row.value,
-        format: recordFormat,
+        format: Math.max(2, row.value.format),
         status: 'queued',
         error: null,
         endedAt: null,
@@ -90,6 +90,8 @@ export class Repairer {
     const call = status === 'failed' ? 'retryAll()' : 'resumeAll()'
     rejectUnknown(options, ['error', 'dryRun', 'limit', 'after'], call)
     const { error: text = '', dryRun, limit = 100, after } = options
+    if (options.error !== undefined && (typeof text !== 'string' || text === ''))
+      throw new TypeError('error must be text that is not empty; omit it to select every run')
     if (integerAtLeast(1, limit, 'limit') > maxLimit)
       throw new RangeError(`limit must be at most ${maxLimit}`)
     const prefix = `${status}/`

@@ -3,7 +3,7 @@ import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
 import { traceBranches, untraced } from './branches.js'
-import { Restart, WorkflowContext } from './context.js'
+import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
 import {
   Cancelled,
@@ -26,8 +26,10 @@ import { whenIdle } from './idle.js'
 import { countObservers } from './observers.js'
 import type { OperationRequest } from './operation.js'
 import { type MapRequest, OperationTable } from './operations.js'
+import { Patches } from './patches.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
+import { cancellationOf } from './stop.js'
 
 export type Ending =
   | { status: 'completed'; value: unknown; error?: undefined }
@@ -75,19 +77,27 @@ function outcomeOfError(error: unknown): Outcome {
   return blocked('error', error)
 }
 
-/** `retried` stands for a failure of that function which no longer counts. */
-type ReplayEntry = Entry & { retried?: string }
+interface ReplayEntry extends Entry {
+  /** Stands for a failure of this function which no longer counts. */
+  retried?: string
+  /** With `retry`: the `replyTo` of its `endedRequests`. */
+  refused?: string[]
+}
 
-/** Replaces the failures that a later `retry` entry has dropped. */
+/** Replaces the failures and requests that a later `retry` entry has dropped. */
 function withoutRetried(entries: readonly Entry[]): readonly ReplayEntry[] {
   if (!entries.some(({ retry }) => retry)) return entries
   const kept: ReplayEntry[] = [...entries]
   let from = Infinity
   for (let position = entries.length - 1; position >= 0; position--) {
-    const { at, op, error, retryFrom = Infinity, shouldRestart } = entries[position]!
+    const { at, op, error, retryFrom = Infinity, shouldRestart, endedRequests } = entries[position]!
     from = Math.min(from, retryFrom)
     if (position >= from && error && op?.startsWith('run:'))
       kept[position] = { at, shouldRestart, retried: op }
+    if (!endedRequests) continue
+    const refused = endedRequests.map((ended) => entries[ended]!.replyTo!)
+    kept[position] = { ...entries[position]!, refused }
+    for (const ended of endedRequests) kept[ended] = { ...entries[ended]!, signal: undefined }
   }
   return kept
 }
@@ -95,21 +105,28 @@ function withoutRetried(entries: readonly Entry[]): readonly ReplayEntry[] {
 type StoredRun = Pick<RunRecord, 'pending'> & Partial<RunRecord>
 
 /** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
-export class Replay {
-  readonly operations = new OperationTable(() => this.#applies(abandonmentPatch))
+export class Replay implements ContextHost {
+  readonly operations: OperationTable = new OperationTable(() =>
+    this.patches.applies(abandonmentPatch, this.operations.position, this.#isNew),
+  )
   readonly requests = new Requests(() => this.#assertInCode('reply() or reject()'))
-  /** By name, the position of the entry from which each patch applies. */
-  patches?: Map<string, number>
+  readonly patches = new Patches()
   progress: unknown
-  cancelled = false
+  /** For the log. The turn takes them. */
+  warnings?: Set<string>
+  /** A `cancel` entry that the code is not known to have received. */
+  unreceivedCancel?: Entry
+  /** The position of the latest `cancel` entry that was applied. */
+  #cancelPosition?: number
   /** What the code threw. */
   exception: unknown
   /** The functions that have failed since the code last requested an operation. */
   latestFailures: string[] = []
   /** The position of the first of them. */
   failuresFrom = 0
+  #repliesBeforeFailures = 0
   #failedBesideChild = false
-  /** Nothing has followed from the entries at this position and later. */
+  /** The first entry that no turn has acted on. From there on, the code may take a new path. */
   firstNew = 0
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
   readonly #handler = { call: { running: true, owners: [] }, allowsWrites: false }
@@ -117,8 +134,6 @@ export class Replay {
   shouldRestart = false
   /** An unexpected error of a concurrent branch, which the code may never await. */
   branchError?: unknown
-  /** A cancellation that arrived after the code had ended. */
-  #missedCancel?: Entry
   #outcome?: Outcome
   readonly #scope = handlerScope.run(this.#handler, () => new AsyncResource('QueenReplay'))
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
@@ -136,11 +151,17 @@ export class Replay {
     return this.operations.open.size === 0 ? blocked('idle', strayAwait) : { status: 'running' }
   }
 
+  get #isNew(): boolean {
+    return this.operations.position >= this.firstNew
+  }
+
   /** Why the run could not continue if the failure of `op` were dropped. */
   retryObstacle(op: string): string | undefined {
     if (!op.startsWith('run:')) return 'the operation that failed is a child'
     if (!this.latestFailures.includes(op))
       return 'its code went on after the failure, and may have compensated'
+    if (this.requests.replies.length > this.#repliesBeforeFailures)
+      return 'its code answered a request after the failure'
     return this.#failedBesideChild ? 'it had an open child when it failed' : undefined
   }
 
@@ -148,7 +169,7 @@ export class Replay {
   get carriedEntries(): Entry[] {
     return [
       ...this.operations.signals.unconsumed,
-      ...(this.#missedCancel ? [this.#missedCancel] : []),
+      ...(this.unreceivedCancel ? [this.unreceivedCancel] : []),
     ]
   }
 
@@ -163,12 +184,11 @@ export class Replay {
   }
 
   /** Returns the operations that the code must have requested after `entries`. */
-  #adopt(
-    entries: readonly Entry[],
-    { pending, patches, cancelled, cancelling, status, blockedAt }: StoredRun,
-  ): string[] {
+  #adopt(entries: readonly Entry[], stored: StoredRun): string[] {
+    const { pending, patches, status, blockedAt } = stored
     const expected = Object.keys(pending)
-    const hasActed = expected.length > 0 || cancelled || cancelling || entries.at(-1)?.retry
+    const hasActed =
+      expected.length > 0 || cancellationOf(stored) !== 'none' || entries.at(-1)?.retry
     this.firstNew =
       this.operations.position +
       1 +
@@ -177,7 +197,7 @@ export class Replay {
       const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
       this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
-    this.patches = patches && new Map(patches)
+    this.patches.adopted = patches ?? []
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
       this.#block(
@@ -205,7 +225,20 @@ export class Replay {
       this.latestFailures = []
       this.#failedBesideChild = false
     }
+    // The code reacts to the `cancel` entry, so it has caught `Cancelled`.
+    if (this.operations.position === this.#cancelPosition) this.unreceivedCancel = undefined
     return this.operations.add(name, request) as Promise<T>
+  }
+
+  /** Code that sees true has received the cancellation. A function is not replayed, so it does not count. */
+  readCancelled(): boolean {
+    if (this.#cancelPosition === undefined) return false
+    if (handlerScope.getStore() === this.#handler) this.unreceivedCancel = undefined
+    return true
+  }
+
+  warn(text: string): void {
+    if (this.#isNew) (this.warnings ??= new Set()).add(text)
   }
 
   setProgress(progress: unknown): void {
@@ -215,18 +248,9 @@ export class Replay {
 
   patched(name: string): boolean {
     this.#assertInCode('ctx.patched()')
-    if (!this.patches?.has(name) && (this.patches?.size ?? 0) >= limits.patches)
+    if (!this.patches.find(name) && this.patches.adopted.length >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
-    return this.#applies(name)
-  }
-
-  #applies(name: string): boolean {
-    const position = this.patches?.get(name)
-    if (position !== undefined) return position <= this.operations.position
-    if (this.operations.position < this.firstNew) return false
-    this.patches ??= new Map()
-    this.patches.set(name, this.operations.position)
-    return true
+    return this.patches.appliesHere(name, this.operations.position, this.#isNew)
   }
 
   /** Abandons the suspended code. */
@@ -326,20 +350,33 @@ export class Replay {
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
     if (entry.signal === inOrderSignal) this.operations.signals.putInOrder(value)
     else if (entry.signal)
-      this.operations.signals.addSignal(entry, this.requests.toSignal(entry, value))
-    if (entry.cancel && this.#outcome) this.#missedCancel = entry
+      this.operations.signals.addSignal(
+        entry,
+        this.requests.toSignal(entry, value, this.operations.position),
+      )
+    entry.refused?.forEach((replyTo) => this.requests.replies.push([replyTo, { ended: true }]))
+    if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at
-    this.cancelled ||= entry.cancel ?? false
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
-    else if (entry.cancel) this.operations.cancelAll()
+    else if (entry.cancel) this.#cancel(entry)
     else if (entry.start) this.#call(value)
     else if (entry.retried) this.operations.open.get(entry.retried)?.onRetry?.()
     else entry.retry?.forEach((id) => this.operations.renewDeadline(id, entry.at))
   }
 
+  #cancel({ spares }: Entry): void {
+    this.#cancelPosition = this.operations.position
+    this.operations.cancelAll(spares === true)
+    // Whatever the code was waiting for has thrown.
+    if (this.operations.open.size === 0) this.unreceivedCancel = undefined
+  }
+
   #noteFailure(op: string): void {
-    if (this.latestFailures.push(op) === 1) this.failuresFrom = this.operations.position
+    if (this.latestFailures.push(op) === 1) {
+      this.failuresFrom = this.operations.position
+      this.#repliesBeforeFailures = this.requests.replies.length
+    }
     for (const { request } of this.operations.active)
       this.#failedBesideChild ||= request.kind === 'call'
   }

@@ -3,8 +3,9 @@ import { isTransient } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
-import { RequestRejected, ResultTimeout, RunEnded, toRunError } from './errors.js'
+import { RequestRejected, ResultTimeout, RunEnded, RunFailed, toRunError } from './errors.js'
 import {
+  awaitsRetry,
   type Entry,
   hasEnded,
   limits,
@@ -25,13 +26,14 @@ export const replyKey = (id: string, replyTo: string): string =>
 /** The requests of one replay. Every replay gives the same replies in the same order. */
 export class Requests {
   readonly replies: [replyTo: string, reply: Reply][] = []
-  #unanswered?: Set<Entry>
+  /** With their positions in the journal. */
+  #unanswered?: Map<Entry, number>
 
   constructor(private readonly assertInCode: () => void) {}
 
   /** What `ctx.receive` resolves with. As JSON it has only the name and the value. */
-  toSignal(entry: Entry, value: unknown): object {
-    if (entry.replyTo) (this.#unanswered ??= new Set()).add(entry)
+  toSignal(entry: Entry, value: unknown, position: number): object {
+    if (entry.replyTo) (this.#unanswered ??= new Map()).set(entry, position)
     const answer = (reply: Reply) => {
       this.assertInCode()
       this.#answer(entry, reply)
@@ -46,11 +48,25 @@ export class Requests {
     )
   }
 
+  /** The requests that the code has received and not answered. */
+  held(unconsumed: Entry[]): Entry[] {
+    const waiting = new Set(unconsumed.map(({ replyTo }) => replyTo))
+    return [...(this.#unanswered?.keys() ?? [])].filter(({ replyTo }) => !waiting.has(replyTo))
+  }
+
+  /** The journal positions of the requests among the signals that the code has not received. */
+  positionsOf(unconsumed: Entry[]): number[] {
+    // A signal that left the backlog early is a copy, and a key can return after an hour.
+    const isWaiting = (entry: Entry) =>
+      unconsumed.some(({ replyTo, at }) => replyTo === entry.replyTo && at === entry.at)
+    return [...(this.#unanswered ?? [])].flatMap(([entry, position]) =>
+      isWaiting(entry) ? position : [],
+    )
+  }
+
   /** After a restart, the code can only answer the requests that are `carried` over. */
   abandonExcept(carried: Entry[]): void {
-    for (const entry of this.#unanswered ?? [])
-      if (!carried.some(({ replyTo }) => replyTo === entry.replyTo))
-        this.#answer(entry, { ended: true })
+    for (const entry of this.held(carried)) this.#answer(entry, { ended: true })
   }
 
   #answer(entry: Entry, reply: Reply): void {
@@ -73,7 +89,10 @@ export async function awaitReply(
     // A run stores its replies before it ends, so the record must be read first.
     const record = (await read(records, id)) as RunRecord | undefined
     const reply = (await read(replies, replyKey(id, replyTo))) as Reply | undefined
-    return reply ?? (record && hasEnded(record) ? { ended: true } : undefined)
+    if (reply || !record || !hasEnded(record)) return reply
+    if (awaitsRetry(record) && record.heldRequests?.includes(replyTo))
+      throw new RunFailed(id, record.error!)
+    return { ended: true }
   }
   for (let polls = 1; ; polls++) {
     const reply = await readReply().catch((error: unknown) => {

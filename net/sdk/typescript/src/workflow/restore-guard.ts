@@ -1,13 +1,12 @@
-// Operations with one name are numbered in the order of their requests. Between concurrent branches,
-// that order follows from the journal. If a restore has lost part of it, a branch could get a
-// `step.key` that another one has used. No naming scheme prevents that in every program, so such a
-// run blocks before the call.
+// `step.key` is a position in the run. A restore loses history, so that position may have been used
+// for another call. A function that reads the key then waits for the operator's consent.
 import { createHash } from 'node:crypto'
+import type { KvGetResult } from '../client/kv.js'
 import type { Message } from '../client/message.js'
 import { route } from '../http/path.js'
 import { toRunError } from './errors.js'
-import { acceptKeysSignal, type MessageOf, type Resources, type RunError } from './formats.js'
-import { type Changes, type Send, watchRequest } from './reads.js'
+import type { MessageOf, RunError, RunRecord } from './formats.js'
+import type { Send } from './reads.js'
 import type { Run } from './run.js'
 
 /**
@@ -29,37 +28,48 @@ export function assignUid(
   return digits.replace(/(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-8$3-8$4-$5')
 }
 
-/** A watch that matches no key returns the latest version. */
-async function readLatestVersion({ probe }: Resources, send: Send): Promise<number> {
-  const { next } = await send<Changes<unknown>>(watchRequest({ ns: probe, key: 'absent' }, 0, 0))
-  if (next > 0) return next
-  // The watch has no index yet, or no key has ever been written.
-  const put = { op: 'put', ns: probe, key: 'version', value: 0, ttlSeconds: 1 }
-  const { results } = await send<{ results: [{ version: number }] }>({
-    method: 'POST',
-    path: route`/kv`,
-    expects: 'results',
-    body: { operations: [put] },
-  })
-  return results[0].version
+/** Call it before the turn changes the pending operations. */
+function noteRestore(record: RunRecord, restoredAt: number): void {
+  if (record.ambiguousKeys || restoredAt <= (record.checkedAt ?? record.startedAt!)) return
+  const pending = Object.entries(record.pending)
+  // An older worker may have taken turns since the restore.
+  const restored = pending.filter(([, { since }]) => since < restoredAt)
+  const sleeps = restored.filter(
+    ([op, { until }]) => op.startsWith('sleep:') && until! > restoredAt,
+  )
+  if (sleeps.length > 0 && sleeps.length === pending.length) return
+  record.ambiguousKeys = true
+  for (const [op, operation] of restored) if (op.startsWith('run:')) operation.key = 'kept'
 }
 
-/** Why an operation whose number depends on the order of branches must not begin, if so. */
-export async function findAmbiguity(
-  run: Run,
-  op: string,
-  send: Send,
-): Promise<RunError | undefined> {
-  const { record } = run
-  const checkedAt = record.checkedAt ?? record.startedAt!
-  // A restore raises versions to its time in microseconds, and they grow more slowly than time.
-  if ((await readLatestVersion(run.resources, send)) / 1000 <= checkedAt) {
-    record.checkedAt = Math.max(checkedAt, run.at)
-    return undefined
-  }
-  record.extended = true
+/** Applies a consent that was given at the time `at`. */
+export function acceptKeys(record: RunRecord, at: number): void {
+  record.ambiguousKeys = undefined
+  record.checkedAt = Math.max(at, record.checkedAt ?? 0)
+  for (const operation of Object.values(record.pending)) delete operation.key
+}
+
+/** Decides whether the run's keys need consent. The whole workflow may have got it already. */
+export async function guardKeys(run: Run, restoredAt: number, send: Send): Promise<void> {
+  const { record, resources } = run
+  noteRestore(record, restoredAt)
+  record.checkedAt = Math.max(restoredAt, run.now())
+  if (!record.ambiguousKeys) return
+  const row = await send<KvGetResult<unknown>>({
+    method: 'GET',
+    path: route`/kv/${resources.probe}/accepted`,
+  })
+  // Just after a restore, versions can be ahead of the clock.
+  if (row.found && Math.max(Date.parse(row.updatedAt!), row.version / 1000) >= restoredAt)
+    acceptKeys(record, record.checkedAt)
+}
+
+/** Why the run is shown as blocked, if one of its functions waits for consent. */
+export function findAwaitedKey({ pending }: RunRecord, workflow: string): RunError | undefined {
+  const op = Object.keys(pending).find((id) => pending[id]!.key === 'awaited')
+  if (!op) return undefined
   return toRunError(
     'ambiguous_key',
-    `the broker was restored, and a concurrent branch may have used the key of ${op} for another call; check that in the other system, then send the signal ${acceptKeysSignal} or terminate the run`,
+    `the broker was restored, and the key of ${op} may have been used for another call; check that in the other system, then run "queenctl workflow accept-keys ${workflow} <id>" or terminate the run`,
   )
 }

@@ -1,36 +1,27 @@
-// The index rows that follow from a record.
-import type { WireExpiry } from '../client/kv-operations.js'
-import { isOpen, type RunRecord } from './formats.js'
-import type { Run } from './run.js'
+// The index rows that follow from a record. Lists of runs and the broker's alerts read them.
+import { isOpen, type RunError, type RunRecord } from './formats.js'
 
-export type Indexed = Pick<RunRecord, 'status' | 'version' | 'error'>
-
-/** The index keys of a record. A row is rewritten when its value here changes. */
-function indexKeys(id: string, record: Indexed): Map<string, string> {
-  const { status, version, error } = record
-  const keys = new Map<string, string>()
-  if (isOpen(record)) keys.set(`open/${version}/${id}`, '')
-  if (status === 'blocked' || status === 'failed') keys.set(`${status}/${id}`, error!.message)
-  return keys
+/** The row is written again when its `revision` changes. */
+interface IndexRow {
+  value: object
+  revision?: string | number
 }
 
-export function updateIndex(
-  { id, at, record, resources, step }: Run,
-  before: Indexed,
-  expiry: WireExpiry,
-): void {
+const summarize = ({ code, message, op }: RunError) => ({ code, message, op })
+
+/** By the prefix of their keys, which the run's id follows. */
+export function indexRows(record: RunRecord, at: number): Map<string, IndexRow> {
   const { status, version, startedAt, error } = record
-  if (status === before.status && version === before.version && error === before.error) return
-  const stored = indexKeys(id, before)
-  const keys = indexKeys(id, record)
-  for (const key of stored.keys()) if (!keys.has(key)) step.kv.delete(resources.index, key)
-  const summary = error && { code: error.code, message: error.message, op: error.op }
-  for (const [key, message] of keys)
-    if (stored.get(key) !== message)
-      step.kv.put(
-        resources.index,
-        key,
-        key.startsWith('open/') ? { startedAt } : { at, error: summary },
-        expiry,
-      )
+  const rows = new Map<string, IndexRow>()
+  if (isOpen(record)) rows.set(`open/${version}`, { value: { startedAt } })
+  if (status === 'blocked' || status === 'failed')
+    rows.set(status, { value: { at, error: summarize(error!) }, revision: error!.message })
+  if (record.input) rows.set('timed', { value: { at: record.startAt } })
+  if (record.parked) rows.set('parked', { value: { at } })
+  const failing = Object.values(record.pending).find(({ failures }) => failures !== undefined)
+  if (failing) {
+    const value = { at: failing.since, error: failing.error && summarize(failing.error) }
+    rows.set('retrying', { value, revision: failing.until })
+  }
+  return rows
 }

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import type { WireExpiry } from '../client/kv-operations.js'
 import type { Headers } from '../client/message.js'
 import { backoffMillis } from '../http/retry.js'
 import { encodeAccepted } from '../support/json.js'
@@ -9,6 +10,7 @@ import type { Workflow } from './definition.js'
 import {
   byteSize,
   type Entry,
+  firstUidOf,
   forever,
   hasEnded,
   isLarger,
@@ -16,8 +18,8 @@ import {
   limits,
   type MessageOf,
   type PendingOperation,
-  recordFormat,
   type Reply,
+  requiredFormat,
   type Resources,
   resourcesOf,
   type RunError,
@@ -27,11 +29,12 @@ import {
   type Verdict,
 } from './formats.js'
 import { Journal, paginate } from './journal.js'
-import type { OperationRequest } from './operation.js'
+import { dueTimeOf, type Operation, type OperationRequest } from './operation.js'
 import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
 import { replyKey } from './requests.js'
-import { type Indexed, updateIndex } from './run-index.js'
+import { indexRows } from './run-index.js'
+import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
 import { ValueWriter } from './values.js'
 
 const queuedFields = ['startAt', 'input', 'again', 'queuedVersion', 'hadStaleHint'] as const
@@ -60,10 +63,11 @@ export class Run {
   clock?: Now
   /** The `performance.now()` before this turn extended its lease, if it has. */
   extendedAt = -Infinity
+  /** The `performance.now()` before this turn read the stops of the run's ancestors, if it has any. */
+  ancestorsReadAt = Infinity
   /** The trace context of the turn's message. Passing it on makes the turns' spans siblings. */
   headers?: Headers
-  readonly #indexed: Indexed
-  readonly #cancelledChildren: { ns: string; id: string }[] = []
+  readonly #indexed: ReturnType<typeof indexRows>
   #appended = false
 
   /** Changes `record` in place. `at` is the time of the turn's message. */
@@ -76,16 +80,23 @@ export class Run {
   ) {
     this.resources = workflow.resources
     this.values = new ValueWriter(workflow.resources.values)
-    this.#indexed = { status: record.status, version: record.version, error: record.error }
+    this.#indexed = indexRows(record, at)
   }
 
   get uid(): string {
     return this.record.uid!
   }
 
-  /** The uid before any restart. */
   get firstUid(): string {
-    return this.uid.split('.')[0]!
+    return firstUidOf(this.uid)
+  }
+
+  get cancellation(): Cancellation {
+    return cancellationOf(this.record)
+  }
+
+  set cancellation(state: Cancellation) {
+    setCancellation(this.record, state)
   }
 
   get hasReadyFunction(): boolean {
@@ -106,28 +117,55 @@ export class Run {
     return Object.hasOwn(this.record.pending, op) ? this.record.pending[op] : undefined
   }
 
-  /** Whether the operation is a function that is neither in a backoff nor executing. */
+  /** Whether the operation is a function that is not executing, and waits for no backoff or consent. */
   isReady(op: string): boolean {
     const operation = this.record.pending[op]
-    return op.startsWith('run:') && operation?.until === undefined && !operation?.task
+    const waits = operation?.until !== undefined || operation?.key === 'awaited'
+    return op.startsWith('run:') && !waits && !operation?.task
   }
 
-  /** Whether a task or a child is at work, apart from the `open` operations. */
-  hasOutsideWork(open?: ReadonlyMap<string, unknown>): boolean {
+  /** Whether the function may not read `step.key`, because of a restore. */
+  needsConsent(op: string): boolean {
+    return this.record.ambiguousKeys === true && this.pending(op)?.key !== 'kept'
+  }
+
+  /** Whether a task or a child is at work that the code no longer waits for. */
+  hasAbandonedWork(open: ReadonlyMap<string, unknown>): boolean {
     return Object.keys(this.record.pending).some((op) => {
       const { child, task, reported } = this.record.pending[op]!
-      return (child ?? task) && !reported && !open?.has(op)
+      return (child ?? task) && !reported && !open.has(op)
     })
   }
 
+  /** Whether a cancellation has no task or child left to wait for. */
+  get isDrained(): boolean {
+    return Object.values(this.record.pending).every(
+      ({ child, task, reported, cancellable }) =>
+        !(child ?? task) || reported || cancellable === false,
+    )
+  }
+
+  /** When a sleep or the timeout of a `receive` ends. A change of the code does not move its timer. */
+  dueTime({ id, request }: Operation): number {
+    const time = dueTimeOf(request)
+    return time === Infinity ? time : (this.pending(id)?.until ?? time)
+  }
+
+  /** The sleeps and timeouts whose time has passed, but which are not in the journal yet. */
+  overdueTimers(operations: OperationTable): Operation[] {
+    const now = this.now()
+    return [...operations.active].filter((operation) => this.dueTime(operation) <= now)
+  }
+
   /** Begins a journal with the input, followed by the `carried` entries. */
-  start(uid: string, input: ValueHolder, carried: Entry[]): void {
+  start(uid: string, input: ValueHolder, carried: Entry[], startAt = this.at): void {
     const { record } = this
-    const at = Math.max(this.at, this.journal?.last?.at ?? 0)
+    const at = Math.max(startAt, this.journal?.last?.at ?? 0)
     const first: Entry = { at, start: true, ...input }
     if (isOpen(record) && carried.length > 0) first.carried = carried.length
     const { version } = this.workflow
-    Object.assign(record, { uid, cancelled: false, status: 'running', version, pages: 0, tail: [] })
+    Object.assign(record, { uid, status: 'running', version, pages: 0, tail: [] })
+    this.cancellation = 'none'
     if (record.extended) record.patches = record.patchVersion = record.replied = undefined
     this.#leaveQueue()
     record.startedAt ??= at
@@ -141,7 +179,7 @@ export class Run {
   postponeStart(uid: string, value: unknown, startAt: number): void {
     this.#leaveQueue()
     const input = this.values.store(uid, { value }, 0)
-    Object.assign(this.record, { uid, startAt, input, extended: true, checkedAt: this.at })
+    Object.assign(this.record, { uid, startAt, input, extended: true })
     this.setStartTimer()
   }
 
@@ -174,6 +212,8 @@ export class Run {
 
   /** Takes up a failed run that a client has queued again. */
   reopen(): void {
+    const { backlog } = this.record
+    if (backlog) backlog.endedBelow = backlog.arrivals
     this.record.status = 'running'
     this.#cancelTimer('purge')
   }
@@ -195,7 +235,7 @@ export class Run {
     record.tail.push(stored)
     this.#appended = true
     if (entry.op) delete record.pending[entry.op]
-    if (entry.cancel) record.cancelled = true
+    if (entry.cancel) this.cancellation = 'pending'
     if (entry.retry || entry.replyTo || journal.exceedsFormatOne) record.extended = true
     return stored === entry ? entry : { ...entry, shouldRestart: stored.shouldRestart }
   }
@@ -208,9 +248,15 @@ export class Run {
 
   /** Makes the active operations the pending ones. Returns false if that needs another turn. */
   waitFor(operations: OperationTable): boolean {
-    if (!this.#abandonExcept(operations.open)) return false
-    for (const { id, request } of operations.active)
-      if (!this.pending(id) && !this.#begin(id, request)) return false
+    if (!this.#abandonExcept(operations.retained)) return false
+    let overdue: Operation[] | undefined
+    for (const operation of operations.active) {
+      const { id, request } = operation
+      if (this.pending(id)) continue
+      const timers = request.kind === 'call' && (overdue ??= this.overdueTimers(operations))
+      if (timers && timers.some((timer) => operation.mayRace(timer))) continue
+      if (!this.#begin(id, request)) return false
+    }
     return true
   }
 
@@ -250,6 +296,11 @@ export class Run {
     this.#cancelTimer(op)
   }
 
+  /** For a function that was denied `step.key`. The consent may have arrived since. */
+  awaitConsent(op: string): void {
+    if (this.needsConsent(op)) (this.record.pending[op] ??= { since: this.at }).key = 'awaited'
+  }
+
   beginTask(op: string, token: string): void {
     this.record.pending[op] = { since: this.at, ...this.record.pending[op], task: token }
     this.step.kv.put(this.resources.tasks, `${this.uid}:${op}`, token, forever)
@@ -287,22 +338,27 @@ export class Run {
       this.#sendAt({ type: op.startsWith('run:') ? 'retry' : 'timer', uid, op }, until)
   }
 
-  /** Asks tasks and children to stop. A child gets the worker's grace period. */
+  /** The hint aborts the run's tasks, also if the sender of the message has written none. */
   beginCancelling(): void {
-    this.record.cancelling = true
+    this.cancellation = 'draining'
     if (this.hasTask) this.step.putIfAbsent(this.resources.hints, this.id, 'cancel')
-    for (const [op, operation] of Object.entries(this.record.pending)) {
-      if (!operation.child) continue
-      this.#cancelChild(op, operation.child)
-      operation.until = this.now() + this.step.host.worker.settings.graceMillis
-      this.restoreTimer(op)
-    }
   }
 
-  /** Stops waiting for a child that has been cancelled. */
-  releaseChild(op: string): void {
+  /** Cancels a child, and gives it the worker's grace period to end. */
+  beginGrace(op: string): void {
+    this.#stopChild(op, 'cancel')
+    const until = this.now() + this.step.host.worker.settings.graceMillis
+    Object.assign(this.record.pending[op]!, { cancelled: true, until })
+    this.restoreTimer(op)
+  }
+
+  endGrace(op: string): void {
     this.#cancelTimer(op)
-    delete this.record.pending[op]
+    Object.assign(this.record.pending[op]!, { cancelled: true, until: undefined })
+  }
+
+  storeReply(replyTo: string, reply: Reply): void {
+    this.step.kv.put(this.resources.replies, replyKey(this.id, replyTo), reply, replyExpiry)
   }
 
   /** Stores the replies that are new. Returns false if that needs another turn. */
@@ -310,7 +366,7 @@ export class Run {
     const { record } = this
     for (const [replyTo, reply] of replies.slice(record.replied ?? 0)) {
       if (!this.budget.trySpend(1, byteSize(reply))) return false
-      this.step.kv.put(this.resources.replies, replyKey(this.id, replyTo), reply, replyExpiry)
+      this.storeReply(replyTo, reply)
       record.replied = (record.replied ?? 0) + 1
     }
     return true
@@ -320,8 +376,8 @@ export class Run {
   block(error: RunError, wasRetry: boolean): void {
     const { record } = this
     record.error = error
-    if (record.status === 'blocked' && !wasRetry) return
-    record.retries = record.status === 'blocked' ? (record.retries ?? 0) + 1 : 0
+    if (record.retries !== undefined && !wasRetry) return
+    record.retries = (record.retries ?? -1) + 1
     record.status = 'blocked'
     this.schedule(
       { type: 'retry', uid: this.uid },
@@ -332,10 +388,11 @@ export class Run {
   /** Returns false, and leaves the run open, if that needs another turn. */
   end({ status, value, error }: Ending): boolean {
     const { record } = this
-    if (!this.#abandonExcept()) return false
+    const terminates = status === 'failed' || error?.code === 'terminated'
+    if (!this.#abandonExcept(undefined, terminates ? 'terminate' : 'cancel')) return false
     if (record.parent && !this.budget.trySpend(0, byteSize(value))) return false
     this.#leaveQueue()
-    if (record.cancelling) record.cancelling = undefined
+    if (this.cancellation === 'draining') this.cancellation = 'none'
     Object.assign(record, this.store({ value }), {
       status,
       error: error ?? null,
@@ -383,31 +440,47 @@ export class Run {
   /** Stages the record and the keys that follow from it. */
   save(): void {
     const { record } = this
-    const elapsedSeconds = record.endedAt ? Math.floor((this.now() - record.endedAt) / 1000) : 0
-    const retentionSeconds = Math.max(
-      1,
-      this.workflow.retentionSeconds - Math.max(0, elapsedSeconds),
-    )
     this.#seal()
-    const mayHaveValues = record.extended || record.backlog?.ranges.length
-    const isWaiting = record.cancelling || record.again || record.startAt !== undefined
-    // A queued record keeps the format that its start needs.
-    if (mayHaveValues || isWaiting || this.hasTask) record.format = recordFormat
-    else if (record.status !== 'queued') record.format = 1
-    if (hasEnded(record) && record.uid && (record.pages > 0 || mayHaveValues)) {
-      const values = mayHaveValues ? this.firstUid : undefined
-      this.schedule(
-        { type: 'purge', uid: this.uid, pages: record.pages, values },
-        retentionSeconds * 1000,
-      )
-    }
+    record.format = requiredFormat(record)
+    if (hasEnded(record)) this.schedulePurge()
     const expires = hasEnded(record) || record.status === 'unstarted'
-    const expiry = expires ? { ttlSeconds: retentionSeconds } : forever
-    updateIndex(this, this.#indexed, expiry)
-    // A child without a hint is still cancelled by its message.
-    for (const { ns, id } of this.#cancelledChildren)
-      if (this.budget.trySpend(1)) this.step.putIfAbsent(ns, id, 'cancel')
+    const expiry = expires ? { ttlSeconds: this.#retentionLeftSeconds() } : forever
+    this.#updateIndex(expiry)
     this.step.replaceState(this.#encodeRecord(), expiry)
+  }
+
+  /** Deletes the pages and chunks of an ended run when its record expires. */
+  schedulePurge(): void {
+    const { uid, pages, extended, backlog } = this.record
+    const values = uid && (extended || backlog?.ranges.length) ? this.firstUid : undefined
+    if (uid && (pages > 0 || values))
+      this.schedule({ type: 'purge', uid, pages, values }, this.#purgeDelaySeconds() * 1000)
+  }
+
+  #retentionLeftSeconds(): number {
+    return Math.max(1, this.workflow.retentionSeconds - this.#secondsSinceEnd())
+  }
+
+  /** A record outlasts this worker's retention if another worker had a longer one. The delay then grows. */
+  #purgeDelaySeconds(): number {
+    return Math.max(1, Math.abs(this.workflow.retentionSeconds - this.#secondsSinceEnd()))
+  }
+
+  #secondsSinceEnd(): number {
+    const { endedAt } = this.record
+    return endedAt ? Math.max(0, Math.floor((this.now() - endedAt) / 1000)) : 0
+  }
+
+  #updateIndex(expiry: WireExpiry): void {
+    const { id, resources, step } = this
+    const rows = indexRows(this.record, this.at)
+    for (const prefix of this.#indexed.keys())
+      if (!rows.has(prefix)) step.kv.delete(resources.index, `${prefix}/${id}`)
+    for (const [prefix, { value, revision }] of rows) {
+      const stored = this.#indexed.get(prefix)
+      if (!stored || stored.revision !== revision)
+        step.kv.put(resources.index, `${prefix}/${id}`, value, expiry)
+    }
   }
 
   /** Drops the details of failed attempts if the record has no room for them. */
@@ -446,6 +519,8 @@ export class Run {
     if (request.kind === 'call') {
       if (!this.budget.trySpend(0, byteSize(request.input))) return false
       pending[op] = { since, child: request.workflow }
+      if (!request.cancellable) pending[op].cancellable = false
+      this.record.hasChildren = true
       const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
       const parent = { workflow: this.workflow.name, id, uid, op, origin, ...this.headers }
       this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
@@ -458,19 +533,21 @@ export class Run {
   }
 
   /** Returns false if some are left for the next turn. While the code runs, tasks need `dropTask`. */
-  #abandonExcept(open?: ReadonlyMap<string, unknown>): boolean {
+  #abandonExcept(open?: ReadonlyMap<string, unknown>, stop: Stop = 'cancel'): boolean {
     this.#unblock()
     if (this.record.parked) {
       this.record.parked = undefined
       this.#cancelTimer('continue')
     }
     for (const op of Object.keys(this.record.pending)) {
-      const { child, task, until } = this.record.pending[op]!
+      const { child, task, until, cancellable } = this.record.pending[op]!
       if (open && (open.has(op) || task)) continue
-      if (!this.budget.trySpend(task ? 1 : 0, 0, 1)) return false
+      if (!this.budget.trySpend((task ?? child) ? 1 : 0, 0, 1)) return false
       if (task) this.#revokePermit(op)
       if (until !== undefined) this.#cancelTimer(op)
-      if (child) this.#cancelChild(op, child)
+      // A cancellation that ends the code through another branch must not reach such a child either.
+      const isSpared = cancellable === false && stop === 'cancel' && this.cancellation !== 'none'
+      if (child && (open || !isSpared)) this.#stopChild(op, stop)
       delete this.record.pending[op]
     }
     return true
@@ -488,10 +565,14 @@ export class Run {
     this.#cancelTimer(op)
   }
 
-  #cancelChild(op: string, workflow: string): void {
+  #stopChild(op: string, stop: Stop): void {
+    const workflow = this.record.pending[op]!.child!
     const id = `${this.uid}:${op}`
-    this.send({ type: 'cancel' }, workflow, id)
-    this.#cancelledChildren.push({ ns: resourcesOf(workflow).hints, id })
+    const { hints } = resourcesOf(workflow)
+    this.record.hasChildren = true
+    this.send({ type: stop }, workflow, id)
+    if (stop === 'cancel') this.step.putIfAbsent(hints, id, stop)
+    else this.step.kv.put(hints, id, stop, forever)
   }
 
   #unblock(): void {

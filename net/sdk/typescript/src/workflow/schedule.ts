@@ -9,7 +9,6 @@ import {
   limits,
   type MessageOf,
   queuedRecord,
-  recordFormat,
   type Resources,
   type RunRecord,
 } from './formats.js'
@@ -31,9 +30,16 @@ export function scheduleKey(name: string): string {
   throw new TypeError(`the name of a schedule must be text of 1 to ${limits.nameBytes} bytes`)
 }
 
+/** The index row of a schedule that has skipped `count` runs since `at`, because `run` is open. */
+interface Skips {
+  at: number
+  count: number
+  run: string
+}
+
 /** Resolves with the reason if it skips the run. */
 export async function startScheduled(
-  { queue, records, schedules }: Resources,
+  { queue, records, schedules, index }: Resources,
   message: Message,
   { name, input, overlap }: MessageOf<'schedule'>,
   step: Pick<Step, 'kv' | 'push'>,
@@ -46,16 +52,22 @@ export async function startScheduled(
   const previousId = await step.kv.get<string>(schedules, name)
   if (previousId === undefined)
     return `skipped ${JSON.stringify(id)}, because its schedule has been removed`
-  const previous =
-    !overlap && previousId && ((await read(records, previousId)) as RunRecord | undefined)
-  if (previous && !hasEnded(previous))
-    return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(previousId)} is ${previous.status}`
   const existing = await step.kv.get<RunRecord>(records, id)
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`
+  const skipKey = `skipped/${name}`
+  const previous =
+    !overlap && previousId && ((await read(records, previousId)) as RunRecord | undefined)
+  if (previous && !hasEnded(previous)) {
+    const earlier = await step.kv.get<Skips>(index, skipKey)
+    const { at, count } = earlier?.run === previousId ? earlier : { at: Date.parse(due), count: 0 }
+    step.kv.put(index, skipKey, { at, count: count + 1, run: previousId }, forever)
+    return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(previousId)} is ${previous.status}`
+  }
+  step.kv.delete(index, skipKey)
   const start = { type: 'start', input, checkedAt: Date.parse(due) } as const
   // An older SDK would give the run another uid.
-  step.kv.put(records, id, { ...queuedRecord(start, existing), format: recordFormat }, forever)
+  step.kv.put(records, id, { ...queuedRecord(start, existing), format: 2 }, forever)
   step.kv.put(schedules, name, id, forever)
   step.push(queue.name, start, { partition: id })
   return undefined

@@ -1,8 +1,7 @@
 import { isInLosingBranch } from './branches.js'
 import type { Entry } from './formats.js'
 import { Observers } from './observers.js'
-import { Operation, type ReceiveRequest } from './operation.js'
-import type { OperationTable } from './operations.js'
+import { Operation, type OperationHost, type ReceiveRequest } from './operation.js'
 
 interface ArrivedSignal {
   entry: Entry
@@ -35,11 +34,13 @@ export class SignalRouter {
   parked: Receiver[] = []
   /** The name of the signal that a losing branch took last. */
   #takenByLoser?: string
+  /** A signal that went to a `receive` which the code had passed, and the latest operation then. */
+  #takenLate?: { name: string; latest: Operation }
   /** At that position, other code began to wait for such a signal. */
   missed?: { name: string; position: number }
 
   constructor(
-    private readonly table: OperationTable,
+    private readonly table: OperationHost,
     /** False for the part of a journal that an older SDK wrote. */
     private readonly skipsAbandoned: () => boolean,
   ) {}
@@ -88,12 +89,18 @@ export class SignalRouter {
   /** Gives the oldest awaited signal to its earliest `receive`. Returns whether one has ended. */
   match(): boolean {
     if (!this.hasReceivers) return false
-    const { open } = this.table
+    const { open, latest } = this.table
+    // Nothing has followed from that signal, as when it reaches the loser of a hand-written race.
+    if (this.#takenLate && this.#takenLate.latest === latest)
+      this.#takenByLoser = this.#takenLate.name
+    this.#takenLate = undefined
     if (this.parked.length > 0) this.#unpark()
     this.#receivers = this.#receivers.filter(({ id }) => open.has(id))
     for (const [index, signal] of this.#signals.entries()) {
       const receiver = this.#chooseReceiver(signal)
       if (!receiver) continue
+      if (latest && receiver.position < latest.position)
+        this.#takenLate = { name: signal.entry.signal!, latest }
       receiver.consumed = this.#signals.splice(index, 1)[0]
       this.table.finish(receiver, signal.value)
       return true

@@ -2,6 +2,7 @@
 //
 // A turn may start functions for one window after a read that found no termination, and only while
 // it holds the lease. So `terminate` can return once a turn has ended the run, or else after one window.
+// A child reads the stops of its ancestors too, so a run with children always takes the whole window.
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
@@ -10,6 +11,7 @@ import type { BrokerClock } from './broker-clock.js'
 import { hasEnded, type RunRecord } from './formats.js'
 import { listKeys, readKey, readRow, type Send } from './reads.js'
 import type { Run } from './run.js'
+import { readInheritedStop } from './stop-reader.js'
 
 const windowMillis = 1000
 /** Leaves the turn time to start its functions. */
@@ -43,7 +45,7 @@ export class StartWindow {
   current(run: Run): number | undefined {
     const listing = this.#listings.get(prefixOf(run))
     const isClear = listing?.ids?.has(run.id) === false && !this.#mayLoseLease(run)
-    return isClear ? windowFrom(listing.sentAt) : undefined
+    return isClear ? windowFrom(Math.min(listing.sentAt, run.ancestorsReadAt)) : undefined
   }
 
   /** Resolves with the end of a new window, which has passed if no function may start. */
@@ -53,11 +55,13 @@ export class StartWindow {
     let end = this.current(run)
     for (let reads = 0; !end && reads < maxReads; reads++) {
       const sentAt = performance.now()
-      const [hint, holdsLease] = await Promise.all([
+      const [inherited, hint, holdsLease] = await Promise.all([
+        readInheritedStop(reader, run.record.parent),
         readKey(reader, keyId(run.resources.hints, run.id)),
         !this.#mayLoseLease(run) || this.clock.read(send, leaseId, settings.leaseSeconds),
       ])
-      end = hint.value === 'terminate' || !holdsLease ? -Infinity : windowFrom(sentAt)
+      const isTerminated = hint.value === 'terminate' || inherited === 'terminate'
+      end = isTerminated || !holdsLease ? -Infinity : windowFrom(sentAt)
     }
     return end ?? Infinity
   }
@@ -93,7 +97,7 @@ export async function awaitTermination(
   const signal = AbortSignal.timeout(windowMillis)
   for (let polls = 1; !signal.aborted; polls++) {
     const row = await readRow<RunRecord>(transport, ns, id, { signal }).catch(() => undefined)
-    if (row && hasEnded(row.value)) return
+    if (row && hasEnded(row.value) && !row.value.hasChildren) return
     await sleep(backoffMillis(4, 250, polls, 0), signal)
   }
 }

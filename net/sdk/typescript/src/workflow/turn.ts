@@ -1,16 +1,11 @@
 import type { Message } from '../client/message.js'
 import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
-import type { Transport } from '../http/transport.js'
 import { decode } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
 import type { StagedStep } from '../worker/step.js'
-import type { BrokerClock } from './broker-clock.js'
 import { findDeadStart } from './dead-start.js'
-import type { Workflow } from './definition.js'
 import {
-  awaitsRetry,
   copyRecord,
-  hasEnded,
   isId,
   limits,
   type MessageOf,
@@ -18,34 +13,26 @@ import {
   newRecord,
   parseMessage,
   recordFormat,
-  type RunMessage,
   type RunRecord,
 } from './formats.js'
-import type { FunctionPool } from './function-pool.js'
-import { type HintWatcher, stopsFunctions } from './hints.js'
-import { takeIn } from './intake.js'
+import { perform } from './intake.js'
 import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
-import { readKey, type ReadValue, type Send, sendUntilAborted } from './reads.js'
-import type { ReplayCache } from './replay-cache.js'
+import { type ReadValue, type Send, sendUntilAborted } from './reads.js'
 import { Reporter } from './reporter.js'
-import type { ResultWaiter } from './result.js'
 import { Run } from './run.js'
 import { startScheduled } from './schedule.js'
-import type { StartWindow } from './start-window.js'
+import type { Stop } from './stop.js'
+import { StopReader } from './stop-reader.js'
+import type { TurnContext } from './turn-context.js'
+import { type Action, chooseAction, kindOf, phaseOf, type TurnMessage } from './turn-table.js'
 import { loadValue } from './values.js'
 
-/** What the turns of one worker share. */
-export interface TurnContext {
-  workflow: Workflow
-  hints: HintWatcher
-  replays: ReplayCache
-  results: ResultWaiter
-  pool: FunctionPool
-  clock: BrokerClock
-  window: StartWindow
-  transport: Transport
-}
+/** Applying one of these twice has an effect, and a seek of the consumer group delivers them again. */
+const appliedOnce = new Set(['start', 'signal', 'cancel', 'terminate'])
+/** How much longer than the workflow's retention the id of such a message is kept. */
+const seenMarginSeconds = 7 * 86_400
+const signalActions = new Set<Action>(['keep_for_start', 'keep_for_retry', 'deliver_signal'])
 
 /** Handles one message of a run in one step, whose state is the run's record. */
 export class Turn {
@@ -80,113 +67,93 @@ export class Turn {
   }
 
   take(): Promise<void> | void {
-    const { clock, hints, results, workflow } = this.context
+    const { clock, hints, results } = this.context
     const run = this.#run
     const payload = parseMessage(this.message.data)
     this.step.identifiesOutputs = payload.type === 'schedule'
     results.noteTurn(run.id, run.record, this.step.host.cancelled)
     run.clock = clock.recent
-    // Most turns need no read, and promises are a large part of their cost.
-    const needsRead = !run.clock || run.record.cancelling || hints.mayHave(run.id)
-    return payload.type !== 'continue' ||
-      needsRead ||
-      needsNewerWorker(run.record, workflow.version)
-      ? this.#readAndApply(payload)
-      : this.#apply(payload, undefined)
-  }
-
-  async #readAndApply(payload: RunMessage): Promise<void> {
-    const { context, message, step } = this
-    const run = this.#run
-    const { id, record, resources } = run
     if (payload.type === 'purge') return purge(run, payload, this.#send)
     if (payload.type === 'schedule') return this.#startScheduled(payload)
-    const stops = payload.type === 'cancel' || payload.type === 'terminate'
-    const ownsHint = stops || record.cancelling
-    let hint: unknown
-    if (ownsHint) hint = await step.kv.get(resources.hints, id)
-    else if (context.hints.mayHave(id)) hint = await this.#read(resources.hints, id)
-    if (record.status === 'queued' && !record.uid && payload.type !== 'start')
-      hint = await this.#dropIfStale(hint)
-    // A termination calls no code, so a worker of any version can apply it.
-    if (payload.type !== 'terminate' && hint !== 'terminate') {
-      const reason = needsNewerWorker(record, context.workflow.version)
-      if (reason) throw new RetryAfter('1s', reason)
-      if (payload.type === 'signal' && (!hasEnded(record) || awaitsRetry(record)))
-        await this.#validateSignal(payload)
-      if (payload.type === 'retry' && !(await this.#prepareRetry(payload))) return
-    }
-    if (stops && record.status === 'unstarted') await this.#queueIfStalled()
-    const { leaseSeconds } = step.host.worker.settings
-    run.clock ??= context.clock.recent
-    if (!run.clock) {
-      const sentAt = performance.now()
-      run.clock = await context.clock.read(this.#send, message.leaseId!, leaseSeconds)
-      if (run.clock) run.extendedAt = sentAt
-    }
-    await this.#apply(payload, hint)
-    // A hint stays until it has had its effect, and a cancellation never deletes a termination.
-    const isApplied =
-      hint === 'terminate' ? payload.type === 'terminate' : ownsHint && !record.cancelling
-    if (hint && (isApplied || hasEnded(record)) && !step.redeliver)
-      step.kv.delete(resources.hints, id)
+    // Most turns need no read, and promises are a large part of their cost.
+    const mayBeStopped =
+      run.record.parent || run.cancellation === 'draining' || hints.mayHave(run.id)
+    return payload.type === 'continue' && run.clock && !mayBeStopped
+      ? this.#perform(this.#choose(payload), payload)
+      : this.#takeWithReads(payload)
+  }
+
+  async #takeWithReads(payload: TurnMessage): Promise<void> {
+    const { message, step } = this
+    const run = this.#run
+    const seenKey = appliedOnce.has(payload.type) && (message.replayOf?.messageId ?? message.id)
+    const isAwaitedStart =
+      payload.type === 'start' && run.record.status === 'queued' && !run.record.again
+    if (seenKey && !isAwaitedStart && (await this.#read(run.resources.seen, seenKey)))
+      return this.#reporter.warn(`a ${payload.type} message was delivered again, and ignored`)
+    const stops = new StopReader(run, payload)
+    const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
+    if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
+    const isStale =
+      stops.isMessageStale || (payload.type === 'retry' && (await this.#isLateWatchdog(payload)))
+    const action = this.#choose(payload, stop, isStale)
+    if (signalActions.has(action)) await this.#validateSignal(payload as MessageOf<'signal'>)
+    run.clock ??= this.context.clock.recent
+    if (!run.clock) await this.#readClock()
+    if (seenKey) run.budget.spend(1)
+    await this.#perform(action, payload, stop)
+    stops.updateHint()
+    const ttlSeconds = this.context.workflow.retentionSeconds + seenMarginSeconds
+    if (seenKey && !step.redeliver) step.kv.put(run.resources.seen, seenKey, true, { ttlSeconds })
     if (!run.values.isEmpty) await run.values.flush(this.#send)
   }
 
-  #apply(payload: Parameters<typeof takeIn>[1], hint: unknown): Promise<void> | void {
+  /** Releases a run that needs newer code. A termination calls no code, so any worker applies it. */
+  #choose(payload: TurnMessage, stop?: Stop, isStale = false): Action {
+    const { record } = this.#run
+    const action = chooseAction(phaseOf(record), isStale ? 'stale' : kindOf(payload, record), stop)
+    const reason = action !== 'terminate' && needsNewerWorker(record, this.context.workflow.version)
+    if (reason) throw new RetryAfter('1s', reason)
+    return action
+  }
+
+  #perform(action: Action, payload: TurnMessage, stop?: Stop): Promise<void> | void {
     const { context, message } = this
     const run = this.#run
-    const plan = this.#plan(payload, hint)
-    if (plan.reopened) run.reopen()
-    const intake = takeIn(run, payload, message, hint)
+    if (action === 'repeat_result') return this.#repeatResult()
+    if (action === 'ignore' && payload.type === 'start')
+      this.#reporter.warn(`a start was ignored, because the run is ${run.record.status}`)
+    const functions = this.#planFunctions(action, payload, stop)
+    const intake = perform(action, run, message, stop)
     this.step.runOrigin = run.record.origin
-    if (intake.next === 'replay') {
-      plan.entry = intake.entry
-      const code = new Progression(context, run, message, this.#reporter, this.#send, this.#read)
-      return code.advance(plan)
-    }
     if (intake.next === 'save') run.save()
-    else if (intake.warning) this.#reporter.warn(intake.warning)
+    if (intake.next !== 'replay') return
+    const code = new Progression(context, run, message, this.#reporter, this.#send, this.#read)
+    return code.advance({ action, functions, entry: intake.entry })
   }
 
-  #plan(payload: RunMessage, hint: unknown): TurnPlan {
-    const { record } = this.#run
+  /** Call it before the action changes the record. */
+  #planFunctions(action: Action, payload: TurnMessage, stop?: Stop): TurnPlan['functions'] {
+    const run = this.#run
+    const { record } = run
+    // The `cancel` message is still to come, and its turn goes on with the run.
+    if (stop && action !== 'cancel') return 'leave'
     // The worker batches a lease's steps, so its results may be uncommitted. No function may see them.
     const followsResults = record.resultLease === this.message.leaseId
-    // A task's effects have committed, so no other function may turn its result into a dead letter.
-    // And a watchdog revokes the permit durably before the function executes again.
-    const waits = followsResults || ('task' in payload && Boolean(payload.task))
-    // The turns before a cancellation may have counted on it, and staged no `continue`.
-    const cancels = payload.type === 'cancel' || record.cancelling === true
-    // While a hint is stored, its message is still to come.
-    const awaitsCancel = !cancels && stopsFunctions(hint, record.cancelled)
-    return {
-      reopened: record.status === 'queued' && record.uid !== null && !record.input,
-      isRetry: payload.type === 'retry' && !payload.op,
-      isCancel: payload.type === 'cancel',
-      mayExecute: !waits && !awaitsCancel,
-      hasSuccessor:
-        awaitsCancel ||
-        (waits &&
-          !cancels &&
-          !record.parked &&
-          record.status === 'running' &&
-          this.#run.hasReadyFunction),
-    }
+    // A task's result or watchdog must commit alone, so that no function can make it a dead letter.
+    if (!followsResults && !('task' in payload && payload.task)) return 'execute'
+    // A turn that leaves a function ready has sent `continue`, except in these cases.
+    if (action === 'cancel' || run.cancellation === 'draining') return 'request_turn'
+    if (record.parked || record.status !== 'running') return 'request_turn'
+    return run.hasReadyFunction ? 'leave' : 'request_turn'
   }
 
-  /** A hint from before the client queued the run was meant for an id that had none. */
-  async #dropIfStale(hint: unknown): Promise<unknown> {
-    const { id, record, resources, step } = this.#run
-    const read = (ns: string) => readKey(step.host.worker.reader, keyId(ns, id))
-    record.queuedVersion ??= (await read(resources.records)).version
-    if (!hint) return hint
-    const current = await step.kv.get(resources.hints, id)
-    if (!current || (await read(resources.hints)).version >= record.queuedVersion) return current
-    step.kv.delete(resources.hints, id)
-    record.hadStaleHint = true
-    this.#run.save()
-    return undefined
+  async #readClock(): Promise<void> {
+    const run = this.#run
+    const { leaseSeconds } = this.step.host.worker.settings
+    const sentAt = performance.now()
+    run.clock = await this.context.clock.read(this.#send, this.message.leaseId!, leaseSeconds)
+    if (run.clock) run.extendedAt = sentAt
   }
 
   async #startScheduled(payload: MessageOf<'schedule'>): Promise<void> {
@@ -200,20 +167,21 @@ export class Turn {
     if (skipped) this.#reporter.warn(skipped)
   }
 
-  /** Resolves with false if the message needs nothing more. */
-  async #prepareRetry({ uid, op, task }: MessageOf<'retry'>): Promise<boolean> {
+  /** Without its permit the task has committed, and its result follows the watchdog. */
+  async #isLateWatchdog({ uid, op, task }: MessageOf<'retry'>): Promise<boolean> {
+    if (!task) return false
+    return (await this.step.kv.get(this.#run.resources.tasks, `${uid}:${op}`)) !== task
+  }
+
+  async #repeatResult(): Promise<void> {
     const run = this.#run
-    const { record, resources } = run
-    // Without its permit the task has committed, and its result follows the watchdog.
-    if (task) return (await this.step.kv.get(resources.tasks, `${uid}:${op}`)) === task
-    if (!hasEnded(record) || uid !== record.parent?.uid) return true
-    run.reportToParent(await loadValue(this.#read, resources, run.uid, record))
-    return false
+    run.reportToParent(await loadValue(this.#read, run.resources, run.uid, run.record))
   }
 
   /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
   async #queueIfStalled(): Promise<void> {
     const { id, record } = this.#run
+    if (record.status !== 'unstarted') return
     try {
       const start = await findDeadStart(this.#send, this.message.queue, id)
       if (start) Object.assign(record, { status: 'queued', parent: start.parent ?? null })

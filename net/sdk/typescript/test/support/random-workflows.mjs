@@ -76,7 +76,7 @@ export async function play([...journal], operations) {
     await replay.deliver(journal.slice(-1))
   }
   // A run keeps its patches in its record.
-  if (replay.patches) journal[0] = { ...journal[0], patches: [...replay.patches] }
+  journal[0] = { ...journal[0], patches: replay.patches.adopted }
   return { journal, outcome: replay.outcome }
 }
 

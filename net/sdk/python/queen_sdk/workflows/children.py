@@ -1,0 +1,57 @@
+"""A run that is cancelled, or whose code has failed, cancels its children and waits for them."""
+
+from typing import cast
+
+from .. import codec
+from ..worker.reader import Reader
+from .formats import PendingOperation, Record, Resources, is_open
+from .run import Run
+from .stop import cancellation_of
+
+
+def _children_of(run: Run) -> dict[str, PendingOperation]:
+    return {op: each for op, each in run.pending.items() if "child" in each}
+
+
+def _is_past_grace(operation: PendingOperation) -> bool:
+    return "cancelled" in operation and "until" not in operation
+
+
+async def _read_child(run: Run, reader: Reader, op: str) -> Record | None:
+    key = Resources(run.pending[op]["child"]).records, f"{run.uid}:{op}"
+    row = (await reader.read([key], run.step.signal))[key]
+    return cast(Record, codec.decode(row.value)) if row.value else None
+
+
+def _cancel_children(run: Run) -> None:
+    """Requests another turn for the children that do not fit this one."""
+    for op, each in _children_of(run).items():
+        if each.get("cancellable", True) and "cancelled" not in each and "until" not in each:
+            if not run.budget.try_spend(1, timers=1):
+                return run.request_turn()
+            run.begin_grace(op)
+
+
+async def drain_for_cancellation(run: Run, reader: Reader) -> None:
+    """Gives a child up after its grace period, unless it has completed and its result follows."""
+    _cancel_children(run)
+    for op, operation in _children_of(run).items():
+        if _is_past_grace(operation):
+            child = await _read_child(run, reader, op)
+            if not (child and child["status"] == "completed"):
+                del run.pending[op]
+
+
+async def drain_for_failure(run: Run, reader: Reader) -> bool:
+    """Returns True once the run may fail, which terminates the children that are left.
+
+    It waits beyond the grace period for a child that is not cancellable, or that is compensating.
+    """
+    _cancel_children(run)
+    if not all(map(_is_past_grace, (children := _children_of(run)).values())):
+        return False
+    for op in children:
+        child = await _read_child(run, reader, op)
+        if child and is_open(child) and cancellation_of(child) != "none":
+            return False
+    return True

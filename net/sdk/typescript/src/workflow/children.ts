@@ -1,0 +1,48 @@
+// A run that is cancelled, or whose code has failed, cancels its children and waits for them.
+import { keyId } from '../worker/effects.js'
+import { isOpen, type PendingOperation, resourcesOf, type RunRecord } from './formats.js'
+import { readKey } from './reads.js'
+import type { Run } from './run.js'
+import { cancellationOf } from './stop.js'
+
+const childrenOf = ({ record }: Run) =>
+  Object.entries(record.pending).filter(([, { child }]) => child)
+
+const isPastGrace = ({ cancelled, until }: PendingOperation) => cancelled && until === undefined
+
+async function readChild(run: Run, op: string): Promise<RunRecord | undefined> {
+  const id = keyId(resourcesOf(run.pending(op)!.child!).records, `${run.uid}:${op}`)
+  return (await readKey(run.step.host.worker.reader, id)).value as RunRecord | undefined
+}
+
+/** Requests another turn for the children that do not fit this one. */
+function cancelChildren(run: Run): void {
+  for (const [op, { cancellable, cancelled, until }] of childrenOf(run)) {
+    if (cancellable === false || cancelled || until !== undefined) continue
+    if (!run.budget.trySpend(1, 0, 1)) return run.continue()
+    run.beginGrace(op)
+  }
+}
+
+/** Gives a child up after its grace period, unless it has completed and its result follows. */
+export async function drainForCancellation(run: Run): Promise<void> {
+  cancelChildren(run)
+  for (const [op, operation] of childrenOf(run))
+    if (isPastGrace(operation) && (await readChild(run, op))?.status !== 'completed')
+      delete run.record.pending[op]
+}
+
+/**
+ * Resolves with true once the run may fail, which terminates the children that are left. It waits
+ * beyond the grace period for a child that is not cancellable, or that is compensating.
+ */
+export async function drainForFailure(run: Run): Promise<boolean> {
+  cancelChildren(run)
+  const children = childrenOf(run)
+  if (!children.every(([, operation]) => isPastGrace(operation))) return false
+  for (const [op] of children) {
+    const child = await readChild(run, op)
+    if (child && isOpen(child) && cancellationOf(child) !== 'none') return false
+  }
+  return true
+}

@@ -1,0 +1,102 @@
+// Reads the stop that applies to a run: its own hint, or the stop of an ancestor.
+import { isRejection } from '../errors.js'
+import { keyId } from '../worker/effects.js'
+import type { Reader } from '../worker/reader.js'
+import { hasEnded, type Parent, resourcesOf, type RunMessage, type RunRecord } from './formats.js'
+import { readKey, type ReadValue } from './reads.js'
+import type { Run } from './run.js'
+import { isRecordOf, type Stop, stopForChild, stopOf } from './stop.js'
+
+const maxAncestors = 32
+
+/**
+ * It needs no worker of an ancestor. The stop of one that is too distant, or outside the token's
+ * scope, arrives only through the turns of the runs in between.
+ */
+export async function readInheritedStop(
+  reader: Reader,
+  parent: Parent | null,
+  depth = 0,
+): Promise<Stop | undefined> {
+  if (!parent || depth === maxAncestors) return undefined
+  const { hints, records } = resourcesOf(parent.workflow)
+  const read = async (ns: string) => (await readKey(reader, keyId(ns, parent.id))).value
+  try {
+    const [hint, stored] = await Promise.all([read(hints), read(records)])
+    const record = stored as RunRecord | undefined
+    if (!isRecordOf(parent, record)) return undefined
+    const inherited = await readInheritedStop(reader, record.parent, depth + 1)
+    return stopForChild(record, parent, [hint, inherited])
+  } catch (error) {
+    if (isRejection(error, 403)) return undefined
+    throw error
+  }
+}
+
+/** Reads the stop before a turn, and updates the hint after it. */
+export class StopReader {
+  readonly #isStopMessage: boolean
+  /** The turn may delete the hint, so its commit must depend on it. */
+  readonly #ownsHint: boolean
+  #hint: unknown
+  #inherited?: Stop
+
+  constructor(
+    private readonly run: Run,
+    private readonly message: RunMessage,
+  ) {
+    this.#isStopMessage = message.type === 'cancel' || message.type === 'terminate'
+    this.#ownsHint = this.#isStopMessage || run.cancellation === 'draining'
+  }
+
+  /** Whether the message is a stop from before the client's start, whose hint has been deleted. */
+  get isMessageStale(): boolean {
+    const { again, hadStaleHint } = this.run.record
+    return this.#isStopMessage && !this.#hint && Boolean(again ?? hadStaleHint)
+  }
+
+  async read(mayHaveHint: boolean, read: ReadValue): Promise<Stop | undefined> {
+    const { run, message } = this
+    const { id, record, resources, step } = run
+    const parent = record.parent ?? (message.type === 'start' && !record.uid && message.parent)
+    if (parent && !hasEnded(record)) {
+      run.ancestorsReadAt = performance.now()
+      this.#inherited = await readInheritedStop(step.host.worker.reader, parent)
+    }
+    if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)
+    else if (mayHaveHint) this.#hint = await read(resources.hints, id)
+    if (record.status === 'queued' && !record.uid && message.type !== 'start')
+      await this.#dropStaleHint()
+    if (this.#inherited === 'terminate') return 'terminate'
+    return stopOf(this.#hint ?? this.#inherited, run.cancellation)
+  }
+
+  /** Deletes a hint that has had its effect, and turns an inherited cancellation into the run's own. */
+  updateHint(): void {
+    const { run } = this
+    const { id, record, resources, step, cancellation } = run
+    if (this.#hint) {
+      const isApplied =
+        this.#hint === 'terminate'
+          ? this.message.type === 'terminate'
+          : this.#ownsHint && cancellation !== 'draining'
+      if ((isApplied || hasEnded(record)) && !step.redeliver) step.kv.delete(resources.hints, id)
+    } else if (stopOf(this.#inherited, cancellation) === 'cancel' && !hasEnded(record)) {
+      step.putIfAbsent(resources.hints, id, 'cancel')
+      run.send({ type: 'cancel' })
+    }
+  }
+
+  /** A hint that is older than the queued record was written for an id that had no run. */
+  async #dropStaleHint(): Promise<void> {
+    const { id, record, resources, step } = this.run
+    const read = (ns: string) => readKey(step.host.worker.reader, keyId(ns, id))
+    record.queuedVersion ??= (await read(resources.records)).version
+    this.#hint &&= await step.kv.get(resources.hints, id)
+    if (!this.#hint || (await read(resources.hints)).version >= record.queuedVersion) return
+    step.kv.delete(resources.hints, id)
+    this.#hint = undefined
+    record.hadStaleHint = true
+    this.run.save()
+  }
+}

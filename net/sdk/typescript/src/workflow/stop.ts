@@ -1,0 +1,52 @@
+// What it means that a run is stopped. Only this file interprets the record's fields for that. No I/O.
+import { firstUidOf, isOpen, type Parent, type RunRecord } from './formats.js'
+
+/** What a client or an ancestor has asked of a run. It is stored as the run's hint. */
+export type Stop = 'cancel' | 'terminate'
+
+/**
+ * How far a cancellation has come. While it is `draining`, tasks and children come to their end. It
+ * is then in the journal, and `pending` until the code has `received` it.
+ */
+export type Cancellation = 'none' | 'draining' | 'pending' | 'received'
+
+export function cancellationOf(record: Partial<RunRecord>): Cancellation {
+  if (record.cancelling) return 'draining'
+  if (record.cancelPending) return 'pending'
+  return record.cancelled ? 'received' : 'none'
+}
+
+export function setCancellation(record: RunRecord, state: Cancellation): void {
+  if (state === cancellationOf(record)) return
+  record.cancelling = state === 'draining' || undefined
+  record.cancelPending = state === 'pending' || undefined
+  record.cancelled = state === 'pending' || state === 'received'
+}
+
+/** The stop that a hint asks for. A repeated `cancel` must not interrupt a compensation. */
+export function stopOf(hint: unknown, cancellation: Cancellation): Stop | undefined {
+  if (hint === 'terminate') return hint
+  return hint === 'cancel' && cancellation === 'none' ? hint : undefined
+}
+
+/** A stop after the end prevents a retry, and a termination also stops the descendants. */
+export function recordLateStop(record: RunRecord, stop: Stop): void {
+  if (stop === 'terminate') record.terminated = true
+  if (record.status === 'failed')
+    record.noRetry ??= `it was ${stop === 'cancel' ? 'cancelled' : 'terminated'} after it failed`
+}
+
+/** False if the parent's record has expired, or another run has taken its id. */
+export const isRecordOf = (parent: Parent, record?: RunRecord): record is RunRecord =>
+  typeof record?.uid === 'string' && firstUidOf(record.uid) === firstUidOf(parent.uid)
+
+/** The stop that a run passes to the child of `call`. `hints` are its own and the one it inherits. */
+export function stopForChild(record: RunRecord, call: Parent, hints: unknown[]): Stop | undefined {
+  if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')
+    return 'terminate'
+  const operation = isOpen(record) && record.uid === call.uid && record.pending[call.op]
+  if (!operation || operation.cancellable === false) return undefined
+  const cancellation = cancellationOf(record)
+  const cancels = cancellation === 'draining' || hints.some((hint) => stopOf(hint, cancellation))
+  return cancels ? 'cancel' : undefined
+}
